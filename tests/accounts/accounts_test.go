@@ -4,10 +4,8 @@ package accounts
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -19,11 +17,21 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 const patience = 2 * time.Minute
+
+var (
+	must  = expect.NoError
+	has   = expect.Contains
+	read  = expect.ReadFile
+	unzip = expect.Unzip
+	run   = testcluster.RunProgram
+)
 
 // The main goroutine keeps the main thread. If site.as got that one, /proc/self would have its root from then on.
 func init() { runtime.LockOSThread() }
@@ -33,7 +41,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // site is a cluster with a pool, a share and a mount of the homes. The homes of anna and ben have quotas, so only carl
 // can rename a folder into the shared one.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	share           *harness.Share
 	homes           *harness.Mount
 	anna, ben, carl harness.User
@@ -65,8 +73,7 @@ func TestHousehold(t *testing.T) {
 }
 
 func newSite(t *testing.T) *site {
-	pool := &harness.Pool{HealAfter: time.Hour}
-	s := &site{Cluster: harness.Start(t, harness.Options{TLS: true, Pool: pool})}
+	s := &site{Cluster: testcluster.Start(t, testcluster.Options{Copies: 2, HealAfter: time.Hour})}
 	s.anna = s.add(t, "anna", "--quota", "100M")
 	s.ben = s.add(t, "ben", "--quota", "100M")
 	s.carl = s.add(t, "carl")
@@ -94,22 +101,6 @@ func (s *site) refused(t *testing.T, want, input string, args ...string) {
 	if err == nil || !strings.Contains(out, want) {
 		t.Errorf("dfs %q must fail with %q, but gave %v:\n%s", args, want, err, out)
 	}
-}
-
-// dfs runs a command that must succeed.
-func (s *site) dfs(t *testing.T, args ...string) string {
-	t.Helper()
-	return s.pipe(t, "", args...)
-}
-
-// pipe is dfs with standard input.
-func (s *site) pipe(t *testing.T, input string, args ...string) string {
-	t.Helper()
-	out, err := s.TryInput(input, args...)
-	if err != nil {
-		t.Fatalf("dfs %q: %v\n%s", args, err, out)
-	}
-	return out
 }
 
 // as runs f with the ids of an account, on a thread whose root is the mount. Paths there are those of the share.
@@ -181,46 +172,10 @@ func permissions(t *testing.T, name string) string {
 	return fmt.Sprintf("%d:%d %o", stat.Uid, stat.Gid, stat.Mode&0o7777)
 }
 
-// run runs a program in an empty directory, and returns all its output.
-func run(t *testing.T, input, program string, args ...string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdin = strings.NewReader(input)
-	cmd.Dir = t.TempDir()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %q: %v\n%s", program, args, err, out)
-	}
-	return string(out)
-}
-
-func read(t *testing.T, name string) string {
-	t.Helper()
-	data, err := os.ReadFile(name)
-	must(t, err)
-	return string(data)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func equal[T comparable](t *testing.T, got, want T) {
 	t.Helper()
 	if got != want {
 		t.Errorf("got %.300q, want %.300q", fmt.Sprint(got), fmt.Sprint(want))
-	}
-}
-
-func has(t *testing.T, text, want string) {
-	t.Helper()
-	if !strings.Contains(text, want) {
-		t.Errorf("%q is missing in:\n%.2000s", want, text)
 	}
 }
 

@@ -88,7 +88,7 @@ func (s *site) testNginx(t *testing.T) {
 	s.secret(w.cookie.Value)
 	checkCookie(t, w.cookie, "/dav/")
 	w.want(t, 201, "PUT /dav/anna/proxied", "first", browser...)
-	s.dfs(t, "snapshot", "create", "proxied")
+	s.Do(t, "snapshot", "create", "proxied")
 	w.want(t, 201, "PUT /dav/anna/proxied", "second", browser...)
 	w.want(t, 403, "DELETE /dav/anna/proxied", "", "Sec-Fetch-Site: cross-site")
 	w.want(t, 201, "MKCOL /dav/anna/older-browser", "", "Origin: "+w.url)

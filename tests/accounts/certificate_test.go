@@ -16,6 +16,7 @@ import (
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/filepb"
 	"dfs/posixclient"
@@ -113,7 +114,7 @@ func (s *site) testCertificate(t *testing.T) {
 	}
 	call := own.connect(t, ticket)
 	must(t, call(filepb.Files_StatFS_FullMethodName))
-	s.pipe(t, u.Password, "user", "passwd", u.Name, "--password-stdin")
+	s.Pipe(t, u.Password, "user", "passwd", u.Name, "--password-stdin")
 	s.WaitApplied()
 	own.getsNoFile(t, ticket, wrongTicket)
 	has(t, fmt.Sprint(call(filepb.Files_StatFS_FullMethodName)), wrongTicket)
@@ -128,7 +129,7 @@ func (s *site) testRevokedShare(t *testing.T, share *harness.Share) {
 	c := openCertificate(t, share.Config)
 	call := c.connect(t, s.ticket(t, c, s.anna))
 	must(t, call(filepb.Files_StatFS_FullMethodName))
-	s.dfs(t, "cert", "revoke", c.target.Credentials.Identity().Name)
+	s.Do(t, "cert", "revoke", c.target.Credentials.Identity().Name)
 	harness.Eventually(t, endWait, "the end of the connection", func() bool {
 		return strings.Contains(fmt.Sprint(call(filepb.Files_StatFS_FullMethodName)), "revoked")
 	})
@@ -136,7 +137,7 @@ func (s *site) testRevokedShare(t *testing.T, share *harness.Share) {
 }
 
 func (s *site) testNoAdministration(t *testing.T, share certificate) {
-	before := s.dfs(t, "user", "ls", "--json")
+	before := s.Do(t, "user", "ls", "--json")
 	ctx, password := t.Context(), []byte("chosen by the share")
 	_, listErr := share.List(ctx)
 	_, _, addErr := share.Add(ctx, accountrpc.Addition{Name: "intruder", Password: password})
@@ -149,15 +150,13 @@ func (s *site) testNoAdministration(t *testing.T, share certificate) {
 	for _, command := range []string{"ls /", "snapshot create stolen", "quota ls", "backup -", "token create --role admin"} {
 		s.refused(t, "the certificate of share", "", append(strings.Fields(command), "--config", s.share.Config)...)
 	}
-	equal(t, s.dfs(t, "user", "ls", "--json"), before)
+	equal(t, s.Do(t, "user", "ls", "--json"), before)
 }
 
 // testOtherRoles: only a share may try passwords, or use a ticket.
 func (s *site) testOtherRoles(t *testing.T, ticket string) {
 	for _, role := range []string{"client --uid 1000 --gid 1000", "monitor"} {
-		dir := t.TempDir()
-		token := s.dfs(t, strings.Fields("token create --role "+role)...)
-		s.dfs(t, "login", strings.Fields(token)[0], "--name", strings.Fields(role)[0], "--config", dir)
+		dir := s.Login(t, strings.Fields(role)[0], strings.Fields("--role "+role)...)
 		c := openCertificate(t, dir)
 		_, err := c.logIn(t.Context(), s.anna)
 		has(t, fmt.Sprint(err), wrongRole)
@@ -171,7 +170,7 @@ func (s *site) testOtherRoles(t *testing.T, ticket string) {
 func TestPlainCluster(t *testing.T) {
 	t.Parallel()
 	t.Run("loopback", func(t *testing.T) {
-		s := &site{Cluster: harness.Start(t, harness.Options{Nodes: 1})}
+		s := &site{Cluster: testcluster.Start(t, testcluster.Options{Nodes: 1, Plain: true, NoPool: true})}
 		anna, ben := s.add(t, "anna"), s.add(t, "ben")
 		s.share = s.Share(t)
 		s.dav(t, anna).want(t, 201, "PUT /anna/file", "text")

@@ -53,7 +53,7 @@ func (s *site) testPasswords(t *testing.T) {
 		{input: asPowerShell(composed + "\r\n"), right: spellings[:1]},
 	} {
 		name := fmt.Sprint("password", i)
-		out := s.pipe(t, c.input, "user", "add", name, "--password-stdin")
+		out := s.Pipe(t, c.input, "user", "add", name, "--password-stdin")
 		equal(t, strings.Contains(out, "ends with a space"), strings.HasSuffix(c.right[0], " "))
 		for _, password := range c.right {
 			s.logsIn(t, name, password)
@@ -159,15 +159,15 @@ func (s *site) testKeys(t *testing.T) {
 	line := strings.TrimSpace(read(t, key+".pub"))
 	kind, data := strings.Fields(line)[0], strings.Fields(line)[1]
 	fingerprint := ssh.FingerprintSHA256(signerOf(t, key).PublicKey())
-	s.dfs(t, "user", "add", "keyed", "--key", rsa+".pub")
+	s.Do(t, "user", "add", "keyed", "--key", rsa+".pub")
 	has(t, s.openSSH(t, "Keyed", rsa, "pwd"), "directory: /keyed\n")
 	s.dav(t, harness.User{Name: "keyed"}).want(t, 401, "GET /?list", "")
 	for _, pasted := range []string{line, "\ufeff" + line + "\r\n", "\n  " + line + " \n\n", asPowerShell(line + "\r\n"),
 		"# mine\n" + kind + "\t" + data, kind + "\u00a0" + data, "restrict " + line, line + "\n" + line, line + " \x1b[2J"} {
-		listed := s.pipe(t, pasted, "user", "key", "add", "keyed", "-")
+		listed := s.Pipe(t, pasted, "user", "key", "add", "keyed", "-")
 		equal(t, strings.Count(listed, fingerprint), 1)
 		lacks(t, listed, "\x1b")
-		lacks(t, s.dfs(t, "user", "key", "rm", "keyed", fingerprint), fingerprint)
+		lacks(t, s.Pipe(t, "", "user", "key", "rm", "keyed", fingerprint), fingerprint)
 	}
 
 	before := s.state(t)
@@ -175,7 +175,7 @@ func (s *site) testKeys(t *testing.T) {
 	s.secret(strings.Split(private, "\n")[4])
 	for pasted, want := range map[string]string{"": "no entry", private: "private key", data: "not a public key",
 		kind + " " + data[:30] + "\n" + data[30:]: "on one line", line + "\nnonsense": "line 2",
-		`from="127.0.0.1" ` + line: "cannot enforce", run(t, "", "ssh-keygen", "-e", "-f", key): "ssh-keygen -i"} {
+		`from="127.0.0.1" ` + line: "cannot enforce", run(t, "ssh-keygen", "-e", "-f", key): "ssh-keygen -i"} {
 		s.refused(t, want, pasted, "user", "key", "add", "keyed", "-")
 		s.refused(t, want, pasted, "user", "add", "keyless", "--key", "-")
 	}
@@ -183,7 +183,7 @@ func (s *site) testKeys(t *testing.T) {
 	s.refused(t, "has no key", "", "user", "key", "rm", "keyed", fingerprint)
 	equal(t, s.state(t), before)
 
-	has(t, s.dfs(t, "user", "key", "add", "keyed", line), "jörg@my laptop")
+	has(t, s.Pipe(t, "", "user", "key", "add", "keyed", line), "jörg@my laptop")
 	has(t, s.openSSH(t, "keyed", key, "ls /"), account.Shared)
 	if _, err := dialSSH(t, s.share, "ben", ssh.PublicKeys(signerOf(t, key))); err == nil {
 		t.Error("one account's key logs in to another")

@@ -65,7 +65,7 @@ func (s *site) testFileNames(t *testing.T) {
 	}
 	dir := t.TempDir()
 	must(t, os.WriteFile(dir+"/odd.zip", []byte(archive), 0o600))
-	run(t, "", "env", "LC_ALL=C.UTF-8", "unzip", "-q", dir+"/odd.zip", "-d", dir)
+	run(t, "env", "LC_ALL=C.UTF-8", "unzip", "-q", dir+"/odd.zip", "-d", dir)
 	unpacked, err := filepath.Glob(dir + "/odd/*/*")
 	must(t, err)
 	var contents []string
@@ -112,7 +112,7 @@ func (s *site) testHistory(t *testing.T) {
 	snapshots := 0
 	snapshot := func() {
 		snapshots++
-		s.dfs(t, "snapshot", "create", fmt.Sprint("history-", snapshots))
+		s.Do(t, "snapshot", "create", fmt.Sprint("history-", snapshots))
 	}
 	w.want(t, 201, "PUT "+letter, "one", "X-OC-Mtime: 1000")
 	w.want(t, 201, "PUT /historian/"+gone, "early")

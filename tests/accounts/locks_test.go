@@ -43,7 +43,7 @@ func (s *site) testPrivateNames(t *testing.T) {
 	s.write(t, u, "/discreet/folders/file", "text")
 	s.write(t, s.ben, "/ben/own", "text")
 	s.dav(t, u).want(t, 201, "LOCK /discreet/claimed", lockBody)
-	s.dfs(t, "snapshot", "create", "names")
+	s.Do(t, "snapshot", "create", "names")
 	must(t, s.as(s.ben, func() error { return os.Symlink("/discreet", "/ben/door") }))
 	dav, files := s.dav(t, s.ben), s.sftp(t, s.ben)
 	for _, dir := range []string{"/discreet/", "/ben/door/", "/.dfs/snapshots/names/discreet/"} {

@@ -62,19 +62,19 @@ func (s *site) testEndedLogins(t *testing.T) {
 		change                  func(logins)
 		keepsPassword, keepsKey bool
 	}{
-		{name: "removed", change: func(l logins) { s.dfs(t, "user", "rm", l.user.Name) }},
+		{name: "removed", change: func(l logins) { s.Do(t, "user", "rm", l.user.Name) }},
 		{name: "reset", keepsKey: true, change: func(l logins) {
-			s.pipe(t, changed, "user", "passwd", l.user.Name, "--password-stdin")
+			s.Pipe(t, changed, "user", "passwd", l.user.Name, "--password-stdin")
 		}},
 		{name: "self-served", keepsKey: true, change: func(l logins) {
 			form := url.Values{"old": {l.user.Password}, "new": {changed}}.Encode()
 			l.browser.want(t, 204, "POST /.dfs/password", form, formType)
 		}},
 		{name: "key-added", keepsPassword: true, keepsKey: true, change: func(l logins) {
-			s.dfs(t, "user", "key", "add", l.user.Name, second+".pub")
+			s.Do(t, "user", "key", "add", l.user.Name, second+".pub")
 		}},
 		{name: "key-removed", keepsPassword: true, change: func(l logins) {
-			s.dfs(t, "user", "key", "rm", l.user.Name, "first")
+			s.Do(t, "user", "key", "rm", l.user.Name, "first")
 		}},
 	} {
 		t.Log("the account", c.name)

@@ -5,24 +5,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
 // TestOneProtocol covers dfs serve sftp --accounts. tests/browser runs on dfs serve webdav --accounts.
 func TestOneProtocol(t *testing.T) {
 	t.Parallel()
-	s := &site{Cluster: harness.Start(t, harness.Options{Nodes: 1})}
+	s := &site{Cluster: testcluster.Start(t, testcluster.Options{Nodes: 1, Plain: true, NoPool: true})}
 	anna := s.add(t, "anna")
-	s.share = &harness.Share{SFTP: harness.FreeAddress(t), State: t.TempDir()}
-	log := filepath.Join(s.share.State, "log")
-	process := harness.StartProcess(t, log, harness.Binary(t), "serve", "sftp", "--accounts", "--listen", s.share.SFTP,
-		"--host-key", filepath.Join(s.share.State, "sftp_host_key"), "--cluster", s.Addresses())
-	t.Cleanup(func() { process.Stop() })
-	harness.Eventually(t, time.Minute, "the share's start", func() bool {
-		return strings.Contains(harness.Tail(log, 20), "serving")
-	})
+	s.share = &harness.Share{State: t.TempDir()}
+	hostKey := filepath.Join(s.share.State, "sftp_host_key")
+	s.share.SFTP = s.Serve(t, "sftp", "--accounts", "--host-key", hostKey, "--cluster", s.Addresses()).Address
 	session := s.sftp(t, anna)
 	must(t, session.put("/anna/file", "text", os.O_CREATE))
 	text, err := session.get("/anna/file")

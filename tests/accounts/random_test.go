@@ -68,7 +68,7 @@ func TestRandomRequests(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	dora := s.add(t, "dora")
-	s.dfs(t, "mkdir", "-p", outside+"/canary999999")
+	s.Do(t, "mkdir", "-p", outside+"/canary999999")
 	first := tier.Seed(t)
 	total := outcomes{granted: map[string]int{}, refused: map[string]int{}}
 	for i := range soak.Rounds(1+fixedRounds, 1) {
@@ -80,7 +80,7 @@ func TestRandomRequests(t *testing.T) {
 			return
 		}
 	}
-	s.dfs(t, "fsck")
+	s.Do(t, "fsck")
 	total.check(t)
 }
 
@@ -161,7 +161,7 @@ func (r *round) clear(t *testing.T) {
 			must(t, os.RemoveAll(r.homes.Path(name)))
 		}
 	}
-	r.dfs(t, append([]string{"snapshot", "rm"}, r.snapshots...)...)
+	r.Do(t, append([]string{"snapshot", "rm"}, r.snapshots...)...)
 	r.share.Start(t)
 }
 
@@ -192,7 +192,7 @@ func (r *round) run(t *testing.T, total outcomes) {
 
 func (r *round) takeSnapshot(t *testing.T) {
 	name := fmt.Sprint("s", len(r.snapshots))
-	r.dfs(t, "snapshot", "create", name)
+	r.Do(t, "snapshot", "create", name)
 	r.snapshots = append(r.snapshots, name)
 	for _, file := range r.live.knowablePaths() {
 		r.past = append(r.past, path.Join("/.dfs/snapshots", name, file))

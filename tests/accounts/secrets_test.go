@@ -18,7 +18,7 @@ var storedSecret = regexp.MustCompile(`"(?:hash|salt|secret)":"([A-Za-z0-9+/=]{3
 
 // storedSecrets returns the hashes, salts and signing keys in a node's files.
 func storedSecrets(t *testing.T, n *harness.Node) (secrets []string) {
-	out := run(t, "", "grep", "--recursive", "--text", "--only-matching", "--no-filename", "--extended-regexp",
+	out := run(t, "grep", "--recursive", "--text", "--only-matching", "--no-filename", "--extended-regexp",
 		strings.Replace(storedSecret.String(), "?:", "", 1), filepath.Join(n.Data, "raft"))
 	has(t, out, `"hash"`)
 	for _, match := range storedSecret.FindAllStringSubmatch(out, -1) {
@@ -48,8 +48,8 @@ func (s *site) testSecrets(t *testing.T) {
 		lacks(t, texts[command], "usage:")
 	}
 	report := filepath.Join(t.TempDir(), "report.tar.gz")
-	s.dfs(t, "debug", "--output", report, "--log", s.Dir)
-	texts["debug"] = run(t, "", "tar", "--extract", "--to-stdout", "--file", report)
+	s.Do(t, "debug", "--output", report, "--log", s.Dir)
+	texts["debug"] = run(t, "tar", "--extract", "--to-stdout", "--file", report)
 	has(t, texts["debug"], "login failed")
 	logs, err := filepath.Glob(s.Dir + "/*.log")
 	must(t, err)

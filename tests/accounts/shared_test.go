@@ -58,7 +58,7 @@ func makeTree(dir string) error {
 func (s *site) testCreatedInShared(t *testing.T) {
 	local, key := t.TempDir()+"/tree", newKey(t, "ed25519", "for uploads")
 	must(t, makeTree(local))
-	s.dfs(t, "user", "key", "add", "anna", key+".pub")
+	s.Do(t, "user", "key", "add", "anna", key+".pub")
 	s.openSSH(t, "anna", key, "cd /shared", "put "+local+"/private plain", "put -p "+local+"/sticky/read-only preserved",
 		"put -r "+local+" recursive", "put -rp "+local+" both", "put -r "+local+" changed", "chmod 400 changed/private",
 		fmt.Sprint("chgrp ", s.anna.UID, " changed/private"), "chmod 1500 changed/sticky", "chmod 700 changed")
@@ -94,8 +94,8 @@ func (s *site) testBroughtToShared(t *testing.T, u harness.User) {
 				return cmp.Or(makeTree(from), os.WriteFile(from+"/acl", nil, 0o600),
 					os.Symlink(home+"/target", from+"/link"), os.WriteFile(from+"-file", nil, 0o400))
 			}))
-			run(t, "", "setfacl", "-m", fmt.Sprintf("u:%d:r,g::-", s.ben.UID), s.homes.Path(from, "acl"))
-			run(t, "", "setfacl", "-d", "-m", "g::-", s.homes.Path(from))
+			run(t, "setfacl", "-m", fmt.Sprintf("u:%d:r,g::-", s.ben.UID), s.homes.Path(from, "acl"))
+			run(t, "setfacl", "-d", "-m", "g::-", s.homes.Path(from))
 			must(t, cmp.Or(bring(from, to), bring(from+"-file", to+"-file")))
 			s.write(t, u, to+"/later", "from a mount")
 			s.benChanges(t, to)
@@ -161,7 +161,7 @@ func (s *site) testWholeFolders(t *testing.T) {
 		home := "/" + u.Name
 		s.write(t, u, home+"/dir/file", "private")
 		s.write(t, u, "/shared/whole/file", "common")
-		s.dfs(t, "quota", "set", account.Home("shared/whole"), "--size", "10M")
+		s.Do(t, "quota", "set", account.Home("shared/whole"), "--size", "10M")
 		before := s.contents(t, u.Name, "shared")
 		dav, files := s.dav(t, u), s.sftp(t, u)
 		for whole, other := range map[string]string{home: "/shared/whole", "/shared": home + "/dir"} {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"dfs/internal/base/parse"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -103,7 +104,7 @@ func (c *session) get(name string) (string, error) {
 func newKey(t *testing.T, kind, comment string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
-	run(t, "", "ssh-keygen", "-q", "-t", kind, "-N", "", "-C", comment, "-f", file)
+	run(t, "ssh-keygen", "-q", "-t", kind, "-N", "", "-C", comment, "-f", file)
 	return file
 }
 
@@ -118,7 +119,9 @@ func signerOf(t *testing.T, file string) ssh.Signer {
 func (s *site) openSSH(t *testing.T, name, key string, commands ...string) string {
 	t.Helper()
 	host, port := parse.HostPort(s.share.SFTP)
-	return run(t, strings.Join(commands, "\n"), "sftp", "-F", os.DevNull, "-oPort="+port, "-oIdentityFile="+key,
-		"-oIdentitiesOnly=yes", "-oIdentityAgent=none", "-oLogLevel=ERROR", "-oStrictHostKeyChecking=accept-new",
-		"-oUserKnownHostsFile="+s.Dir+"/known_hosts", "-b-", name+"@"+host)
+	out, err := testcluster.TryProgram(t, strings.Join(commands, "\n"), "sftp", "-F", os.DevNull, "-oPort="+port,
+		"-oIdentityFile="+key, "-oIdentitiesOnly=yes", "-oIdentityAgent=none", "-oLogLevel=ERROR",
+		"-oStrictHostKeyChecking=accept-new", "-oUserKnownHostsFile="+s.Dir+"/known_hosts", "-b-", name+"@"+host)
+	must(t, err)
+	return out
 }

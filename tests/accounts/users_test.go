@@ -1,7 +1,6 @@
 package accounts
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -23,12 +23,11 @@ func (s *site) refusesAdd(t *testing.T, want, name string, flags ...string) {
 // state is what a refused command must leave as it is.
 func (s *site) state(t *testing.T) string {
 	t.Helper()
-	var users []struct {
+	users := testcluster.Query[[]struct {
 		Name string
 		UID  int
 		Keys []account.Key
-	}
-	must(t, json.Unmarshal([]byte(s.dfs(t, "user", "ls", "--json")), &users))
+	}](t, s.Cluster, "user", "ls")
 	return fmt.Sprint(users, s.names(t, "/"))
 }
 
@@ -83,8 +82,8 @@ func (s *site) testUIDs(t *testing.T) {
 
 	gone := s.add(t, "gone")
 	s.dav(t, gone).want(t, 201, "PUT /gone/file", "of the first")
-	s.dfs(t, "snapshot", "create", "uids")
-	s.dfs(t, "user", "rm", "GONE")
+	s.Do(t, "snapshot", "create", "uids")
+	s.Do(t, "user", "rm", "GONE")
 	s.holds(t, "gone/file", "of the first")
 	s.refusesAdd(t, "--adopt", "gone")
 	must(t, os.RemoveAll(s.homes.Path("gone")))
@@ -104,24 +103,24 @@ func (s *site) testUIDs(t *testing.T) {
 func TestAdoption(t *testing.T) {
 	machine.Need(t, machine.FUSE, machine.Program("setfacl"), machine.Program("getfacl"))
 	t.Parallel()
-	old := &site{Cluster: harness.Start(t, harness.Options{TLS: true, Nodes: 1})}
+	old := &site{Cluster: testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})}
 	root := old.Mount()
 	shared := root.Path(account.Home(account.Shared))
 	must(t, os.MkdirAll(shared, 0o700))
-	run(t, "", "chown", "5:6", root.Path(account.Root), shared)
-	run(t, "", "chmod", "1755", root.Path(account.Root))
-	run(t, "", "chmod", "750", shared)
-	run(t, "", "setfacl", "-d", "-m", "o::rwx,u:5:rwx", root.Path(account.Root))
-	has(t, old.pipe(t, anyPassword, "user", "add", "first", "--password-stdin"), "warning: "+account.Home(account.Shared))
+	run(t, "chown", "5:6", root.Path(account.Root), shared)
+	run(t, "chmod", "1755", root.Path(account.Root))
+	run(t, "chmod", "750", shared)
+	run(t, "setfacl", "-d", "-m", "o::rwx,u:5:rwx", root.Path(account.Root))
+	has(t, old.Pipe(t, anyPassword, "user", "add", "first", "--password-stdin"), "warning: "+account.Home(account.Shared))
 	anna, ben := old.add(t, "anna", "--quota", "8M"), old.add(t, "ben", "--uid", "1000")
 	old.share = old.Share(t)
 	old.dav(t, anna).want(t, 201, "PUT /anna/diary", "dear diary")
 	backup := filepath.Join(t.TempDir(), "backup")
-	old.dfs(t, "backup", backup)
+	old.Do(t, "backup", backup)
 
-	s := &site{Cluster: harness.Start(t, harness.Options{TLS: true, Nodes: 1})}
-	has(t, s.dfs(t, "restore", backup), "dfs user add")
-	equal(t, strings.TrimSpace(s.dfs(t, "user", "ls", "--json")), "[]")
+	s := &site{Cluster: testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})}
+	has(t, s.Pipe(t, "", "restore", backup), "dfs user add")
+	equal(t, strings.TrimSpace(s.Do(t, "user", "ls", "--json")), "[]")
 	s.refusesAdd(t, "--adopt", "anna")
 	s.refusesAdd(t, "belongs to uid", "anna", "--adopt", "--uid", "1234")
 	newcomer := s.add(t, "newcomer")
@@ -137,5 +136,5 @@ func TestAdoption(t *testing.T) {
 	s.dav(t, newcomer).want(t, 403, "GET /anna/diary", "")
 	equal(t, permissions(t, s.homes.Dir), "5:6 1755")
 	equal(t, permissions(t, s.homes.Path(account.Shared)), "5:6 750")
-	equal(t, run(t, "", "getfacl", "--skip-base", s.homes.Path("newcomer")), "")
+	equal(t, run(t, "getfacl", "--skip-base", s.homes.Path("newcomer")), "")
 }

@@ -1,7 +1,6 @@
 package accounts
 
 import (
-	"archive/zip"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -111,23 +110,4 @@ func (w *web) want(t *testing.T, status int, request, body string, headers ...st
 		t.Fatalf("%q %q as %q: got %d, want %d: %.300s", request, headers, w.user.Name, r.StatusCode, status, r.body)
 	}
 	return r
-}
-
-// unzip returns the content of each entry.
-func unzip(t *testing.T, archive string) map[string]string {
-	t.Helper()
-	r, err := zip.NewReader(strings.NewReader(archive), int64(len(archive)))
-	must(t, err)
-	files := map[string]string{}
-	for _, f := range r.File {
-		content, err := f.Open()
-		must(t, err)
-		data, err := io.ReadAll(content)
-		must(t, err)
-		if _, exists := files[f.Name]; exists {
-			t.Errorf("the zip has the name %q twice", f.Name)
-		}
-		files[f.Name] = string(data)
-	}
-	return files
 }

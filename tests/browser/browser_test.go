@@ -1,11 +1,7 @@
 package browser
 
 import (
-	"archive/zip"
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -15,6 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -86,13 +83,7 @@ func testLogin(u user) {
 	u.in("/")
 	u.sees("anna", "shared")
 	u.inspect("root")
-
-	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/)[0])`
-	light := chromium.Evaluate[int](u.Browser, brightness)
-	u.Emulate(desktop, "dark")
-	if dark := chromium.Evaluate[int](u.Browser, brightness); light < 200 || dark > 50 {
-		u.T.Errorf("the background's brightness is %d when light and %d when dark", light, dark)
-	}
+	u.CheckDarkScheme(desktop)
 
 	u.press("anna")
 	u.Await("#blank", "This folder is empty")
@@ -156,19 +147,7 @@ func testMoveAndZip(u user) {
 	u.visit("/anna/move/from")
 	downloads := u.SaveDownloads()
 	u.press("More", "Download zip")
-	content := u.downloaded(downloads, "from.zip")
-	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
-	must(t, err)
-	zipped := map[string]string{}
-	for _, file := range archive.File {
-		r, err := file.Open()
-		must(t, err)
-		text, err := io.ReadAll(r)
-		must(t, err)
-		if !file.FileInfo().IsDir() {
-			zipped[strings.TrimPrefix(file.Name, "from/")] = string(text)
-		}
-	}
+	zipped := u.zipped(downloads, "from")
 	if want := map[string]string{"a.txt": "first", "inner/b #1.txt": "second"}; !maps.Equal(zipped, want) {
 		t.Errorf("the zip has %q, want %q", zipped, want)
 	}
@@ -287,7 +266,7 @@ func testLongFolder(u user) {
 
 func testPrefix(u user) {
 	u.write(u.T, "anna/prefix/a b/c.txt", "below a prefix")
-	u.Run("snapshot", "create", "prefix")
+	u.Do(u.T, "snapshot", "create", "prefix")
 	base := "https://" + u.serve(u.T, "--prefix", "/my files/dav") + "/my%20files/dav"
 	u.Open(base + "/anna/prefix/a%20b/c.txt")
 	u.logIn("anna", password)
@@ -321,7 +300,7 @@ func testPassword(u user) {
 	u.write(u.T, "cleo/diary.txt", "private")
 	u.become("cleo")
 	u.Await("#quota", "1 GiB free of 1 GiB") // not 1024 MiB
-	u.dfs(u.T, "", "quota", "set", "/home/cleo", "--size", "900T", "--config", u.Config)
+	u.Do(u.T, "quota", "set", "/home/cleo", "--size", "900T")
 	u.Navigate("refresh")
 	u.Await("#quota", "of 900 TiB used; the server has")
 	u.inspect("large-quota")
@@ -348,7 +327,7 @@ func testPassword(u user) {
 	u.in("/")
 
 	u.visit("/cleo")
-	u.dfs(u.T, password+"\n", "user", "passwd", "cleo", "--password-stdin", "--config", u.Config)
+	u.Pipe(u.T, password+"\n", "user", "passwd", "cleo", "--password-stdin")
 	u.await(`await fetch("?list").then((reply) => reply.status === 401)`)
 	u.Choose(local(u.T, "late.txt", "late"))
 	u.Await("#login", "Your login has ended")
@@ -361,8 +340,7 @@ func testPassword(u user) {
 
 // busiestNode returns the node to which a thin client has written the most.
 func (s *site) busiestNode(t *testing.T) *harness.Node {
-	var status admin.UpgradeStatus
-	must(t, json.Unmarshal([]byte(s.Run("upgrade", "status", "--json")), &status))
+	status := testcluster.Query[admin.UpgradeStatus](t, s.Cluster, "upgrade", "status")
 	if len(status.ThinClients) == 0 {
 		t.Fatal("no node lists the share")
 	}
@@ -388,7 +366,7 @@ func testFailoverAndRestore(u user) {
 	u.press("Actions for draft.txt", "Rename")
 	u.enter("New name", "letter.txt"+chromium.Enter)
 	u.sees("letter.txt", "scan.bin")
-	u.Run("snapshot", "create", "letters")
+	u.Do(u.T, "snapshot", "create", "letters")
 
 	node := u.busiestNode(t)
 	release := u.relay.holdUpload(t, func() { u.Choose(local(t, "film.bin", large)) })

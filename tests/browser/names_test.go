@@ -44,7 +44,7 @@ func testHostileNames(u user) {
 	for name := range shown {
 		u.write(t, "anna/hostile/"+name+"/"+name+".txt", "in "+shown[name])
 	}
-	u.Run("snapshot", "create", "hostile")
+	u.Do(u.T, "snapshot", "create", "hostile")
 	u.visit("/anna/hostile")
 	u.inspect("hostile")
 	for _, name := range slices.Sorted(maps.Keys(shown)) {

@@ -1,11 +1,9 @@
 package browser
 
 import (
-	"archive/zip"
-	"bytes"
 	"fmt"
+	"maps"
 	"os"
-	"path"
 	"slices"
 	"strings"
 
@@ -34,17 +32,7 @@ func testSelectByMouse(u user) {
 
 	downloads := u.SaveDownloads()
 	u.press("Download zip")
-	content := u.downloaded(downloads, "mouse.zip")
-	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
-	must(t, err)
-	var zipped []string
-	for _, file := range archive.File {
-		if !file.FileInfo().IsDir() {
-			zipped = append(zipped, path.Base(file.Name))
-		}
-	}
-	slices.Sort(zipped)
-	equal(t, strings.Join(zipped, "/"), "a.txt/c.txt/d #1.txt")
+	equal(t, strings.Join(slices.Sorted(maps.Keys(u.zipped(downloads, "mouse"))), ", "), "a.txt, c.txt, d #1.txt")
 
 	u.press("Move", "to", "Move here")
 	u.Await("#notice", "Moved 2 files to “to”. “c.txt” was not moved. This name is taken")

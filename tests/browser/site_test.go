@@ -5,7 +5,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -27,9 +28,11 @@ const (
 	relayBufferBytes = 256 << 10 // the kernel would let a socket's buffer grow until it holds a whole upload
 )
 
+var must = expect.NoError
+
 // site is a cluster with accounts, a mount that shows what is really stored, and a share behind a relay.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	mount  *harness.Mount
 	config string // of the role share
 	relay  *relay
@@ -38,56 +41,31 @@ type site struct {
 }
 
 func newSiteWithoutShare(t *testing.T) *site {
-	c := harness.Start(t, harness.Options{TLS: true})
-	s := &site{Cluster: c, mount: c.Mount(), config: filepath.Join(c.Dir, "share"), uids: map[string]int{}}
+	c := testcluster.Start(t, testcluster.Options{NoPool: true})
+	s := &site{Cluster: c, mount: c.Mount(), uids: map[string]int{}}
 	s.addUser(t, "anna", "2G")
 	return s
 }
 
 func newSite(t *testing.T) *site {
 	s := newSiteWithoutShare(t)
-	token := strings.TrimSpace(s.Run("token", "create", "--role", "share"))
-	s.dfs(t, "", "login", token, "--name", "share", "--config", s.config)
+	s.config = s.Login(t, "share", "--role", "share")
 	s.relay = startRelay(t, s.serve(t))
 	s.url = "https://" + s.relay.Addr().String()
 	return s
 }
 
-func (s *site) dfs(t *testing.T, input string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(harness.Binary(t), args...)
-	cmd.Stdin = strings.NewReader(input)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("dfs %v: %v\n%s", args, err, out)
-	}
-}
-
 func (s *site) addUser(t *testing.T, name, quota string) {
 	t.Helper()
 	s.uids[name] = 2000 + len(s.uids)
-	s.dfs(t, password+"\n", "user", "add", name, "--uid", strconv.Itoa(s.uids[name]), "--quota", quota,
-		"--password-stdin", "--config", s.Config)
+	s.AddUser(t, name, password, "--uid", strconv.Itoa(s.uids[name]), "--quota", quota)
 }
 
 // serve starts a share, and returns its address.
 func (s *site) serve(t *testing.T, flags ...string) string {
-	addr, dir := harness.FreeAddress(t), t.TempDir()
-	log := filepath.Join(dir, "log")
-	args := []string{"serve", "webdav", "--accounts", "--listen", addr, "--state", dir, "--config", s.config}
-	process := harness.StartProcess(t, log, harness.Binary(t), append(args, flags...)...)
-	t.Cleanup(func() {
-		process.Kill()
-		if tier.Unsuccessful(t) {
-			t.Logf("the share's log:\n%s", harness.Tail(log, 20))
-		}
-	})
-	harness.Eventually(t, patience, "the share's start", func() bool {
-		if process.Exited() {
-			t.FailNow()
-		}
-		return strings.Contains(harness.Tail(log, 20), "serving")
-	})
-	return addr
+	share := s.Serve(t, append([]string{"webdav", "--accounts", "--state", t.TempDir(), "--config", s.config}, flags...)...)
+	t.Cleanup(share.Kill) // a clean end would wait for the browser's connections
+	return share.Address
 }
 
 // path returns where the mount shows a path of the share.
@@ -110,21 +88,13 @@ func (s *site) write(t *testing.T, name, content string) {
 // holds checks a file's content on the mount.
 func (s *site) holds(t *testing.T, name, want string) {
 	t.Helper()
-	if got, err := os.ReadFile(s.path(name)); err != nil || string(got) != want {
-		t.Errorf("%q has %d bytes, %.40q, instead of %d, %.40q: %v", name, len(got), got, len(want), want, err)
-	}
+	expect.Content(t, s.path(name), want)
 }
 
 // lists checks all names in a directory on the mount.
 func (s *site) lists(t *testing.T, dir string, want ...string) {
 	t.Helper()
-	entries, err := os.ReadDir(s.path(dir))
-	must(t, err)
-	var names []string
-	for _, entry := range entries {
-		names = append(names, entry.Name())
-	}
-	equal(t, strings.Join(names, "/"), strings.Join(want, "/"))
+	expect.Names(t, s.path(dir), want...)
 }
 
 // relay passes a browser's connections to a share. It can hold an upload back, and break it.
@@ -221,13 +191,6 @@ func local(t *testing.T, name, content string) string {
 	path := filepath.Join(t.TempDir(), name)
 	must(t, os.WriteFile(path, []byte(content), 0o644))
 	return path
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func equal[T comparable](t *testing.T, got, want T) {

@@ -88,7 +88,7 @@ func testPhotosInTheTrash(u user) {
 		u.write(t, "finn/"+name, landscape(t, i))
 	}
 	u.mount.Sync()
-	u.Run("snapshot", "create", "photos")
+	u.Do(u.T, "snapshot", "create", "photos")
 	u.become("finn")
 	u.press("Select Album", "Select all", "Delete", "Delete")
 	u.Await("#notice", "Deleted")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/expect"
 )
 
 const desktop, phone = 1000, 360
@@ -116,6 +117,18 @@ func (u user) downloaded(dir, name string) (content []byte) {
 		return len(content) > 0
 	})
 	return content
+}
+
+// zipped waits for the download of a folder's zip, and returns the content of each file, by its path in the folder.
+func (u user) zipped(dir, folder string) map[string]string {
+	u.T.Helper()
+	files := map[string]string{}
+	for name, content := range expect.Unzip(u.T, string(u.downloaded(dir, folder+".zip"))) {
+		if !strings.HasSuffix(name, "/") {
+			files[strings.TrimPrefix(name, folder+"/")] = content
+		}
+	}
+	return files
 }
 
 // checkErrors fails the test if the page has raised an exception or broken its policy.

@@ -22,6 +22,7 @@ import (
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -64,14 +65,10 @@ func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) 
 		Nodes    []struct{ PID int }
 	}
 	content, err := os.ReadFile(filepath.Join(data, "dev.json"))
-	if err := errors.Join(err, json.Unmarshal(content, &state)); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, errors.Join(err, json.Unmarshal(content, &state)))
 	t.Cleanup(func() { _ = syscall.Kill(state.MountPID, syscall.SIGKILL) }) // without nodes, its clean end is slow
 	return printed[1], func(node int) {
-		if err := syscall.Kill(state.Nodes[node].PID, syscall.SIGKILL); err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, syscall.Kill(state.Nodes[node].PID, syscall.SIGKILL))
 	}
 }
 
@@ -92,13 +89,7 @@ func testDevCluster(b chromium.Browser) {
 		t.Errorf("a monitor sees the data directory:\n%s", text)
 	}
 	b.Inspect("healthy")
-
-	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/)[0])`
-	light := chromium.Evaluate[int](b, brightness)
-	b.Emulate(desktop, "dark")
-	if dark := chromium.Evaluate[int](b, brightness); light < 200 || dark > 50 {
-		t.Errorf("the background's brightness is %d when light and %d when dark", light, dark)
-	}
+	b.CheckDarkScheme(desktop)
 
 	kill(0)
 	b.Await("#verdict", "Degraded", "node a does not answer", "Next:")
@@ -162,14 +153,19 @@ func (hostile) Snapshots(context.Context) ([]admin.Snapshot, error) {
 	return []admin.Snapshot{{Name: nasty("snapshot"), Time: time.Now(), UsedBytes: 5 << 30}}, nil
 }
 
+// serveAs serves a console to a user with this role.
+func serveAs(role pki.Role, c http.Handler) *httptest.Server {
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
+	}))
+}
+
 // testHostileText views the page as an admin, and below a prefix as dfs console serves it.
 func testHostileText(b chromium.Browser) {
 	var events console.Events
 	events.Tee(slog.New(slog.DiscardHandler)).Error(nasty("message"), "file", nasty("/file"))
-	c := http.StripPrefix("/prefix", console.New(b.T.Context(), nasty("self"), hostile{}, &events))
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleAdmin)))
-	}))
+	c := console.New(b.T.Context(), nasty("self"), hostile{}, &events)
+	server := serveAs(pki.RoleAdmin, http.StripPrefix("/prefix", c))
 	defer server.Close()
 	b.Emulate(desktop, "light")
 	b.Open(server.URL + "/prefix/")

@@ -25,6 +25,7 @@ import (
 	"dfs/internal/observe/notify"
 	"dfs/internal/observe/web"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -35,14 +36,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func expectWords(t *testing.T, text string, words ...string) {
-	t.Helper()
-	for _, word := range words {
-		if !strings.Contains(text, word) {
-			t.Errorf("no %q in:\n%s", word, text)
-		}
-	}
-}
+var expectWords = expect.Contains
 
 // onNode runs a command with a node's configuration, and returns all output, whatever the exit code.
 func onNode(t *testing.T, n *harness.Node, args ...string) string {
@@ -153,13 +147,9 @@ func testLockedCluster(b chromium.Browser) {
 // checkNoKeyIsShown searches all that an operator may pass on to others.
 func checkNoKeyIsShown(t *testing.T, n *harness.Node, port, debug string) {
 	recovery, _, err := vault.NewRecoveryKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	pasted, archive := filepath.Join(t.TempDir(), "pasted.log"), filepath.Join(t.TempDir(), "report.tar.gz")
-	if err := os.WriteFile(pasted, []byte("typed by mistake: "+recovery[:40]+"\n"+recovery[40:]), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.WriteFile(pasted, []byte("typed by mistake: "+recovery[:40]+"\n"+recovery[40:]), 0o600))
 	onNode(t, n, "debug", "--output", archive, "--log", n.Log, "--log", pasted)
 	shown := map[string]string{
 		"the archive":      string(must(exec.Command("tar", "-xzOf", archive).Output())),

@@ -2,8 +2,6 @@ package console
 
 import (
 	"context"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/observe/console"
-	"dfs/internal/observe/web"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/chromium"
 )
@@ -58,9 +55,7 @@ func (p convertingPool) Status(ctx context.Context) (*admin.Status, error) {
 
 func testParity(b chromium.Browser) {
 	c := console.New(b.T.Context(), "a", convertingPool{}, new(console.Events))
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), pki.RoleMonitor)))
-	}))
+	server := serveAs(pki.RoleMonitor, c)
 	defer server.Close()
 	b.Emulate(desktop, "light")
 	b.Open(server.URL)
@@ -73,9 +68,7 @@ func testPool(b chromium.Browser) {
 	testParity(b)
 	c := console.New(b.T.Context(), "a", damagedPool{}, new(console.Events))
 	for _, role := range []pki.Role{pki.RoleMonitor, pki.RoleAdmin} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			c.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
-		}))
+		server := serveAs(role, c)
 		b.Emulate(desktop, "light")
 		b.Open(server.URL)
 		b.Await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")

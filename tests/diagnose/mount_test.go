@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -20,12 +21,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 const patience = time.Minute
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func wantMatches(t *testing.T, text string, patterns ...string) {
 	t.Helper()

@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -52,9 +54,7 @@ func TestDashboardQueriesParse(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "rules.yml")
-	if err := os.WriteFile(file, []byte(rules), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.WriteFile(t, file, rules)
 	promtool(t, "", "check", "rules", file)
 }
 
@@ -87,11 +87,7 @@ func await(t *testing.T, client *http.Client, url, pattern string) (body string)
 
 func succeed(t *testing.T, args ...string) string {
 	t.Helper()
-	out, code := dfs(t, args...)
-	if code != 0 {
-		t.Fatalf("dfs %v: exit code %d\n%s", args, code, out)
-	}
-	return out
+	return testcluster.RunProgram(t, harness.Binary(t), args...)
 }
 
 func TestScrapingANodeAndAMount(t *testing.T) {
@@ -106,9 +102,7 @@ func TestScrapingANodeAndAMount(t *testing.T) {
 	}
 	succeed(t, "init", "--config", in("a"), "--id", "a", "--data", in("data"), "--listen", harness.FreeAddress(t), "--no-start")
 	settings := string(must(os.ReadFile(in("a/dfs.yaml")))) + "  log-format: json\n  http: " + nodeAddr + "\n"
-	if err := os.WriteFile(in("a/dfs.yaml"), []byte(settings), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.WriteFile(t, in("a/dfs.yaml"), settings)
 	node := start("node", "server", "--config", in("a"))
 	await(t, http.DefaultClient, "http://"+nodeAddr+"/readyz", "^200 ok")
 	token := regexp.MustCompile(`dfs1[a-z2-7]+`).FindString(succeed(t, "token", "create", "--config", in("a"), "--role", "monitor", "--uses", "2"))
@@ -118,9 +112,7 @@ func TestScrapingANodeAndAMount(t *testing.T) {
 	mount := start("mount", "mount", "--config", in("a"), "-f", "-o", "lease=2s,log-format=json,http="+mountAddr, point)
 	t.Cleanup(func() { _ = exec.Command("fusermount3", "-uz", point).Run() }) // it fails if the mount has ended
 	await(t, http.DefaultClient, "http://"+mountAddr+"/readyz", "^200 ok")
-	if err := os.WriteFile(filepath.Join(point, "file"), make([]byte, 5000), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.WriteFile(filepath.Join(point, "file"), make([]byte, 5000), 0o644))
 
 	toNode, toMount := scraper(in("monitor"), "node.dfs.internal"), scraper(in("monitor"), "admin.dfs.internal")
 	promtool(t, await(t, toNode, "https://"+nodeAddr+"/metrics", `^200 .*\ndfs_certificate_expiry.*\ndfs_node_is_leader 1\n`), "check", "metrics")

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	dfsnode "dfs/internal/node"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
@@ -89,9 +90,7 @@ func (s *site) roles(t *testing.T) (leader, follower *node) {
 }
 
 func (s *site) write(t *testing.T, path string, bytes int) {
-	if err := s.files.WriteFile(path, make([]byte, bytes), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, s.files.WriteFile(path, make([]byte, bytes), 0o644))
 }
 
 // awaitStatus keeps the cluster busy until the output of dfs status satisfies done, and returns that output.

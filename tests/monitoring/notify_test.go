@@ -21,6 +21,15 @@ import (
 type inbox struct {
 	messages chan notify.Message
 	pings    atomic.Int64
+	url      string
+}
+
+func startInbox(t *testing.T) *inbox {
+	in := &inbox{messages: make(chan notify.Message, 1000)}
+	server := httptest.NewServer(in)
+	t.Cleanup(server.Close)
+	in.url = server.URL
+	return in
 }
 
 func (in *inbox) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -57,20 +66,18 @@ func (in *inbox) await(t *testing.T, text string) notify.Message {
 func TestNotifications(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	in := &inbox{messages: make(chan notify.Message, 1000)}
-	server := httptest.NewServer(in)
-	t.Cleanup(server.Close)
+	in := startInbox(t)
 	c := harness.Start(t, harness.Options{TLS: true})
 	c.Run("status", "--wait-healthy")
-	c.Run("notify", "add", "--after", "1s", server.URL+"/SECRET")
+	c.Run("notify", "add", "--after", "1s", in.url+"/SECRET")
 	c.Run("notify", "test")
 	in.await(t, "This is a test")
-	c.Run("notify", "add", "--after", "1s", "--heartbeat", server.URL+"/ping/SECRET")
+	c.Run("notify", "add", "--after", "1s", "--heartbeat", in.url+"/ping/SECRET")
 	harness.Eventually(t, patience, "a heartbeat", func() bool { return in.pings.Load() > 0 })
 
-	c.Run("notify", "add", "--after", "1s", "--heartbeat", server.URL+"/refused?key=SECRET")
+	c.Run("notify", "add", "--after", "1s", "--heartbeat", in.url+"/refused?key=SECRET")
 	_, advice, _ := strings.Cut(in.await(t, "403 Forbidden").Text, "dfs notify rm ")
-	checkSecrets(t, c, server.URL+"/SECRET")
+	checkSecrets(t, c, in.url+"/SECRET")
 	c.Run("notify", "rm", strings.Fields(advice)[0])
 
 	leader, followers := c.WaitLeader(), c.Followers()

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -14,6 +13,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -23,16 +23,15 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 // site is a cluster with a full mount.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	t *testing.T
 	m *harness.Mount
 }
 
-func newSite(t *testing.T, opt harness.Options) site {
+func newSite(t *testing.T, opt testcluster.Options) site {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	c := harness.Start(t, opt)
-	c.WaitReady()
+	c := testcluster.Start(t, opt)
 	return site{c, t, c.Mount()}
 }
 
@@ -56,7 +55,7 @@ func (s site) dfs(code int, pattern string, args ...string) {
 func (s site) limit(dir string, flags ...string) {
 	s.t.Helper()
 	s.want(nil, os.MkdirAll(s.m.Path(dir), 0o755))
-	s.Run(append([]string{"quota", "set", dir}, flags...)...)
+	s.Do(s.t, append([]string{"quota", "set", dir}, flags...)...)
 }
 
 func write(m *harness.Mount, name string, size int) error {
@@ -70,7 +69,7 @@ func write(m *harness.Mount, name string, size int) error {
 func (s site) counted() (list []admin.Quota) {
 	s.t.Helper()
 	harness.Eventually(s.t, time.Minute, "the count", func() bool {
-		s.want(nil, json.Unmarshal([]byte(s.Run("quota", "ls", "--json")), &list))
+		list = testcluster.Query[[]admin.Quota](s.t, s.Cluster, "quota", "ls")
 		return !slices.ContainsFunc(list, func(q admin.Quota) bool { return q.Counting })
 	})
 	return list

@@ -12,11 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
 func TestQuotas(t *testing.T) {
-	s := newSite(t, harness.Options{TLS: true, Pool: &harness.Pool{}})
+	s := newSite(t, testcluster.Options{Copies: 2})
 	mounts := []*harness.Mount{s.m, s.Mount(), s.Mount(), s.Mount("-o", "via")}
 	run := func(name string, f func(site)) { t.Run(name, func(t *testing.T) { f(site{s.Cluster, t, s.m}) }) }
 	run("refusals", site.refusals)
@@ -122,7 +123,7 @@ func (s site) nesting() {
 	s.want(nil, os.Rename(p("n/d/moved/d"), p("n/e")))
 	s.exact("/n")
 	s.want(nil, os.RemoveAll(p("n")))
-	if list := s.Run("quota", "ls"); strings.Contains(list, "/n") || strings.Contains(list, "inode") {
+	if list := s.Do(s.t, "quota", "ls"); strings.Contains(list, "/n") || strings.Contains(list, "inode") {
 		s.t.Errorf("the quota has outlived its directory:\n%s", list)
 	}
 }

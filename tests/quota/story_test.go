@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/quota"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
@@ -20,8 +21,7 @@ import (
 
 func TestUpgradeToQuotas(t *testing.T) {
 	tier.Long(t)
-	old := harness.Release02.Binary(t)
-	s := newSite(t, harness.Options{Prepare: func(c *harness.Cluster) { c.UseBinary(old) }})
+	s := newSite(t, testcluster.Options{Plain: true, NoPool: true, Release: harness.Release02})
 	oldThin := s.Mount("-o", "via")
 	s.want(nil, write(s.m, "q/old", mib))
 	s.want(nil, os.Chmod(s.m.Path("q"), 0o777)) // a thin client's root is squashed
@@ -49,14 +49,15 @@ func TestUpgradeToQuotas(t *testing.T) {
 	s.exact("/q")
 	s.want(nil, write(oldThin, "q/thin", 8192))
 	s.want(syscall.ENOSPC, write(oldThin, "q/thin", mib))
-	s.UseBinary(old)
+	s.UseBinary(harness.Release02.Binary(t))
 	s.dfs(1, "quotas.*upgrade", "mount", "--foreground", t.TempDir())
 	s.UseBinary(harness.Binary(t))
 }
 
 func TestQuotasSurvive(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, harness.Options{Nodes: 1})
+	single := testcluster.Options{Nodes: 1, Plain: true, NoPool: true}
+	s := newSite(t, single)
 	chain, repository := filepath.Join(s.Dir, "chain"), filepath.Join(s.Dir, "repository")
 	s.Run("backup", "init", repository)
 	for _, dir := range []string{"/q/in", "/q"} {
@@ -72,8 +73,8 @@ func TestQuotasSurvive(t *testing.T) {
 	s.dfs(1, "quota: .*is charged.*", "fsck")
 	s.dfs(0, "by -7 blocks.*agree", "fsck", "--repair")
 	s.enforces(want)
-	for backup, opt := range map[string]harness.Options{chain: {Nodes: 1}, repository: {Pool: &harness.Pool{}}} {
-		s.Cluster = harness.Start(t, opt)
+	for backup, opt := range map[string]testcluster.Options{chain: single, repository: {Plain: true, Copies: 2}} {
+		s.Cluster = testcluster.Start(t, opt)
 		if backup == chain {
 			s.Run("quota", "set", "/", "--size", "1M") // the restore replaces it
 		}

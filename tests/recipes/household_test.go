@@ -50,10 +50,8 @@ func (p person) mustDAV(t *testing.T, method, path, body string) {
 
 // prepend adds lines to a file of the machine, as far as the tests' mount namespace can see.
 func prepend(t *testing.T, path, lines string) {
-	text, err := os.ReadFile(path)
-	must(t, err)
 	changed := t.TempDir() + "/changed"
-	write(t, changed, lines+string(text))
+	write(t, changed, lines+read(t, path))
 	must(t, syscall.Mount(changed, path, "", syscall.MS_BIND, ""))
 	t.Cleanup(func() { must(t, syscall.Unmount(path, syscall.MNT_DETACH)) })
 }
@@ -63,8 +61,7 @@ func (s site) addHousehold(t *testing.T, people ...person) {
 	var users, groups string
 	var names []string
 	for _, p := range people {
-		_, err := run(smbPassword, harness.Binary(t), "user", "add", p.name, "--quota", "1G", "--password-stdin", "--config", s.Config)
-		must(t, err)
+		s.AddUser(t, p.name, smbPassword, "--quota", "1G")
 		users += fmt.Sprintf("%s:x:%d:%[2]d::/nonexistent:/usr/sbin/nologin\n", p.name, p.uid)
 		groups += fmt.Sprintf("%s:x:%d:\n", p.name, p.uid)
 		names = append(names, p.name)
@@ -75,8 +72,7 @@ func (s site) addHousehold(t *testing.T, people ...person) {
 		_, err := run(strings.Repeat(smbPassword+"\n", 2), "smbpasswd", "-s", "-a", name)
 		must(t, err)
 	}
-	state := t.TempDir()
-	s.Run("login", s.Run("token", "create", "--role", "share"), "--config", state)
+	state := s.Login(t, "share", "--role", "share")
 	serve(t, webDAVPort, harness.Binary(t), "serve", "accounts", "--config", state, "--state", state,
 		"--webdav-listen", "127.0.0.1:"+webDAVPort, "--sftp-listen", "127.0.0.1:0")
 }
@@ -151,7 +147,7 @@ func (s site) household(t *testing.T) {
 	t.Run("previous versions", func(t *testing.T) {
 		for share, dir := range map[string]string{anna.name: "/anna/", "household": "/shared/"} {
 			anna.mustDAV(t, http.MethodPut, dir+"report", "earlier")
-			s.Run("snapshot", "create", share)
+			s.Do(t, "snapshot", "create", share)
 			anna.mustSMB(t, share, "put "+local+" report")
 			newest := regexp.MustCompile(`(?m)^@GMT-[-.\d]+`).FindString(anna.mustSMB(t, share, "allinfo report"))
 			if got, err := anna.smb(share, "get "+newest+"/report -", "-E"); got != "earlier" {

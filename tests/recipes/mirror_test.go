@@ -9,7 +9,9 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -18,13 +20,11 @@ const fstabGenerator = "/lib/systemd/system-generators/systemd-fstab-generator"
 
 // fromPoolGuide returns the first group of a pattern's match in the manual.
 func fromPoolGuide(t *testing.T, pattern string) string {
-	page, err := os.ReadFile("../../docs/guides/pool.md")
-	must(t, err)
-	match := regexp.MustCompile(pattern).FindSubmatch(page)
+	match := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "../../docs/guides/pool.md"))
 	if match == nil {
 		t.Fatalf("the guide lacks %s", pattern)
 	}
-	return string(match[1])
+	return match[1]
 }
 
 func bindLine(t *testing.T) string {
@@ -37,18 +37,11 @@ func TestSystemdMountsTheMirrorBeforeTheNodesDirectory(t *testing.T) {
 	units, table := t.TempDir(), filepath.Join(t.TempDir(), "fstab")
 	mirrorLine := strings.Replace(fromPoolGuide(t, "`(tank /srv/disk1 zfs .*?)`"), "disk1", "mirror", 1)
 	write(t, table, mirrorLine+"\n"+bindLine(t))
-	_, err := run("", "env", "SYSTEMD_FSTAB="+table, fstabGenerator, units, units, units)
-	must(t, err)
+	testcluster.RunProgram(t, "env", "SYSTEMD_FSTAB="+table, fstabGenerator, units, units, units)
 	for unit, first := range map[string]string{
 		"srv-mirror.mount": "zfs-import.target", "var-lib-dfs-node.mount": "srv-mirror.mount",
 	} {
-		text, err := os.ReadFile(filepath.Join(units, unit))
-		must(t, err)
-		for _, setting := range []string{"After=", "Requires="} {
-			if !strings.Contains(string(text), "\n"+setting+first+"\n") {
-				t.Errorf("%s lacks %s%s:\n%s", unit, setting, first, text)
-			}
-		}
+		expect.Contains(t, read(t, filepath.Join(units, unit)), "\nAfter="+first+"\n", "\nRequires="+first+"\n")
 	}
 }
 
@@ -79,15 +72,13 @@ func TestTheAdviceForALateMirrorMountsIt(t *testing.T) {
 				}
 				mkdir(t, data)
 				mkdir(t, "/srv/mirror/node") // systemd makes the source of a bind mount
-				_, err := run("", "sh", "-c", script)
-				must(t, err)
+				testcluster.RunProgram(t, "sh", "-c", script)
 				out, _ := exec.Command("timeout", append([]string{"20", binary}, args...)...).CombinedOutput()
 				advice := regexp.MustCompile(`run: (u?mount .*)`).FindSubmatch(out)
 				if left, _ := os.ReadDir(data); advice == nil || len(left) > 0 || strings.Contains(string(out), "node replace") {
 					t.Fatalf("the directory has %v, and the output is:\n%s", left, out)
 				}
-				_, err = run("", "sh", "-c", string(advice[1])+" && test -e "+data+"/node.json")
-				must(t, err)
+				testcluster.RunProgram(t, "sh", "-c", string(advice[1])+" && test -e "+data+"/node.json")
 			})
 		}
 	}

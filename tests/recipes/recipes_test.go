@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -25,9 +27,15 @@ const (
 	patience   = time.Minute
 )
 
+var (
+	must  = expect.NoError
+	read  = expect.ReadFile
+	write = expect.WriteFile
+)
+
 // site is a TLS cluster with a mount for the servers at mountPoint, and another mount.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	served, other *harness.Mount
 }
 
@@ -40,7 +48,7 @@ type client interface {
 
 func TestRecipes(t *testing.T) {
 	tier.Long(t)
-	s := site{Cluster: harness.Start(t, harness.Options{TLS: true})}
+	s := site{Cluster: testcluster.Start(t, testcluster.Options{NoPool: true})}
 	cover(t, "/mnt", "/run")
 	s.other, s.served = s.Mount(), s.mountAt(t, mountPoint, "-o", "dirsync")
 	mkdir(t, s.other.Dir) // so that no permission stops an upload that leaves the share
@@ -63,22 +71,10 @@ func (s site) mountAt(t *testing.T, dir string, flags ...string) *harness.Mount 
 // path returns where the other mount has a file of the share.
 func (s site) path(name string) string { return s.other.Path("shared", name) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func mkdir(t *testing.T, dir string) {
 	t.Helper()
 	must(t, os.MkdirAll(dir, 0o777))
 	must(t, os.Chmod(dir, 0o777))
-}
-
-func write(t *testing.T, path, content string) {
-	t.Helper()
-	must(t, os.WriteFile(path, []byte(content), 0o644))
 }
 
 // cover hides the machine's directories behind empty ones.
@@ -92,10 +88,8 @@ func cover(t *testing.T, dirs ...string) {
 
 // example copies a shipped file to its place in /etc.
 func example(t *testing.T, path string) {
-	text, err := os.ReadFile("../../packaging/examples/" + filepath.Base(path))
-	must(t, err)
 	cover(t, filepath.Dir(path))
-	write(t, path, string(text))
+	write(t, path, read(t, "../../packaging/examples/"+filepath.Base(path)))
 }
 
 // run returns a command's standard output.

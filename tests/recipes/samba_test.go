@@ -61,12 +61,12 @@ func (s site) previousVersions(t *testing.T) {
 		write(t, s.path("papers/report"), kind)
 		write(t, s.path("papers/deleted"), kind)
 		if kind == "manual" {
-			s.Run("snapshot", "create", kind)
+			s.Do(t, "snapshot", "create", kind)
 		} else {
-			s.Run("snapshot", "schedule", "--"+kind, "2")
+			s.Do(t, "snapshot", "schedule", "--"+kind, "2")
 		}
 		harness.Eventually(t, patience, "the "+kind+" snapshot", func() bool {
-			return strings.Contains(s.Run("snapshot", "ls"), kind)
+			return strings.Contains(s.Do(t, "snapshot", "ls"), kind)
 		})
 	}
 	write(t, s.path("papers/report"), "live")
@@ -120,10 +120,9 @@ share.close(handle)
 
 // oplocks checks that the example grants none, and why: another mount's write does not break an oplock.
 func (s site) oplocks(t *testing.T) {
-	config, err := os.ReadFile("/etc/samba/smb.conf")
-	must(t, err)
+	config := read(t, "/etc/samba/smb.conf")
 	for _, c := range []struct{ setting, want string }{{"", " NONE "}, {"oplocks = yes\n", "BATCH"}} {
-		write(t, "/etc/samba/smb.conf", string(config)+c.setting) // each connection reads the file again
+		write(t, "/etc/samba/smb.conf", config+c.setting) // each connection reads the file again
 		write(t, s.path("held"), "old")
 		out, err := run(holdOplock, "/usr/bin/python3", "-", smbUser+"%"+smbPassword, s.path("held"))
 		if err != nil || !strings.Contains(out, "b'new'") || !strings.Contains(out, c.want) {

@@ -4,7 +4,6 @@ package service
 
 import (
 	"crypto/tls"
-	"encoding/json"
 	"io"
 	"net/http"
 	"os"
@@ -17,6 +16,8 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/client/config"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
@@ -26,17 +27,12 @@ const (
 	stagingDir   = "/etc/dfs/shares/household.login/"
 	stateDir     = "/var/lib/dfs-share/household/"
 	shareUID     = 64999
-	password     = "open sesame"
+	password     = testcluster.Password
 )
 
 func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func write(t *testing.T, path, text string) {
 	t.Helper()
@@ -166,26 +162,14 @@ func (m machine) wantServing(url string) {
 }
 
 // newCluster returns a cluster with the account anna.
-func newCluster(t *testing.T) *harness.Cluster {
-	c := harness.Start(t, harness.Options{TLS: true, Nodes: 1})
-	addAnna(t, c)
-	return c
-}
-
-func addAnna(t *testing.T, c *harness.Cluster) {
-	add := exec.CommandContext(t.Context(), harness.Binary(t), "user", "add", "anna", "--password-stdin", "--config", c.Config)
-	add.Stdin = strings.NewReader(password)
-	if out, err := add.CombinedOutput(); err != nil {
-		t.Fatalf("dfs user add: %v\n%s", err, out)
-	}
+func newCluster(t *testing.T) *testcluster.Cluster {
+	return testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true, Accounts: []string{"anna"}})
 }
 
 // shareCertificates checks how many certificates of the role share the cluster has, and returns them.
-func shareCertificates(t *testing.T, c *harness.Cluster, want int) (shares []admin.Certificate) {
+func shareCertificates(t *testing.T, c *testcluster.Cluster, want int) (shares []admin.Certificate) {
 	t.Helper()
-	var all []admin.Certificate
-	must(t, json.Unmarshal([]byte(c.Run("cert", "ls", "--json")), &all))
-	for _, cert := range all {
+	for _, cert := range testcluster.Query[[]admin.Certificate](t, c, "cert", "ls") {
 		if cert.Role == "share" {
 			shares = append(shares, cert)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -24,7 +25,7 @@ const defaultURL = "https://127.0.0.1:8443/"
 
 func TestEnableRepeatAndDisable(t *testing.T) {
 	tier.Long(t)
-	c := harness.Start(t, harness.Options{TLS: true, Nodes: 1})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
 	m := newMachine(t, c.Nodes[0].Config)
 	out := m.enable() // before the cluster has any account
 	m.find(out, `(?s)https://\S+:8443/\n.*https://\S+:8443/NAME/\n.*sftp -P 2022 NAME@.*dfs user add NAME`)
@@ -34,7 +35,7 @@ func TestEnableRepeatAndDisable(t *testing.T) {
 	added, err := add.CombinedOutput()
 	must(t, err)
 	m.find(string(added), `https://\S+:8443/ben/\n.*sftp -P 2022 ben@`)
-	addAnna(t, c)
+	c.AddUser(t, "anna", password)
 	m.wantServing(defaultURL)
 	m.wantCertificate(out)
 	must(t, filepath.Walk(stateDir, func(path string, info fs.FileInfo, err error) error {
@@ -87,12 +88,9 @@ func (m machine) wantCertificate(out string) {
 
 // issueCertificate writes a new certificate for files.test, and its key, to files that only root can read.
 func (m machine) issueCertificate() {
-	out, err := exec.Command("openssl", "req", "-x509", "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+	testcluster.RunProgram(m.T, "openssl", "req", "-x509", "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
 		"-subj", "/CN=files.test", "-addext", "subjectAltName=DNS:*.test,DNS:files.test",
-		"-keyout", "/run/the key.pem", "-out", "/run/chain.pem").CombinedOutput()
-	if err != nil {
-		m.Fatalf("openssl: %v\n%s", err, out)
-	}
+		"-keyout", "/run/the key.pem", "-out", "/run/chain.pem")
 }
 
 func TestGivenCertificate(t *testing.T) {
@@ -206,7 +204,7 @@ func TestTokenAsOperand(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t)
 	m := newMachine(t, config.None)
-	token := func(c *harness.Cluster, role string) string { return c.Run("token", "create", "--role", role) }
+	token := func(c *testcluster.Cluster, role string) string { return c.Run("token", "create", "--role", role) }
 	m.refuses("(?s)no node.*dfs token create --role share")
 	m.refuses("for the role mount", token(c, "mount"))
 	m.wantUntouched()
@@ -267,8 +265,7 @@ func TestRefusals(t *testing.T) {
 	}
 	plain := harness.Start(t, harness.Options{Nodes: 1})
 	m.refuses("plain cluster.*dfs secure", "--config", config.None, "--cluster", plain.Addresses())
-	old := harness.Start(t, harness.Options{TLS: true, Nodes: 1,
-		Prepare: func(c *harness.Cluster) { c.UseBinary(harness.Release03.Binary(t)) }})
+	old := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true, Release: harness.Release03})
 	m.refuses("upgrade", "--config", old.Config)
 	if exists("/etc/dfs") || exists("/var/lib/dfs-share") {
 		t.Error("a refusal has made directories")

@@ -13,7 +13,7 @@ import (
 // TestFailoverToLaterNodes starts clients whose logins know only the first node, before and after two more join.
 func TestFailoverToLaterNodes(t *testing.T) {
 	tier.Long(t)
-	s := newSiteOf(t, 1)
+	s := newSite(t, 1)
 	s.mount.Unmount()
 	older := s.login(t, "older")
 	mountConfig := s.login(t, "mount")

@@ -44,7 +44,7 @@ func (s *site) testSubtree(t *testing.T) {
 	mkdir(t, s.mount.Path("home"))
 	mkdir(t, s.mount.Path("home/public"))
 	write(t, s.mount.Path("home/public/file"), "old")
-	s.Run("snapshot", "create", "home")
+	s.Do(t, "snapshot", "create", "home")
 	config := s.login(t, "subtree", "--subtree", "/home")
 	sh := s.serve(t, "webdav", "/public", "--config", config)
 	sh.request(t, 201, "PUT file", "new")
@@ -131,7 +131,7 @@ func (s *site) testLargeListings(t *testing.T) {
 		})
 	}
 	var peakKiB int
-	_, peak, _ := strings.Cut(read(t, fmt.Sprintf("/proc/%d/status", sh.process.PID())), "VmHWM:")
+	_, peak, _ := strings.Cut(read(t, fmt.Sprintf("/proc/%d/status", sh.pid)), "VmHWM:")
 	if _, err := fmt.Sscan(peak, &peakKiB); err != nil || peakKiB >= 256<<10 {
 		t.Errorf("the share's peak memory is %d MiB (%v)", peakKiB>>10, err)
 	}

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/hugelgupf/p9/linux"
-
-	"dfs/tests/harness"
 )
 
 func (s *site) testQuota(t *testing.T) {
@@ -15,8 +13,7 @@ func (s *site) testQuota(t *testing.T) {
 	serve := func(protocol string) *share {
 		dir := "/limited-" + protocol
 		mkdir(t, s.mount.Path(dir))
-		s.Run("quota", "set", dir, "--size", "2M")
-		harness.Eventually(t, patience, "the count", func() bool { return !strings.Contains(s.Run("quota", "ls"), "counting") })
+		s.limit(t, dir, "--size", "2M")
 		return s.serve(t, protocol, dir)
 	}
 

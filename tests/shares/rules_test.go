@@ -15,7 +15,7 @@ import (
 )
 
 func TestRules(t *testing.T) {
-	s := newSiteOf(t, 1)
+	s := newSite(t, 1)
 	t.Run("first start", s.testFirstStart)
 	t.Run("moved out", s.testMovedOut)
 	t.Run("move into a quota", s.testMoveIntoQuota)
@@ -25,7 +25,7 @@ func TestRules(t *testing.T) {
 // TestRulesWithOtherPrograms needs diod, rclone and OpenSSH's server.
 func TestRulesWithOtherPrograms(t *testing.T) {
 	tier.Long(t)
-	s := newSiteOf(t, 1)
+	s := newSite(t, 1)
 	t.Run("renamed root", s.testRenamedRoot)
 	t.Run("privileges", s.testPrivileges)
 	t.Run("paths as OpenSSH", s.testPathsAsOpenSSH)
@@ -66,7 +66,7 @@ func (s *site) testRenamedRoot(t *testing.T) {
 		write(t, s.mount.Path("photos/file"), text)
 	}
 	makePhotos("earlier")
-	s.Run("snapshot", "create", "earlier")
+	s.Do(t, "snapshot", "create", "earlier")
 	must(t, os.RemoveAll(s.mount.Path("photos")))
 	makePhotos("shared")
 	var shares []map[string]*share
@@ -79,7 +79,7 @@ func (s *site) testRenamedRoot(t *testing.T) {
 	}
 	must(t, os.Rename(s.mount.Path("photos"), s.mount.Path("archive")))
 	makePhotos("later")
-	s.Run("snapshot", "create", "later")
+	s.Do(t, "snapshot", "create", "later")
 	const file = ".dfs/snapshots/later/file"
 	for _, sh := range shares {
 		local := t.TempDir() + "/file"
@@ -214,8 +214,7 @@ func (s *site) testMoveIntoQuota(t *testing.T) {
 	for _, dir := range []string{"", "limited", "album", "album/sub", "large"} {
 		mkdir(t, s.mount.Path("moves", dir))
 	}
-	s.Run("quota", "set", "/moves/limited", "--size", "2M")
-	harness.Eventually(t, patience, "the count", func() bool { return !strings.Contains(s.Run("quota", "ls"), "counting") })
+	s.limit(t, "/moves/limited", "--size", "2M")
 	sh := s.serve(t, "sftp", "/moves")
 	write(t, sh.path("album/sub/photo"), "photo")
 	write(t, sh.path("large/film"), strings.Repeat("x", 6<<20))
@@ -245,5 +244,5 @@ func (s *site) testMoveIntoQuota(t *testing.T) {
 	fails(t, out, err, "Permission denied")
 	equal(t, run(t, "ls", "-A", sh.path("")), "large\nlimited\ntwin\n")
 	equal(t, run(t, "ls", "-A", sh.path("limited")), "album\n")
-	has(t, s.Run("quota", "ls"), "/moves/limited")
+	has(t, s.Do(t, "quota", "ls"), "/moves/limited")
 }

@@ -2,11 +2,9 @@
 package shares
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,7 +12,9 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -25,6 +25,14 @@ const (
 	patience = 2 * time.Minute
 )
 
+var (
+	must = expect.NoError
+	has  = expect.Contains
+	read = expect.ReadFile
+	try  = testcluster.TryProgram
+	run  = testcluster.RunProgram
+)
+
 // openSSH stands for the package that also has ssh, scp and ssh-keygen.
 var openSSH = machine.Program("sftp")
 
@@ -32,7 +40,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 // site is a cluster with a mount, and the files with which shares start.
 type site struct {
-	*harness.Cluster
+	*testcluster.Cluster
 	mount                 *harness.Mount
 	config, key, htpasswd string
 }
@@ -42,12 +50,12 @@ type share struct {
 	*site
 	addr, log string
 	dir       string // in the cluster
-	process   *harness.Process
+	pid       int
 }
 
 // TestShares needs only Go's clients and those of OpenSSH.
 func TestShares(t *testing.T) {
-	s := newSite(t)
+	s := newSite(t, 3)
 	t.Run("refusals", s.testRefusals)
 	t.Run("sftp", s.testSFTP)
 	t.Run("webdav", s.testWebDAV)
@@ -56,7 +64,7 @@ func TestShares(t *testing.T) {
 
 func TestOtherClientsAndLimits(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t)
+	s := newSite(t, 3)
 	testSilent := s.watchSilentClients(t)
 	t.Run("sftp", s.testOtherSFTPClients)
 	t.Run("webdav", s.testOtherWebDAVClients)
@@ -69,11 +77,9 @@ func TestOtherClientsAndLimits(t *testing.T) {
 	t.Run("silent clients", testSilent)
 }
 
-func newSite(t *testing.T) *site { return newSiteOf(t, 3) }
-
-func newSiteOf(t *testing.T, nodes int) *site {
+func newSite(t *testing.T, nodes int) *site {
 	machine.Need(t, machine.FUSE, openSSH)
-	c := harness.Start(t, harness.Options{TLS: true, Nodes: nodes})
+	c := testcluster.Start(t, testcluster.Options{Nodes: nodes, NoPool: true})
 	s := &site{Cluster: c, mount: c.Mount(), key: c.Dir + "/key", htpasswd: c.Dir + "/htpasswd"}
 	s.config = s.login(t, "share")
 	run(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", s.key)
@@ -88,7 +94,7 @@ func newSiteOf(t *testing.T, nodes int) *site {
 		must(t, os.Symlink("/secret", s.mount.Path(dir, "absolute")))
 		must(t, os.Symlink("..", s.mount.Path(dir, "up")))
 	}
-	c.Run("snapshot", "create", "before")
+	c.Do(t, "snapshot", "create", "before")
 	for _, dir := range []string{"sftp", "webdav", "9p"} {
 		write(t, s.mount.Path(dir, "history"), "now")
 	}
@@ -97,10 +103,17 @@ func newSiteOf(t *testing.T, nodes int) *site {
 
 // login returns a configuration with a certificate of the role client.
 func (s *site) login(t *testing.T, name string, grants ...string) string {
-	id, config := fmt.Sprint(uid), filepath.Join(s.Dir, name)
-	token := s.Run(append([]string{"token", "create", "--role", "client", "--uid", id, "--gid", id}, grants...)...)
-	run(t, harness.Binary(t), "login", strings.TrimSpace(token), "--name", name, "--config", config)
-	return config
+	id := fmt.Sprint(uid)
+	return s.Login(t, name, append([]string{"--role", "client", "--uid", id, "--gid", id}, grants...)...)
+}
+
+// limit sets a quota, and waits until its use is counted.
+func (s *site) limit(t *testing.T, dir string, flags ...string) {
+	t.Helper()
+	s.Do(t, append([]string{"quota", "set", dir}, flags...)...)
+	harness.Eventually(t, patience, "the count", func() bool {
+		return !strings.Contains(s.Do(t, "quota", "ls"), "counting")
+	})
 }
 
 // waysOut would lead to the file /secret if a share did not confine them.
@@ -111,28 +124,18 @@ const inSnapshot = ".dfs/snapshots/before/history"
 
 func (s *site) serve(t *testing.T, protocol, dir string, flags ...string) *share {
 	t.Helper()
-	sh := &share{site: s, addr: harness.FreeAddress(t), log: filepath.Join(t.TempDir(), "log"), dir: dir}
-	args := append([]string{"serve", protocol, dir, "--listen", sh.addr, "--config", s.config}, map[string][]string{
+	args := append([]string{protocol, dir, "--config", s.config}, map[string][]string{
 		"sftp":   {"--authorized-keys", s.key + ".pub", "--host-key", s.Dir + "/state/host_key"},
 		"webdav": {"--htpasswd", s.htpasswd},
 	}[protocol]...)
-	sh.process = harness.StartProcess(t, sh.log, harness.Binary(t), append(args, flags...)...)
+	server := s.Serve(t, append(args, flags...)...)
 	t.Cleanup(func() {
-		sh.process.Stop()
-		if code := sh.process.ExitCode(); code != 0 {
+		server.Stop()
+		if code := server.ExitCode(); code != 0 {
 			t.Errorf("the share exited with %d", code)
 		}
-		if tier.Unsuccessful(t) {
-			t.Logf("the share's log ends with:\n%s", harness.Tail(sh.log, 20))
-		}
 	})
-	harness.Eventually(t, patience, "the share's start", func() bool {
-		if sh.process.Exited() {
-			t.FailNow()
-		}
-		return strings.Contains(harness.Tail(sh.log, 20), "serving")
-	})
-	return sh
+	return &share{site: s, addr: server.Address, log: server.Log, dir: dir, pid: server.PID()}
 }
 
 // path returns where the mount shows a file of the share.
@@ -177,44 +180,10 @@ func (s *site) testRefusals(t *testing.T) {
 	}
 }
 
-// try runs a program in an empty directory, and returns all its output.
-func try(t *testing.T, input, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdin, cmd.Dir = strings.NewReader(input), t.TempDir()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s", program, err, out)
-	}
-	return string(out), err
-}
-
-func run(t *testing.T, program string, args ...string) string {
-	t.Helper()
-	out, err := try(t, "", program, args...)
-	must(t, err)
-	return out
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func equal[T comparable](t *testing.T, got, want T) {
 	t.Helper()
 	if got != want {
 		t.Errorf("got %.200s, want %.200s", fmt.Sprint(got), fmt.Sprint(want))
-	}
-}
-
-func has(t *testing.T, text, want string) {
-	t.Helper()
-	if !strings.Contains(text, want) {
-		t.Errorf("%q is missing in:\n%s", want, text)
 	}
 }
 
@@ -235,13 +204,6 @@ func mkdir(t *testing.T, path string) {
 	t.Helper()
 	must(t, os.Mkdir(path, 0o755))
 	must(t, os.Chown(path, uid, uid))
-}
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	data, err := os.ReadFile(path)
-	must(t, err)
-	return string(data)
 }
 
 // large writes a local file of several pieces.

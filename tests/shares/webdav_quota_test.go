@@ -4,8 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"dfs/tests/harness"
 )
 
 // plant makes files that hold their own names. A name with a slash at its end is a directory.
@@ -33,8 +31,7 @@ func (s *site) withQuota(t *testing.T, name string, test func(*testing.T, *share
 		mkdir(t, s.mount.Path(dir))
 		sh := s.serve(t, "webdav", dir)
 		sh.plant(t, "team/", "team/limited/", "team/limited/old", "new/", "new/limited/", "new/limited/file")
-		s.Run("quota", "set", dir+"/team/limited", "--files", "10")
-		harness.Eventually(t, patience, "the count", func() bool { return !strings.Contains(s.Run("quota", "ls"), "counting") })
+		s.limit(t, dir+"/team/limited", "--files", "10")
 		test(t, sh)
 		equal(t, run(t, "stat", "-f", "-c", "%c", sh.path("team/limited")), "10\n")
 		equal(t, run(t, "find", sh.path(""), "-name", ".dfs-*"), "")

@@ -12,26 +12,31 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
-// private is a cluster of one node with TLS. Each machine is a configuration directory below dir.
+// private is a cluster of one node with TLS. A machine is a configuration directory.
 type private struct {
-	t   *testing.T
-	dir string
+	*testcluster.Cluster
+	t    *testing.T
+	node string // the node's machine
 }
 
-func (p private) path(names ...string) string {
-	return filepath.Join(append([]string{p.dir}, names...)...)
+func startPrivate(t *testing.T) private {
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
+	must(t, os.Symlink(harness.Binary(t), filepath.Join(c.Dir, "mount.dfs")))
+	return private{c, t, c.Nodes[0].Config}
 }
 
-// run runs a program in p.dir with the configuration of a machine, and returns its standard output.
-func (p private) run(machine, program string, args ...string) (string, error) {
+// on runs a program with the configuration of a machine, and returns its standard output.
+func (p private) on(machine, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env = p.dir, append(os.Environ(), "DFS_CONFIG="+p.path(machine))
+	cmd.Dir, cmd.Env = p.Dir, append(os.Environ(), "DFS_CONFIG="+machine)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -41,76 +46,60 @@ func (p private) run(machine, program string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-func (p private) dfs(machine string, args ...string) string {
+func (p private) dfs(machine string, args ...string) {
 	p.t.Helper()
-	out, err := p.run(machine, harness.Binary(p.t), args...)
+	_, err := p.on(machine, harness.Binary(p.t), args...)
 	must(p.t, err)
-	return out
-}
-
-func (p private) login(machine string, tokenFlags ...string) {
-	p.t.Helper()
-	p.dfs(machine, "login", p.dfs("node", append([]string{"token", "create"}, tokenFlags...)...))
 }
 
 // mount calls the helper as mount(8) does for the line "SOURCE DIR dfs config=MACHINE" of fstab.
 func (p private) mount(machine, source string) (dir string, err error) {
-	dir = p.path("mnt-" + machine)
+	dir = machine + "-mnt"
 	must(p.t, os.MkdirAll(dir, 0o755))
-	options := "rw,_netdev,config=" + p.path(machine) + ",log=" + dir + ".log"
-	if _, err = p.run("no such machine", p.path("mount.dfs"), source, dir, "-o", options); err == nil {
+	options := "rw,_netdev,config=" + machine + ",log=" + dir + ".log"
+	if _, err = p.on(p.Dir+"/no such machine", p.Dir+"/mount.dfs", source, dir, "-o", options); err == nil {
 		p.t.Cleanup(func() { p.dfs(machine, "umount", "--lazy", dir) })
 	}
 	return dir, err
 }
 
-func startPrivate(t *testing.T) private {
-	p := private{t, t.TempDir()}
-	must(t, os.Symlink(harness.Binary(t), p.path("mount.dfs")))
-	p.dfs("node", "init", "--no-start", "--data", p.path("data"), "--listen", harness.FreeAddress(t))
-	node := harness.StartProcess(t, p.path("node.log"), harness.Binary(t), "server", "--config", p.path("node"))
-	t.Cleanup(node.Kill)
-	return p
-}
-
 func TestCertificates(t *testing.T) {
 	tier.Long(t)
 	p := startPrivate(t)
-	whole, err := p.mount("node", "none")
+	whole, err := p.mount(p.node, "none")
 	must(t, err)
 	write(t, whole+"/secret", "secret")
-	p.dfs("node", "snapshot", "create", "before")
+	p.Do(t, "snapshot", "create", "before")
 	must(t, os.MkdirAll(whole+"/users/ann/dir", 0o755))
 	must(t, os.Chown(whole+"/users/ann", 1000, 100))
 	write(t, whole+"/users/ann/dir/f", "old")
-	p.dfs("node", "snapshot", "create", "after")
+	p.Do(t, "snapshot", "create", "after")
 	limits := []string{"--role", "client", "--uid", "1000", "--gid", "100", "--subtree", "/users/ann"}
-	p.login("ann", limits...)
+	ann := p.Login(t, "ann", limits...)
 
 	t.Run("read-only subdirectory", func(t *testing.T) {
-		p.login("reader", append(limits, "--read-only")...)
-		dir, err := p.mount("reader", "none:/dir")
+		dir, err := p.mount(p.Login(t, "reader", append(limits, "--read-only")...), "none:/dir")
 		must(t, err)
 		wantContent(t, dir+"/f", "old")
 		wantContent(t, dir+"/.dfs/snapshots/after/f", "old")
 		wantError(t, "a write", os.WriteFile(dir+"/g", nil, 0o644), syscall.EROFS)
 	})
 	t.Run("subtree", func(t *testing.T) {
-		dir, err := p.mount("ann", "none")
+		dir, err := p.mount(ann, "none")
 		must(t, err)
 		useSubtree(t, dir, whole)
 	})
 	t.Run("refusals", func(t *testing.T) {
-		p.login("lost", "--role", "client", "--uid", "1000", "--gid", "100", "--subtree", "/missing")
-		p.login("monitor", "--role", "monitor")
-		for machine, message := range map[string]string{"lost": `"/missing", which is not a directory`, "monitor": "no access to files"} {
+		lost := p.Login(t, "lost", "--role", "client", "--uid", "1000", "--gid", "100", "--subtree", "/missing")
+		monitor := p.Login(t, "monitor", "--role", "monitor")
+		for machine, message := range map[string]string{lost: `"/missing", which is not a directory`, monitor: "no access to files"} {
 			if _, err := p.mount(machine, "none"); err == nil || !strings.Contains(err.Error(), message) {
 				t.Errorf("%s: %v", machine, err)
 			}
 		}
 	})
 	t.Run("outside program", func(t *testing.T) {
-		out, err := p.run("ann", buildOutside(t))
+		out, err := p.on(ann, buildOutside(t))
 		must(t, err)
 		wantContent(t, whole+"/users/ann/hello.txt", out)
 	})
@@ -148,10 +137,9 @@ func useSubtree(t *testing.T, dir, whole string) {
 func buildOutside(t *testing.T) string {
 	clone, err := filepath.Abs("../..")
 	must(t, err)
-	page, err := os.ReadFile(clone + "/docs/reference/library.md")
-	must(t, err)
-	edits := regexp.MustCompile(`(?m)^    go (mod edit .*)$`).FindAllStringSubmatch(string(page), -1)
-	program := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(string(page))
+	page := expect.ReadFile(t, clone+"/docs/reference/library.md")
+	edits := regexp.MustCompile(`(?m)^    go (mod edit .*)$`).FindAllStringSubmatch(page, -1)
+	program := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(page)
 	if len(edits) != 2 || program == nil {
 		t.Fatalf("the page has %d lines with go mod edit, and the program %q", len(edits), program)
 	}

@@ -55,7 +55,7 @@ func letOthersIn(t *testing.T, dir string) {
 }
 
 func (p private) mountWith(machine, name, options string) string {
-	dir := p.path(name)
+	dir := filepath.Join(p.Dir, name)
 	must(p.t, os.Mkdir(dir, 0o755))
 	p.dfs(machine, "mount", "--log", dir+".log", "-o", options, dir)
 	p.t.Cleanup(func() { p.dfs(machine, "umount", "--lazy", dir) })
@@ -97,10 +97,10 @@ func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
 func TestSpecialFilesOnThinMounts(t *testing.T) {
 	tier.Long(t)
 	p, c := startPrivate(t), startCluster(t)
-	letOthersIn(t, p.dir)
+	letOthersIn(t, p.Dir)
 	letOthersIn(t, c.Dir)
-	p.login("client", "--role", "client", "--uid", "65534", "--gid", "65534")
-	trusted, plain := p.mountWith("node", "m", "via"), c.Mount("-o", "via").Dir
+	client := p.Login(t, "client", "--role", "client", "--uid", "65534", "--gid", "65534")
+	trusted, plain := p.mountWith(p.node, "m", "via"), c.Mount("-o", "via").Dir
 	uses := map[string]func(string) error{"device": tryOpen, "fifo": tryOpen, "socket": tryConnect, "dir": tryWatch}
 	for _, dir := range []string{trusted, plain} {
 		makeNullDevice(t, dir+"/device")
@@ -119,9 +119,9 @@ func TestSpecialFilesOnThinMounts(t *testing.T) {
 			must(t, use(path))
 		}
 	}
-	client := p.mountWith("client", "c", "dev")
+	confined := p.mountWith(client, "c", "dev")
 	for name, use := range uses {
-		wantError(t, "a client's "+name, as(nobody, func() error { return use(client + "/" + name) }), unix.EACCES)
+		wantError(t, "a client's "+name, as(nobody, func() error { return use(confined + "/" + name) }), unix.EACCES)
 		fd, err := unix.Open(trusted+"/"+name, unix.O_PATH|unix.O_CLOEXEC, 0)
 		must(t, err)
 		wantError(t, name+" through O_PATH", as(nobody, func() error { return use(fdPath(fd)) }), unix.EACCES)
@@ -160,13 +160,13 @@ func wantPrivileges(t *testing.T, dir string, setID, device bool) {
 func TestPrivileges(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	p := startPrivate(t)
-	letOthersIn(t, p.dir)
-	full := p.mountWith("node", "full", "rw")
+	letOthersIn(t, p.Dir)
+	full := p.mountWith(p.node, "full", "rw")
 	makePrivileged(t, full)
-	p.dfs("node", "snapshot", "create", "old")
+	p.Do(t, "snapshot", "create", "old")
 	t.Run("snapshot", func(t *testing.T) {
-		p := private{t, p.dir}
-		for _, dir := range []string{full, p.mountWith("node", "thin", "via")} {
+		p := private{p.Cluster, t, p.node}
+		for _, dir := range []string{full, p.mountWith(p.node, "thin", "via")} {
 			wantPrivileges(t, dir, true, true)
 			old := dir + "/.dfs/snapshots/old"
 			wantNames(t, old, "capable", "device", "id") // the kernel takes a device's number from the first reply
@@ -176,13 +176,13 @@ func TestPrivileges(t *testing.T) {
 		}
 	})
 	t.Run("client", func(t *testing.T) {
-		p := private{t, p.dir}
-		p.login("client", "--role", "client", "--uid", "1000", "--gid", "100")
-		dir := p.mountWith("client", "default", "rw")
+		p := private{p.Cluster, t, p.node}
+		client := p.Login(t, "client", "--role", "client", "--uid", "1000", "--gid", "100")
+		dir := p.mountWith(client, "default", "rw")
 		wantPrivileges(t, dir, false, false)
-		p.dfs("client", "mount", "-o", "remount,noatime", "none", dir)
+		p.dfs(client, "mount", "-o", "remount,noatime", "none", dir)
 		wantPrivileges(t, dir, false, false)
-		wantPrivileges(t, p.mountWith("client", "suid", "suid"), true, false)
-		wantPrivileges(t, p.mountWith("client", "dev", "allow-dev"), false, true)
+		wantPrivileges(t, p.mountWith(client, "suid", "suid"), true, false)
+		wantPrivileges(t, p.mountWith(client, "dev", "allow-dev"), false, true)
 	})
 }

@@ -52,7 +52,7 @@ type comparison struct {
 func pick[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
 
 func (p private) target(machine string) *config.Target {
-	target, err := config.Resolve(p.path(machine), nil)
+	target, err := config.Resolve(machine, nil)
 	must(p.t, err)
 	return target
 }
@@ -70,13 +70,13 @@ func TestRandomRequests(t *testing.T) {
 	tier.Long(t)
 	defer unix.Umask(unix.Umask(0o002))
 	p := startPrivate(t)
-	p.login("client", "--role", "client", "--uid", "1002", "--gid", "101")
-	trusted := p.remote("node")
+	client := p.Login(t, "client", "--role", "client", "--uid", "1002", "--gid", "101")
+	trusted := p.remote(p.node)
 	users := []user{
 		{&fs.Caller{Umask: 0o002}, trusted},
 		{&fs.Caller{Umask: 0o002, UID: 1000, GID: 100}, trusted},
 		{&fs.Caller{Umask: 0o002, UID: 1001, GID: 101, Groups: []uint32{100}}, trusted},
-		{&fs.Caller{Umask: 0o002, UID: 1002, GID: 101}, p.remote("client")},
+		{&fs.Caller{Umask: 0o002, UID: 1002, GID: 101}, p.remote(client)},
 	}
 	c := &comparison{t: t, ctx: t.Context(), rnd: rand.New(rand.NewPCG(tier.Seed(t), 0)), local: t.TempDir(),
 		outcomes: map[string][2]int{}}
@@ -87,7 +87,7 @@ func TestRandomRequests(t *testing.T) {
 	t.Logf("successes and failures: %v", c.outcomes)
 	harness.SameTree(t, "the extracted backup", describeTree(t, c.local), describeTree(t, p.checkAndExtract("first")))
 
-	for _, machine := range []string{"node", "client"} {
+	for _, machine := range []string{p.node, client} {
 		sendArbitraryRequests(t, c.rnd, p.target(machine))
 	}
 	p.checkAndExtract("second")
@@ -99,10 +99,11 @@ func TestRandomRequests(t *testing.T) {
 }
 
 func (p private) checkAndExtract(name string) string {
-	p.dfs("node", "fsck")
-	p.dfs("node", "backup", p.path("backup"))
-	p.dfs("node", "backup", "extract", p.path("backup"), "/", p.path(name))
-	return p.path(name)
+	backup, extracted := filepath.Join(p.Dir, "backup"), filepath.Join(p.Dir, name)
+	p.Do(p.t, "fsck")
+	p.Do(p.t, "backup", backup)
+	p.Do(p.t, "backup", "extract", backup, "/", extracted)
+	return extracted
 }
 
 func (c *comparison) run(u user, call func(*comparison)) {

@@ -113,6 +113,17 @@ func (b Browser) CheckLayout(name, selector string) {
 	}
 }
 
+// CheckDarkScheme changes from the light colour scheme to the dark one, and checks that the background follows.
+func (b Browser) CheckDarkScheme(width int) {
+	b.T.Helper()
+	const brightness = `Number(getComputedStyle(document.body).backgroundColor.match(/\d+/)[0])`
+	light := Evaluate[int](b, brightness)
+	b.Emulate(width, "dark")
+	if dark := Evaluate[int](b, brightness); light < 200 || dark > 50 {
+		b.T.Errorf("the background's brightness is %d when light and %d when dark", light, dark)
+	}
+}
+
 // Inspect checks the layout, checks that the page has raised no error, and saves a picture.
 func (b Browser) Inspect(name string) {
 	b.T.Helper()
