@@ -1,7 +1,6 @@
 package davd
 
 import (
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -214,8 +213,7 @@ func (h *household) testCookies(t *testing.T) {
 // history returns each version as its name and its content.
 func (v visitor) history(target string) (versions []string) {
 	v.Helper()
-	var found history
-	must(v.T, json.Unmarshal(v.send(http.StatusOK, "GET "+target, "").Body.Bytes(), &found))
+	found := decode[history](v, http.StatusOK, "GET "+target)
 	for _, version := range found.Versions {
 		versions = append(versions, version.Name+"="+v.send(http.StatusOK, "GET "+version.Href, "").Body.String())
 	}

@@ -40,8 +40,8 @@ func TestOnlyItsSenderEndsAnUploadAndOnlyIfItHasStalled(t *testing.T) {
 			newRequest := func(sender string) *request {
 				content := &body{ReadCloser: conn, control: http.NewResponseController(pipeReply{conn: conn}), sender: sender,
 					arrival: share.arrivals.Add(1), ended: make(chan struct{})}
-				return &request{Server: share, user: serve.OneIdentity(nil), content: content, path: "/file",
-					http: httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/file", nil)}
+				return &request{Server: share, exchange: &exchange{user: serve.OneIdentity(nil), content: content,
+					path: "/file", http: httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/file", nil)}}
 			}
 			first, second := newRequest("anna"), newRequest(c.sender)
 			if c.isOlder {

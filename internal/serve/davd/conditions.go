@@ -138,14 +138,14 @@ func (q *request) isMet(list conditionList, paths []string) (bool, error) {
 }
 
 // checkConditions evaluates HTTP's conditional headers for a change.
-func (q *request) checkConditions() error {
-	header := q.http.Header
+func (x *exchange) checkConditions() error {
+	header := x.http.Header
 	match, noneMatch := strings.Join(header.Values("If-Match"), ","), strings.Join(header.Values("If-None-Match"), ",")
 	since, _ := http.ParseTime(header.Get("If-Unmodified-Since"))
 	if match == "" && noneMatch == "" && since.IsZero() {
 		return nil
 	}
-	current, err := q.Files.Stat(q.path)
+	current, err := x.Files.Stat(x.path)
 	if err != nil && !isMissing(err) {
 		return err
 	}

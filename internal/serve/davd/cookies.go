@@ -154,8 +154,8 @@ func (c *cookies) remove(r *http.Request) error {
 
 // setCookie removes the cookie if value is "".
 func (o Options) setCookie(w http.ResponseWriter, value string) {
-	cookie := &http.Cookie{Name: cookieName, Value: value, Path: o.href("/", true), MaxAge: int(cookieLife.Seconds()),
-		HttpOnly: true, Secure: true, SameSite: http.SameSiteStrictMode}
+	cookie := &http.Cookie{Name: cookieName, Value: value, Path: hrefBelow(o.Prefix, "/", true),
+		MaxAge: int(cookieLife.Seconds()), HttpOnly: true, Secure: true, SameSite: http.SameSiteStrictMode}
 	if value == "" {
 		cookie.MaxAge = -1
 	}

@@ -71,9 +71,9 @@ func (t *transfer) copyFile(from string, u *upload) error {
 		return err
 	}
 	u.mtime = cmp.Or(u.mtime, new(source.ModTime()))
-	u.q = t.request
+	u.x = t.exchange
 	u.isCopy = true
-	_, err = u.run(f)
+	_, err = u.run(t.buffers, f)
 	return err
 }
 

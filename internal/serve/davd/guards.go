@@ -28,10 +28,8 @@ func (q *request) checkReach(name string) error {
 	if !q.user.IsAccount() {
 		return nil
 	}
-	if _, err := q.Files.Lstat(name); !isMissing(err) {
-		return err
-	}
-	return nil
+	_, err := ifExists(q.Files.Lstat(name))
+	return err
 }
 
 // checkRemovable is checkReach for a name that is to be removed or replaced. It also refuses a home and the shared

@@ -42,12 +42,12 @@ func (o Options) pathOf(u *url.URL) (_ string, ok bool) {
 	return clean(strings.TrimPrefix(name, o.Prefix)), contains(clean(o.Prefix), name)
 }
 
-// href is the inverse of pathOf.
-func (o Options) href(name string, isDir bool) string {
+// hrefBelow is the inverse of pathOf.
+func hrefBelow(prefix, name string, isDir bool) string {
 	if isDir && name != "/" {
 		name += "/"
 	}
-	return (&url.URL{Path: o.Prefix + name}).EscapedPath()
+	return (&url.URL{Path: prefix + name}).EscapedPath()
 }
 
 func (o Options) trusts(addr netip.Addr) bool {

@@ -7,34 +7,17 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/serve"
 	"dfs/internal/serve/davd/page"
-	"dfs/posixclient"
 )
 
-var (
-	methods = map[string]func(*request) error{
-		http.MethodGet: (*request).get, http.MethodHead: (*request).get, http.MethodOptions: (*request).options,
-		http.MethodPut: (*request).put, http.MethodDelete: (*request).delete, "MKCOL": (*request).mkcol,
-		"PROPFIND": (*request).propfind, "PROPPATCH": (*request).proppatch,
-		"COPY": (*request).transfer, "MOVE": (*request).transfer,
-		"LOCK": (*request).lock, "UNLOCK": (*request).unlock,
-	}
-	readMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, "PROPFIND"}
-)
+var readMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, "PROPFIND"}
 
-// request is one authenticated request.
+// request is one authenticated request. It serves WebDAV's methods itself, and hands the page's queries to their jobs.
 type request struct {
 	*Server
-	user     *serve.User
-	Files    *posixclient.Client // the user's
-	http     *http.Request
-	content  *body // to be read instead of http.Body
-	out      *response
-	path     string   // in the share, as storedPath spells it
-	sentPath string   // as the client spells it
-	body     []byte   // except for a PUT or a POST
-	changes  []change // what begin has reserved
+	*exchange
+	body    []byte   // except for a PUT or a POST
+	changes []change // what begin has reserved
 }
 
 func (q *request) serve() (err error) {
@@ -43,7 +26,7 @@ func (q *request) serve() (err error) {
 	switch {
 	case !ok:
 		return refusal{http.StatusNotFound, "this share is at " + q.href("/", true) + "; a proxy must not remove that prefix"}
-	case q.ReadOnly && !slices.Contains(readMethods, q.http.Method) && !q.isSelecting():
+	case q.ReadOnly && !slices.Contains(readMethods, q.http.Method) && !q.posts("select"): // which changes no file
 		return refusal{http.StatusForbidden, "this share is read-only"}
 	case handle == nil:
 		return refusal{http.StatusMethodNotAllowed, "this method is not supported; upload with PUT"}
@@ -53,7 +36,7 @@ func (q *request) serve() (err error) {
 		return err
 	}
 	if !q.streamsBody() && q.body == nil { // a request that starts over has its body
-		if err := q.readBody(); err != nil {
+		if q.body, err = q.readContent(xmlBytesMax, "the request's body is larger than 64 KiB"); err != nil {
 			return err
 		}
 	}
@@ -61,27 +44,25 @@ func (q *request) serve() (err error) {
 		return err
 	}
 	defer func() { q.locks.end(q.changes) }()
-	return handle(q)
+	return handle()
 }
 
 // handler returns nil for an unknown method.
-func (q *request) handler() func(*request) error {
+func (q *request) handler() func() error {
 	if handle := q.pageHandler(); handle != nil {
 		return handle
 	}
-	return methods[q.http.Method]
+	return map[string]func() error{
+		http.MethodGet: q.get, http.MethodHead: q.get, http.MethodOptions: q.options,
+		http.MethodPut: q.put, http.MethodDelete: q.delete, "MKCOL": q.mkcol,
+		"PROPFIND": q.propfind, "PROPPATCH": q.proppatch,
+		"COPY": q.transfer, "MOVE": q.transfer,
+		"LOCK": q.lock, "UNLOCK": q.unlock,
+	}[q.http.Method]
 }
 
 func (q *request) streamsBody() bool {
 	return q.http.Method == http.MethodPut || q.http.Method == http.MethodPost
-}
-
-func (q *request) readBody() (err error) {
-	q.body, err = io.ReadAll(io.LimitReader(q.content, xmlBytesMax+1))
-	if len(q.body) > xmlBytesMax {
-		return refusal{http.StatusRequestEntityTooLarge, "the request's body is larger than 64 KiB"}
-	}
-	return err
 }
 
 // isDeep reads the header Depth of a request that allows 0 and infinity.
@@ -93,16 +74,6 @@ func (q *request) isDeep() (bool, error) {
 		return false, nil
 	}
 	return false, refusal{http.StatusBadRequest, "the header Depth must be 0 or infinity"}
-}
-
-// statIfExists returns nil for a missing file.
-func (q *request) statIfExists(name string) (os.FileInfo, error) { return ifExists(q.Files.Stat(name)) }
-
-func ifExists(stat os.FileInfo, err error) (os.FileInfo, error) {
-	if isMissing(err) {
-		return nil, nil
-	}
-	return stat, err
 }
 
 func (q *request) options() error {
@@ -133,11 +104,8 @@ func (q *request) mkcol() error {
 	if err := q.begin(change{path: q.path, name: true, concurrent: true}); err != nil {
 		return err
 	}
-	if err := q.Files.Mkdir(q.path, 0o777); err != nil {
-		return inDirectory(err)
-	}
-	q.out.WriteHeader(http.StatusCreated)
-	return nil
+	err := q.Files.Mkdir(q.path, 0o777)
+	return q.sendStatus(http.StatusCreated, inDirectory(err))
 }
 
 func (q *request) delete() error {
@@ -154,10 +122,7 @@ func (q *request) delete() error {
 	if err == nil || isMissing(err) { // a mount may have removed a locked file
 		q.locks.unlockTree(q.path)
 	}
-	if err == nil {
-		q.out.WriteHeader(http.StatusNoContent)
-	}
-	return err
+	return q.sendStatus(http.StatusNoContent, err)
 }
 
 func (q *request) get() error {

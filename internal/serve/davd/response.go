@@ -63,6 +63,14 @@ func changedIfTaken(err error) error {
 	return err
 }
 
+// unless drops an error that is the harmless one.
+func unless(harmless, err error) error {
+	if errors.Is(err, harmless) {
+		return nil
+	}
+	return err
+}
+
 // unlessHidden drops the error of an entry that has vanished, or that the share may not read.
 func unlessHidden(err error) error {
 	if isMissing(err) || errors.Is(err, os.ErrPermission) {

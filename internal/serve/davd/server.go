@@ -1,10 +1,15 @@
 // Package davd serves WebDAV (RFC 4918, classes 1 and 2), and listings for browsers. With accounts, a browser
-// gets a file manager instead (package page), which reads through the views in browser.go.
+// gets a file manager instead (package page).
 //
 // An upload goes to a file without a name, which replaces the old file only when it is complete. The reply to a PUT
 // means that the file is durable and visible everywhere. A failed COPY or MOVE keeps the destination.
 // WebDAV's locks live in this process, and bind only its clients. A listing is sent while it is read; a failure in
 // its midst aborts the connection.
+//
+// Server admits a user (logins.go), and makes a request (request.go), which serves WebDAV's methods. What the page needs
+// beyond WebDAV is in the files page_*.go. page_routes.go lists those queries, and hands each to the type of its job:
+// pageTrash, pageUpload, nameSearch, pageThumbnail, pageVersions or pageZip. A job sees only the common part of the
+// request (exchange.go).
 package davd
 
 import (
@@ -126,9 +131,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	content := &body{ReadCloser: r.Body, control: out.control, sender: senderOf(r, user), arrival: s.arrivals.Add(1),
 		ended: make(chan struct{})}
-	q := &request{Server: s, user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out}
+	x := &exchange{user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out,
+		prefix: s.Prefix, log: s.Log}
+	q := &request{Server: s, exchange: x}
 	if err := q.serveAcrossChanges(); err != nil {
-		q.fail(q.explainFull(q.explainTop(q.freeRoomAfter(err, unfinishedLifeIfFull))))
+		err = q.explainTop(freeRoomAfter(x, err, unfinishedLifeIfFull))
+		q.fail(pageTrash{x}.explainFull(q.changedPath(), err))
 	}
 }
 

@@ -50,7 +50,7 @@ func (q *request) storedPath(sent string) (string, error) {
 // storedTarget is storedPath for the request's own path. A browser removes and moves only names from a listing. If such
 // a name is gone, its other spelling is another file.
 func (q *request) storedTarget(sent string) (string, error) {
-	removesName := q.http.Method == http.MethodDelete || q.http.Method == "MOVE" || q.movesToTrash()
+	removesName := q.http.Method == http.MethodDelete || q.http.Method == "MOVE" || q.posts("trash")
 	if isBrowser := q.http.Header.Get("Origin") != ""; isBrowser && removesName {
 		return sent, nil
 	}
@@ -98,14 +98,6 @@ func unlessUnusable(err error) error {
 		return nil
 	}
 	return unlessHidden(err)
-}
-
-// href spells the request's path as the client did, because clients ignore what is not below the URL that they sent.
-func (q *request) href(name string, isDir bool) string {
-	if q.sentPath != q.path && contains(q.path, name) {
-		name = q.sentPath + strings.TrimPrefix(name, q.path)
-	}
-	return q.Options.href(name, isDir)
 }
 
 // storedDestination is storedPath for a COPY or a MOVE. A MOVE may change only the spelling of its source's name.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/feed"
+	"dfs/internal/serve"
 	"dfs/posixclient"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // upload is a file that gets its name when it is complete. If the share dies before that, the cluster frees the file.
 type upload struct {
-	q              *request
+	x              *exchange
 	path           string
 	mode           os.FileMode
 	mtime          *time.Time
@@ -61,8 +62,9 @@ func (q *request) put() error {
 	if old != nil && old.IsDir() {
 		return syscall.EISDIR
 	}
-	u := &upload{q: q, path: q.path, mode: 0o666, mtime: mtime, announcedBytes: q.announcedBytes(), replace: q.mayReplace()}
-	stat, err := u.run(q.content)
+	u := &upload{x: q.exchange, path: q.path, mode: 0o666, mtime: mtime, announcedBytes: q.announcedBytes(),
+		replace: q.mayReplace()}
+	stat, err := u.run(q.buffers, q.content)
 	if err != nil {
 		return err
 	}
@@ -71,8 +73,8 @@ func (q *request) put() error {
 	return nil
 }
 
-func (q *request) mayReplace() bool {
-	return q.http.Header.Get("If-None-Match") != "*" && q.http.Header.Get("Overwrite") != "F"
+func (x *exchange) mayReplace() bool {
+	return x.http.Header.Get("If-None-Match") != "*" && x.http.Header.Get("Overwrite") != "F"
 }
 
 // announcedBytes also knows the header of macOS's Finder, which uploads in chunks.
@@ -85,8 +87,8 @@ func (q *request) announcedBytes() int64 {
 }
 
 // wantedMtime returns nil if the request names no time.
-func (q *request) wantedMtime() (*time.Time, error) {
-	text := q.http.Header.Get(mtimeHeader)
+func (x *exchange) wantedMtime() (*time.Time, error) {
+	text := x.http.Header.Get(mtimeHeader)
 	if text == "" {
 		return nil, nil
 	}
@@ -100,23 +102,23 @@ func (q *request) wantedMtime() (*time.Time, error) {
 // open makes the file without a name, if the user may upload to the path.
 func (u *upload) open() (err error) {
 	if u.replace {
-		if err := u.q.Files.Access(u.path, unix.W_OK); err != nil && !isMissing(err) {
+		if err := u.x.Files.Access(u.path, unix.W_OK); err != nil && !isMissing(err) {
 			return err
 		}
 	}
-	u.file, err = u.q.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode)
+	u.file, err = u.x.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode)
 	return inDirectory(err)
 }
 
 // receive writes content into a file, from an offset on. After an error, the file has gained a prefix of the content.
-func (q *request) receive(file *posixclient.File, at int64, content io.Reader) error {
-	w := q.buffers.NewWriter(file.StreamTarget())
+func receive(buffers *serve.Buffers, file *posixclient.File, at int64, content io.Reader) error {
+	w := buffers.NewWriter(file.StreamTarget())
 	_, err := io.CopyBuffer(io.NewOffsetWriter(w, at), struct{ io.Reader }{content}, make([]byte, copyBytes))
 	return cmp.Or(err, w.Flush())
 }
 
 // run returns the new file's attributes.
-func (u *upload) run(content io.Reader) (os.FileInfo, error) {
+func (u *upload) run(buffers *serve.Buffers, content io.Reader) (os.FileInfo, error) {
 	if err := u.open(); err != nil {
 		return nil, err
 	}
@@ -124,7 +126,7 @@ func (u *upload) run(content io.Reader) (os.FileInfo, error) {
 	if err := u.checkRoom(); err != nil {
 		return nil, err
 	}
-	if err := u.q.receive(u.file, 0, content); err != nil {
+	if err := receive(buffers, u.file, 0, content); err != nil {
 		return nil, err
 	}
 	if u.mtime != nil {
@@ -142,8 +144,8 @@ func (u *upload) run(content io.Reader) (os.FileInfo, error) {
 	if err := u.publish(); err != nil {
 		return nil, err
 	}
-	if u.mtime != nil && u.q.http.Header.Get(mtimeHeader) != "" {
-		u.q.out.Header().Set(mtimeHeader, "accepted")
+	if u.mtime != nil && u.x.http.Header.Get(mtimeHeader) != "" {
+		u.x.out.Header().Set(mtimeHeader, "accepted")
 	}
 	return stat, nil
 }
@@ -155,7 +157,7 @@ func (u *upload) checkRoom() error {
 	if u.announcedBytes <= uncheckedBytesMax {
 		return nil
 	}
-	usage, err := u.q.Files.StatFSAt(path.Dir(u.path))
+	usage, err := u.x.Files.StatFSAt(path.Dir(u.path))
 	if mayFit := err != nil || uint64(u.announcedBytes) <= usage.Available; mayFit {
 		return nil
 	}
@@ -182,7 +184,7 @@ func (u *upload) setProperties(mode os.FileMode) error {
 
 func (u *upload) publish() error {
 	if !u.isCopy { // a mount may have changed the file during the upload
-		if err := u.q.checkConditions(); err != nil {
+		if err := u.x.checkConditions(); err != nil {
 			return err
 		}
 	}
@@ -199,20 +201,20 @@ func (u *upload) publish() error {
 	if err := u.file.Link(temporary); err != nil {
 		return err
 	}
-	err := u.q.replaceFile(u.path, func(flags uint32) error { return u.q.Files.Rename2(temporary, u.path, flags) })
+	err := pageTrash{u.x}.replaceFile(u.path, func(flags uint32) error { return u.x.Files.Rename2(temporary, u.path, flags) })
 	if err != nil {
-		_ = u.q.Files.Unlink(temporary) // the failure of the upload matters more
+		_ = u.x.Files.Unlink(temporary) // the failure of the upload matters more
 	}
 	return changedIfTaken(err)
 }
 
 // inherit copies the old file's permissions and user attributes, and its owner and group where that is allowed.
 func (u *upload) inherit() error {
-	old, err := u.q.Files.Stat(u.path)
+	old, err := u.x.Files.Stat(u.path)
 	if err != nil || old.IsDir() { // a link to a directory has nothing to pass on
 		return err
 	}
-	names, err := u.q.Files.Listxattr(u.path)
+	names, err := u.x.Files.Listxattr(u.path)
 	if err != nil {
 		return err
 	}
@@ -223,7 +225,7 @@ func (u *upload) inherit() error {
 		if u.isCopy && name == propertiesAttr {
 			continue
 		}
-		value, err := u.q.Files.Getxattr(u.path, name)
+		value, err := u.x.Files.Getxattr(u.path, name)
 		if err == nil {
 			err = u.file.Setxattr(name, value, 0)
 		}

@@ -66,28 +66,28 @@ func (u unfinished) lock(f *posixclient.File, how int) error {
 
 // unfinishedName returns the file name for the id in a parameter of the query. The name depends on the account too, so
 // an id is useless to other accounts.
-func (q *request) unfinishedName(parameter string) (string, error) {
-	id := q.http.URL.Query().Get(parameter)
+func (p pageUpload) unfinishedName(parameter string) (string, error) {
+	id := p.http.URL.Query().Get(parameter)
 	if !uploadID.MatchString(id) {
 		return "", errUploadID
 	}
-	return fmt.Sprintf("%s%x", serve.UnfinishedPrefix, sha256.Sum256([]byte(q.user.Account+"/"+id))), nil
+	return fmt.Sprintf("%s%x", serve.UnfinishedPrefix, sha256.Sum256([]byte(p.user.Account+"/"+id))), nil
 }
 
 // changeOfUnfinished keeps other requests off an unfinished upload, in whichever top folder that is. A later request can
 // abort a stalled one, as it would a PUT.
-func (q *request) changeOfUnfinished(name string) change {
-	return change{path: "/.dfs/" + name, upload: q.content}
+func (p pageUpload) changeOfUnfinished(name string) change {
+	return change{path: "/.dfs/" + name, upload: p.content}
 }
 
 // findUnfinished looks in both top folders, because the upload's folder may have been moved or removed meanwhile.
-func (q *request) findUnfinished(name string) (unfinished, error) {
-	tops := q.user.Tops()
-	if contains(serve.SharedTop, q.path) {
+func (p pageUpload) findUnfinished(name string) (unfinished, error) {
+	tops := p.user.Tops()
+	if contains(serve.SharedTop, p.path) {
 		slices.Reverse(tops) // which saves calls
 	}
 	for _, top := range tops {
-		dir, err := q.user.OpenHidden(top, serve.Uploads)
+		dir, err := p.user.OpenHidden(top, serve.Uploads)
 		if err == nil {
 			_, err = dir.Files.Lstat(name)
 		}
@@ -98,17 +98,27 @@ func (q *request) findUnfinished(name string) (unfinished, error) {
 	return unfinished{}, errUploadGone
 }
 
+// openUnfinished finds an unfinished upload, and opens its file.
+func (p pageUpload) openUnfinished(name string, flags int) (unfinished, *posixclient.File, error) {
+	u, err := p.findUnfinished(name)
+	if err != nil {
+		return unfinished{}, nil, err
+	}
+	f, err := u.open(flags)
+	return u, f, err
+}
+
 func holdsNoUpload(err error) bool {
 	return isMissing(err) || errors.Is(err, syscall.EACCES) || errors.Is(err, serve.ErrHiddenNameTaken)
 }
 
 // topOf returns the top folder for the unfinished uploads to a path.
-func (q *request) topOf(name string) (string, error) {
-	dir, err := serve.RealPath(q.Files, path.Dir(name))
+func topOf(user *serve.User, name string) (string, error) {
+	dir, err := serve.RealPath(user.Files, path.Dir(name))
 	if err != nil {
 		return "", err
 	}
-	return q.user.TopFor(dir)
+	return user.TopFor(dir)
 }
 
 // abandoned says which unfinished uploads to remove.
@@ -190,24 +200,24 @@ func expireUnfinished(ctx context.Context, user *serve.User, life time.Duration)
 }
 
 // isPageUpload is false for WebDAV apps, which send no Origin.
-func (q *request) isPageUpload() bool {
-	query := q.http.URL.Query()
-	isUpload := q.http.Method == http.MethodPut || query.Has("begin") || query.Has("part")
-	return isUpload && q.user.IsAccount() && q.http.Header.Get("Origin") != ""
+func isPageUpload(x *exchange) bool {
+	query := x.http.URL.Query()
+	isUpload := x.http.Method == http.MethodPut || query.Has("begin") || query.Has("part")
+	return isUpload && x.user.IsAccount() && x.http.Header.Get("Origin") != ""
 }
 
 // freeRoomAfter removes the account's idle uploads if another of its uploads has failed for lack of room. It returns
 // the error for the client.
-func (q *request) freeRoomAfter(failure error, idle time.Duration) error {
-	if !lacksRoom(failure) || !q.isPageUpload() {
+func freeRoomAfter(x *exchange, failure error, idle time.Duration) error {
+	if !lacksRoom(failure) || !isPageUpload(x) {
 		return failure
 	}
-	top, err := q.topOf(q.sentPath)
+	top, err := topOf(x.user, x.sentPath)
 	if err != nil {
 		return failure
 	}
 	own := abandoned{idle: idle, onlyOwn: true}
-	if removed, _ := own.remove(q.http.Context(), q.user, top); removed > 0 {
+	if removed, _ := own.remove(x.http.Context(), x.user, top); removed > 0 {
 		return errRoomFreed
 	}
 	return failure

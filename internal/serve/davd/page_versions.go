@@ -1,7 +1,6 @@
 package davd
 
 import (
-	"encoding/json"
 	"errors"
 	"hash/maphash"
 	"net/http"
@@ -29,6 +28,9 @@ const (
 
 var errEnough = errors.New("the reply is full")
 
+// pageVersions searches the snapshots for earlier versions and deleted entries.
+type pageVersions struct{ *exchange }
+
 // history is the reply to a search of the snapshots. The newest version comes first.
 type history struct {
 	Snapshots int       `json:"snapshots"`
@@ -53,25 +55,25 @@ type snapshotEntry struct {
 	taken time.Time
 }
 
-func (q *request) versionOf(name string, stat os.FileInfo, taken time.Time) version {
-	return version{Name: url.PathEscape(path.Base(name)), Href: q.href(name, stat.IsDir()), Size: stat.Size(),
+func (p pageVersions) versionOf(name string, stat os.FileInfo, taken time.Time) version {
+	return version{Name: url.PathEscape(path.Base(name)), Href: p.href(name, stat.IsDir()), Size: stat.Size(),
 		Modified: stat.ModTime().Unix(), Snapshot: taken.Unix(), IsDir: stat.IsDir()}
 }
 
 // search calls visit for each snapshot in which the user can reach a name in a folder, and sends the result. The name
 // "." is the folder itself.
-func (q *request) search(folder, name string, visit func(snapshotEntry, *history) error) error {
-	trail, err := q.trailTo(folder)
+func (p pageVersions) search(folder, name string, visit func(snapshotEntry, *history) error) error {
+	trail, err := trailTo(p.exchange, folder)
 	if err != nil {
 		return err
 	}
-	snapshots, err := q.Files.ReadDir(byTime)
+	snapshots, err := p.Files.ReadDir(byTime)
 	if err != nil {
 		return err
 	}
 	found := &history{Snapshots: len(snapshots), Versions: []version{}}
 	for _, snapshot := range slices.Backward(snapshots) {
-		if err := q.http.Context().Err(); err != nil {
+		if err := p.http.Context().Err(); err != nil {
 			return err
 		}
 		then, err := trail.pathIn(path.Join(byTime, snapshot.Name()))
@@ -82,7 +84,7 @@ func (q *request) search(folder, name string, visit func(snapshotEntry, *history
 		if s.taken, err = time.Parse(bytime.Layout, snapshot.Name()); err != nil {
 			return err
 		}
-		if s.stat, err = q.Files.Stat(s.path); err == nil {
+		if s.stat, err = p.Files.Stat(s.path); err == nil {
 			err = visit(s, found)
 		}
 		if found.More = errors.Is(err, errEnough); found.More {
@@ -92,13 +94,12 @@ func (q *request) search(folder, name string, visit func(snapshotEntry, *history
 			return err
 		}
 	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(found)
+	return p.sendJSON(found)
 }
 
-// versions lists the distinct earlier versions of a file.
-func (q *request) versions() error {
-	current, err := q.statIfExists(q.path)
+// ofFile lists the distinct earlier versions of a file.
+func (p pageVersions) ofFile() error {
+	current, err := p.statIfExists(p.path)
 	if err != nil {
 		return err
 	}
@@ -106,10 +107,10 @@ func (q *request) versions() error {
 	if current != nil {
 		seen[fileVersionOf(current)] = true
 	}
-	return q.search(path.Dir(q.path), path.Base(q.path), func(s snapshotEntry, found *history) error {
+	return p.search(path.Dir(p.path), path.Base(p.path), func(s snapshotEntry, found *history) error {
 		if v := fileVersionOf(s.stat); s.stat.Mode().IsRegular() && !seen[v] {
 			seen[v] = true
-			found.Versions = append(found.Versions, q.versionOf(s.path, s.stat, s.taken))
+			found.Versions = append(found.Versions, p.versionOf(s.path, s.stat, s.taken))
 		}
 		return nil
 	})
@@ -143,14 +144,14 @@ func (k knownEntries) add(stat os.FileInfo) (isNew bool) {
 }
 
 // deleted lists the entries that a folder has lost, each from the newest snapshot that has it.
-func (q *request) deleted() error {
-	folder, err := q.statFolder()
+func (p pageVersions) deleted() error {
+	folder, err := p.statFolder()
 	if err != nil {
 		return err
 	}
 	known := knownEntries{seed: maphash.MakeSeed(), hashes: map[uint64]struct{}{}}
 	compare := func(dir string, isNew func(os.FileInfo) error) error {
-		return q.eachEntry(dir, func(stat os.FileInfo) error {
+		return p.eachEntry(dir, func(stat os.FileInfo) error {
 			if len(known.hashes) > 2*comparedMax {
 				return refusal{http.StatusRequestEntityTooLarge, "this folder is too large to search; look in " + byTime}
 			}
@@ -160,22 +161,22 @@ func (q *request) deleted() error {
 			return nil
 		})
 	}
-	if err := compare(q.path, func(os.FileInfo) error { return nil }); err != nil {
+	if err := compare(p.path, func(os.FileInfo) error { return nil }); err != nil {
 		return err
 	}
-	return q.search(q.path, ".", func(s snapshotEntry, found *history) error {
+	return p.search(p.path, ".", func(s snapshotEntry, found *history) error {
 		if !s.stat.IsDir() || hasSameEntries(s.stat, folder) {
 			return nil
 		}
 		folder = s.stat
 		return compare(s.path, func(stat os.FileInfo) error {
-			if isTemporary(stat.Name()) || !stat.IsDir() && !stat.Mode().IsRegular() {
+			if !isFindable(stat) {
 				return nil
 			}
 			if len(found.Versions) == deletedMax {
 				return errEnough
 			}
-			found.Versions = append(found.Versions, q.versionOf(path.Join(s.path, stat.Name()), stat, s.taken))
+			found.Versions = append(found.Versions, p.versionOf(path.Join(s.path, stat.Name()), stat, s.taken))
 			return nil
 		})
 	})
@@ -188,5 +189,7 @@ func hasSameEntries(a, b os.FileInfo) bool {
 	return liveInode(a) == liveInode(b) && statA.Ctime.Equal(statB.Ctime)
 }
 
-// isTemporary recognises the names that a share uses during an upload or a move.
-func isTemporary(name string) bool { return strings.HasPrefix(name, ".dfs-") }
+// isFindable reports whether a search shows an entry. A share uses names with ".dfs-" during an upload or a move.
+func isFindable(stat os.FileInfo) bool {
+	return !strings.HasPrefix(stat.Name(), ".dfs-") && (stat.IsDir() || stat.Mode().IsRegular())
+}

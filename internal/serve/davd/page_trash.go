@@ -3,7 +3,6 @@ package davd
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -30,6 +29,9 @@ var (
 	errTopFolder  = refusal{http.StatusForbidden, "a home or the shared folder cannot be deleted"}
 )
 
+// pageTrash serves the trash to the page. Package trash stores it.
+type pageTrash struct{ *exchange }
+
 // trashed is how the page names an entry of a trash.
 type trashed struct {
 	Top string `json:"top"`
@@ -40,7 +42,7 @@ func trashedOf(added trash.Added) trashed {
 	return trashed{Top: path.Base(added.In.Top), ID: idOfKey(added.Key)}
 }
 
-// trashListing is the reply to the view "trash". Times are seconds since 1970, or 0 if there is none.
+// trashListing is the reply to "GET ?trash". Times are seconds since 1970, or 0 if there is none.
 type trashListing struct {
 	Bytes   int64        `json:"bytes"`
 	More    bool         `json:"more"`
@@ -60,41 +62,36 @@ type trashEntry struct {
 // idOfKey makes any key safe for a URL. A desktop uses the file's name as its key.
 func idOfKey(key string) string { return base64.RawURLEncoding.EncodeToString([]byte(key)) }
 
-func (q *request) movesToTrash() bool {
-	return q.http.Method == http.MethodPost && q.http.URL.RawQuery == "trash"
-}
-
-// moveToTrash outlives its client, as a MOVE does.
-func (q *request) moveToTrash() error {
-	if path.Dir(q.path) == "/" {
+// put outlives its client, as a MOVE does. reserve is request.begin.
+func (t pageTrash) put(reserve func(...change) error, locks *lockTable) error {
+	if path.Dir(t.path) == "/" {
 		return errTopFolder
 	}
-	if _, err := q.Files.Lstat(q.path); err != nil {
+	if _, err := t.Files.Lstat(t.path); err != nil {
 		return err
 	}
-	if err := q.begin(change{path: q.path, name: true}); err != nil {
+	if err := reserve(change{path: t.path, name: true}); err != nil {
 		return err
 	}
-	name, bin, err := q.trashFor(q.path)
+	name, bin, err := t.trashFor(t.path)
 	if err != nil {
 		return err
 	}
-	added, err := bin.Put(context.WithoutCancel(q.http.Context()), name)
+	added, err := bin.Put(context.WithoutCancel(t.http.Context()), name)
 	if err != nil {
 		return explainTrash(err)
 	}
-	q.locks.unlockTree(q.path)
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(trashedOf(added))
+	locks.unlockTree(t.path)
+	return t.sendJSON(trashedOf(added))
 }
 
 // trashFor also returns the name without symbolic links on the way.
-func (q *request) trashFor(name string) (string, trash.Trash, error) {
-	name, err := resolveParent(q.Files, name)
+func (t pageTrash) trashFor(name string) (string, trash.Trash, error) {
+	name, err := resolveParent(t.Files, name)
 	if err != nil {
 		return "", trash.Trash{}, err
 	}
-	bin, err := trash.For(q.user, name)
+	bin, err := trash.For(t.user, name)
 	return name, bin, explainTrash(err)
 }
 
@@ -107,11 +104,11 @@ func explainTrash(err error) error {
 
 // replaceFile calls rename, which gives an upload a name. It first keeps the old file in the trash, if the request asks
 // for that.
-func (q *request) replaceFile(name string, rename func(flags uint32) error) error {
-	if !q.user.IsAccount() || !q.http.URL.Query().Has("trash") {
+func (t pageTrash) replaceFile(name string, rename func(flags uint32) error) error {
+	if !t.user.IsAccount() || !t.http.URL.Query().Has("trash") {
 		return rename(0)
 	}
-	old, err := ifExists(q.Files.Lstat(name))
+	old, err := ifExists(t.Files.Lstat(name))
 	switch {
 	case err != nil:
 		return err
@@ -120,70 +117,69 @@ func (q *request) replaceFile(name string, rename func(flags uint32) error) erro
 	case old.IsDir():
 		return syscall.EISDIR
 	}
-	name, bin, err := q.trashFor(name)
+	name, bin, err := t.trashFor(name)
 	if err != nil {
 		return err
 	}
-	added, unkeep, err := bin.Keep(q.http.Context(), name)
+	added, unkeep, err := bin.Keep(t.http.Context(), name)
 	if err != nil {
 		return explainTrash(err)
 	}
 	flags := posixclient.RenameNoReplace // if the old file has moved to the trash, whatever takes its name must stay
-	if now, err := q.Files.Lstat(name); err == nil && inode(now) == inode(old) {
+	if now, err := t.Files.Lstat(name); err == nil && inode(now) == inode(old) {
 		flags = 0
 	}
 	entry := trashedOf(added)
-	q.out.Header().Set(trashedHeader, entry.Top+"/"+entry.ID)
+	t.out.Header().Set(trashedHeader, entry.Top+"/"+entry.ID)
 	if err = rename(flags); err == nil {
 		return nil
 	}
-	q.out.Header().Del(trashedHeader)
+	t.out.Header().Del(trashedHeader)
 	if flags == 0 && hasUnknownOutcome(err) { // the rename may yet take effect, and leave only the link in the trash
 		return err
 	}
 	if err := unkeep(); err != nil {
-		q.Log.Warn("an upload has failed, and the old file is in the trash", "path", name, "error", err)
+		t.log.Warn("an upload has failed, and the old file is in the trash", "path", name, "error", err)
 	}
 	return err
 }
 
-// openTrash opens the trash of the request's path.
-func (q *request) openTrash() (trash.Trash, error) {
-	if !slices.Contains(q.user.Tops(), q.path) {
+// open opens the trash of the request's path.
+func (t pageTrash) open() (trash.Trash, error) {
+	if !slices.Contains(t.user.Tops(), t.path) {
 		return trash.Trash{}, errNoTrash
 	}
-	bin, err := trash.Open(q.user, q.path)
+	bin, err := trash.Open(t.user, t.path)
 	return bin, explainTrash(err)
 }
 
-func (q *request) listTrash() error {
+func (t pageTrash) list() error {
 	var listing trash.Listing
-	bin, err := q.openTrash()
+	bin, err := t.open()
 	if err == nil {
-		listing, err = bin.List(q.http.Context())
+		listing, err = bin.List(t.http.Context())
 	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	if unless(os.ErrNotExist, err) != nil {
 		return err
 	}
 	reply := trashListing{Bytes: listing.Bytes, More: listing.IsIncomplete, Entries: []trashEntry{}}
 	for _, e := range listing.Entries {
 		reply.Entries = append(reply.Entries, trashEntry{ID: idOfKey(e.Key), Name: url.PathEscape(path.Base(e.Origin)),
-			Folder: q.Options.href(path.Dir(e.Origin), true), IsDir: e.IsDir, Size: e.Bytes,
+			Folder: hrefBelow(t.prefix, path.Dir(e.Origin), true), IsDir: e.IsDir, Size: e.Bytes,
 			Deleted: max(0, e.Deleted.Unix()), Expires: max(0, e.Expires.Unix())})
 	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(reply)
+	return t.sendJSON(reply)
 }
 
 // withEntry calls use with the entry whose id is the value of a key of the query.
-func (q *request) withEntry(action string, use func(ctx context.Context, bin trash.Trash, key string) error) error {
-	key, err := base64.RawURLEncoding.DecodeString(q.http.URL.Query().Get(action))
+func (t pageTrash) withEntry(action string, use func(ctx context.Context, bin trash.Trash, key string) error) error {
+	key, err := base64.RawURLEncoding.DecodeString(t.http.URL.Query().Get(action))
 	if err != nil || !trash.IsKey(string(key)) {
 		return refusal{http.StatusBadRequest, "this is not the id of an entry of the trash"}
 	}
-	bin, err := q.openTrash()
+	bin, err := t.open()
 	if err == nil {
-		err = use(context.WithoutCancel(q.http.Context()), bin, string(key))
+		err = use(context.WithoutCancel(t.http.Context()), bin, string(key))
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return errNotInTrash
@@ -191,35 +187,27 @@ func (q *request) withEntry(action string, use func(ctx context.Context, bin tra
 	return explainTrash(err)
 }
 
-func (q *request) restore() error {
-	return q.withEntry("restore", func(ctx context.Context, bin trash.Trash, key string) error {
+func (t pageTrash) restore() error {
+	return t.withEntry("restore", func(ctx context.Context, bin trash.Trash, key string) error {
 		name, err := bin.Restore(ctx, key)
 		if err != nil {
 			return err
 		}
-		q.beginJSON()
-		return json.NewEncoder(q.out).Encode(map[string]string{"href": q.Options.href(name, false)})
+		return t.sendJSON(map[string]string{"href": hrefBelow(t.prefix, name, false)})
 	})
 }
 
-func (q *request) purge() error {
-	err := q.withEntry("purge", func(ctx context.Context, bin trash.Trash, key string) error { return bin.Purge(ctx, key) })
-	if err == nil {
-		q.out.WriteHeader(http.StatusNoContent)
-	}
-	return err
+func (t pageTrash) purge() error {
+	err := t.withEntry("purge", func(ctx context.Context, bin trash.Trash, key string) error { return bin.Purge(ctx, key) })
+	return t.sendStatus(http.StatusNoContent, err)
 }
 
-func (q *request) emptyTrash() error {
-	bin, err := q.openTrash()
+func (t pageTrash) empty() error {
+	bin, err := t.open()
 	if err == nil {
-		err = bin.Empty(context.WithoutCancel(q.http.Context()))
+		err = bin.Empty(context.WithoutCancel(t.http.Context()))
 	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	q.out.WriteHeader(http.StatusNoContent)
-	return nil
+	return t.sendStatus(http.StatusNoContent, unless(os.ErrNotExist, err))
 }
 
 func lacksRoom(err error) bool {
@@ -227,17 +215,17 @@ func lacksRoom(err error) bool {
 }
 
 // explainFull adds to a lack of space how much the trash holds, which the account can free.
-func (q *request) explainFull(err error) error {
-	if !lacksRoom(err) || !q.user.IsAccount() {
+func (t pageTrash) explainFull(changedPath string, err error) error {
+	if !lacksRoom(err) || !t.user.IsAccount() {
 		return err
 	}
-	top, _, _ := strings.Cut(strings.TrimPrefix(q.changedPath(), "/"), "/")
-	if !slices.Contains(q.user.Tops(), "/"+top) {
+	top, _, _ := strings.Cut(strings.TrimPrefix(changedPath, "/"), "/")
+	if !slices.Contains(t.user.Tops(), "/"+top) {
 		return err
 	}
 	var listing trash.Listing
-	if bin, err := trash.Open(q.user, "/"+top); err == nil {
-		listing, _ = bin.Count(q.http.Context()) // the refusal matters more
+	if bin, err := trash.Open(t.user, "/"+top); err == nil {
+		listing, _ = bin.Count(t.http.Context()) // the refusal matters more
 	}
 	if len(listing.Entries) == 0 {
 		return err
@@ -256,9 +244,7 @@ func expireTrash(ctx context.Context, user *serve.User, now time.Time) (failures
 		if err == nil {
 			err = bin.Expire(ctx, now)
 		}
-		if !errors.Is(err, os.ErrNotExist) {
-			failures = errors.Join(failures, err)
-		}
+		failures = errors.Join(failures, unless(os.ErrNotExist, err))
 	}
 	return failures
 }

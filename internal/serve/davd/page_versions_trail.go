@@ -18,7 +18,7 @@ const trailStepsMax = 2048
 // identify it, because they are never reused. The result is a path, so the nodes check the user's permissions in that
 // snapshot as for any request.
 type trail struct {
-	*request
+	*exchange
 	steps []step // from the root down, as in the last snapshot
 }
 
@@ -35,11 +35,11 @@ func pathOfSteps(root string, steps []step) string {
 	return root
 }
 
-func (q *request) trailTo(folder string) (*trail, error) {
-	t := &trail{request: q}
+func trailTo(x *exchange, folder string) (*trail, error) {
+	t := &trail{exchange: x}
 	for name := range strings.FieldsFuncSeq(folder, func(r rune) bool { return r == '/' }) {
 		next := step{name: name}
-		stat, err := q.statIfExists(path.Join(pathOfSteps("/", t.steps), name))
+		stat, err := x.statIfExists(path.Join(pathOfSteps("/", t.steps), name))
 		if err != nil {
 			return nil, err
 		}

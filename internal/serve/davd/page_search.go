@@ -50,7 +50,7 @@ type searchProgress struct {
 // nameSearch goes breadth first, so the nearest names come first. It reads one folder at a time, follows no symbolic
 // link, and ends with its request.
 type nameSearch struct {
-	*request
+	*exchange
 	words    searchWords
 	left     searchLimits // all but the time are counted down
 	deadline time.Time
@@ -62,23 +62,24 @@ type nameSearch struct {
 	lastSent time.Time
 }
 
-func (q *request) searchNames() error {
-	query := q.http.URL.Query()
+func (s *nameSearch) serve() error {
+	query := s.http.URL.Query()
 	if foldedName(query.Get("search")) == "" {
 		return refusal{http.StatusBadRequest, "the text to search for is empty, or not percent-encoded"}
 	}
-	if _, err := q.statFolder(); err != nil {
+	if _, err := s.statFolder(); err != nil {
 		return err
 	}
-	s := &nameSearch{request: q, words: wordsOf(query.Get("search")), left: singleReplyLimits}
-	if query.Has("stream") && q.http.Method == http.MethodGet {
+	s.words = wordsOf(query.Get("search"))
+	s.left = singleReplyLimits
+	if query.Has("stream") && s.http.Method == http.MethodGet {
 		s.isStream = true
 		s.left = streamLimits
 	}
 	if err := s.run(); err != nil {
-		return q.unlessAborted(err)
+		return s.unlessAborted(err)
 	}
-	return q.unlessAborted(s.send(nil))
+	return s.unlessAborted(s.send(nil))
 }
 
 // run leaves the last matches unsent.
@@ -148,7 +149,7 @@ func (s *nameSearch) beforeRead() error {
 }
 
 func (s *nameSearch) visit(dir string, stat os.FileInfo) error {
-	if isTemporary(stat.Name()) || !stat.IsDir() && !stat.Mode().IsRegular() {
+	if !isFindable(stat) {
 		return nil
 	}
 	name := path.Join(dir, stat.Name())

@@ -2,9 +2,7 @@ package davd
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -100,34 +98,25 @@ func isNoEntryName(name string) bool {
 	return name == "" || name == "." || name == ".." || len(name) > nameBytesMax || strings.Contains(name, "\x00")
 }
 
-// isSelecting recognises the one POST that changes no file.
-func (q *request) isSelecting() bool {
-	return q.user.IsAccount() && q.http.Method == http.MethodPost && q.http.URL.RawQuery == "select"
-}
-
-func (q *request) selectEntries() error {
-	if _, err := q.statFolder(); err != nil {
+func (p pageZip) addSelection() error {
+	if _, err := p.statFolder(); err != nil {
 		return err
 	}
-	posted, err := io.ReadAll(io.LimitReader(q.content, selectionBytesMax+1))
+	posted, err := p.readContent(selectionBytesMax,
+		"a selection holds at most 1 MiB of paths; select fewer files, or download the whole folder")
 	if err != nil {
 		return err
-	}
-	if len(posted) > selectionBytesMax {
-		return refusal{http.StatusRequestEntityTooLarge,
-			"a selection holds at most 1 MiB of paths; select fewer files, or download the whole folder"}
 	}
 	lines := string(posted)
 	if _, err := parseSelection(lines); err != nil {
 		return err
 	}
-	id := q.selections.add(q.user.Account, q.path, lines)
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(map[string]string{"href": q.href(q.path, true) + "?selection=" + id})
+	id := p.selections.add(p.user.Account, p.path, lines)
+	return p.sendJSON(map[string]string{"href": p.href(p.path, true) + "?selection=" + id})
 }
 
-func (q *request) zipSelection() error {
-	lines, ok := q.selections.find(q.user.Account, q.path, q.http.URL.Query().Get("selection"))
+func (p pageZip) sendSelection() error {
+	lines, ok := p.selections.find(p.user.Account, p.path, p.http.URL.Query().Get("selection"))
 	if !ok {
 		return errNoSelection
 	}
@@ -135,7 +124,7 @@ func (q *request) zipSelection() error {
 	if err != nil {
 		return err
 	}
-	return q.zipOnly(paths)
+	return p.sendOnly(paths)
 }
 
 // byFirstName groups relative paths by their first names, and removes those. A name that is selected as a whole has no

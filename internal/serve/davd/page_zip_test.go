@@ -56,7 +56,7 @@ func (h *household) testZipContent(t *testing.T) {
 	accounttest.Write(t, ben.Files, dir+`/..\up`, dir+"/..%5Cup", dir+"/100%", dir+"/sub/a")
 	accounttest.Write(t, h.Homes, dir+"/closed/secret", dir+"/foreign")
 	must(t, ben.Files.Symlink("/ben", dir+"/link"))
-	reply := ben.send(http.StatusOK, "GET "+h.share.href(dir, true)+"?zip", "")
+	reply := ben.send(http.StatusOK, "GET "+hrefBelow("", dir, true)+"?zip", "")
 	const top = `C%3A%22é%0A`
 	if _, fields, err := mime.ParseMediaType(reply.Header().Get("Content-Disposition")); fields["filename"] != top+".zip" {
 		t.Errorf("the name is %q: %v", fields, err)
@@ -79,7 +79,7 @@ func (h *household) testZipContent(t *testing.T) {
 		}
 	}
 	ben.send(http.StatusForbidden, "GET /anna/?zip", "")
-	ben.send(http.StatusConflict, "GET "+h.share.href(dir+"/sub/a", false)+"?zip", "")
+	ben.send(http.StatusConflict, "GET "+hrefBelow("", dir+"/sub/a", false)+"?zip", "")
 }
 
 func (h *household) testZipUnpacksEverywhere(t *testing.T) {
@@ -99,7 +99,7 @@ func (h *household) testZipUnpacksEverywhere(t *testing.T) {
 		}
 	}
 	must(t, ben.Files.Symlink("/ben", dir+"/link"))
-	got := unzip(t, ben.send(http.StatusOK, "GET "+h.share.href(dir, true)+"?zip", "").Body.Bytes())
+	got := unzip(t, ben.send(http.StatusOK, "GET "+hrefBelow("", dir, true)+"?zip", "").Body.Bytes())
 	const top = "not included (2).TXT/"
 	for _, group := range groups {
 		for name := range strings.SplitSeq(group[1], "/") {
@@ -141,7 +141,8 @@ func (h *household) testZipsAreLimited(t *testing.T) {
 	accounttest.Write(t, ben.Files, "/ben/two/names")
 	stat, err := ben.Files.Stat("/ben/two")
 	must(t, err)
-	q := &request{user: ben.User, Files: ben.Files, path: "/ben/two", http: httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)}
+	x := &exchange{user: ben.User, Files: ben.Files, path: "/ben/two",
+		http: httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)}
 	const nameBytes = len("two") + len("two/names")
 	for _, c := range []struct {
 		before zipWalk
@@ -152,9 +153,9 @@ func (h *household) testZipsAreLimited(t *testing.T) {
 		{zipWalk{nameBytes: zipNameBytesMax - nameBytes + 1}, errZipTooLarge},
 	} {
 		w := c.before
-		w.request = q
+		w.exchange = x
 		w.visit = func(string, string, os.FileInfo) error { return nil }
-		if err := w.walk(q.path, "two", stat); err != c.want {
+		if err := w.walk(x.path, "two", stat); err != c.want {
 			t.Errorf("after %d names with %d bytes: %v", c.before.names, c.before.nameBytes, err)
 		}
 	}

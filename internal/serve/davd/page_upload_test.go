@@ -321,20 +321,19 @@ func (h *household) testPartsExpire(t *testing.T) {
 	u.sendAll("abc")
 	bens := h.visit(t, "ben").parted("/shared/film", 9)
 	bens.sendAll("abc")
-	q := &request{Server: h.share, user: paul.User, Files: paul.Files, sentPath: "/paul/other",
-		http: httptest.NewRequest(http.MethodPut, "/", nil)}
-	if q.freeRoomAfter(syscall.EDQUOT, 0) != syscall.EDQUOT {
+	x := &exchange{user: paul.User, sentPath: "/paul/other", http: httptest.NewRequest(http.MethodPut, "/", nil)}
+	if freeRoomAfter(x, syscall.EDQUOT, 0) != syscall.EDQUOT {
 		t.Error("an app's refusal has changed")
 	}
-	q.http.Header.Set("Origin", "https://example.com")
-	if q.freeRoomAfter(syscall.EDQUOT, time.Minute) != syscall.EDQUOT || q.freeRoomAfter(syscall.EIO, 0) != syscall.EIO {
+	x.http.Header.Set("Origin", "https://example.com")
+	if freeRoomAfter(x, syscall.EDQUOT, time.Minute) != syscall.EDQUOT || freeRoomAfter(x, syscall.EIO, 0) != syscall.EIO {
 		t.Error("an upload was removed that is running, or although there is room")
 	}
-	if err := q.freeRoomAfter(syscall.EDQUOT, 0); err != errRoomFreed {
+	if err := freeRoomAfter(x, syscall.EDQUOT, 0); err != errRoomFreed {
 		t.Errorf("a full quota gives %v", err)
 	}
-	q.sentPath = "/shared/other"
-	_ = q.freeRoomAfter(syscall.EDQUOT, 0) // Ben's upload shows the outcome
+	x.sentPath = "/shared/other"
+	_ = freeRoomAfter(x, syscall.EDQUOT, 0) // Ben's upload shows the outcome
 	bens.wantStored("begin&size=3", 3)
 	bens.post(http.StatusNoContent, "discard", "")
 	wantNames(1)

@@ -14,6 +14,12 @@ import (
 	"dfs/posixclient"
 )
 
+// pageThumbnail serves the thumbnail of a picture to the page. Package thumbnail makes and caches it.
+type pageThumbnail struct {
+	*exchange
+	maker *thumbnail.Maker
+}
+
 // pictureFile is a file that the user has opened.
 type pictureFile struct{ *posixclient.File }
 
@@ -32,20 +38,20 @@ func (f pictureFile) Version() (thumbnail.Version, error) {
 }
 
 // openPicture opens the request's path, or the entry of its trash whose id the query has.
-func (q *request) openPicture() (f *posixclient.File, err error) {
-	if q.http.URL.Query().Get("thumbnail") == "" {
-		return q.Files.Open(q.path, os.O_RDONLY, 0)
+func (t pageThumbnail) openPicture() (f *posixclient.File, err error) {
+	if t.http.URL.Query().Get("thumbnail") == "" {
+		return t.Files.Open(t.path, os.O_RDONLY, 0)
 	}
-	err = q.withEntry("thumbnail", func(_ context.Context, bin trash.Trash, key string) (err error) {
+	err = pageTrash{t.exchange}.withEntry("thumbnail", func(_ context.Context, bin trash.Trash, key string) (err error) {
 		f, err = bin.OpenEntry(key)
 		return err
 	})
 	return f, err
 }
 
-// thumbnail opens the picture first, because only that checks the user's permission.
-func (q *request) thumbnail() error {
-	f, err := q.openPicture()
+// send opens the picture first, because only that checks the user's permission.
+func (t pageThumbnail) send() error {
+	f, err := t.openPicture()
 	if err != nil {
 		return err
 	}
@@ -56,31 +62,22 @@ func (q *request) thumbnail() error {
 		return err
 	}
 	tag := fmt.Sprintf(`"t%x-%x-%x"`, version.Inode, version.CtimeNanos, version.Size)
-	q.out.Header().Set("ETag", tag)
-	q.out.Header().Set("Vary", "Cookie") // a browser's back button ignores no-cache, even after a logout
-	if strings.Contains(q.http.Header.Get("If-None-Match"), tag) {
-		q.out.WriteHeader(http.StatusNotModified)
+	t.out.Header().Set("ETag", tag)
+	t.out.Header().Set("Vary", "Cookie") // a browser's back button ignores no-cache, even after a logout
+	if strings.Contains(t.http.Header.Get("If-None-Match"), tag) {
+		t.out.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	image, err := q.thumbnails.Get(q.http.Context(), q.user.Account, file, version)
+	image, err := t.maker.Get(t.http.Context(), t.user.Account, file, version)
 	if _, isRefused := errors.AsType[thumbnail.Refusal](err); isRefused {
 		return refusal{http.StatusUnsupportedMediaType, err.Error()}
 	} else if errors.Is(err, thumbnail.ErrChanged) {
 		return refusal{http.StatusConflict, err.Error()}
 	} else if err != nil {
-		return q.unlessAborted(err)
+		return t.unlessAborted(err)
 	}
-	q.out.Header().Set("Content-Type", image.ContentType)
-	q.out.Header().Set("Content-Length", strconv.Itoa(len(image.Data)))
-	_, err = q.out.Write(image.Data)
-	return q.unlessAborted(err)
-}
-
-// unlessAborted keeps a request out of the log if its client has gone. The page aborts many while the user scrolls or
-// types.
-func (q *request) unlessAborted(err error) error {
-	if err != nil && q.http.Context().Err() != nil {
-		return refusal{http.StatusRequestTimeout, "the request was aborted"}
-	}
-	return err
+	t.out.Header().Set("Content-Type", image.ContentType)
+	t.out.Header().Set("Content-Length", strconv.Itoa(len(image.Data)))
+	_, err = t.out.Write(image.Data)
+	return t.unlessAborted(err)
 }

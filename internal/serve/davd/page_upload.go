@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -20,7 +19,7 @@ import (
 	"dfs/posixclient"
 )
 
-// The page uploads a large file in parts. Each request has the path that the file is to get, and a random id:
+// pageUpload receives a large file in parts. Each request has the path that the file is to get, and a random id:
 //
 //	POST ?begin=ID&size=N[&from=OLD]   makes the unfinished file unless it exists, and replies with its length
 //	GET  ?digest=ID&at=N&size=N        replies with the SHA-256 of a range
@@ -33,6 +32,11 @@ import (
 //
 // The page would not notice a part that another share is still writing. So a part holds a shared flock, and a takeover
 // or an expiry needs the exclusive one. If a node's failure ends the flock, the part's writes fail too.
+type pageUpload struct {
+	*exchange
+	buffers *serve.Buffers
+	reserve func(...change) error // request.begin
+}
 
 // digestBytesMax bounds the range of one digest.
 const digestBytesMax = 16 << 20
@@ -40,54 +44,34 @@ const digestBytesMax = 16 << 20
 var errUploadLength = refusal{http.StatusRequestedRangeNotSatisfiable, "the unfinished upload has another length"}
 
 // byteCount reads a parameter of the query.
-func (q *request) byteCount(parameter string) (int64, error) {
-	n, err := strconv.ParseInt(q.http.URL.Query().Get(parameter), 10, 64)
+func (p pageUpload) byteCount(parameter string) (int64, error) {
+	n, err := strconv.ParseInt(p.http.URL.Query().Get(parameter), 10, 64)
 	if err != nil || n < 0 {
 		return 0, refusal{http.StatusBadRequest, "the parameter " + parameter + " must be a number of bytes"}
 	}
 	return n, nil
 }
 
-// fileState replies with what the page needs for a conditional upload, or with null if the name is free.
-func (q *request) fileState() error {
-	type state struct {
-		Size     int64  `json:"size"`
-		Modified int64  `json:"modified"`
-		IsFolder bool   `json:"isFolder"`
-		ETag     string `json:"etag"`
-	}
-	stat, err := q.statIfExists(q.path)
-	if err != nil {
-		return err
-	}
-	var reply *state
-	if stat != nil {
-		reply = &state{Size: stat.Size(), Modified: stat.ModTime().Unix(), IsFolder: stat.IsDir(), ETag: etag(stat)}
-	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(reply)
-}
-
-func (q *request) beginUpload() error {
-	name, nameErr := q.unfinishedName("begin")
-	size, sizeErr := q.byteCount("size")
+func (p pageUpload) begin() error {
+	name, nameErr := p.unfinishedName("begin")
+	size, sizeErr := p.byteCount("size")
 	if err := cmp.Or(nameErr, sizeErr); err != nil {
 		return err
 	}
-	changes := []change{q.changeOfUnfinished(name), {path: q.path, concurrent: true}}
-	earlier, earlierErr := q.unfinishedName("from")
+	changes := []change{p.changeOfUnfinished(name), {path: p.path, concurrent: true}}
+	earlier, earlierErr := p.unfinishedName("from")
 	if earlierErr == nil {
-		changes = append(changes, q.changeOfUnfinished(earlier))
+		changes = append(changes, p.changeOfUnfinished(earlier))
 	}
-	if err := q.begin(changes...); err != nil {
+	if err := p.reserve(changes...); err != nil {
 		return err
 	}
-	u, err := q.findUnfinished(name)
+	u, err := p.findUnfinished(name)
 	if err == errUploadGone && earlierErr == nil {
-		u, err = q.takeOver(earlier, name)
+		u, err = p.takeOver(earlier, name)
 	}
 	if err == errUploadGone {
-		u, err = q.makeUnfinished(name, size)
+		u, err = p.makeUnfinished(name, size)
 	}
 	if err != nil {
 		return err
@@ -96,16 +80,11 @@ func (q *request) beginUpload() error {
 	if err != nil {
 		return err
 	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(stat.Size())
+	return p.sendJSON(stat.Size())
 }
 
-func (q *request) takeOver(earlier, name string) (unfinished, error) {
-	u, err := q.findUnfinished(earlier)
-	if err != nil {
-		return unfinished{}, err
-	}
-	f, err := u.open(os.O_RDONLY)
+func (p pageUpload) takeOver(earlier, name string) (unfinished, error) {
+	u, f, err := p.openUnfinished(earlier, os.O_RDONLY)
 	if err != nil {
 		return unfinished{}, err
 	}
@@ -117,19 +96,19 @@ func (q *request) takeOver(earlier, name string) (unfinished, error) {
 }
 
 // makeUnfinished first refuses what a PUT would refuse before its body.
-func (q *request) makeUnfinished(name string, size int64) (_ unfinished, err error) {
-	trial := &upload{q: q, path: q.path, mode: 0o666, replace: q.mayReplace(), announcedBytes: size}
+func (p pageUpload) makeUnfinished(name string, size int64) (_ unfinished, err error) {
+	trial := &upload{x: p.exchange, path: p.path, mode: 0o666, replace: p.mayReplace(), announcedBytes: size}
 	if err := trial.open(); err != nil {
 		return unfinished{}, err
 	}
 	if err := cmp.Or(trial.checkRoom(), trial.file.Close()); err != nil {
 		return unfinished{}, err
 	}
-	top, err := q.topOf(q.path)
+	top, err := topOf(p.user, p.path)
 	if err != nil {
 		return unfinished{}, err
 	}
-	dir, err := q.user.MakeHidden(top, serve.Uploads)
+	dir, err := p.user.MakeHidden(top, serve.Uploads)
 	if errors.Is(err, serve.ErrHiddenNameTaken) {
 		return unfinished{}, refusal{http.StatusConflict, err.Error()}
 	} else if err != nil {
@@ -138,29 +117,26 @@ func (q *request) makeUnfinished(name string, size int64) (_ unfinished, err err
 	return unfinished{dir: dir, name: name}, dir.Files.CreateFile(name, nil, 0o600)
 }
 
-func (q *request) digestOfUpload() error {
-	return q.sendDigest(func() (*posixclient.File, error) {
-		name, err := q.unfinishedName("digest")
+func (p pageUpload) digestOfUnfinished() error {
+	return p.sendDigest(func() (*posixclient.File, error) {
+		name, err := p.unfinishedName("digest")
 		if err != nil {
 			return nil, err
 		}
-		u, err := q.findUnfinished(name)
-		if err != nil {
-			return nil, err
-		}
-		return u.open(os.O_RDONLY)
+		_, f, err := p.openUnfinished(name, os.O_RDONLY)
+		return f, err
 	})
 }
 
 // digestOfFile lets the page find out whether a file is there already, if its time does not tell.
-func (q *request) digestOfFile() error {
-	return q.sendDigest(func() (*posixclient.File, error) { return q.Files.Open(q.path, os.O_RDONLY, 0) })
+func (p pageUpload) digestOfFile() error {
+	return p.sendDigest(func() (*posixclient.File, error) { return p.Files.Open(p.path, os.O_RDONLY, 0) })
 }
 
 // sendDigest replies with the SHA-256 of the range that the query names.
-func (q *request) sendDigest(open func() (*posixclient.File, error)) error {
-	at, atErr := q.byteCount("at")
-	size, sizeErr := q.byteCount("size")
+func (p pageUpload) sendDigest(open func() (*posixclient.File, error)) error {
+	at, atErr := p.byteCount("at")
+	size, sizeErr := p.byteCount("size")
 	if err := cmp.Or(atErr, sizeErr); err != nil {
 		return err
 	}
@@ -172,38 +148,27 @@ func (q *request) sendDigest(open func() (*posixclient.File, error)) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	content := q.buffers.NewReader(f, at+size)
+	content := p.buffers.NewReader(f, at+size)
 	defer content.Discard()
 	hash := sha256.New()
 	if _, err := io.CopyBuffer(hash, io.NewSectionReader(content, at, size), make([]byte, copyBytes)); err != nil {
 		return err
 	}
-	q.beginJSON()
-	return json.NewEncoder(q.out).Encode(hex.EncodeToString(hash.Sum(nil)))
-}
-
-// openUnfinished begins a change of an unfinished upload, and opens its file.
-func (q *request) openUnfinished(name string, flags int, more ...change) (unfinished, *posixclient.File, error) {
-	if err := q.begin(append(more, q.changeOfUnfinished(name))...); err != nil {
-		return unfinished{}, nil, err
-	}
-	u, err := q.findUnfinished(name)
-	if err != nil {
-		return unfinished{}, nil, err
-	}
-	f, err := u.open(flags)
-	return u, f, err
+	return p.sendJSON(hex.EncodeToString(hash.Sum(nil)))
 }
 
 // appendPart keeps what has arrived of a part that is cut off. A browser repeats such a request without telling the page.
 // So the bytes that are stored already are skipped: a refusal would make the page send the part a third time.
-func (q *request) appendPart() error {
-	name, nameErr := q.unfinishedName("part")
-	at, atErr := q.byteCount("at")
+func (p pageUpload) appendPart() error {
+	name, nameErr := p.unfinishedName("part")
+	at, atErr := p.byteCount("at")
 	if err := cmp.Or(nameErr, atErr); err != nil {
 		return err
 	}
-	u, f, err := q.openUnfinished(name, os.O_WRONLY)
+	if err := p.reserve(p.changeOfUnfinished(name)); err != nil {
+		return err
+	}
+	u, f, err := p.openUnfinished(name, os.O_WRONLY)
 	if err != nil {
 		return err
 	}
@@ -215,28 +180,31 @@ func (q *request) appendPart() error {
 	if err != nil || at > stat.Size() {
 		return cmp.Or[error](err, errUploadLength)
 	}
-	if _, err = io.CopyN(io.Discard, q.content, stat.Size()-at); err == nil {
-		err = q.receive(f, stat.Size(), q.content)
+	if _, err = io.CopyN(io.Discard, p.content, stat.Size()-at); err == nil {
+		err = receive(p.buffers, f, stat.Size(), p.content)
 	}
 	if err != nil && err != io.EOF {
 		return err
 	}
-	q.out.WriteHeader(http.StatusNoContent)
+	p.out.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-func (q *request) finishUpload() error {
-	name, nameErr := q.unfinishedName("finish")
-	size, sizeErr := q.byteCount("size")
-	mtime, mtimeErr := q.wantedMtime()
-	old, statErr := q.statIfExists(q.path)
+func (p pageUpload) finish() error {
+	name, nameErr := p.unfinishedName("finish")
+	size, sizeErr := p.byteCount("size")
+	mtime, mtimeErr := p.wantedMtime()
+	old, statErr := p.statIfExists(p.path)
 	if err := cmp.Or(nameErr, sizeErr, mtimeErr, statErr); err != nil {
 		return err
 	}
 	if old != nil && old.IsDir() {
-		return cmp.Or[error](q.checkConditions(), syscall.EISDIR)
+		return cmp.Or[error](p.checkConditions(), syscall.EISDIR)
 	}
-	u, f, err := q.openUnfinished(name, os.O_RDONLY, change{path: q.path, name: old == nil})
+	if err := p.reserve(change{path: p.path, name: old == nil}, p.changeOfUnfinished(name)); err != nil {
+		return err
+	}
+	u, f, err := p.openUnfinished(name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
@@ -244,20 +212,17 @@ func (q *request) finishUpload() error {
 	if stat, err := f.Stat(); err != nil || stat.Size() != size {
 		return cmp.Or[error](err, errUploadLength)
 	}
-	if err := q.adoptAttributes(f, mtime); err != nil {
+	if err := p.adoptAttributes(f, mtime); err != nil {
 		return err
 	}
-	if err := q.nameUnfinished(u, old != nil && q.mayReplace()); err != nil {
-		return err
-	}
-	q.out.WriteHeader(http.StatusCreated)
-	return nil
+	err = p.nameUnfinished(u, old != nil && p.mayReplace())
+	return p.sendStatus(http.StatusCreated, err)
 }
 
 // adoptAttributes gives f what a PUT would give its file. A renamed file inherits nothing from its new directory, so the
 // group and the permissions come from an unnamed file in there.
-func (q *request) adoptAttributes(f *posixclient.File, mtime *time.Time) error {
-	model := &upload{q: q, path: q.path, mode: 0o666, replace: q.mayReplace()}
+func (p pageUpload) adoptAttributes(f *posixclient.File, mtime *time.Time) error {
+	model := &upload{x: p.exchange, path: p.path, mode: 0o666, replace: p.mayReplace()}
 	if err := model.open(); err != nil {
 		return err
 	}
@@ -266,7 +231,7 @@ func (q *request) adoptAttributes(f *posixclient.File, mtime *time.Time) error {
 		return err
 	}
 	if model.replace {
-		if err := (&upload{q: q, path: q.path, file: f}).inherit(); err != nil && !isMissing(err) {
+		if err := (&upload{x: p.exchange, path: p.path, file: f}).inherit(); err != nil && !isMissing(err) {
 			return err
 		}
 	}
@@ -300,39 +265,33 @@ func copyPermissions(from, to *posixclient.File) error {
 }
 
 // nameUnfinished needs no copy, because a rename takes a file with one name across the border of a quota.
-func (q *request) nameUnfinished(u unfinished, replaces bool) error {
-	name, err := resolveParent(q.Files, q.path)
+func (p pageUpload) nameUnfinished(u unfinished, replaces bool) error {
+	name, err := resolveParent(p.Files, p.path)
 	if err != nil {
 		return inDirectory(err)
 	}
 	rename := func(flags uint32) error {
-		err := u.dir.Move(q.user.WhileLoggedIn(), u.path(), name, flags)
-		if errors.Is(err, serve.ErrSourceRemains) { // somebody has linked the file, so it was copied; it expires
-			return nil
-		}
-		return changedIfTaken(err)
+		err := u.dir.Move(p.user.WhileLoggedIn(), u.path(), name, flags)
+		// The source remains if somebody has linked the file, so that it was copied. It then expires.
+		return changedIfTaken(unless(serve.ErrSourceRemains, err))
 	}
 	if !replaces {
 		return rename(posixclient.RenameNoReplace)
 	}
-	return q.replaceFile(name, rename)
+	return pageTrash{p.exchange}.replaceFile(name, rename)
 }
 
-func (q *request) discardUpload() error {
-	name, err := q.unfinishedName("discard")
+func (p pageUpload) discard() error {
+	name, err := p.unfinishedName("discard")
 	if err != nil {
 		return err
 	}
-	if err := q.begin(q.changeOfUnfinished(name)); err != nil {
+	if err := p.reserve(p.changeOfUnfinished(name)); err != nil {
 		return err
 	}
-	u, err := q.findUnfinished(name)
+	u, err := p.findUnfinished(name)
 	if err == nil {
 		err = u.dir.Files.Unlink(u.name)
 	}
-	if err != nil && err != errUploadGone {
-		return err
-	}
-	q.out.WriteHeader(http.StatusNoContent)
-	return nil
+	return p.sendStatus(http.StatusNoContent, unless(errUploadGone, err))
 }

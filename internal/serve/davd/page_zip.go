@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"dfs/internal/serve"
 )
 
 const (
@@ -30,9 +32,16 @@ const (
 var errZipTooLarge = refusal{http.StatusRequestEntityTooLarge,
 	"a zip holds at most 100,000 names, with 12 MiB of paths; download the subfolders singly"}
 
+// pageZip sends a folder, or a selection of its entries, as a zip.
+type pageZip struct {
+	*exchange
+	buffers    *serve.Buffers
+	selections *selections
+}
+
 // zipWalk visits what a zip holds: directories and regular files. It follows no symbolic link.
 type zipWalk struct {
-	*request
+	*exchange
 	visit func(source, name string, stat os.FileInfo) error
 
 	names, nameBytes int
@@ -120,54 +129,51 @@ func (w *zipWalk) folderFor(dir string) zipFolder {
 }
 
 // topName returns the name of the zip's folder, which lies beside the list of omissions.
-func (q *request) topName() (string, error) {
-	if q.path == "/" {
+func (p pageZip) topName() (string, error) {
+	if p.path == "/" {
 		return "home", nil
 	}
 	top := newZipFolder(func(string) (bool, error) { return false, nil })
 	top.used[foldedName(omissionsName)] = true
-	return top.add(path.Base(q.path))
+	return top.add(path.Base(p.path))
 }
 
-func (q *request) zip() error { return q.zipOnly(nil) }
+func (p pageZip) sendFolder() error { return p.sendOnly(nil) }
 
-// zipOnly sends these relative paths, or the whole folder if there are none. It counts first, because a reply that has
+// sendOnly sends these relative paths, or the whole folder if there are none. It counts first, because a reply that has
 // begun cannot explain a refusal.
-func (q *request) zipOnly(paths []string) error {
-	stat, err := q.statFolder()
+func (p pageZip) sendOnly(paths []string) error {
+	stat, err := p.statFolder()
 	if err != nil {
 		return err
 	}
-	name, err := q.topName()
+	name, err := p.topName()
 	if err != nil {
 		return err
 	}
-	count := zipWalk{request: q, visit: func(string, string, os.FileInfo) error { return nil }}
-	if err := count.walk(q.path, name, stat, paths...); err != nil {
+	count := zipWalk{exchange: p.exchange, visit: func(string, string, os.FileInfo) error { return nil }}
+	if err := count.walk(p.path, name, stat, paths...); err != nil {
 		return err
 	}
-	q.out.Header().Set("Content-Type", "application/zip")
-	q.out.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name + ".zip"}))
-	if q.http.Method == http.MethodHead {
+	p.out.Header().Set("Content-Type", "application/zip")
+	p.out.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name + ".zip"}))
+	if p.http.Method == http.MethodHead {
 		return nil
 	}
-	return q.sendZip(name, stat, paths)
+	return p.write(name, stat, paths)
 }
 
-func (q *request) sendZip(name string, stat os.FileInfo, paths []string) error {
-	out := bufio.NewWriterSize(q.out, copyBytes)
-	z := zipWriter{request: q, archive: zip.NewWriter(out), buffer: make([]byte, copyBytes)}
+func (p pageZip) write(name string, stat os.FileInfo, paths []string) error {
+	out := bufio.NewWriterSize(p.out, copyBytes)
+	z := zipWriter{pageZip: p, archive: zip.NewWriter(out), buffer: make([]byte, copyBytes)}
 	// Photos and videos do not shrink. Unlike the method Store, this framing lets streaming readers find a file's end.
-	framer, err := flate.NewWriter(nil, flate.NoCompression)
-	if err != nil {
-		return err
-	}
+	framer, _ := flate.NewWriter(nil, flate.NoCompression) // it fails only for an unknown level
 	z.archive.RegisterCompressor(zip.Deflate, func(to io.Writer) (io.WriteCloser, error) {
 		framer.Reset(to)
 		return framer, nil
 	})
-	w := zipWalk{request: q, visit: z.add}
-	if err := w.walk(q.path, name, stat, paths...); err != nil {
+	w := zipWalk{exchange: p.exchange, visit: z.add}
+	if err := w.walk(p.path, name, stat, paths...); err != nil {
 		return err
 	}
 	if err := z.addOmissions(w.omitted); err != nil {
@@ -180,7 +186,7 @@ func (q *request) sendZip(name string, stat os.FileInfo, paths []string) error {
 }
 
 type zipWriter struct {
-	*request
+	pageZip
 	archive *zip.Writer
 	buffer  []byte
 }

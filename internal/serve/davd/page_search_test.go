@@ -45,8 +45,7 @@ func (h *household) testSearchByName(t *testing.T) {
 		{ben, "/ben/?search=%C3%BCst", all}, {ben, "/ben/?search=U%CC%88ST", all}, {anna, "/?search=%C3%BCst", ""},
 		{ben, "/ben/find/a/?search=e%201%25", "b/K%C3%9CSTE%201%25"}, {ben, "/ben/find/?search=a%2Fb", ""},
 	} {
-		var found matches
-		must(t, json.Unmarshal(c.send(http.StatusOK, "GET "+c.target, "").Body.Bytes(), &found))
+		found := decode[matches](c.visitor, http.StatusOK, "GET "+c.target)
 		if got := found.summary(); got != c.want || found.Entries == nil {
 			t.Errorf("%s gives %q", c.target, got)
 		}
@@ -69,8 +68,7 @@ func (h *household) testSearchByWords(t *testing.T) {
 		"tax 2024": tax, "muller": tax, " 2024\u3000M\u00dcLLER  t\u00e1x ": tax, "tax 2025": "", "tax lodz": "",
 		"soren STRASSE lodz": city, "\u304f": cloud, "\u3050": "", "\u0301": "",
 	} {
-		var found matches
-		must(t, json.Unmarshal(ben.send(http.StatusOK, "GET /ben/words/?search="+url.QueryEscape(text), "").Body.Bytes(), &found))
+		found := decode[matches](ben, http.StatusOK, "GET /ben/words/?search="+url.QueryEscape(text))
 		if got := found.summary(); got != escapeNames(want) {
 			t.Errorf("%q gives %q", text, got)
 		}
@@ -131,9 +129,10 @@ func (h *household) testSearchesAreLimited(t *testing.T) {
 	ben := h.visit(t, "ben")
 	accounttest.Write(t, ben.Files, "/ben/limits/x/xx/xxx")
 	ctx, abort := context.WithCancel(t.Context())
-	q := &request{user: ben.User, Files: ben.Files, path: "/ben/limits", http: httptest.NewRequestWithContext(ctx, "GET", "/", nil)}
+	x := &exchange{user: ben.User, Files: ben.Files, path: "/ben/limits",
+		http: httptest.NewRequestWithContext(ctx, "GET", "/", nil)}
 	search := func(limits searchLimits) (string, error) {
-		s := nameSearch{request: q, words: wordsOf("x"), left: limits}
+		s := nameSearch{exchange: x, words: wordsOf("x"), left: limits}
 		err := s.run()
 		return s.unsent.summary(), err
 	}
