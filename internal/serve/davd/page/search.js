@@ -8,7 +8,7 @@ import { sortEntries } from "./order.js";
 /**
  * @import { Path } from "./names.js"
  * @import { Entry, SentEntry } from "./server.js"
- * @typedef {{more: boolean, entries: SentEntry[], progress?: {folders: number}}} SentMatches one line, as in search.go
+ * @typedef {{more: boolean, entries: SentEntry[], progress?: {folders: number}}} SentMatches one line, as in page_search.go
  */
 
 /** The results are drawn at most this often. A search that ends sooner is drawn only once. */
@@ -21,7 +21,7 @@ const plainLetters = { Æ: "AE", Œ: "OE", Ø: "O", Ł: "L", Đ: "D", Ħ: "H" };
 const withoutAccents = (text) => folded(text).normalize("NFD").replace(/[\u0300-\u036f]|\p{Cf}/gu, "").normalize("NFC")
   .replace(/[ÆŒØŁĐĦ]/g, (letter) => plainLetters[letter]);
 
-/** Returns the entries whose names contain each word, as in searchwords.go. @param {Entry[]} entries @param {string} text */
+/** Returns the entries whose names contain each word, as in page_search_words.go. @param {Entry[]} entries @param {string} text */
 export function withWords(entries, text) {
   const words = withoutAccents(text).split(/\s+/);
   return entries.filter(({ name }) => {

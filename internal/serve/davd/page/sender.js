@@ -1,4 +1,4 @@
-// Sends one file: a small one with a PUT, and a large one in parts. parts.go describes the requests.
+// Sends one file: a small one with a PUT, and a large one in parts. page_upload.go describes the requests.
 //
 // The browser's storage has the id of each unfinished upload, so that the page can continue it after a reload. The key
 // is a digest of the user, the path and the size. Those prove nothing, so the stored bytes are compared first.
@@ -12,7 +12,7 @@ import { mayPass, mebibyte } from "./uplink.js";
 
 /**
  * @import { Path } from "./names.js"
- * @import { FileLook, FileState } from "./server.js"
+ * @import { FileLook, Getter } from "./server.js"
  * @import { Trashed } from "./trash.js"
  * @import { Uplink } from "./uplink.js"
  */
@@ -49,6 +49,16 @@ export const forgetOldUploadIDs = () => withIDStorage((storage) => {
   }
 });
 
+/** @param {Unfinished} unfinished */
+const forgetUploadID = ({ idKey }) => withIDStorage((storage) => storage.removeItem(idKey));
+
+/** @param {string} identity of the local file and its destination @returns {Promise<Unfinished>} */
+async function newUnfinished(identity) {
+  const idKey = idKeyPrefix + (await sha256Of(new TextEncoder().encode(identity)));
+  const earlierID = withIDStorage((storage) => storage.getItem(idKey))?.split(" ")[0] ?? "";
+  return { id: newUploadID(), idKey, earlierID, storedBytes: 0, matchingBytes: 0, needsRecheck: false };
+}
+
 const changedLocally = () => new Error("This file was changed or removed on your device, or cannot be read. Choose it again.");
 
 /** These must be chosen again, because a File keeps its old size. @type {WeakSet<File>} */
@@ -60,29 +70,30 @@ const readLocal = (slice) => slice.arrayBuffer().catch(() => {
 });
 
 /**
- * Compares a range of a stored file with the local one.
- * @param {File} file @param {number} at @param {number} size @param {(range: string) => Promise<unknown>} askForDigest
+ * Compares the next range of a stored file, which ends at end, with the local one.
+ * @param {File} file @param {number} at @param {number} end @param {string} url of its digests @param {Getter} get
  */
-async function rangeMatches(file, at, size, askForDigest) {
+async function rangeMatches(file, at, end, url, get) {
+  const size = Math.min(comparedBytes, end - at);
   const ours = readLocal(file.slice(at, at + size)).then(sha256Of);
-  const digests = await Promise.all([askForDigest(`at=${at}&size=${size}`), ours]);
+  const digests = await Promise.all([get(`${url}&at=${at}&size=${size}`), ours]);
   return digests[0] === digests[1];
 }
 
 /**
  * Returns whether a path has the local file. Unless their times show that, it compares the bytes of files of one size.
- * @param {File} file @param {Path} path @param {FileLook | null} stored @param {(url: string) => Promise<unknown>} get
+ * @param {File} file @param {Path} path @param {FileLook | null} stored @param {Getter} get
  */
 export async function isStoredAt(file, path, stored, get) {
   if (!stored || stored.isFolder || stored.size !== file.size) return false;
   const { seconds, tellsVersions } = dateOf(file);
   if (tellsVersions && stored.modified === seconds) return true;
-  const askForDigest = (/** @type {string} */ range) => get(`${fileURL(path)}?sha256&${range}`).catch((error) => {
+  const getIfReadable = (/** @type {string} */ url) => get(url).catch((error) => {
     const isUnreadable = [403, 404, 409].includes(statusOf(error));
     if (!isUnreadable) throw error;
   });
   for (let at = 0; at < file.size; at += comparedBytes) {
-    if (!(await rangeMatches(file, at, Math.min(comparedBytes, file.size - at), askForDigest))) return false;
+    if (!(await rangeMatches(file, at, file.size, `${fileURL(path)}?sha256`, getIfReadable))) return false;
   }
   return true;
 }
@@ -90,6 +101,28 @@ export async function isStoredAt(file, path, stored, get) {
 /** An upload may have succeeded in spite of this error. */
 export class Unconfirmed extends Error {}
 
+/**
+ * A Sender's state names its next step. "Onward" is the first of comparing, sending, rechecking and publishing that has
+ * work left. An error in any step leads to failed.
+ *
+ *   state       step                                             next state
+ *   starting    ?begin, unless the file fits into one PUT        onward
+ *   comparing   compares a range of the upload before a reload   onward; starting, with a new id, if it differs
+ *   sending     sends a part                                     onward
+ *   rechecking  compares a range of what was sent                onward; failed, for good, if it differs
+ *   publishing  the PUT, or ?finish                              stored
+ *   failed      asks whether the file has arrived anyway         stored if it has, else starting
+ *
+ * @typedef {"starting" | "comparing" | "sending" | "rechecking" | "publishing" | "failed" | "stored"} SenderState
+ *
+ * @typedef {object} Unfinished what is known of the share's unfinished file. It outlasts a failure.
+ * @property {string} id
+ * @property {string} idKey in the browser's storage
+ * @property {string} earlierID of the upload before a reload, until its bytes have been compared
+ * @property {number} storedBytes
+ * @property {number} matchingBytes compared since the last part
+ * @property {boolean} needsRecheck because it has continued after a failure
+ */
 export class Sender {
   /** For the progress bar. */
   sentBytes = 0;
@@ -99,26 +132,22 @@ export class Sender {
   #link;
   #file;
   #identity;
-  #onprogress;
+  #report;
+  /** @type {SenderState} */ #state = "starting";
+  /** @type {Unfinished | undefined} only if the file goes in parts */ #unfinished;
   /** @type {Path} */ #path = [];
   /** @type {Record<string, string>} */ #conditions = {};
-  #hasFailed = false; // the last attempt
-  #mayHaveArrived = false;
-  #bodyBytes = 0; // of the current request
-
-  #id = ""; // "" unless the file goes in parts
-  #idKey = "";
-  #earlierID = ""; // until its bytes have been compared
-  #hasContinued = false; // after a failure
-  #matchingBytes = 0; // compared since the last part
-  /** @type {number | undefined} what the share has, if that is known */ #storedBytes;
+  #mayHaveArrived = false; // publishing to this path has failed without a clear reply
 
   /** @param {Uplink} link @param {File} file @param {string[]} place the user and the path @param {() => void} onprogress */
   constructor(link, file, place, onprogress) {
     this.#link = link;
     this.#file = file;
     this.#identity = JSON.stringify([place, file.size]);
-    this.#onprogress = onprogress;
+    this.#report = (/** @type {number} */ sentBytes) => {
+      this.sentBytes = sentBytes;
+      onprogress();
+    };
   }
 
   /**
@@ -129,12 +158,12 @@ export class Sender {
   async store(path, replaces) {
     if (editedFiles.has(this.#file)) throw changedLocally();
     this.#path = path;
-    const old = replaces ? await this.#link.persist(() => this.#readState()) : null;
+    const old = replaces ? await this.#link.persist(() => stateOf(path, this.#link.get)) : null;
     this.#conditions = old ? { "If-Match": old.etag } : { "If-None-Match": "*" }; // so a repeated request changes nothing
     this.#mayHaveArrived = false;
     this.#link.senders++;
     try {
-      for (let isStored = false; !isStored;) isStored = await this.#link.persist(() => this.#attempt());
+      while (this.#state !== "stored") this.#state = await this.#link.persist(() => this.#attempt());
     } catch (error) {
       if (statusOf(error) === 412) return false;
       const isLateCancellation = this.#link.isCancelled && this.#mayHaveArrived;
@@ -142,32 +171,26 @@ export class Sender {
     } finally {
       this.#link.senders--;
     }
-    this.#forgetID();
+    if (this.#unfinished) forgetUploadID(this.#unfinished);
     return true;
   }
 
   /** Removes the unfinished file. If that fails, the file expires. */
   async discard() {
-    if (!this.#id) return;
-    const options = { signal: AbortSignal.timeout(cleanUpMillis) };
-    await request("POST", this.#url("discard"), options).then(() => this.#forgetID(), () => {});
+    const unfinished = this.#unfinished;
+    if (!unfinished) return;
+    const signal = AbortSignal.timeout(cleanUpMillis);
+    await request("POST", this.#url("discard", unfinished), { signal }).then(() => forgetUploadID(unfinished), () => {});
   }
 
-  #forgetID() {
-    if (this.#id) withIDStorage((storage) => storage.removeItem(this.#idKey));
+  /** @param {string} verb @param {Unfinished} unfinished */
+  #url(verb, { id }) {
+    return `${fileURL(this.#path)}?${verb}=${id}`;
   }
 
-  /** @param {string} verb */
-  #url(verb) {
-    return `${fileURL(this.#path)}?${verb}=${this.#id}`;
-  }
-
-  async #readState() {
-    return /** @type {FileState | null} */ (await this.#link.askJSON("GET", `${fileURL(this.#path)}?state`));
-  }
-
-  /** @param {FileState | null} state of the path @param {(url: string) => Promise<unknown>} get */
-  async #isOurs(state, get) {
+  /** Returns whether the path has the local file. @param {Getter} get */
+  async #isOurs(get) {
+    const state = await stateOf(this.#path, get);
     const isToBeReplaced = state?.etag === this.#conditions["If-Match"];
     return !isToBeReplaced && isStoredAt(this.#file, this.#path, state, get);
   }
@@ -177,147 +200,116 @@ export class Sender {
     const unconfirmed = new Unconfirmed("The upload was cancelled. Check whether the file has arrived.");
     if (!(await awaitIdle(this.#path))) throw unconfirmed;
     const signal = AbortSignal.timeout(cleanUpMillis);
-    const hasArrived = await stateOf(this.#path, signal)
-      .then((state) => this.#isOurs(state, (url) => getJSON(url, signal)))
-      .catch(() => {
-        throw unconfirmed;
-      });
-    if (hasArrived) return true;
-    if (this.sentBytes === this.#file.size) throw unconfirmed; // a proxy may still forward the request
-    return false;
+    const hasArrived = await this.#isOurs((url) => getJSON(url, signal)).catch(() => Promise.reject(unconfirmed));
+    if (!hasArrived && this.sentBytes === this.#file.size) throw unconfirmed; // a proxy may still forward the request
+    return hasArrived;
   }
 
   /** A reply may have been lost. The request also shows that the share is back, before any bytes are sent again. */
   async #hasArrived() {
-    const hasArrived = await this.#isOurs(await this.#readState(), (url) => this.#link.askJSON("GET", url));
+    const hasArrived = await this.#isOurs(this.#link.get);
     if (hasArrived) await this.discard(); // another tab may have been faster
     return hasArrived;
   }
 
-  /** Takes one step, and returns whether the file is stored. */
-  async #attempt() {
-    const isRepeated = this.#hasFailed;
-    if (isRepeated && (await this.#hasArrived())) return true;
-    this.#hasFailed = false;
-    this.#bodyBytes = 0;
-    try {
-      return await this.#advance();
-    } catch (error) {
-      const status = statusOf(error);
-      this.#hasFailed = true;
-      this.#storedBytes = undefined;
-      if (status === 412 && (await this.#hasArrived())) return true;
-      if (status === 413 && this.#bodyBytes > partBytesMin) {
-        this.#link.shrinkBelow(this.#bodyBytes);
-        return false;
-      }
-      if (status === 0 && !this.#link.isCancelled) await this.#explainCut(isRepeated);
-      throw error;
-    }
-  }
-
   /**
-   * A browser also reports a lost link if it cannot read the file, or if a proxy hangs up on a large body.
-   * @param {boolean} isRepeated
+   * Takes one step. After failed or starting it goes on at once, because their success must not shorten the next pause.
+   * @returns {Promise<SenderState>}
    */
-  async #explainCut(isRepeated) {
-    await readLocal(this.#file.size > 0 ? this.#file.slice(-1) : this.#file);
-    if (isRepeated && this.#bodyBytes > mebibyte) this.#link.shrinkBelow(this.#bodyBytes);
-  }
-
-  async #advance() {
-    const { size } = this.#file;
-    if (!this.#id && size <= Math.min(wholeBytesMax, this.#link.bodyBytesMax)) {
-      return this.#publish("PUT", `${fileURL(this.#path)}?trash`, this.#file);
-    }
-    const stored = this.#storedBytes ?? (await this.#begin());
-    if (this.#earlierID) await this.#checkEarlier(stored);
-    else if (stored < size) await this.#sendPart(stored);
-    else if (this.#hasContinued && this.#matchingBytes < size) await this.#checkUnedited();
-    else return this.#publish("POST", `${this.#url("finish")}&size=${size}&trash`);
-    return false;
-  }
-
-  /** @param {number} sentBytes */
-  #report(sentBytes) {
-    this.sentBytes = sentBytes;
-    this.#onprogress();
-  }
-
-  /** Gives the file its name. @param {string} method @param {string} url @param {File} [body] */
-  async #publish(method, url, body) {
-    const headers = { ...this.#conditions, "X-OC-Mtime": String(dateOf(this.#file).seconds) };
-    this.#bodyBytes = body?.size ?? 0;
+  async #attempt() {
+    const isRepeated = this.#state === "failed";
+    if (isRepeated && (await this.#hasArrived())) return "stored";
     try {
-      const reply = await this.#link.send(method, url, { body, headers, onprogress: (sent) => this.#report(sent) });
-      const [top, id] = reply.getResponseHeader("X-Trashed")?.split("/") ?? [];
-      this.trashed = id ? { top, id } : undefined;
-      return true;
+      if (isRepeated || this.#state === "starting") this.#state = await this.#start();
+      const unfinished = this.#unfinished;
+      if (!unfinished || this.#state === "publishing") return await this.#publish();
+      return await (this.#state === "sending" ? this.#sendPart(unfinished) : this.#compareRange(unfinished));
     } catch (error) {
-      this.#mayHaveArrived ||= mayPass(error);
+      this.#mayHaveArrived ||= this.#state === "publishing" && mayPass(error);
+      this.#state = "failed";
+      if (!(error instanceof Failure)) throw error;
+      const { status, bodyBytes } = error;
+      if (status === 412 && (await this.#hasArrived())) return "stored";
+      if (status === 413 && bodyBytes > partBytesMin) {
+        this.#link.shrinkBelow(bodyBytes);
+        return "failed";
+      }
+      // A browser also reports a lost link if it cannot read the file, or if a proxy hangs up on a large body.
+      if (status === 0 && !this.#link.isCancelled) {
+        await readLocal(this.#file.size > 0 ? this.#file.slice(-1) : this.#file);
+        if (isRepeated && bodyBytes > mebibyte) this.#link.shrinkBelow(bodyBytes);
+      }
       throw error;
     }
   }
 
-  /** Returns the length of the unfinished file. */
-  async #begin() {
-    const isFirst = !this.#id;
-    if (isFirst) {
-      this.#idKey = idKeyPrefix + (await sha256Of(new TextEncoder().encode(this.#identity)));
-      this.#earlierID = withIDStorage((storage) => storage.getItem(this.#idKey))?.split(" ")[0] ?? "";
-      this.#id = newUploadID();
-    }
-    const url = `${this.#url("begin")}&size=${this.#file.size}&from=${this.#earlierID}`;
+  /** @param {Unfinished} unfinished @returns {SenderState} */
+  #onward({ earlierID, storedBytes, matchingBytes, needsRecheck }) {
+    if (earlierID) return "comparing";
+    if (storedBytes < this.#file.size) return "sending";
+    return needsRecheck && matchingBytes < this.#file.size ? "rechecking" : "publishing";
+  }
+
+  /** @returns {Promise<SenderState>} */
+  async #start() {
+    const { size } = this.#file;
+    const isFirst = !this.#unfinished;
+    if (isFirst && size <= Math.min(wholeBytesMax, this.#link.bodyBytesMax)) return "publishing";
+    this.#unfinished ??= await newUnfinished(this.#identity);
+    const unfinished = this.#unfinished;
+    const url = `${this.#url("begin", unfinished)}&size=${size}&from=${unfinished.earlierID}`;
     const stored = Number(await this.#link.askJSON("POST", url, { headers: this.#conditions }));
-    withIDStorage((storage) => storage.setItem(this.#idKey, `${this.#id} ${Date.now()}`));
-    if (stored > this.#file.size && !this.#earlierID) throw new Failure(409, "Another program has changed this upload.");
-    this.#storedBytes = stored;
-    const isHalfway = stored > 0 && stored < this.#file.size;
-    this.#hasContinued ||= isHalfway && !isFirst;
-    return stored;
+    withIDStorage((storage) => storage.setItem(unfinished.idKey, `${unfinished.id} ${Date.now()}`));
+    if (stored > size && !unfinished.earlierID) throw new Failure(409, "Another program has changed this upload.");
+    unfinished.storedBytes = stored;
+    const isHalfway = stored > 0 && stored < size;
+    unfinished.needsRecheck ||= isHalfway && !isFirst;
+    return this.#onward(unfinished);
   }
 
-  /** Compares the next range of the unfinished file with the local one. @param {number} stored */
-  async #nextRangeMatches(stored) {
-    const at = this.#matchingBytes;
-    const size = Math.min(comparedBytes, stored - at);
-    const askForDigest = (/** @type {string} */ range) => this.#link.askJSON("GET", `${this.#url("digest")}&${range}`);
-    if (!(await rangeMatches(this.#file, at, size, askForDigest))) return false;
-    this.#matchingBytes = at + size;
-    return true;
-  }
-
-  async #checkUnedited() {
-    if (await this.#nextRangeMatches(this.#file.size)) return;
-    editedFiles.add(this.#file);
-    await this.discard();
-    throw changedLocally();
-  }
-
-  /** Checks one range of an earlier upload, and starts over if that was another file. @param {number} stored */
-  async #checkEarlier(stored) {
-    if (this.#matchingBytes >= stored) {
-      this.#earlierID = "";
-      return;
+  /** The step of comparing and of rechecking. @param {Unfinished} unfinished @returns {Promise<SenderState>} */
+  async #compareRange(unfinished) {
+    const { matchingBytes: at, storedBytes } = unfinished;
+    if (at >= storedBytes) { // all of the earlier upload matches
+      unfinished.earlierID = "";
+    } else if (await rangeMatches(this.#file, at, storedBytes, this.#url("digest", unfinished), this.#link.get)) {
+      unfinished.matchingBytes = Math.min(at + comparedBytes, storedBytes);
+      if (this.#state === "comparing") this.#report(unfinished.matchingBytes);
+    } else if (this.#state === "comparing") { // the earlier upload was another file
+      await this.#link.send("POST", this.#url("discard", unfinished));
+      unfinished.id = newUploadID();
+      unfinished.earlierID = "";
+      return "starting";
+    } else {
+      editedFiles.add(this.#file);
+      await this.discard();
+      throw changedLocally();
     }
-    if (await this.#nextRangeMatches(stored)) {
-      this.#report(this.#matchingBytes);
-      return;
-    }
-    await this.#link.send("POST", this.#url("discard"));
-    this.#id = newUploadID();
-    this.#earlierID = "";
-    this.#storedBytes = undefined;
+    return this.#onward(unfinished);
   }
 
-  /** @param {number} at */
-  async #sendPart(at) {
+  /** @param {Unfinished} unfinished */
+  async #sendPart(unfinished) {
+    const at = unfinished.storedBytes;
     const { partBytes } = this.#link;
     const misalignment = at % Math.min(partBytes, mebibyte); // after a cut; whole mebibytes cost the cluster less
     const body = this.#file.slice(at, at + partBytes - misalignment);
-    this.#bodyBytes = body.size;
-    this.#matchingBytes = 0;
-    await this.#link.send("POST", `${this.#url("part")}&at=${at}`, { body, onprogress: (sent) => this.#report(at + sent) });
-    this.#storedBytes = at + body.size;
+    const url = `${this.#url("part", unfinished)}&at=${at}`;
+    unfinished.matchingBytes = 0;
+    await this.#link.send("POST", url, { body, onprogress: (sent) => this.#report(at + sent) });
+    unfinished.storedBytes = at + body.size;
+    return this.#onward(unfinished);
+  }
+
+  /** Gives the file its name. @returns {Promise<SenderState>} */
+  async #publish() {
+    const headers = { ...this.#conditions, "X-OC-Mtime": String(dateOf(this.#file).seconds) };
+    const options = { headers, onprogress: this.#report };
+    const reply = this.#unfinished
+      ? await this.#link.send("POST", `${this.#url("finish", this.#unfinished)}&size=${this.#file.size}&trash`, options)
+      : await this.#link.send("PUT", `${fileURL(this.#path)}?trash`, { ...options, body: this.#file });
+    const [top, id] = reply.getResponseHeader("X-Trashed")?.split("/") ?? [];
+    this.trashed = id ? { top, id } : undefined;
+    return "stored";
   }
 }

@@ -7,16 +7,19 @@ import { decodeName, encodeName, fileURL, folderURL, freeName, pathOf } from "./
  *   trashed?: {top: string, id: string, expires?: number}}} Entry times are in seconds
  * @typedef {{user: string, writable: boolean, total: number, used: number, available: number, entries: Entry[]}} Listing
  * @typedef {{size: number, modified: number, isFolder: boolean}} FileLook
- * @typedef {FileLook & {etag: string}} FileState as in parts.go
+ * @typedef {FileLook & {etag: string}} FileState as in page_routes.go
+ * @typedef {(url: string) => Promise<unknown>} Getter of JSON
  * @typedef {Entry & {snapshot: number}} Version
  * @typedef {{snapshots: number, more: boolean, versions: Version[]}} Versions
  * @typedef {[name: string, size: number, modified: number, isFolder: boolean]} SentEntry
- * @typedef {Omit<Listing, "entries"> & {entries: SentEntry[]}} SentListing as in browser.go
+ * @typedef {Omit<Listing, "entries"> & {entries: SentEntry[]}} SentListing as in page_routes.go
  * @typedef {{name: string, href: string, dir: boolean, size: number, modified: number, snapshot: number}} SentVersion
- * @typedef {Omit<Versions, "versions"> & {versions: SentVersion[] | null}} SentVersions as in versions.go
+ * @typedef {Omit<Versions, "versions"> & {versions: SentVersion[] | null}} SentVersions as in page_versions.go
  */
 
 export class Failure extends Error {
+  bodyBytes = 0; // of an upload's request
+
   /** @param {number} status 0 if no reply came @param {string} message */
   constructor(status, message) {
     super(message);
@@ -104,8 +107,8 @@ export async function prepareZip(folder, entries) {
   return (await reply.json().catch(unreachable)).href;
 }
 
-/** Returns null if the name is free. @param {Path} path @param {AbortSignal} [signal] */
-export const stateOf = (path, signal) => /** @type {Promise<FileState | null>} */ (getJSON(`${fileURL(path)}?state`, signal));
+/** Returns null if the name is free. @param {Path} path @param {Getter} get */
+export const stateOf = (path, get = getJSON) => /** @type {Promise<FileState | null>} */ (get(`${fileURL(path)}?state`));
 
 const idleWaitMillis = 10000;
 const idlePollMillis = 200;

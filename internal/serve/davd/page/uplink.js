@@ -30,6 +30,7 @@ export class Uplink {
   /** The files that share the bytes in flight. */
   senders = 0;
   isWaiting = false;
+  get = (/** @type {string} */ url) => this.askJSON("GET", url);
 
   #stallMillis = firstStallMillis;
   #freeBytes = unacknowledgedBytesMax;
@@ -150,6 +151,7 @@ export class Uplink {
     } catch (error) {
       xhr.upload.onprogress = null;
       xhr.abort();
+      if (error instanceof Failure) error.bodyBytes = body?.size ?? 0;
       throw error;
     } finally {
       this.#freeBytes += body?.size ?? 0;

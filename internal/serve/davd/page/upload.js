@@ -114,7 +114,7 @@ function explainUploadFailure(error, file, isNameTaken) {
  * @param {File} file @param {Entry} wanted @param {Entries} entries
  */
 async function freeNameUnlessStored(file, wanted, entries) {
-  const get = (/** @type {string} */ url) => batch.link.persist(() => batch.link.askJSON("GET", url));
+  const get = (/** @type {string} */ url) => batch.link.persist(() => batch.link.get(url));
   const namesOfOthers = new Set();
   for (;;) {
     const name = freeName(wanted, "new", namesOfOthers);
