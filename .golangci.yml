@@ -12,6 +12,9 @@ linters:
       # These released names are deprecated only for other programs.
       - linters: [staticcheck]
         text: "SA1019: .* is deprecated: for dfs's own use"
+      # tests/release recognises a method that is not offered by the first words of its comment.
+      - text: ST1020
+        source: "^// For dfs's own packages"
       # The same call twice in one condition: a test asks twice because the first changes something.
       - path: _test\.go
         text: SA4000
