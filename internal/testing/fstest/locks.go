@@ -75,16 +75,6 @@ type Clerk struct {
 	lease  func() time.Duration
 }
 
-// Outbox returns c.Notices.
-func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
-
-// Discard calls c.OnDiscard. The lock stays held.
-func (c *Clerk) Discard(freed lockstate.FreedInode) {
-	if c.OnDiscard != nil {
-		c.OnDiscard(freed)
-	}
-}
-
 // Holder is what a Clerk calls.
 type Holder interface {
 	lockserver.Holder

@@ -1,0 +1,18 @@
+package fstest
+
+import (
+	"dfs/internal/base/feed"
+	"dfs/internal/base/lockstate"
+)
+
+// The calls of a Clerk that change no lock, and that a test can observe.
+
+// Outbox returns c.Notices.
+func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
+
+// Discard calls c.OnDiscard. The lock stays held.
+func (c *Clerk) Discard(freed lockstate.FreedInode) {
+	if c.OnDiscard != nil {
+		c.OnDiscard(freed)
+	}
+}
