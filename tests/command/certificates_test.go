@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,15 +13,7 @@ import (
 )
 
 func TestTokenAndCertCommands(t *testing.T) {
-	dir := t.TempDir()
-	on := func(machine string, args ...string) result {
-		return dfs(t, "", []string{"DFS_CONFIG=" + filepath.Join(dir, machine)}, args...)
-	}
-	want(t, "init", on("a", "init", "--id", "a", "--data", filepath.Join(dir, "data"), "--listen", harness.FreeAddress(t),
-		"--no-start"), 0, "")
-	node := harness.StartProcess(t, filepath.Join(dir, "log"), harness.Binary(t), "server", "--config", filepath.Join(dir, "a"))
-	t.Cleanup(node.Kill)
-
+	s := startSecureSite(t)
 	for flags, says := range map[string]string{
 		"":                                "--role is missing",
 		"--role king":                     "unknown role",
@@ -34,41 +25,41 @@ func TestTokenAndCertCommands(t *testing.T) {
 		"--role client --subtree=":        "such as /photos",
 		"--role client --subtree /a/../b": "such as /photos",
 	} {
-		want(t, flags, on("a", append([]string{"token", "create"}, strings.Fields(flags)...)...), 2, says)
+		want(t, flags, s.on("a", append([]string{"token", "create"}, strings.Fields(flags)...)...), 2, says)
 	}
-	created := on("a", "token", "create", "--role", "client", "--uid", "7",
+	created := s.on("a", "token", "create", "--role", "client", "--uid", "7",
 		"--subtree", "//photos/", "--read-only", "--uses", "2")
 	if !regexp.MustCompile(`^dfs1[a-z2-7]+\n$`).MatchString(created.out) {
 		t.Fatalf("token create: %+v", created)
 	}
-	want(t, "login", on("laptop", "login", created.out), 0, "")
+	want(t, "login", s.on("laptop", "login", created.out), 0, "")
 	var tokens []admin.Token
-	if err := json.Unmarshal([]byte(on("a", "token", "ls", "--json").out), &tokens); err != nil || !slices.ContainsFunc(tokens,
+	if err := json.Unmarshal([]byte(s.on("a", "token", "ls", "--json").out), &tokens); err != nil || !slices.ContainsFunc(tokens,
 		func(t admin.Token) bool {
 			return t.GID == 7 && t.Subtree == "/photos" && t.ReadOnly && t.Used == 1 && t.Uses == 2
 		}) {
 		t.Errorf("token ls --json: %+v, %v", tokens, err)
 	}
-	want(t, "token ls", on("a", "token", "ls"), 0, "1 of 2")
-	want(t, "token ls as a client", on("laptop", "token", "ls"), 1, "needs the role admin")
-	want(t, "token rm", on("a", "token", "rm", created.out), 0, "is removed")
-	want(t, "login with a removed token", on("bob", "login", created.out), 1, "it was removed")
+	want(t, "token ls", s.on("a", "token", "ls"), 0, "1 of 2")
+	want(t, "token ls as a client", s.on("laptop", "token", "ls"), 1, "needs the role admin")
+	want(t, "token rm", s.on("a", "token", "rm", created.out), 0, "is removed")
+	want(t, "login with a removed token", s.on("bob", "login", created.out), 1, "it was removed")
 
 	var certs []admin.Certificate
-	if err := json.Unmarshal([]byte(on("a", "cert", "ls", "--json").out), &certs); err != nil || len(certs) != 3 {
+	if err := json.Unmarshal([]byte(s.on("a", "cert", "ls", "--json").out), &certs); err != nil || len(certs) != 3 {
 		t.Fatalf("cert ls --json: %+v, %v", certs, err)
 	}
 	client := certs[2].Name
-	want(t, "rotate-ca", on("a", "cert", "rotate-ca"), 0, "still trust the old CA: "+client)
-	want(t, "cert ls", on("a", "cert", "ls"), 0, "trusts an old CA")
-	want(t, "cert renew", on("laptop", "cert", "renew"), 0, "valid until")
-	if listed := on("a", "cert", "ls"); strings.Contains(listed.out, "old CA") {
+	want(t, "rotate-ca", s.on("a", "cert", "rotate-ca"), 0, "still trust the old CA: "+client)
+	want(t, "cert ls", s.on("a", "cert", "ls"), 0, "trusts an old CA")
+	want(t, "cert renew", s.on("laptop", "cert", "renew"), 0, "valid until")
+	if listed := s.on("a", "cert", "ls"); strings.Contains(listed.out, "old CA") {
 		t.Errorf("after the renewal: %+v", listed)
 	}
-	want(t, "revoking the only admin", on("a", "cert", "revoke", "admin@a"), 1, "dfs node remove a")
-	want(t, "cert revoke", on("a", "cert", "revoke", client), 0, "is revoked")
+	want(t, "revoking the only admin", s.on("a", "cert", "revoke", "admin@a"), 1, "dfs node remove a")
+	want(t, "cert revoke", s.on("a", "cert", "revoke", client), 0, "is revoked")
 	harness.Eventually(t, time.Minute, "the client is refused", func() bool {
-		r := on("laptop", "cert", "renew")
+		r := s.on("laptop", "cert", "renew")
 		return r.code == 1 && strings.Contains(r.errors, "is revoked")
 	})
 }

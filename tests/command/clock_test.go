@@ -17,9 +17,9 @@ import (
 // listenAs takes the node's address until stop is called, and does only TLS handshakes there.
 func (s *secureSite) listenAs(m pki.Material) (stop func()) {
 	creds, err := pki.NewCredentials(m)
-	s.check(err)
+	must(s.t, err)
 	port, err := transport.Listen(s.addr)
-	s.check(err)
+	must(s.t, err)
 	admit := func(_ context.Context, p pki.Peer) (pki.Identity, error) { return p.Identity, nil }
 	guard := transport.NewGuard(creds, admit, slog.New(slog.DiscardHandler))
 	listener := guard.Listen(port, transport.ListenOptions{})
@@ -52,7 +52,7 @@ func TestMountWaitsForTheClock(t *testing.T) {
 			s.login(c.role)
 			s.node.Kill()
 			stop := s.listenAs(s.issuedAt("a", c.node))
-			s.check(s.credentials(c.role).Replace(s.issuedAt(c.role, c.desk)))
+			must(t, s.credentials(c.role).Replace(s.issuedAt(c.role, c.desk)))
 			dir := s.mountPoint("mnt")
 			mount := harness.StartProcess(t, s.path("mount.log"), harness.Binary(t),
 				"mount", "--foreground", "--wait", "2m", "--config", s.path(c.role), dir)
@@ -69,7 +69,7 @@ func TestMountWaitsForTheClock(t *testing.T) {
 			if c.role == "client" {
 				want(t, "the end of the wait", s.on(c.role, "mount", "-f", "--wait", "2s", dir), 1, "the clock says")
 			}
-			s.check(s.credentials(c.role).Replace(s.issuedAt(c.role, now)))
+			must(t, s.credentials(c.role).Replace(s.issuedAt(c.role, now)))
 			stop()
 			s.startNode()
 			await("msg=mounted")
@@ -82,14 +82,14 @@ func TestCertificateFromTheFutureIsRenewed(t *testing.T) {
 	s := startSecureSite(t)
 	s.login("mount")
 	future := s.issuedAt("mount", time.Now().AddDate(0, 0, 200))
-	s.check(s.credentials("mount").Replace(future))
+	must(t, s.credentials("mount").Replace(future))
 	harness.Eventually(t, time.Minute, "the renewal", func() bool {
 		if r := s.on("mount", "ls", "/"); r.code != 0 {
 			t.Fatalf("the machine is locked out: %+v", r)
 		}
 		return s.credentials("mount").Material().Certificate.NotBefore.Before(time.Now())
 	})
-	s.check(s.credentials("mount").Replace(future))
+	must(t, s.credentials("mount").Replace(future))
 	want(t, "revoke", s.on("a", "cert", "revoke", "mount@desk"), 0, "")
 	want(t, "a revoked key", s.on("mount", "ls", "/"), 1, "is revoked")
 }

@@ -26,7 +26,7 @@ func TestMisplacedTokenIsNotShown(t *testing.T) {
 	}
 	s.login("admin")
 	client, err := admin.Dial(t.Context(), []string{s.addr}, admin.Options{Dial: transport.Dialer(s.credentials("admin"))})
-	s.check(err)
+	must(t, err)
 	defer client.Close()
 	for _, err := range []error{client.Revoke(t.Context(), token), client.RemoveToken(t.Context(), token)} {
 		if err == nil || strings.Contains(err.Error(), secret) {
@@ -50,10 +50,10 @@ func TestMountLogIsPrivateAndPointIsEscaped(t *testing.T) {
 		want(t, "mount", s.on("a", "mount", dir), 0, `red\\x1b\[31m`)
 		want(t, "umount", run(t, "", nil, helper, "-v", dir), 0, `red\\x1b\[31m`)
 		info, err := os.Stat(log)
-		s.check(err)
+		must(t, err)
 		if info.Mode() != 0o600 {
 			t.Errorf("%s has the mode %v", what, info.Mode())
 		}
-		s.check(os.Chmod(log, 0o644))
+		must(t, os.Chmod(log, 0o644))
 	}
 }

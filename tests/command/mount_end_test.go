@@ -23,16 +23,12 @@ func TestSyncOnBlockDevice(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount("--lease", "3s", "-o", "blkdev")
 	f, err := os.Create(m.Path("f"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer f.Close()
 	if _, err := f.WriteString("x"); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		t.Fatal(err)
-	}
+	must(t, unix.Syncfs(int(f.Fd())))
 	m.Kill()
 	if got, err := c.Try("read", "/f"); got != "x" || err != nil {
 		t.Errorf("%q, %v", got, err)
@@ -44,9 +40,7 @@ func TestStopWhileBusy(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m := c.Mount()
 	f, err := os.Create(m.Path("open"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer f.Close()
 	if _, err := f.WriteString("kept"); err != nil {
 		t.Fatal(err)
@@ -76,14 +70,10 @@ func TestAbortFreesLocks(t *testing.T) {
 		t.Cleanup(func() { _ = f.Close() }) // it fails on the aborted mount
 		return unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
 	}
-	if err := errors.Join(flock(aborted.Path("held"), unix.LOCK_EX), flock(other.Path("wanted"), unix.LOCK_EX)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(flock(aborted.Path("held"), unix.LOCK_EX), flock(other.Path("wanted"), unix.LOCK_EX)))
 	var st unix.Stat_t
 	waiter := exec.Command("flock", aborted.Path("wanted"), "true")
-	if err := errors.Join(unix.Stat(aborted.Dir, &st), waiter.Start()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(unix.Stat(aborted.Dir, &st), waiter.Start()))
 	harness.Eventually(t, time.Minute, "flock to wait", func() bool {
 		call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", waiter.Process.Pid))
 		return err == nil && strings.HasPrefix(string(call), fmt.Sprint(unix.SYS_FLOCK, " "))

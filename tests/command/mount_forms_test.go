@@ -39,9 +39,7 @@ func TestMountOptions(t *testing.T) {
 	r.must(r.bin + " install-helpers")
 	source, fstab := r.cluster.Addresses(), r.dir+"/fstab"
 	for _, options := range []string{"only-me,log-level=debug,cache=1.5M,quorum-wait=1min,wait=30", "blkdev"} {
-		if err := os.WriteFile(fstab, fmt.Appendf(nil, "%s %s dfs %s 0 0\n", source, r.mnt, options), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(fstab, fmt.Appendf(nil, "%s %s dfs %s 0 0\n", source, r.mnt, options), 0o644))
 		want(t, "mount -a with "+options, r.root("mount -a -T "+fstab+" && mount -a -T "+fstab), 0, "^$")
 		want(t, "a remount without fstab", r.root("mount -o remount,ro "+r.mnt+" && findmnt -no OPTIONS "+r.mnt), 0, "^ro,")
 		if options != "blkdev" {

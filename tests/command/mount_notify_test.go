@@ -31,9 +31,7 @@ func TestNotifyForUsers(t *testing.T) {
 	}
 
 	guide, err := os.ReadFile("../../docs/guides/watching.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	lines := strings.Join(regexp.MustCompile(`(?m)^ .*_netdev.*\n`).FindAllString(string(guide), -1), "")
 	lines = strings.NewReplacer("none:", r.cluster.Addresses()+":", "/mnt/", r.dir+"/", "/srv/", r.dir+"/").Replace(lines)
 	r.must(fmt.Sprintf("cd %s && echo '%s' >fstab && mount -T fstab $PWD/shared && mount -T fstab $PWD/photos", r.dir, lines))

@@ -26,7 +26,7 @@ func TestRecoverWarnsOfMissedRevocations(t *testing.T) {
 		return strings.Count(s.on("b", "node", "ls").out, " yes ") == 3
 	})
 	unused, err := token.Parse(s.token("admin"))
-	s.check(err)
+	must(t, err)
 	s.login("mount")
 	harness.Eventually(t, time.Minute, "a stores the key", func() bool {
 		return strings.Contains(s.read("a/credentials/roster.json"), "mount@desk")

@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"dfs/internal/auth/pki"
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
+
+var must = expect.NoError
 
 // secureSite is a TLS cluster with the one node a. Each machine is a configuration directory.
 type secureSite struct {
@@ -26,13 +29,6 @@ func startSecureSite(t *testing.T) *secureSite {
 }
 
 func (s *secureSite) path(name string) string { return filepath.Join(s.dir, name) }
-
-func (s *secureSite) check(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
 
 func (s *secureSite) startNode() {
 	s.node = harness.StartProcess(s.t, s.path("node.log"), harness.Binary(s.t), "server", "--config", s.path("a"))
@@ -58,31 +54,31 @@ func (s *secureSite) login(role string) {
 
 func (s *secureSite) credentials(machine string) *pki.Credentials {
 	creds, err := pki.LoadCredentials(s.path(machine + "/credentials"))
-	s.check(err)
+	must(s.t, err)
 	return creds
 }
 
 // issuedAt returns a machine's key with the certificate that a node would issue if its clock said now.
 func (s *secureSite) issuedAt(machine string, now time.Time) pki.Material {
 	ca, err := pki.LoadCA(s.path("a/credentials"))
-	s.check(err)
+	must(s.t, err)
 	creds := s.credentials(machine)
 	m := creds.Material()
 	m.Certificate, err = ca.Issue(creds.Identity(), m.Key.Public(),
 		pki.IssueOptions{Now: now, Voucher: pki.VoucherOf(m.Certificate)})
-	s.check(err)
+	must(s.t, err)
 	return m
 }
 
 func (s *secureSite) mountPoint(name string) string {
 	dir := s.path(name)
-	s.check(os.Mkdir(dir, 0o755))
+	must(s.t, os.Mkdir(dir, 0o755))
 	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return dir
 }
 
 func (s *secureSite) read(name string) string {
 	text, err := os.ReadFile(s.path(name))
-	s.check(err)
+	must(s.t, err)
 	return string(text)
 }

@@ -27,9 +27,7 @@ func newBox(t *testing.T, hosts string, nameServers ...string) *box {
 		"hosts":       "127.0.0.1 localhost\n" + hosts,
 		"resolv.conf": "nameserver " + strings.Join(nameServers, "\nnameserver ") + "\n",
 	} {
-		if err := os.WriteFile(filepath.Join(b.dir, name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(b.dir, name), []byte(text), 0o644))
 	}
 	return b
 }
@@ -51,13 +49,6 @@ func (b *box) serve(id, flags string) (*harness.Process, string) {
 	return p, log
 }
 
-func awaitLog(t *testing.T, log, text string) {
-	t.Helper()
-	harness.Eventually(t, time.Minute, "the log to say "+text, func() bool {
-		return strings.Contains(harness.Tail(log, 1000), text)
-	})
-}
-
 // nameServer is a DNS server that resolves every name beginning with "box" to 127.0.0.1.
 type nameServer struct {
 	ip     string
@@ -66,9 +57,7 @@ type nameServer struct {
 
 func startNameServer(t *testing.T, ip string, silent bool) *nameServer {
 	conn, err := net.ListenPacket("udp", ip+":53")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	s := &nameServer{ip: ip}
 	s.silent.Store(silent)
@@ -128,9 +117,7 @@ func TestSilentNameServer(t *testing.T) {
 	second.silent.Store(true)
 	nodeB.Kill()
 	withHosts := newBox(t, "127.0.0.1 boxa.test boxb.test\n", first.ip)
-	if err := os.Rename(filepath.Join(b.dir, "b"), filepath.Join(withHosts.dir, "b")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Rename(filepath.Join(b.dir, "b"), filepath.Join(withHosts.dir, "b")))
 	withHosts.serve("b", flags("boxb.test", portB))
 	write("127.0.0.1:" + portA)
 }
@@ -169,9 +156,9 @@ func TestClusterOnOneMachine(t *testing.T) {
 	for id, host := range map[string]string{"a": "boxa", "b": "0.0.0.0"} {
 		_, port, _ := strings.Cut(harness.FreeAddress(t), ":")
 		_, log := b.serve(id, fmt.Sprintf("--listen %s:%s --bootstrap %s=dfs://%s:%s,", host, port, id, strings.ToUpper(host), port)+typed)
-		awaitLog(t, log, "other machines cannot reach this node")
-		awaitLog(t, log, "this node leads")
+		awaitMatch(t, log, "other machines cannot reach this node")
+		awaitMatch(t, log, "this node leads")
 	}
 	_, log := b.serve("c", "--listen "+harness.FreeAddress(t)+" --join nowhere.test")
-	awaitLog(t, log, `unknown host nowhere.test`)
+	awaitMatch(t, log, `unknown host nowhere\.test`)
 }

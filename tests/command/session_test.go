@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,13 +17,6 @@ import (
 	"dfs/tests/harness"
 )
 
-func succeeds(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func awaitMatch(t *testing.T, log, pattern string) {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -33,8 +25,7 @@ func awaitMatch(t *testing.T, log, pattern string) {
 
 func sessionOf(t *testing.T, c *harness.Cluster, m *harness.Mount) admin.Session {
 	t.Helper()
-	var list []admin.Session
-	succeeds(t, json.Unmarshal([]byte(c.Run("session", "ls", "--json", c.Addresses())), &list))
+	list := decoded[[]admin.Session](t, c.Run("session", "ls", "--json", c.Addresses()))
 	if i := slices.IndexFunc(list, func(s admin.Session) bool { return s.PID == m.Process().PID() && s.MountPoint == m.Dir }); i >= 0 {
 		return list[i]
 	}
@@ -62,9 +53,9 @@ func TestStuckLockHolderIsNamed(t *testing.T) {
 		want(t, "no such session", dfs(t, "", nil, "session", "evict", c.Addresses(), "999"), 1, "there is no session 999")
 		victim := c.Mount("--lease", "3s")
 		f, err := os.Create(victim.Path("guard"))
-		succeeds(t, err)
+		must(t, err)
 		defer f.Close()
-		succeeds(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+		must(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
 		harness.Eventually(t, time.Minute, "the flock is listed", func() bool {
 			return strings.Contains(c.Run("lock", "ls", c.Addresses()), "file lock on /guard")
 		})
@@ -75,14 +66,14 @@ func TestStuckLockHolderIsNamed(t *testing.T) {
 		}
 		awaitMatch(t, c.WaitLeader().Log, `evicting a session.* session=`+id+` .*by="the client at 127`)
 		awaitMatch(t, victim.Log, "evicted by the client at 127")
-		succeeds(t, os.WriteFile(victim.Path("afterwards"), nil, 0o644))
+		must(t, os.WriteFile(victim.Path("afterwards"), nil, 0o644))
 	})
 
-	succeeds(t, os.MkdirAll(holder.Path("books", "old"), 0o755))
-	succeeds(t, os.WriteFile(holder.Path("books", "old", name), []byte("1"), 0o644))
+	must(t, os.MkdirAll(holder.Path("books", "old"), 0o755))
+	must(t, os.WriteFile(holder.Path("books", "old", name), []byte("1"), 0o644))
 	_, err := os.ReadFile(waiter.Path("books", "old", name))
-	succeeds(t, err)
-	succeeds(t, os.WriteFile(holder.Path("books", "old", name), []byte("2"), 0o644))
+	must(t, err)
+	must(t, os.WriteFile(holder.Path("books", "old", name), []byte("2"), 0o644))
 	client := regexp.QuoteMeta(fmt.Sprintf("%s (pid %d)", holder.Dir, holder.Process().PID()))
 
 	// The holder keeps its session until it has ignored the revoke for 30 s.
@@ -107,43 +98,33 @@ func TestStuckLockHolderIsNamed(t *testing.T) {
 func TestSessionsWithCertificates(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.FUSE)
-	dir := t.TempDir()
-	on := func(machine string, args ...string) result {
-		return dfs(t, "", []string{"DFS_CONFIG=" + filepath.Join(dir, machine)}, args...)
-	}
-	want(t, "init", on("a", "init", "--id", "a", "--data", filepath.Join(dir, "data"), "--listen", harness.FreeAddress(t), "--no-start"), 0, "")
-	node := harness.StartProcess(t, filepath.Join(dir, "log"), harness.Binary(t), "server", "--config", filepath.Join(dir, "a"))
-	t.Cleanup(node.Kill)
-	for _, role := range []string{"mount", "monitor"} {
-		want(t, "login", on(role, "login", on("a", "token", "create", "--role", role).out), 0, "")
-	}
-	mnt, log := filepath.Join(dir, "mnt"), filepath.Join(dir, "mount.log")
-	succeeds(t, os.Mkdir(mnt, 0o755))
-	mount := harness.StartProcess(t, log, harness.Binary(t), "mount", "--foreground", "--config", filepath.Join(dir, "mount"),
+	s := startSecureSite(t)
+	s.login("mount")
+	s.login("monitor")
+	mnt, log := s.mountPoint("mnt"), s.path("mount.log")
+	mount := harness.StartProcess(t, log, harness.Binary(t), "mount", "--foreground", "--config", s.path("mount"),
 		"--lease", "3s", "--quorum-wait", "3s", mnt)
-	t.Cleanup(func() {
-		mount.Kill()
-		_ = syscall.Unmount(mnt, syscall.MNT_DETACH) // fails if the mount never began
-	})
+	t.Cleanup(mount.Kill)
 	harness.Eventually(t, time.Minute, "the mount", func() bool { return harness.Mounted(mnt) })
 
 	f, err := os.Create(filepath.Join(mnt, "secret"))
-	succeeds(t, err)
+	must(t, err)
 	defer f.Close()
-	succeeds(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
-	harness.Eventually(t, time.Minute, "an admin sees the path", func() bool { return strings.Contains(on("a", "lock", "ls").out, "/secret") })
-	if r := on("monitor", "lock", "ls", "--json"); r.code != 0 || !strings.Contains(r.out, `"file"`) || strings.Contains(r.out+r.errors, "secret") {
+	must(t, syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+	harness.Eventually(t, time.Minute, "an admin sees the path", func() bool {
+		return strings.Contains(s.on("a", "lock", "ls").out, "/secret")
+	})
+	r := s.on("monitor", "lock", "ls", "--json")
+	if r.code != 0 || !strings.Contains(r.out, `"file"`) || strings.Contains(r.out+r.errors, "secret") {
 		t.Errorf("a monitor's list: %+v", r)
 	}
-	want(t, "session ls as a monitor", on("monitor", "session", "ls"), 0, mnt)
-	want(t, "evict as a monitor", on("monitor", "session", "evict", "1"), 1, "needs the role admin")
-	want(t, "stepdown of the only node", on("a", "node", "stepdown"), 1, "the only voter")
+	want(t, "session ls as a monitor", s.on("monitor", "session", "ls"), 0, mnt)
+	want(t, "evict as a monitor", s.on("monitor", "session", "evict", "1"), 1, "needs the role admin")
+	want(t, "stepdown of the only node", s.on("a", "node", "stepdown"), 1, "the only voter")
 
-	var certs []admin.Certificate
-	succeeds(t, json.Unmarshal([]byte(on("a", "cert", "ls", "--json").out), &certs))
-	for _, cert := range certs {
+	for _, cert := range decoded[[]admin.Certificate](t, s.on("a", "cert", "ls", "--json").out) {
 		if cert.Role == "mount" {
-			want(t, "revoke", on("a", "cert", "revoke", cert.Name), 0, "is revoked")
+			want(t, "revoke", s.on("a", "cert", "revoke", cert.Name), 0, "is revoked")
 		}
 	}
 	awaitMatch(t, log, "the lease has expired")

@@ -16,9 +16,7 @@ func TestSeveralDataDirectories(t *testing.T) {
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Fatalf("the refused commands left %v, %v", left, err)
 	}
-	if err := os.Mkdir(dir+"/a,b", 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(dir+"/a,b", 0o700))
 	u.run("", "init"+node+dir+"/c --data "+dir+"/a,b/node", 0, "first node")
 }
 
@@ -32,9 +30,7 @@ func TestSettingsAsMeant(t *testing.T) {
 		{"data: d, http: off", 0, "http: "}, {"data: d, http: False", 0, "http: "}, {"data: d, http: on", 2, "127.0.0.1:7480"},
 		{"data: [/a, /b]", 1, "line 1.*one data directory"}, {"data: '/a,/b'", 2, "one data directory.*line 1"},
 	} {
-		if err := os.WriteFile(filepath.Join(dir, "dfs.yaml"), []byte("server: {id: a, "+c.settings+"}"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, "dfs.yaml"), []byte("server: {id: a, "+c.settings+"}"), 0o600))
 		typist{t: t}.run("", "config print --config "+dir, c.code, c.says)
 	}
 }

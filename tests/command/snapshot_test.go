@@ -14,7 +14,7 @@ import (
 	"dfs/tests/harness"
 )
 
-func decoded[T admin.Status | admin.Snapshot | []admin.Snapshot](t *testing.T, text string) (value T) {
+func decoded[T any](t *testing.T, text string) (value T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &value); err != nil {
 		t.Fatalf("%v in:\n%s", err, text)
@@ -37,15 +37,11 @@ func TestSnapshotCommands(t *testing.T) {
 func checkSnapshotSpace(t *testing.T, c *harness.Cluster) {
 	const size = 2 << 20
 	m := c.Mount()
-	if err := os.WriteFile(m.Path("file"), bytes.Repeat([]byte("x"), size), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(m.Path("file"), bytes.Repeat([]byte("x"), size), 0o644))
 	if s := decoded[admin.Snapshot](t, c.Run("snapshot", "create", "--json", "full")); s.UsedBytes < size {
 		t.Errorf("the snapshot lacks the file: %+v", s)
 	}
-	if err := os.Remove(m.Path("file")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Remove(m.Path("file")))
 	held := func() uint64 { return decoded[admin.Status](t, c.Run("status", "--json")).Snapshots.HeldBytes }
 	harness.Eventually(t, time.Minute, "the snapshot to hold the file", func() bool {
 		return listSnapshots(t, c)[0].HeldBytes >= size && held() >= size

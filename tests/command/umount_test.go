@@ -109,9 +109,7 @@ func TestInstallHelpers(t *testing.T) {
 	}
 	count := func() int {
 		entries, err := os.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return len(entries)
 	}
 	want(t, "the first time", install(), 0, "/umount.fuse.dfs -> /")
@@ -120,9 +118,7 @@ func TestInstallHelpers(t *testing.T) {
 	if n := count(); n != 0 {
 		t.Errorf("%d files are left", n)
 	}
-	if err := os.WriteFile(dir+"/umount.dfs", nil, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(dir+"/umount.dfs", nil, 0o755))
 	want(t, "a file in the way", install(), 1, "umount.dfs exists and is not a symbolic link")
 	want(t, "its removal", install("--remove"), 1, "not a symbolic link")
 	if n := count(); n != 1 {

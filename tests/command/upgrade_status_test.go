@@ -3,6 +3,7 @@ package command
 import (
 	"testing"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -17,7 +18,6 @@ func TestUpgradeStatusShowsOldThinMount(t *testing.T) {
 
 func TestUpgradeStatusCountsMountsOfOldLeader(t *testing.T) {
 	tier.Long(t)
-	c := harness.Start(t, harness.Options{Nodes: 1, Prepare: func(c *harness.Cluster) { c.UseBinary(harness.ReleaseBinary(t)) }})
-	c.Mount()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Plain: true, NoPool: true, Release: harness.Release01, Mounts: 1})
 	typist{t, "", c.Addresses()}.run("", "upgrade status", 0, `sessions not shown: 1\.`)
 }

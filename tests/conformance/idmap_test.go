@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
@@ -54,9 +55,7 @@ func compareMapped(t *testing.T, m *harness.Mount, name string, ids []syscall.Sy
 	t.Run(name, func(t *testing.T) {
 		transcript := func(dir string) []string {
 			root := ids[0].ContainerID
-			if err := errors.Join(os.Mkdir(dir, 0), os.Chown(dir, root, root), os.Chmod(dir, 0o777)); err != nil {
-				t.Fatal(err)
-			}
+			expect.NoError(t, errors.Join(os.Mkdir(dir, 0), os.Chown(dir, root, root), os.Chmod(dir, 0o777)))
 			lines := run(t, mappedView(t, dir, ids), f)
 			return append(lines, run(t, dir, func(s *script) { s.shell(nil, "find . ! -type l | sort | xargs getfacl -n") })...)
 		}
@@ -76,20 +75,14 @@ func compareMapped(t *testing.T, m *harness.Mount, name string, ids []syscall.Sy
 func mappedView(t *testing.T, dir string, ids []syscall.SysProcIDMap) string {
 	holder := exec.Command("sleep", "60")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids}
-	if err := holder.Start(); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, holder.Start())
 	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
 	_ = holder.Process.Kill()
 	_ = holder.Wait()
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	defer namespace.Close()
 	view, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	t.Cleanup(func() { unix.Close(view) })
 	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(namespace.Fd())}
 	if err := unix.MountSetattr(view, "", unix.AT_EMPTY_PATH, &attr); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
@@ -124,28 +125,22 @@ func setGroupIDOutsideGroup(s *script) {
 
 // fileHandles opens files by their handles on a kernel that has never seen the inodes.
 func fileHandles(t *testing.T, m *harness.Mount) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	top, err := os.MkdirTemp(m.Dir, "handles")
-	check(err)
+	expect.NoError(t, err)
 	dir, file, gone := filepath.Join(top, "a", "b"), filepath.Join(top, "file"), filepath.Join(top, "gone")
-	check(os.MkdirAll(dir, 0o755))
-	check(os.WriteFile(file, []byte("content"), 0o644))
-	check(os.WriteFile(gone, nil, 0o644))
+	expect.NoError(t, os.MkdirAll(dir, 0o755))
+	expect.NoError(t, os.WriteFile(file, []byte("content"), 0o644))
+	expect.NoError(t, os.WriteFile(gone, nil, 0o644))
 	handles := map[string]unix.FileHandle{}
 	for _, path := range []string{dir, file, gone} {
 		handles[path], _, err = unix.NameToHandleAt(unix.AT_FDCWD, path, 0)
-		check(err)
+		expect.NoError(t, err)
 	}
-	check(os.Remove(gone))
+	expect.NoError(t, os.Remove(gone))
 	m.Unmount()
 	m.Start()
 	root, err := os.Open(m.Dir)
-	check(err)
+	expect.NoError(t, err)
 	defer root.Close()
 	open := func(h unix.FileHandle) (*os.File, error) {
 		fd, err := unix.OpenByHandleAt(int(root.Fd()), h, unix.O_RDONLY|unix.O_CLOEXEC)
@@ -165,13 +160,13 @@ func fileHandles(t *testing.T, m *harness.Mount) {
 		}
 	}
 	f, err := open(handles[file])
-	check(err)
+	expect.NoError(t, err)
 	defer f.Close()
 	if got, err := io.ReadAll(f); err != nil || string(got) != "content" {
 		t.Errorf("the file holds %q, %v", got, err)
 	}
 	d, err := open(handles[dir])
-	check(err)
+	expect.NoError(t, err)
 	defer d.Close()
 	if got, err := os.Readlink(fmt.Sprint("/proc/self/fd/", d.Fd())); err != nil || got != dir {
 		t.Errorf("the directory is at %q (%v), want %q", got, err, dir)

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -24,9 +25,7 @@ func TestQueriesFailFastInOutage(t *testing.T) {
 	mounts := []*harness.Mount{c.Mount(own...), c.Mount(thin...), c.Mount(own...), c.Mount(thin...)}
 	staying, leaving := mounts[:2], mounts[2:]
 	for _, m := range mounts {
-		if err := os.WriteFile(m.Path("f"), []byte("x"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, os.WriteFile(m.Path("f"), []byte("x"), 0o644))
 		m.Sync()
 	}
 	gone := c.Followers()
@@ -59,9 +58,7 @@ func TestQueriesFailFastInOutage(t *testing.T) {
 		}
 	}
 	for _, m := range leaving {
-		if err := unix.Unmount(m.Dir, 0); err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, unix.Unmount(m.Dir, 0))
 		if !m.Process().Wait(wait) || m.Process().ExitCode() != 0 {
 			t.Errorf("an idle mount did not end at once and without an error:\n%s", harness.Tail(m.Log, 5))
 		}

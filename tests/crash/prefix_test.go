@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -52,9 +53,7 @@ func TestPausedCopiesLeavePrefixes(t *testing.T) {
 			var files []*os.File
 			for i := range 4 {
 				f, err := os.Create(frozen.Path(fmt.Sprint(i)))
-				if err != nil {
-					t.Fatal(err)
-				}
+				expect.NoError(t, err)
 				defer f.Close()
 				files = append(files, f)
 			}
@@ -98,9 +97,7 @@ func TestInterruptedCpLeavesAPrefix(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	m, data, dir := c.Mount(), randomBytes(32<<20), t.TempDir()
 	source := filepath.Join(dir, "source")
-	if err := errors.Join(os.WriteFile(source, data, 0o644), os.Chmod(m.Dir, 0o777)); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, errors.Join(os.WriteFile(source, data, 0o644), os.Chmod(m.Dir, 0o777)))
 	for i, signal := range slices.Repeat([]syscall.Signal{syscall.SIGINT, syscall.SIGKILL}, 3) {
 		name := fmt.Sprint("copy", i)
 		cp := harness.StartProcess(t, filepath.Join(dir, "log"), harness.Binary(t),

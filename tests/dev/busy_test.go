@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
 )
@@ -19,9 +20,7 @@ func TestInterruptDetachesBusyMount(t *testing.T) {
 	t.Cleanup(func() { must(t, "dev", "stop", "--data", data) })
 	harness.Eventually(t, time.Minute, "the mount", func() bool { return mounted(t, mnt) })
 	busy, err := os.Open(mnt)
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	defer busy.Close()
 	supervisor.Signal(syscall.SIGINT)
 	harness.Eventually(t, time.Minute, "the end of the supervisor", supervisor.Exited)

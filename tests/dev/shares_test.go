@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -34,15 +35,11 @@ func loginIn(t *testing.T, banner string) demoLogin {
 func (l demoLogin) wantUpload(t *testing.T, mnt, text string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "https://"+l.webdav+"/demo/note", strings.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	request.SetBasicAuth("demo", l.password)
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	reply, err := client.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	defer reply.Body.Close()
 	if got, err := os.ReadFile(filepath.Join(mnt, "home", "demo", "note")); string(got) != text {
 		t.Fatalf("after a PUT with %s, the mount has %q, %v", reply.Status, got, err)
@@ -89,9 +86,7 @@ func TestShares(t *testing.T) {
 	}
 
 	taken, err := net.Listen("tcp", login.webdav)
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 	defer taken.Close()
 	moved := loginIn(t, start())
 	if moved.wantUpload(t, mnt, "on another port"); moved.sftpPort != login.sftpPort {
@@ -112,16 +107,12 @@ func TestSharesForAnEarlierDemo(t *testing.T) {
 	if banner := start(); !strings.HasPrefix(banner, "already running") || !strings.Contains(banner, "NOT RUNNING: to have it") {
 		t.Errorf("while the release runs:\n%s", banner)
 	}
-	if err := os.WriteFile(mnt+"/home", nil, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.WriteFile(mnt+"/home", nil, 0o644))
 	must(t, "dev", "stop", "--data", data)
 	if banner := start(); !regexp.MustCompile(`(?s)dfs is ready.*NOT RUNNING: .*not a directory`).MatchString(banner) {
 		t.Errorf("with a file in place of the homes:\n%s", banner)
 	}
-	if err := os.Remove(mnt + "/home"); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.Remove(mnt+"/home"))
 	must(t, "dev", "stop", "--data", data)
 	loginIn(t, start()).wantUpload(t, mnt, "upgraded")
 }

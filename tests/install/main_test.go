@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -17,12 +18,7 @@ const checkout = "../.."
 
 func TestMain(m *testing.M) { harness.MainInOwnNetwork(m) }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = expect.NoError
 
 // try runs a command in dir, and returns its output and errors together.
 func try(dir string, words ...string) (string, error) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/testing/smalldisk"
 	"dfs/tests/harness"
 )
 
@@ -30,6 +31,17 @@ var lifetimeFiles = map[string][]string{
 	"0.5": {"internal/auth/pki/ca.go", "internal/serve/davd/certificate.go", "internal/serve/davd/cookies.go"},
 }
 
+// pack archives files in dir. args are their names, after any flags for tar.
+func pack(t *testing.T, archive, dir string, args ...string) {
+	t.Helper()
+	smalldisk.Run(t, "tar", append([]string{"--sparse", "--numeric-owner", "-cJf", archive, "-C", dir}, args...)...)
+}
+
+func unpack(t *testing.T, archive, dir string) {
+	t.Helper()
+	smalldisk.Run(t, "tar", "-xJf", archive, "-C", dir)
+}
+
 // openSite unpacks a site of a release for this build. With -record, fill first makes that site with the release.
 // It must end all processes.
 func openSite(t *testing.T, r harness.Release, name string, fill func(s *site)) *site {
@@ -39,13 +51,10 @@ func openSite(t *testing.T, r harness.Release, name string, fill func(s *site)) 
 		s := newSite(t, longLivedRelease(t, r, lifetimeFiles[r.Version]...))
 		fill(s)
 		s.changePaths(s.dir, archivedDir)
-		_, err := output(".", "tar", "--sparse", "--numeric-owner", "--exclude=data/ballast", "-cJf", archive,
-			"-C", s.dir, ".")
-		must(t, err)
+		pack(t, archive, s.dir, "--exclude=data/ballast", ".")
 	}
 	s := newSite(t, harness.Binary(t))
-	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
-	must(t, err)
+	unpack(t, archive, s.dir)
 	s.changePaths(archivedDir, s.dir)
 	return s
 }

@@ -157,12 +157,10 @@ func TestOpensReleasedData(t *testing.T) {
 			if recording(archive) {
 				c := f.start(t, releaseBinary(t), t.TempDir(), addresses)
 				f.write(t, c)
-				_, err := output(".", "tar", "--sparse", "--numeric-owner", "-cJf", archive, "-C", c.Dir, "node-a", "node-b", "node-c")
-				must(t, err)
+				pack(t, archive, c.Dir, "node-a", "node-b", "node-c")
 			}
 			dir := t.TempDir()
-			_, err := output(".", "tar", "-xJf", archive, "-C", dir)
-			must(t, err)
+			unpack(t, archive, dir)
 			checkOpened(t, f.start(t, harness.Binary(t), dir, addresses), tree)
 		})
 	}

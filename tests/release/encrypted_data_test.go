@@ -66,10 +66,10 @@ func (s *site) foundEncrypted(addresses []string) {
 	}
 	key := recoveryKeyForm.FindString(s.run("init --encrypt" + flags(0)))
 	must(s.t, os.WriteFile(s.path(recoveryKeyFile), []byte(key), 0o600))
-	s.startNode(encryptedMembers[0])
+	s.startNodes(encryptedMembers[0])
 	s.waitVoters(1)
 	s.run("join " + s.run("token create --role node") + flags(1))
-	s.startNode(encryptedMembers[1])
+	s.startNodes(encryptedMembers[1])
 	s.waitVoters(2)
 	s.waitDisks(2)
 	s.run("pool enable --copies 2 --heal-after 1h")
@@ -110,14 +110,14 @@ func recordEncryptedSite(t *testing.T, addresses []string) {
 		smalldisk.Run(t, "fstrim", s.path(name)) // free blocks become holes of the image
 		must(t, syscall.Unmount(s.path(name), 0))
 	}
-	smalldisk.Run(t, "tar", "--sparse", "--numeric-owner", "-cJf", encryptedArchive, "-C", s.dir, ".")
+	pack(t, encryptedArchive, s.dir, ".")
 }
 
 // openEncryptedSite unpacks the archive for this build. All stores and pool disks are locked, as after a boot.
 func openEncryptedSite(t *testing.T) *site {
 	t.Helper()
 	s := newSiteIn(t, encryptedSiteDir, harness.Binary(t))
-	smalldisk.Run(t, "tar", "-xJf", encryptedArchive, "-C", s.dir)
+	unpack(t, encryptedArchive, s.dir)
 	for _, name := range encryptedDirs {
 		s.plug(name)
 	}
@@ -169,9 +169,7 @@ func TestOpensReleasedEncryption(t *testing.T) {
 // checkStoredKeys has the members unlock each other, and the leader the pool disks.
 func checkStoredKeys(t *testing.T) {
 	s := openEncryptedSite(t)
-	for _, name := range encryptedMembers {
-		s.startNode(name)
-	}
+	s.startNodes(encryptedMembers...)
 	s.checkEncryptedData()
 	checkLongLived(t, s)
 	s.waitKeysSettled()
@@ -186,9 +184,7 @@ func checkTypedKeys(t *testing.T) {
 		s.runWithInput("unlock "+name, string(s.read(recoveryKeyFile)))
 	}
 	s.checkAllAre(vault.Unlocked)
-	for _, name := range encryptedMembers {
-		s.startNode(name)
-	}
+	s.startNodes(encryptedMembers...)
 	s.checkEncryptedData()
 }
 
@@ -201,9 +197,9 @@ func TestMixedUnlock(t *testing.T) {
 		release := harness.Release05.Binary(t)
 		storedAddresses(t, encryptedSite)
 		s := openEncryptedSite(t)
-		s.startNode(encryptedMembers[0])
+		s.startNodes(encryptedMembers[0])
 		s.binary = release
-		s.startNode(encryptedMembers[1])
+		s.startNodes(encryptedMembers[1])
 		s.checkEncryptedData()
 		s.waitKeysSettled()
 		for range 3 { // each build leads, and follows a key of the other

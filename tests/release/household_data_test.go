@@ -177,7 +177,7 @@ func TestOpensReleasedHousehold(t *testing.T) {
 	if certificate.NotAfter.Year() < 2200 {
 		t.Errorf("the archive stops working on %v, when the share's certificate expires", certificate.NotAfter)
 	}
-	s.startNode(siteNodes[0])
+	s.startNodes(siteNodes[0])
 	s.waitHealthy()
 	checkLongLived(t, s)
 	checkAccounts(t, s)
@@ -192,9 +192,7 @@ func TestOpensReleasedHousehold(t *testing.T) {
 	for path, size := range homeFiles {
 		s.checkExtract("plain", "/home"+path, pattern(path, size))
 	}
-	for _, command := range []string{"backup plain", "backup prune --keep 1 plain", "backup verify plain", "fsck", "compare"} {
-		s.run(command)
-	}
+	s.runAll("backup plain", "backup prune --keep 1 plain", "backup verify plain", "fsck", "compare")
 }
 
 // checkAccounts adds an account, which must not get the uid of the removed one.

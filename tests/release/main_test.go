@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -56,12 +57,7 @@ func outputOf(cmd *exec.Cmd) (string, error) {
 	return string(out), err
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 // recorded returns the lines of a file in testdata. With -record, it first writes the file from ofRelease.
 func recorded(t *testing.T, name string, ofRelease func() []string) []string {

@@ -136,7 +136,7 @@ func TestOpensReleasedPage(t *testing.T) {
 	address := storedAddresses(t, pageSite)[0]
 	s := openSite(t, harness.Release05, "page", func(s *site) { s.fillPage(address) })
 	_, certificate := s.shareKeys()
-	s.startNode(siteNodes[0])
+	s.startNodes(siteNodes[0])
 	s.waitHealthy()
 	checkLongLived(t, s)
 	s.postponeExpiry()

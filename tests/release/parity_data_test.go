@@ -60,9 +60,7 @@ func (s *site) stopDataHolder() {
 // checkShardsAreWhole checks that a scrub of so many disks repairs nothing, and runs fsck and compare.
 func (s *site) checkShardsAreWhole(disks int) {
 	s.t.Helper()
-	for _, command := range []string{"scrub", "fsck", "compare"} {
-		s.run(command)
-	}
+	s.runAll("scrub", "fsck", "compare")
 	for _, d := range s.waitDisks(disks) {
 		if d.Segments == 0 || d.RepairedSlots > 0 {
 			s.t.Errorf("a disk is %+v", d)
@@ -85,9 +83,7 @@ func TestOpensReleasedParity(t *testing.T) {
 		s.writePooledTree()
 		s.end()
 	})
-	for _, name := range siteNodes {
-		s.startNode(name)
-	}
+	s.startNodes(siteNodes...)
 	s.startStorageNode()
 	s.waitHealthy()
 	checkLongLived(t, s)
@@ -142,9 +138,7 @@ func TestOpensReleasedConversion(t *testing.T) {
 	if s.glob("disk-*/*.copy") == nil || s.glob("disk-*/*.shard") == nil || s.glob("disk-store/*.shard") != nil {
 		t.Fatalf("the archive is not in mid-conversion: %v", s.glob("disk-*/*"))
 	}
-	for _, name := range siteNodes {
-		s.startNode(name)
-	}
+	s.startNodes(siteNodes...)
 	s.checkPooledTree(tree) // the conversion cannot end without the storage node
 
 	s.startStorageNode()

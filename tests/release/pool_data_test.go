@@ -43,8 +43,7 @@ func recordPoolSite(t *testing.T, archive string, addresses []string, in *inbox)
 	for _, name := range repositories { // nothing reads the filler, whose random bytes would not compress
 		must(t, os.WriteFile(s.path(name+"/ballast"), make([]byte, 2<<20), 0o600))
 	}
-	_, err := output(".", "tar", "--sparse", "--numeric-owner", "-cJf", archive, "-C", s.dir, ".")
-	must(t, err)
+	pack(t, archive, s.dir, ".")
 }
 
 // TestOpensReleasedPool runs this build on the pool, quotas, jobs, notifications and repositories of release 0.3.
@@ -63,17 +62,14 @@ func checkReleasedPool(t *testing.T) {
 		recordPoolSite(t, archive, addresses, in)
 	}
 	s := newSiteIn(t, poolSiteDir, harness.Binary(t))
-	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
-	must(t, err)
+	unpack(t, archive, s.dir)
 	releasedPacks := map[string][]string{}
 	for _, name := range repositories { // first, because the nodes start overdue jobs at once
 		checkRestores(t, s, name, tree)
 		releasedPacks[name] = s.packs(name)
 	}
 
-	for _, name := range siteNodes {
-		s.startNode(name)
-	}
+	s.startNodes(siteNodes...)
 	s.startStorageNode()
 	s.waitHealthy()
 	checkLongLived(t, s)
@@ -94,9 +90,7 @@ func checkReleasedPool(t *testing.T) {
 			t.Errorf("the new backups in %s share no data with the release's", name)
 		}
 	}
-	for _, command := range []string{"umount " + dir, "scrub", "fsck", "compare"} {
-		s.run(command)
-	}
+	s.runAll("umount "+dir, "scrub", "fsck", "compare")
 }
 
 func (s *site) packs(repository string) []string {

@@ -169,6 +169,6 @@ func (s *site) restartAs(binary string) {
 	s.processes[0].Stop()
 	s.processes = nil
 	s.binary = binary
-	s.startNode(siteNodes[0])
+	s.startNodes(siteNodes[0])
 	s.waitHealthy()
 }

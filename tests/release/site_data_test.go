@@ -50,8 +50,7 @@ func recordSite(t *testing.T, archive string, addresses []string) {
 		_, err := output(s.path(name), "sed", "-i", "s|"+s.path(name)+"/||", "dfs.yaml")
 		must(t, err)
 	}
-	_, err := output(".", "tar", "--sparse", "--numeric-owner", "-cJf", archive, "-C", s.dir, ".")
-	must(t, err)
+	pack(t, archive, s.dir, ".")
 }
 
 // TestOpensReleasedSite runs this build on the configurations, data directories and backups of release 0.2.
@@ -65,21 +64,16 @@ func TestOpensReleasedSite(t *testing.T) {
 		recordSite(t, archive, addresses)
 	}
 	s := newSite(t, harness.Binary(t))
-	_, err := output(".", "tar", "-xJf", archive, "-C", s.dir)
-	must(t, err)
-	for _, name := range siteNodes {
-		s.startNode(name)
-	}
+	unpack(t, archive, s.dir)
+	s.startNodes(siteNodes...)
 	s.waitHealthy()
 	checkLogins(t, s)
 	dir := s.mount("desk")
 	checkTree(t, tree, dir)
 	checkTree(t, tree, filepath.Join(dir, ".dfs/snapshots/late"))
 	checkEarlyFiles(t, filepath.Join(dir, ".dfs/snapshots/early"))
-	var snapshots admin.SnapshotStatus
-	must(t, json.Unmarshal([]byte(s.run("snapshot schedule --json")), &snapshots))
-	if snapshots.Schedule.Weekly != 2 {
-		t.Errorf("the schedule keeps %d weekly snapshots, want 2", snapshots.Schedule.Weekly)
+	if weekly := query[admin.SnapshotStatus](s, "snapshot schedule").Schedule.Weekly; weekly != 2 {
+		t.Errorf("the schedule keeps %d weekly snapshots, want 2", weekly)
 	}
 
 	must(t, os.WriteFile(filepath.Join(dir, "large"), pattern("new", 100_000), 0o644))
@@ -94,16 +88,12 @@ func TestOpensReleasedSite(t *testing.T) {
 	for _, chain := range []string{"plain", "encrypted"} {
 		checkChain(t, s, chain, tree)
 	}
-	for _, command := range []string{"umount " + dir, "scrub", "fsck", "compare"} {
-		s.run(command)
-	}
+	s.runAll("umount "+dir, "scrub", "fsck", "compare")
 }
 
 func checkLongLived(t *testing.T, s *site) {
 	t.Helper()
-	var certificates []admin.Certificate
-	must(t, json.Unmarshal([]byte(s.run("cert ls --json")), &certificates))
-	for _, c := range certificates {
+	for _, c := range query[[]admin.Certificate](s, "cert ls") {
 		if c.Expires.Year() < 2200 {
 			t.Errorf("the archive stops working on %v, when the certificate of %s expires", c.Expires, c.Name)
 		}

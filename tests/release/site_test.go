@@ -62,6 +62,13 @@ func (s *site) run(line string) string {
 	return strings.TrimSpace(out)
 }
 
+func (s *site) runAll(lines ...string) {
+	s.t.Helper()
+	for _, line := range lines {
+		s.run(line)
+	}
+}
+
 // query runs a command line with --json.
 func query[T any](s *site, line string) (result T) {
 	s.t.Helper()
@@ -84,9 +91,11 @@ func (s *site) start(args ...string) (log string) {
 	return log
 }
 
-func (s *site) startNode(name string) {
+func (s *site) startNodes(names ...string) {
 	s.t.Helper()
-	s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, smallLog...)...)
+	for _, name := range names {
+		s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, smallLog...)...)
+	}
 }
 
 // end kills the first node, and stops all other processes.
@@ -106,7 +115,7 @@ func (s *site) found(addresses ...string) {
 			command = "join " + s.run("token create --role node")
 		}
 		s.run(fmt.Sprintf("%s --no-start --config %s --id %s --listen %s", command, name, name, address))
-		s.startNode(name)
+		s.startNodes(name)
 		s.waitVoters(i + 1)
 	}
 	s.waitHealthy()
@@ -120,15 +129,9 @@ func (s *site) waitVoters(count int) {
 	})
 }
 
-// poll waits for a condition that runs a command. It pauses between the tries, because each one starts a process.
 func (s *site) poll(what string, ok func() bool) {
 	s.t.Helper()
-	var pause time.Duration
-	harness.Eventually(s.t, 2*time.Minute, what, func() bool {
-		time.Sleep(pause)
-		pause = 250 * time.Millisecond
-		return ok()
-	})
+	harness.Eventually(s.t, 2*time.Minute, what, ok)
 }
 
 func (s *site) waitHealthy() {

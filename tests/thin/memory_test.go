@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/posixclient"
-	"dfs/tests/harness"
 )
 
 // TestMemoryUnderWrites: a node stays under 1 GiB while 16 clients each keep 64 writes of 1 MiB in flight, and a
@@ -21,19 +20,15 @@ import (
 func TestMemoryUnderWrites(t *testing.T) {
 	tier.Long(t)
 	const clients, inFlight, rounds = 16, 64, 2
-	c := harness.Start(t, harness.Options{Nodes: 1, TLS: true})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
 	roles := []string{"--role mount", "--role client --uid 1000 --gid 1000"}
 	further := logIn(t, c, "further", roles[0])
-	if err := further.Chmod("/", 0o777); err != nil {
-		t.Fatal(err)
-	}
+	must(t, further.Chmod("/", 0o777))
 	var files []*posixclient.File
 	for i := range clients {
 		name := fmt.Sprint("writer", i)
 		f, err := logIn(t, c, name, roles[i%2]).Open("/"+name, os.O_CREATE|os.O_WRONLY, 0o644)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		files = append(files, f)
 	}
 	data, began := bytes.Repeat([]byte("data"), 1<<18), time.Now()
@@ -69,14 +64,11 @@ func TestMemoryUnderWrites(t *testing.T) {
 	}
 }
 
-func logIn(t *testing.T, c *harness.Cluster, name, tokenFlags string) *posixclient.Client {
+func logIn(t *testing.T, c *testcluster.Cluster, name, tokenFlags string) *posixclient.Client {
 	t.Helper()
-	token, dir := c.Run(strings.Fields("token create "+tokenFlags)...), filepath.Join(c.Dir, name)
-	c.Run("login", strings.TrimSpace(token), "--name", name, "--config", dir)
+	dir := c.Login(t, name, strings.Fields(tokenFlags)...)
 	client, err := posixclient.Dial(t.Context(), nil, posixclient.Options{Config: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
@@ -85,9 +77,7 @@ func logIn(t *testing.T, c *harness.Cluster, name, tokenFlags string) *posixclie
 func peakMiB(t *testing.T, pid int) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int
 	if _, err := fmt.Sscan(rest, &kib); err != nil {
