@@ -121,7 +121,9 @@ func buildRelease(dir, commit string) error {
 	// The releases keep their version in different variables. The linker ignores those that do not exist.
 	version := fmt.Sprintf("-ldflags=-w -X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
 		"-X dfs/internal/base/version.linked=%[1]s", commit[:7])
-	return runIn(dir, "go", "build", "-buildvcs=false", "-gcflags=dfs/...=-dwarf=false", version, "-o", "bin/dfs", "./cmd/dfs")
+	// Inlining takes a quarter of the compiler's time. Other modules keep the flags with which Go's cache has them.
+	const gcflags = "-gcflags=dfs/...=-l -dwarf=false"
+	return runIn(dir, "go", "build", "-buildvcs=false", gcflags, version, "-o", "bin/dfs", "./cmd/dfs")
 }
 
 func runIn(dir, program string, args ...string) error {
