@@ -13,20 +13,12 @@ import (
 )
 
 const (
-	// useWait is how long after its arrival a notice waits for a name that is in use. An older one waits briefly.
+	// useWait is how long after its arrival a notice waits for a name that is in use. An older notice still waits for
+	// twice quiet, which outlasts a single lookup.
 	useWait = 300 * time.Millisecond
-	// useLagMax is how far the waits for one busy name may delay the replay.
+	// useLagMax is the age from which a notice does not wait for the name that was waited for last. Otherwise a name that
+	// stays in use would delay the replay with each of its changes.
 	useLagMax = 2 * time.Second
-)
-
-// caution rises with each failed attempt.
-type caution uint8
-
-const (
-	direct       caution = iota
-	evicting             // first removes the kernel's cached entry, for which the kernel would send no LOOKUP
-	phantomsOnly         // stages no real node under a name that it does not have
-	attribOnly           // raises IN_ATTRIB for the names
 )
 
 // attempt is one try to raise the events of a notice.
@@ -34,7 +26,7 @@ type attempt struct {
 	*Replayer
 	n      feed.Queued
 	care   caution
-	hidden []uint64 // directories that have lost their entry
+	hidden []uint64 // the live directories whose entries this attempt has removed from the kernel
 }
 
 func (a *attempt) run(ctx context.Context) error {
@@ -51,7 +43,8 @@ func (a *attempt) run(ctx context.Context) error {
 	return a.raiseAttrib(ctx, a.n.At)
 }
 
-// restoreHidden gives directories their old entries back, which d_splice_alias does at any LOOKUP.
+// restoreHidden looks the hidden directories up. d_splice_alias then reuses their old entries, so that open descriptors no
+// longer show "(deleted)".
 func (a *attempt) restoreHidden(ctx context.Context) {
 	for _, dir := range a.hidden {
 		a.leave(ctx)
@@ -106,8 +99,8 @@ func opOf(n *feed.Notice) helper.Op {
 
 func (a *attempt) phantom() uint64 { return phantomOf(a.n.Ino, a.n.IsDir()) }
 
-// bindGone binds a name to a node that is gone, so that the node's own watchers get IN_DELETE_SELF. The kernel would take
-// any other node for dead from then on, so that gets the substitute.
+// bindGone chooses what a removal or a rename unlinks from a name. That is the node id if it has no name left, so that its
+// own watchers get IN_DELETE_SELF. Otherwise it is substitute, because the kernel would treat a live node as deleted.
 func (a *attempt) bindGone(ctx context.Context, at feed.Place, id, substitute uint64) binding {
 	if a.care < phantomsOnly && a.isGone(ctx, id) {
 		return binding{at: at, node: id, isGone: true, removed: id}
@@ -190,7 +183,8 @@ func (a *attempt) awaitUnused(ctx context.Context, b binding) error {
 	return nil
 }
 
-// evict removes the kernel's entry for a name. A creation never trusts the cache, and the Stage refuses its second step.
+// evict removes the kernel's entry for a name, through a mknod that fails. A creation sends a LOOKUP even for a cached name.
+// The Stage replies that the name is missing, and then refuses the MKNOD.
 func (a *attempt) evict(ctx context.Context, b binding) {
 	if a.care >= evicting && b.node != 0 {
 		absent := binding{at: b.at, removed: b.removed}
@@ -211,14 +205,15 @@ func (a *attempt) bringBack(ctx context.Context, b binding) {
 	}
 }
 
-// errCameIntoUse is errInUse at the last moment, which deserves another exact attempt.
+// errCameIntoUse says that a name was free for awaitUnused, but in use at the helper's LOOKUP. Unlike errInUse, it does not
+// end the steps, because the next attempt can wait for the name.
 var errCameIntoUse = stderrors.New("the name has just come into use")
 
 func wasInUse(err error) bool {
 	return stderrors.Is(err, errInUse) || stderrors.Is(err, errCameIntoUse)
 }
 
-// perform returns why the Stage has refused a call, in place of the errno.
+// perform has the helper make a call. If the Stage has refused a request, it returns that reason in place of the errno.
 func (a *attempt) perform(ctx context.Context, call helper.Call, s *script) error {
 	for _, b := range s.bindings {
 		if isReal(b.node) {

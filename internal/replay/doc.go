@@ -53,7 +53,7 @@
 //
 // # Parts
 //
-//	Replayer   takes the notices in their order, and retries
+//	Replayer   takes the notices in their order; steps.go says how it retries
 //	watches    which changes somebody watches
 //	attempt    chooses the calls for one notice; paths.go finds the way to its directories
 //	owedEvents the exact events that wait for a name in use

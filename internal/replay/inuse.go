@@ -7,7 +7,8 @@ import (
 	"dfs/internal/base/feed"
 )
 
-// quiet is how long after a task's last request its call may still open, enter or mount what it has looked up.
+// quiet is how long a node counts as in use after a request about it. The system call that has looked the node up may
+// still be about to open it, enter it or mount on it.
 const quiet = 10 * time.Millisecond
 
 func (t *Nodes) isBeingLookedUp(at feed.Place) bool {

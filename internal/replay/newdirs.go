@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	// reactionWait is how long a watcher may take to look at a new directory.
+	// reactionWait is how long after the event of a new directory the replay waits for a watcher to look it up.
 	reactionWait = 500 * time.Millisecond
-	// Where no watcher is known, that wait comes from a budget. Beyond the budget, it lasts until noticeWait after the
-	// directory's notice has arrived, and at least leastWait.
+	// Once the budget for that wait is spent, the wait ends noticeWait after the directory's notice has arrived, but it
+	// lasts at least leastWait.
 	noticeWait = 100 * time.Millisecond
 	leastWait  = 5 * time.Millisecond
-	// A budget holds at most vainMax, and gains a second every vainShare seconds.
-	vainShare = 10
-	vainMax   = time.Second
-	// busyWait is how long a watcher that stays busy may take from its last look at the directory to its watch.
+	// busyWait is how long after its last request about the directory the replay waits for a watcher to fall asleep.
 	busyWait = 250 * time.Millisecond
-	// walkWait bounds a watcher's walk through the directory.
+	// walkWait bounds the wait for a watcher that keeps the directory open, or keeps sending requests about it.
 	walkWait = 10 * time.Second
-	// idlePolls is how often in a row a watcher must be seen asleep. It may hand its work to another thread.
+	// idlePolls is how often in a row a watcher must be seen asleep, because it may hand its work to another thread.
 	idlePolls = 3
+
+	budgetMax    = time.Second // what a full budget holds
+	refillFactor = 10          // a budget regains a wait in this many times its duration
 
 	newDirsMax  = 4096
 	visitorsMax = 8
@@ -37,31 +37,31 @@ const (
 type newDirs struct {
 	nodes  *Nodes
 	raised map[uint64]newDir
-	order  [newDirsMax]uint64 // a ring
+	order  [newDirsMax]uint64 // a ring that bounds raised: a new directory pushes the oldest one out
 	next   int
 
-	forReactions, forBusy budget
+	forReactions, forBusy budget // of awaitVisit and of awaitSleep
 }
 
 type newDir struct {
 	parent          uint64
-	arrived, raised time.Time
+	arrived, raised time.Time // its notice, and its event
 }
 
-// budget is a token bucket for waits that time out, so that those do not add up. It is full again at repaid.
-type budget struct{ repaid time.Time }
+// budget is a token bucket for the waits for a watcher that time out. Where no recursive watcher runs, they all do, and
+// a tree of 100 new directories would delay all later events by 100 times reactionWait, or 50 s. With the budget, the
+// first two directories wait 0.5 s each, and the later ones soon only 5 ms. A spent budget is full again after 10 s.
+type budget struct{ fullAt time.Time }
 
-func (b *budget) left() time.Duration { return vainMax - max(0, time.Until(b.repaid))/vainShare }
+func (b *budget) left() time.Duration { return budgetMax - max(0, time.Until(b.fullAt))/refillFactor }
 
 func (b *budget) charge(wait time.Duration) {
-	b.repaid = time.Now().Add(vainShare * min(vainMax, vainMax-b.left()+wait))
+	spent := min(budgetMax, budgetMax-b.left()+wait)
+	b.fullAt = time.Now().Add(refillFactor * spent)
 }
 
 // expect is called just before the event that shows a directory.
 func (d *newDirs) expect(dir, parent uint64, arrived time.Time) {
-	if d.raised == nil {
-		d.raised = map[uint64]newDir{}
-	}
 	d.forget(d.order[d.next])
 	d.order[d.next] = dir
 	d.next = (d.next + 1) % newDirsMax
@@ -99,6 +99,7 @@ func (d *newDirs) await(ctx context.Context, dir uint64) {
 	}
 }
 
+// awaitVisit reports whether a task has looked at dir in time. Where a watcher has just reacted, the budget does not apply.
 func (d *newDirs) awaitVisit(ctx context.Context, dir uint64) bool {
 	shown := d.raised[dir]
 	patience := time.Until(shown.raised.Add(reactionWait))
@@ -112,6 +113,7 @@ func (d *newDirs) awaitVisit(ctx context.Context, dir uint64) bool {
 	return isVisited
 }
 
+// awaitSleep waits until the tasks that have looked at dir sleep, or have turned to other work.
 func (d *newDirs) awaitSleep(ctx context.Context, dir uint64) {
 	began, asleep := time.Now(), 0
 	patience := min(busyWait, max(d.forBusy.left(), quiet))
@@ -131,8 +133,8 @@ func (d *newDirs) awaitSleep(ctx context.Context, dir uint64) {
 	}
 }
 
-// visits are the looks of other tasks at a new directory. They outlast its node: the first LOOKUP meets the phantom's
-// entry, so the kernel forgets the node at once, and asks again. Nodes.mu guards them.
+// visits are the requests of other tasks about a new directory. They are kept apart from its node, which may not last: the
+// first LOOKUP meets the phantom's entry, so the kernel forgets the node at once, and asks again. Nodes.mu guards them.
 type visits struct {
 	threads []uint32
 	last    time.Time

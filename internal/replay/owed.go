@@ -28,7 +28,8 @@ type owedEvents struct {
 	due     time.Time
 }
 
-// add reports whether the exact event will follow. That of a write will not, because it could follow the file's close.
+// add queues a change, and reports whether its exact event will follow. A late IN_MODIFY is not raised, because it could
+// come after the file's IN_CLOSE_WRITE.
 func (o *owedEvents) add(n feed.Queued) bool {
 	if !n.Kind.ChangesName() && n.Kind != feed.CloseWrite || len(o.notices) == owedMax {
 		return false
@@ -42,8 +43,9 @@ func (o *owedEvents) add(n feed.Queued) bool {
 	return true
 }
 
-// follow takes note of a later change. A program that gets a late IN_CREATE waits for the file's close, so that is
-// repeated. After a further write, a late close would call an unfinished file complete.
+// follow adjusts the owed events to a later change. The close of a file whose IN_CREATE is owed becomes owed too, because a
+// program waits for the close after that event. A write cancels an owed close, which would report an unfinished file as
+// complete.
 func (o *owedEvents) follow(n feed.Queued) {
 	switch {
 	case n.Kind == feed.CloseWrite && anyBrings(o.notices, n.At, n.Ino):

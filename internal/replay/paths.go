@@ -15,7 +15,8 @@ const (
 	depthMax = 4096
 )
 
-// reach makes the helper open the directory of a place. It returns the place, or one outside if no watch can be there.
+// reach makes the helper open the directory of a place, as its first or second one (slot 0 or 1). It returns the place,
+// or outsidePlace if no watch can be there.
 func (a *attempt) reach(ctx context.Context, slot int, at feed.Place) (feed.Place, error) {
 	if a.Nodes.knows(at.Dir, a.n.Ino, a.n.Victim) {
 		if isReached, err := a.enter(ctx, slot, at.Dir); err != nil || isReached {
@@ -47,8 +48,8 @@ func (a *attempt) enter(ctx context.Context, slot int, dir uint64) (isReached bo
 	return true, nil
 }
 
-// wayTo returns the names from the root to a directory. A removed directory still owes its watchers the events of its last
-// entries. It is shown outside if its old name is taken or cannot be reached.
+// wayTo returns the names from the root to a directory. The watchers of a removed directory must still get the events of
+// its last entries. So it is shown below the phantom outside if it cannot be shown under its old name.
 func (a *attempt) wayTo(ctx context.Context, dir uint64, depth int) (way []binding, isReached bool, err error) {
 	toOutside := binding{at: feed.Place{Dir: root, Name: outsideName}, node: outside}
 	switch {
@@ -85,7 +86,7 @@ func (a *attempt) bindDir(ctx context.Context, dir uint64) (b binding, err error
 	}
 	b.isGone = a.isGone(ctx, dir)
 	switch {
-	case a.care == direct && a.mayStay(b, isNameFree):
+	case a.care == plain && a.mayStay(b, isNameFree):
 	case b.isGone:
 		b.at = feed.Place{}
 	default:

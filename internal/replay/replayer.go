@@ -66,15 +66,16 @@ type Replayer struct {
 	newDirs newDirs
 	watches watches
 	owed    owedEvents
-	turnEnd time.Time  // see giveWay
-	awaited feed.Place // the last name that was in use
+	turnEnd time.Time  // until when giveWay does not wait again
+	awaited feed.Place // the last name that awaitUnused has waited for
 }
 
 // New returns a Replayer. Run starts it.
 func New(opt Options, kernel Kernel) *Replayer {
 	nodes := newNodes(kernel)
 	stage := &Stage{files: opt.Files, kernel: kernel, nodes: nodes}
-	return &Replayer{Nodes: nodes, Stage: stage, opt: opt, kernel: kernel, newDirs: newDirs{nodes: nodes},
+	return &Replayer{Nodes: nodes, Stage: stage, opt: opt, kernel: kernel,
+		newDirs: newDirs{nodes: nodes, raised: map[uint64]newDir{}},
 		watches: watches{nodes: nodes, log: opt.Logger, assumed: map[uint64]time.Time{}},
 		runner:  &runner{args: opt.Helper, stage: stage, log: opt.Logger}}
 }
@@ -103,6 +104,7 @@ func (r *Replayer) Run(ctx context.Context) {
 	}
 }
 
+// replay raises the exact event of a notice, or else IN_ATTRIB with a warning.
 func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
 	if n.Kind == feed.Gap {
 		r.warn(n.Reason)
@@ -135,47 +137,12 @@ func (r *Replayer) replay(ctx context.Context, n feed.Queued) {
 	}
 }
 
-// step is a number of attempts with the same caution.
-type step struct {
-	care  caution
-	tries int
-}
-
-var (
-	exactSteps = []step{
-		{care: direct, tries: 1},
-		{care: evicting, tries: 2}, // another task can cache the entry again before the call
-		{care: phantomsOnly, tries: 1},
-	}
-	weakSteps = []step{{care: attribOnly, tries: 4}} // a busy name can get another node during each try
-)
-
-func (r *Replayer) raiseExact(ctx context.Context, n feed.Queued) error {
-	return r.try(ctx, n, exactSteps)
-}
-
-// try returns the error of its last attempt. A name that has stayed in use for an attempt's whole wait ends the steps.
-func (r *Replayer) try(ctx context.Context, n feed.Queued, steps []step) (err error) {
-	defer r.kernel.Uncache(n.At, n.To)()
-	for _, s := range steps {
-		for range s.tries {
-			a := attempt{Replayer: r, n: n, care: s.care}
-			err = a.run(ctx)
-			if err == nil || errors.Is(err, errInUse) || ctx.Err() != nil {
-				return err
-			}
-			r.log.Debug("a replay has failed", "kind", n.Kind, "name", n.At.Name, "caution", s.care, "error", err)
-			r.leave(ctx)
-		}
-	}
-	return err
-}
-
 const (
 	// burstBytes is the backlog from which a writer counts as being in a burst: a few hundred notices.
 	burstBytes = 32 << 10
-	// A burst has ended after burstPause without a notice. Until then, the writer and the replay take turns.
+	// burstPause is the time without a notice that ends a burst.
 	burstPause = 100 * time.Millisecond
+	// During a burst, the replay alternates between waiting for writerTurn and working for replayTurn.
 	writerTurn = 500 * time.Millisecond
 	replayTurn = 50 * time.Millisecond
 )
@@ -199,6 +166,7 @@ func (r *Replayer) warn(cause string) {
 	r.log.Warn("inotify has missed changes of other mounts; programs find them at their next scan", "cause", cause)
 }
 
+// explain words an error for the log.
 func explain(err error) string {
 	switch errno, _ := errors.AsType[syscall.Errno](err); errno {
 	case syscall.EROFS:

@@ -17,11 +17,11 @@ const (
 	hungSeconds = 5
 	// restartPause is the least time between two starts of a helper.
 	restartPause = time.Second
-	// unmountPause is how long an unmount has the mount to itself.
+	// unmountPause is how long no call begins after PrepareUnmount, so that the helper does not keep the mount busy.
 	unmountPause = 3 * time.Second
 	// exitWait bounds an unmount's wait for the helper to end.
 	exitWait = time.Second
-	// yieldWait bounds Yield's wait for a call, and yieldPause is the time that the other task then has.
+	// yieldWait bounds Yield's wait for the helper's call to end. No call begins for yieldPause after that.
 	yieldWait  = 250 * time.Millisecond
 	yieldPause = 50 * time.Millisecond
 )

@@ -27,7 +27,7 @@ type binding struct {
 	isGone bool   // the node has lost its last name
 	// removed is the node that the replayed change unlinks from this name. Its entry may be dropped even while in use.
 	removed uint64
-	// subject is the only node that may live under the name, unless it is 0.
+	// subject, unless it is 0, is the file that the event is about. The LOOKUP is refused if another file has the name.
 	subject uint64
 	isSet   bool // the kernel has asked, so its entry has the timeout 0
 }
@@ -128,8 +128,8 @@ func (s *Stage) checkPretence(b binding, live uint64, shown fs.Attr) error {
 	return nil
 }
 
-// mayHide reports whether the kernel may lose its entry at a name. The entry leads to live, which has the name now,
-// or to a node that another mount has moved away.
+// mayHide reports whether the kernel may lose its entry at a name. The entry leads either to live, the node that has the
+// name in the file system, or to a former node that another mount has moved away. Neither may be in use there.
 func (s *Stage) mayHide(b binding, live uint64) bool {
 	former := s.nodes.entryAt(b.at)
 	if !slices.Contains([]uint64{live, b.node, b.removed}, former) && s.nodes.isInUse(b.at, former) {

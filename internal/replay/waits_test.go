@@ -57,7 +57,7 @@ func TestWaitsInVainDoNotAddUp(t *testing.T) {
 				}
 				w.newDirs.await(t.Context(), dir)
 			}
-			if took := time.Since(arrived); took < vainMax || took > 3*vainMax || len(w.Nodes.visits) > 0 {
+			if took := time.Since(arrived); took < budgetMax || took > 3*budgetMax || len(w.Nodes.visits) > 0 {
 				t.Errorf("100 directories took %v, and %d are left", took, len(w.Nodes.visits))
 			}
 		})
@@ -70,7 +70,7 @@ func TestKnownWatcherNeedsNoBudget(t *testing.T) {
 		w.newDirs.expect(dir, root, time.Now())
 		w.lookUp(atDir)
 		w.newDirs.await(t.Context(), dir)
-		w.newDirs.forReactions.charge(vainMax)
+		w.newDirs.forReactions.charge(budgetMax)
 		w.newDirs.expect(100, dir, time.Time{})
 		expectDuration(t, "the wait", reactionWait, func() { w.newDirs.await(t.Context(), 100) })
 	})

@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// After a scan, the next one waits for restFactor times its duration, within these bounds. So scans for changes that
-	// nobody watches take a tenth of a core.
+	// A rest is the pause between two scans of /proc: restFactor times the last scan's duration, within these bounds. So
+	// scans for changes that nobody watches take a tenth of a core.
 	restFactor = 10
 	restMin    = 10 * time.Millisecond
 	restMax    = 5 * time.Second
 	// refreshRests is the age, in rests, at which a scan is repeated although no notice waits. That finds removed watches.
 	refreshRests = 10
-	// undecidedMax is how many queued notices end a rest. It is less than a queue holds.
+	// undecidedMax is the number of queued notices that ends a rest early, so that the queue does not overflow.
 	undecidedMax = 8192
-	// dormantAfter is the longest lease, which bounds the kernel's timeouts, and a minute for a task that waits for a CPU.
+	// dormantAfter is the time without a request after which the kernel's attributes of a node have surely expired. It is
+	// the longest lease, which bounds their timeout, plus a minute for a task that waits for a CPU.
 	dormantAfter = 3 * time.Minute
 )
 
@@ -53,7 +54,7 @@ func (s scan) rest() time.Duration {
 	return min(max(restFactor*s.ended.Sub(s.began), restMin), restMax)
 }
 
-// verdict says whether a notice concerns a watch. That of a notice is the highest of its nodes.
+// verdict says whether a node has a watch. A notice gets the highest verdict of its nodes.
 type verdict uint8
 
 const (
