@@ -17,14 +17,14 @@ import (
 // checkData reads every file, snapshot and backup. The mount is new, so nothing comes from a cache.
 func (y *year) checkData() {
 	m := y.Mount()
-	harness.SameTree(y.t, "the live files", y.files.tree(), harness.Hashes(y.t, m.Dir))
+	harness.SameTree(y.t, "the live files", y.files.tree(), y.hashes(m.Dir))
 	listed, err := os.ReadDir(m.Path(".dfs/snapshots"))
 	must(y.t, err)
 	if len(listed) != len(y.nights.snapshots) {
 		y.t.Fatalf("the snapshots are %v, want %v", listed, slices.Sorted(maps.Keys(y.nights.snapshots)))
 	}
 	for name, want := range y.nights.snapshots {
-		harness.SameTree(y.t, "snapshot "+name, want, harness.Hashes(y.t, m.Path(".dfs/snapshots", name)))
+		harness.SameTree(y.t, "snapshot "+name, want, y.hashes(m.Path(".dfs/snapshots", name)))
 	}
 	m.Unmount()
 	y.checkBackups()
@@ -37,8 +37,10 @@ func (y *year) checkBackups() {
 		y.t.Fatalf("prune should keep %d backups, and has kept %v", backupsKept, listed)
 	}
 	for number, want := range y.nights.backups {
-		got := y.BackupHashes(y.t, "--at", fmt.Sprint(number), y.nights.repository)
-		harness.SameTree(y.t, fmt.Sprint("backup ", number), want, got)
+		dir := filepath.Join(y.Dir, "extracted")
+		y.Run("backup", "extract", "--at", fmt.Sprint(number), y.nights.repository, "/", dir)
+		harness.SameTree(y.t, fmt.Sprint("backup ", number), want, y.hashes(dir))
+		must(y.t, os.RemoveAll(dir))
 	}
 }
 

@@ -2,9 +2,7 @@ package year
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -17,7 +15,7 @@ import (
 	"dfs/tests/harness"
 )
 
-// tree has the SHA-256 of each file, by its path from the root of dfs.
+// tree has the hash of each file, by its path from the root of dfs.
 type tree = map[string]string
 
 type content struct {
@@ -39,10 +37,10 @@ type files struct {
 func newFiles(s *site) *files { return &files{site: s, model: map[string]content{}} }
 
 func (f *files) expect(name string, data []byte) {
-	sum := sha256.Sum256(data)
+	hash := hashOf(data)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.model[name] = content{hash: hex.EncodeToString(sum[:]), bytes: int64(len(data))}
+	f.model[name] = content{hash: hash, bytes: int64(len(data))}
 }
 
 func (f *files) tree() tree {

@@ -2,10 +2,10 @@ package year
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"dfs/internal/testing/testcluster"
-	"dfs/tests/harness"
 )
 
 const snapshotsKept, backupsKept = 3, 2
@@ -53,9 +53,9 @@ func (n *nights) run(day int) {
 // removeSnapshots first checks the file that has been overwritten since.
 func (n *nights) removeSnapshots(names ...string) {
 	for _, name := range names {
-		hash, err := harness.HashFile(n.desk.Path(".dfs/snapshots", name, imageName))
+		image, err := os.ReadFile(n.desk.Path(".dfs/snapshots", name, imageName))
 		must(n.t, err)
-		if hash != n.snapshots[name][imageName] {
+		if hashOf(image) != n.snapshots[name][imageName] {
 			n.t.Fatalf("%s has changed in snapshot %s", imageName, name)
 		}
 		delete(n.snapshots, name)

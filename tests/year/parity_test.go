@@ -82,5 +82,5 @@ func (y *year) restoreElsewhere() {
 	c.Run("restore", y.nights.repository)
 	c.Nodes[0].Kill() // so that the check decodes
 	last := slices.Max(slices.Collect(maps.Keys(y.nights.backups)))
-	harness.SameTree(y.t, "the restored files", y.nights.backups[last], harness.Hashes(y.t, c.Mount().Dir))
+	harness.SameTree(y.t, "the restored files", y.nights.backups[last], y.hashes(c.Mount().Dir))
 }
