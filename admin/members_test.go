@@ -3,20 +3,15 @@ package admin
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
 
-func wantError(t *testing.T, err error, kind errors.Kind, text string) {
-	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
-		t.Errorf("got %v, want kind %v and %q", err, kind, text)
-	}
-}
+var wantError = expect.Error
 
 // withNewDisk is a cluster in which the empty node d has member c's address.
 func withNewDisk() *fakeCluster {

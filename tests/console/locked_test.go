@@ -29,13 +29,6 @@ import (
 	"dfs/tests/harness"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 var expectWords = expect.Contains
 
 // onNode runs a command with a node's configuration, and returns all output, whatever the exit code.
@@ -51,7 +44,7 @@ func fetch(url string) string {
 		return err.Error()
 	}
 	defer func() { _ = reply.Body.Close() }()
-	return fmt.Sprintf("%d %s", reply.StatusCode, must(io.ReadAll(reply.Body)))
+	return fmt.Sprintf("%d %s", reply.StatusCode, expect.Value(io.ReadAll(reply.Body)))
 }
 
 // lock leaves a node's store as a power cut does.
@@ -59,8 +52,8 @@ func lock(t *testing.T, n *harness.Node) {
 	n.Kill()
 	store := vault.At(n.Data)
 	harness.Eventually(t, 10*time.Second, "the locking of "+n.Data, func() bool {
-		_ = fscrypt.RemoveKey(n.Data, must(store.ID())) // the state tells
-		return must(store.State()) == vault.Locked
+		_ = fscrypt.RemoveKey(n.Data, expect.Value(store.ID())) // the state tells
+		return expect.Value(store.State()) == vault.Locked
 	})
 }
 
@@ -119,8 +112,8 @@ func testLockedCluster(b chromium.Browser) {
 		{"mount", "--via", a.Address, t.TempDir()}} {
 		expectWords(t, onNode(t, a, append(command, "--wait", "500ms")...), "its store is locked", "dfs unlock")
 	}
-	login := must(pki.LoadCredentials(must(config.Load(c.Config)).CredentialsDir()))
-	proxy := must(web.StartProxy(t.Context(), "127.0.0.1:0", port, login, slog.New(slog.DiscardHandler)))
+	login := expect.Value(pki.LoadCredentials(expect.Value(config.Load(c.Config)).CredentialsDir()))
+	proxy := expect.Value(web.StartProxy(t.Context(), "127.0.0.1:0", port, login, slog.New(slog.DiscardHandler)))
 	defer proxy.Close()
 	expectWords(t, fetch(proxy.URL+"api/overview"), `200 {"node":"a","admin":true`)
 	b.Emulate(desktop, "light")
@@ -152,7 +145,7 @@ func checkNoKeyIsShown(t *testing.T, n *harness.Node, port, debug string) {
 	expect.NoError(t, os.WriteFile(pasted, []byte("typed by mistake: "+recovery[:40]+"\n"+recovery[40:]), 0o600))
 	onNode(t, n, "debug", "--output", archive, "--log", n.Log, "--log", pasted)
 	shown := map[string]string{
-		"the archive":      string(must(exec.Command("tar", "-xzOf", archive).Output())),
+		"the archive":      string(expect.Value(exec.Command("tar", "-xzOf", archive).Output())),
 		"dfs config print": onNode(t, n, "config", "print"),
 		"the console":      fetch("http://" + port + "/api/overview"),
 		"the metrics":      fetch("http://" + port + "/metrics"),
@@ -163,7 +156,7 @@ func checkNoKeyIsShown(t *testing.T, n *harness.Node, port, debug string) {
 		t.Error("the archive lacks the log or the status")
 	}
 	store := vault.At(n.Data)
-	key := must(store.Key())
+	key := expect.Value(store.Key())
 	secrets := map[string]string{"the key": string(key[:]), "the key in hex": hex.EncodeToString(key[:16]),
 		"the key in base64": base64.StdEncoding.EncodeToString(key[:15]), "the recovery key": recovery[40:],
 		"a secret": "AGE-SECRET-KEY", "a wrap": base64.StdEncoding.EncodeToString([]byte("age-encryption.org"))}

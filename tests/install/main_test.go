@@ -46,12 +46,7 @@ func write(t *testing.T, path, text string) {
 	check(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
-func read(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	check(t, err)
-	return string(text)
-}
+var read = expect.ReadFile
 
 // listTree maps every path below root, except directories, to its mode or to "-> " and its link target.
 func listTree(t *testing.T, root string) map[string]string {

@@ -44,7 +44,8 @@ func TestDashboardQueriesParse(t *testing.T) {
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	if err := json.Unmarshal(must(os.ReadFile("../../packaging/monitoring/dashboard.json")), &dashboard); err != nil || len(dashboard.Panels) == 0 {
+	text := expect.Value(os.ReadFile("../../packaging/monitoring/dashboard.json"))
+	if err := json.Unmarshal(text, &dashboard); err != nil || len(dashboard.Panels) == 0 {
 		t.Fatalf("%d panels, %v", len(dashboard.Panels), err)
 	}
 	rules := "groups:\n- name: dashboard\n  rules:\n"
@@ -60,10 +61,10 @@ func TestDashboardQueriesParse(t *testing.T) {
 
 // scraper is set up like Prometheus in the manual: one file is its key, its certificate and its CA.
 func scraper(config, serverName string) *http.Client {
-	pem, roots := must(os.ReadFile(filepath.Join(config, "credentials", "key.pem"))), x509.NewCertPool()
+	pem, roots := expect.Value(os.ReadFile(filepath.Join(config, "credentials", "key.pem"))), x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{
-		RootCAs: roots, ServerName: serverName, Certificates: []tls.Certificate{must(tls.X509KeyPair(pem, pem))}}}}
+		RootCAs: roots, ServerName: serverName, Certificates: []tls.Certificate{expect.Value(tls.X509KeyPair(pem, pem))}}}}
 }
 
 // await repeats a request until its status code and body match pattern, and returns the body.
@@ -71,9 +72,9 @@ func await(t *testing.T, client *http.Client, url, pattern string) (body string)
 	t.Helper()
 	var got string
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		reply, err := client.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)))
+		reply, err := client.Do(expect.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)))
 		if got = fmt.Sprint(err); err == nil {
-			body = string(must(io.ReadAll(reply.Body)))
+			body = string(expect.Value(io.ReadAll(reply.Body)))
 			reply.Body.Close()
 			got = fmt.Sprint(reply.StatusCode, " ", body)
 		}
@@ -101,7 +102,7 @@ func TestScrapingANodeAndAMount(t *testing.T) {
 		return p
 	}
 	succeed(t, "init", "--config", in("a"), "--id", "a", "--data", in("data"), "--listen", harness.FreeAddress(t), "--no-start")
-	settings := string(must(os.ReadFile(in("a/dfs.yaml")))) + "  log-format: json\n  http: " + nodeAddr + "\n"
+	settings := string(expect.Value(os.ReadFile(in("a/dfs.yaml")))) + "  log-format: json\n  http: " + nodeAddr + "\n"
 	expect.WriteFile(t, in("a/dfs.yaml"), settings)
 	node := start("node", "server", "--config", in("a"))
 	await(t, http.DefaultClient, "http://"+nodeAddr+"/readyz", "^200 ok")
@@ -122,7 +123,7 @@ func TestScrapingANodeAndAMount(t *testing.T) {
 	start("console", "console", "--config", in("monitor"), nodeAddr)
 	var url string
 	harness.Eventually(t, patience, "dfs console prints its address", func() bool {
-		url = regexp.MustCompile(`http://\S+/`).FindString(string(must(os.ReadFile(in("console.log")))))
+		url = regexp.MustCompile(`http://\S+/`).FindString(string(expect.Value(os.ReadFile(in("console.log")))))
 		return url != ""
 	})
 	await(t, http.DefaultClient, url+"healthz", "^200 ok")
@@ -139,7 +140,7 @@ func TestScrapingANodeAndAMount(t *testing.T) {
 	mount.Kill()
 
 	for _, name := range []string{"node.log", "mount.log"} {
-		for line := range strings.Lines(string(must(os.ReadFile(in(name))))) {
+		for line := range strings.Lines(string(expect.Value(os.ReadFile(in(name))))) {
 			if !json.Valid([]byte(line)) {
 				t.Errorf("%s has a line that is not JSON: %s", name, line)
 			}

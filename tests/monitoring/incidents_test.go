@@ -43,15 +43,15 @@ type site struct {
 func startSite(t *testing.T) *site {
 	s, founders, listeners := new(site), map[blockstore.NodeID]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
-		listeners[id] = must(net.Listen("tcp", "127.0.0.1:0"))
+		listeners[id] = expect.Value(net.Listen("tcp", "127.0.0.1:0"))
 		addr := listeners[id].Addr().String()
 		s.addrs, s.nodes = append(s.addrs, addr), append(s.nodes, &node{id: id, link: slowLink{own: addr}})
 		founders[blockstore.NodeID(id)] = addr
 	}
 	for _, n := range s.nodes {
 		dir := t.TempDir()
-		n.disk.FS = must(seglog.OpenDir(filepath.Join(dir, "log"), false))
-		n.Node = must(dfsnode.Start(dfsnode.Options{
+		n.disk.FS = expect.Value(seglog.OpenDir(filepath.Join(dir, "log"), false))
+		n.Node = expect.Value(dfsnode.Start(dfsnode.Options{
 			ID: blockstore.NodeID(n.id), Listen: n.link.own, Data: dir, Bootstrap: founders, LogKind: raftstore.LogSeg,
 			CacheBytes: 16 << 20, CapacityBlocks: capacityMiB << 20 / wal.BlockSize, Identity: func(_, _ uint32) bool { return true },
 			Host: dfsnode.Host{Listen: func(string) (net.Listener, error) { return listeners[n.id], nil },
@@ -66,14 +66,14 @@ func startSite(t *testing.T) *site {
 			}
 		})
 	}
-	s.files = must(posixclient.Dial(t.Context(), s.addrs, posixclient.Options{}))
+	s.files = expect.Value(posixclient.Dial(t.Context(), s.addrs, posixclient.Options{}))
 	t.Cleanup(func() { _ = s.files.Close() }) // every write was durable when it returned
 	return s
 }
 
 // roles waits for a healthy cluster.
 func (s *site) roles(t *testing.T) (leader, follower *node) {
-	client := must(admin.Dial(t.Context(), s.addrs, admin.Options{}))
+	client := expect.Value(admin.Dial(t.Context(), s.addrs, admin.Options{}))
 	defer client.Close()
 	status, healthy, err := client.WaitHealthy(t.Context(), patience, nil)
 	if !healthy {

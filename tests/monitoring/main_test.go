@@ -12,13 +12,6 @@ const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // dfs runs a command, and returns all that it printed and its exit code.
 func dfs(t *testing.T, args ...string) (string, int) {
 	t.Helper()

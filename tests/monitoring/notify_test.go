@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -99,7 +100,7 @@ func checkSecrets(t *testing.T, c *harness.Cluster, url string) {
 	archive := filepath.Join(t.TempDir(), "report.tar.gz")
 	shown := c.Run("notify", "ls") + c.Run("notify", "ls", "--json") + c.Run("status", "--json") +
 		c.Run("debug", "--output", archive, "--log", c.WaitLeader().Log)
-	shown += string(must(exec.Command("tar", "xzOf", archive).Output()))
+	shown += string(expect.Value(exec.Command("tar", "xzOf", archive).Output()))
 	for _, args := range [][]string{{"test"}, {url}, {"rm", url}, {"rm", "SECRET"}, {"add", url, "--heartbeat", url},
 		{"add", "--after", "0s", url}, {"add", url + " x"}} {
 		out, err := c.TryBoth(append([]string{"notify"}, args...)...)
@@ -108,7 +109,7 @@ func checkSecrets(t *testing.T, c *harness.Cluster, url string) {
 		}
 	}
 	for _, n := range c.Nodes {
-		shown += string(must(os.ReadFile(n.Log)))
+		shown += string(expect.Value(os.ReadFile(n.Log)))
 	}
 	if !strings.Contains(shown, "Watch.AddTarget") {
 		t.Error("no audit line records the new targets")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
 )
 
@@ -12,9 +13,4 @@ func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }
 // patience bounds the wait for anything that must happen.
 const patience = time.Minute
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,21 +16,9 @@ import (
 	"dfs/internal/testing/expect"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 var check = expect.NoError
 
-func wantError(t *testing.T, err error, kind errors.Kind, text string) {
-	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
-		t.Errorf("got %v, want an error of kind %d with %q", err, kind, text)
-	}
-}
+var wantError = expect.Error
 
 var desk = Identity{Name: "desk", Role: RoleMount}
 
@@ -40,17 +27,17 @@ const clientURI = "dfs://c1/v1/client?gid=100&groups=4%2C27&name=Ann%27s+%26+B%C
 	"subtree=%2Fhome%2Fa%3Fb%FF&uid=4294967294"
 
 func TestIdentitySurvivesACertificate(t *testing.T) {
-	ca := must(newCA("c1"))
+	ca := expect.Value(newCA("c1"))
 	id := Identity{
 		Cluster: "c1", Name: "Ann's & Bö", Role: RoleClient,
 		UID: 1<<32 - 2, GID: 100, Groups: []uint32{4, 27}, Subtree: "/home/a?b\xff", ReadOnly: true,
 	}
 	voucher := bytes.Repeat([]byte{0xfb, 0xff}, VoucherBytesMax/2)
-	cert := must(ca.Issue(id, must(NewKey()).Public(), IssueOptions{Voucher: voucher}))
+	cert := expect.Value(ca.Issue(id, expect.Value(NewKey()).Public(), IssueOptions{Voucher: voucher}))
 	if got := cert.URIs[0].String(); got != clientURI {
 		t.Errorf("the URI is %s", got)
 	}
-	peer := must(Verify([]*x509.Certificate{cert}, []*x509.Certificate{ca.Certificate()}))
+	peer := expect.Value(Verify([]*x509.Certificate{cert}, []*x509.Certificate{ca.Certificate()}))
 	if !reflect.DeepEqual(peer.Identity, id) || !bytes.Equal(VoucherOf(cert), voucher) {
 		t.Errorf("got %#v with a voucher of %d bytes", peer.Identity, len(VoucherOf(cert)))
 	}
@@ -61,7 +48,7 @@ func TestUnknownLimitsAreRefused(t *testing.T) {
 		"dfs://c1/v2/client?name=a", "dfs://c1/v1/client?name=a&quota=1", "dfs://c1/v1/client?name=a&uid=-1",
 		"dfs://c1/v1/client?name=a&uid=4294967296", "dfs://c1/v1/client?name=a&uid=1&uid=2",
 	} {
-		_, err := parseIdentity(must(url.Parse(uri)))
+		_, err := parseIdentity(expect.Value(url.Parse(uri)))
 		wantError(t, err, errors.KindTooNew, "upgrade")
 	}
 }
@@ -81,7 +68,7 @@ func FuzzParseIdentity(f *testing.F) {
 }
 
 func TestIssueRefusesBadInput(t *testing.T) {
-	ca, key := must(NewCA()), must(NewKey()).Public()
+	ca, key := expect.Value(NewCA()), expect.Value(NewKey()).Public()
 	for want, id := range map[string]Identity{
 		"unknown role":         {Name: "a", Role: "root"},
 		"printable":            {Name: "a\x1b[2J", Role: RoleAdmin},
@@ -99,17 +86,17 @@ func TestIssueRefusesBadInput(t *testing.T) {
 }
 
 func TestVerify(t *testing.T) {
-	first := must(NewCA())
-	second := must(first.Successor())
-	third := must(second.Successor())
-	leaf := func(ca *CA) *x509.Certificate { return must(ca.NewCredentials(desk)).Material().Certificate }
-	toSecond, toThird := must(first.CrossSign(second.cert)), must(second.CrossSign(third.cert))
+	first := expect.Value(NewCA())
+	second := expect.Value(first.Successor())
+	third := expect.Value(second.Successor())
+	leaf := func(ca *CA) *x509.Certificate { return expect.Value(ca.NewCredentials(desk)).Material().Certificate }
+	toSecond, toThird := expect.Value(first.CrossSign(second.cert)), expect.Value(second.CrossSign(third.cert))
 
 	// A holder signs with its own key, as if it were a CA.
-	holder := must(first.NewCredentials(desk)).Material()
+	holder := expect.Value(first.NewCredentials(desk)).Material()
 	template := *leaf(first)
 	template.URIs = []*url.URL{Identity{Cluster: first.Cluster(), Name: "x", Role: RoleAdmin}.uri()}
-	selfMade := must(sign(&template, must(NewKey()).Public(), holder.Certificate, holder.Key))
+	selfMade := expect.Value(sign(&template, expect.Value(NewKey()).Public(), holder.Certificate, holder.Key))
 
 	type chain = []*x509.Certificate
 	for name, tc := range map[string]struct {
@@ -122,7 +109,7 @@ func TestVerify(t *testing.T) {
 		"a link is missing":     {chain{leaf(third), toThird, third.cert}, first, "not signed by a trusted CA"},
 		"of a retired CA":       {chain{leaf(first), toSecond, first.cert}, second, "not signed by a trusted CA"},
 		"signed by a holder":    {chain{selfMade, holder.Certificate}, first, "not signed by a trusted CA"},
-		"of another cluster":    {chain{leaf(must(NewCA()))}, first, "another cluster"},
+		"of another cluster":    {chain{leaf(expect.Value(NewCA()))}, first, "another cluster"},
 		"the CA as an identity": {chain{first.cert}, first, "no dfs identity"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,20 +124,20 @@ func TestVerify(t *testing.T) {
 
 func TestCheckDates(t *testing.T) {
 	now := time.Now()
-	peer := Peer{Identity: desk, Certificate: must(must(NewCA()).NewCredentials(desk)).Material().Certificate}
+	peer := Peer{Identity: desk, Certificate: expect.Value(expect.Value(NewCA()).NewCredentials(desk)).Material().Certificate}
 	check(t, peer.CheckDates(now.Add(time.Hour-Backdating)))
 	wantError(t, peer.CheckDates(time.Unix(0, 0)), errors.KindPermission, "the clock says 1970-01-01")
 	wantError(t, peer.CheckDates(now.Add(Lifetime+time.Hour)), errors.KindPermission, "expired")
 }
 
 func TestFiles(t *testing.T) {
-	dir, ca := t.TempDir(), must(NewCA())
+	dir, ca := t.TempDir(), expect.Value(NewCA())
 	_, err := LoadCredentials(dir)
 	wantError(t, err, errors.KindNotExist, CredentialsFile)
 	check(t, ca.Save(dir))
-	check(t, must(ca.NewCredentials(desk)).Save(dir))
-	if loaded := must(LoadCA(dir)); !bytes.Equal(must(loaded.Secret("a")), must(ca.Secret("a"))) ||
-		bytes.Equal(must(loaded.Secret("b")), must(ca.Secret("a"))) {
+	check(t, expect.Value(ca.NewCredentials(desk)).Save(dir))
+	if loaded := expect.Value(LoadCA(dir)); !bytes.Equal(expect.Value(loaded.Secret("a")), expect.Value(ca.Secret("a"))) ||
+		bytes.Equal(expect.Value(loaded.Secret("b")), expect.Value(ca.Secret("a"))) {
 		t.Error("a secret must depend on the key and the label, and on nothing else")
 	}
 	for name, load := range map[string]func() error{
@@ -158,7 +145,7 @@ func TestFiles(t *testing.T) {
 		CredentialsFile: func() error { _, err := LoadCredentials(dir); return err },
 	} {
 		file := filepath.Join(dir, name)
-		data := must(os.ReadFile(file))
+		data := expect.Value(os.ReadFile(file))
 		check(t, os.Chmod(file, 0o640))
 		wantError(t, load(), errors.KindPermission, "chmod 600 "+file)
 		check(t, WriteSecret(file, append([]byte("\ufeff"), bytes.ReplaceAll(data, []byte("\n"), []byte("\r\n"))...)))
@@ -166,22 +153,22 @@ func TestFiles(t *testing.T) {
 		check(t, WriteSecret(file, data[:len(data)-40]))
 		wantError(t, load(), errors.KindInvalid, "cut short")
 	}
-	if left := must(os.ReadDir(dir)); len(left) != 2 {
+	if left := expect.Value(os.ReadDir(dir)); len(left) != 2 {
 		t.Errorf("the directory holds %v", left)
 	}
 }
 
 func TestCredentialsFollowTheirFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, ca := t.TempDir(), must(NewCA())
-		writer := must(ca.NewCredentials(desk))
+		dir, ca := t.TempDir(), expect.Value(NewCA())
+		writer := expect.Value(ca.NewCredentials(desk))
 		check(t, writer.Save(dir))
-		reader := must(LoadCredentials(dir))
+		reader := expect.Value(LoadCredentials(dir))
 
-		next, m := must(ca.Successor()), writer.Material()
-		m.Certificate = must(next.Issue(desk, m.Key.Public(), IssueOptions{}))
+		next, m := expect.Value(ca.Successor()), writer.Material()
+		m.Certificate = expect.Value(next.Issue(desk, m.Key.Public(), IssueOptions{}))
 		wantError(t, writer.Replace(m), errors.KindForeign, "trusted CA")
-		m.Chain, m.CAs = []*x509.Certificate{must(ca.CrossSign(next.cert))}, []*x509.Certificate{next.cert}
+		m.Chain, m.CAs = []*x509.Certificate{expect.Value(ca.CrossSign(next.cert))}, []*x509.Certificate{next.cert}
 		check(t, writer.Replace(m))
 		time.Sleep(reloadEvery)
 		if got := reader.Material(); !got.Certificate.Equal(m.Certificate) || len(got.Chain) != 1 || len(got.CAs) != 1 {

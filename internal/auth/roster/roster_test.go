@@ -15,15 +15,9 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 var epoch = time.Unix(1_800_000_000, 0).UTC()
 
@@ -41,22 +35,22 @@ func sample() *Roster {
 }
 
 func TestGolden(t *testing.T) {
-	rows := must(sample().Rows())
+	rows := expect.Value(sample().Rows())
 	var all []byte
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
 		all = fmt.Appendf(all, "%s %s\n", key, rows[key])
 	}
 	golden.Check(t, "rows-v1.hex", all)
-	if got := must(FromRows(rows)); !reflect.DeepEqual(got, sample()) {
+	if got := expect.Value(FromRows(rows)); !reflect.DeepEqual(got, sample()) {
 		t.Errorf("the rows became %+v", got)
 	}
 	dir := t.TempDir()
 	if err := sample().Save(dir); err != nil {
 		t.Fatal(err)
 	}
-	golden.Check(t, "roster-v1.hex", must(os.ReadFile(filepath.Join(dir, File))))
+	golden.Check(t, "roster-v1.hex", expect.Value(os.ReadFile(filepath.Join(dir, File))))
 	golden.Check(t, "statement-v1.hex", statement(sample().Entries[1].Identity("c1", "client@b"), pki.Fingerprint{1}, 7))
-	golden.Check(t, "voucher-v1.hex", must(asn1.Marshal(voucher{version, []link{{7, "a", []byte{1}, []byte{2}}}})))
+	golden.Check(t, "voucher-v1.hex", expect.Value(asn1.Marshal(voucher{version, []link{{7, "a", []byte{1}, []byte{2}}}})))
 }
 
 // history is a cluster's rosters, one for each change.
@@ -79,12 +73,12 @@ func (h *history) latest() *Roster { return h.versions[len(h.versions)-1] }
 
 // certify makes a key and a certificate that signer vouches for, unless signer is nil.
 func (h *history) certify(signer *pki.Material, role pki.Role, name string, sequence uint64) *pki.Material {
-	key, id := must(pki.NewKey()), Grant{Role: role}.Identity(h.ca.Cluster(), name)
+	key, id := expect.Value(pki.NewKey()), Grant{Role: role}.Identity(h.ca.Cluster(), name)
 	var opt pki.IssueOptions
 	if signer != nil {
-		opt.Voucher = must(Vouch(*signer, id, must(pki.KeyFingerprint(key.Public())), sequence))
+		opt.Voucher = expect.Value(Vouch(*signer, id, expect.Value(pki.KeyFingerprint(key.Public())), sequence))
 	}
-	return &pki.Material{Key: key, Certificate: must(h.ca.Issue(id, key.Public(), opt))}
+	return &pki.Material{Key: key, Certificate: expect.Value(h.ca.Issue(id, key.Public(), opt))}
 }
 
 func (h *history) enrol(leader *pki.Material, role pki.Role, name string) *pki.Material {
@@ -96,7 +90,7 @@ func (h *history) enrol(leader *pki.Material, role pki.Role, name string) *pki.M
 }
 
 func peerOf(cert *x509.Certificate) pki.Peer {
-	return pki.Peer{Identity: must(pki.IdentityOf(cert)), Certificate: cert}
+	return pki.Peer{Identity: expect.Value(pki.IdentityOf(cert)), Certificate: cert}
 }
 
 func accepts(r *Roster, m *pki.Material) bool {
@@ -106,7 +100,7 @@ func accepts(r *Roster, m *pki.Material) bool {
 
 // Each node enrols the next and is then removed.
 func TestOldRostersAcceptLaterKeysButNoRemovedOnes(t *testing.T) {
-	h := &history{ca: must(pki.NewCA())}
+	h := &history{ca: expect.Value(pki.NewCA())}
 	leader := h.enrol(nil, pki.RoleNode, "n0")
 	for n := 1; n < linksMax; n++ {
 		removed := leader
@@ -132,13 +126,13 @@ func TestOldRostersAcceptLaterKeysButNoRemovedOnes(t *testing.T) {
 }
 
 func TestSignatureOfTheCAIsNotEnough(t *testing.T) {
-	h := &history{ca: must(pki.NewCA())}
+	h := &history{ca: expect.Value(pki.NewCA())}
 	node := h.enrol(nil, pki.RoleNode, "a")
 	mount := h.enrol(node, pki.RoleMount, "mount@desk")
 	r := h.latest()
-	asAdmin := must(h.ca.Issue(pki.Identity{Name: "boss", Role: pki.RoleAdmin}, mount.Key.Public(),
+	asAdmin := expect.Value(h.ca.Issue(pki.Identity{Name: "boss", Role: pki.RoleAdmin}, mount.Key.Public(),
 		pki.IssueOptions{Voucher: pki.VoucherOf(mount.Certificate)}))
-	if id := must(r.Accept(peerOf(asAdmin))); id.Role != pki.RoleMount || id.Name != "mount@desk" {
+	if id := expect.Value(r.Accept(peerOf(asAdmin))); id.Role != pki.RoleMount || id.Name != "mount@desk" {
 		t.Errorf("a key that is enrolled as a mount acts as %s", id)
 	}
 	for name, refused := range map[string]bool{
@@ -155,13 +149,13 @@ func TestSignatureOfTheCAIsNotEnough(t *testing.T) {
 func TestTokensAreBoundedAndPruned(t *testing.T) {
 	r, mount := &Roster{Head: Head{Cluster: "c1"}}, Grant{Role: pki.RoleMount}
 	for range TokensMax {
-		must(r.AddToken(mount, 1, time.Hour, "admin@a", epoch))
+		expect.Value(r.AddToken(mount, 1, time.Hour, "admin@a", epoch))
 	}
 	if _, err := r.AddToken(mount, 1, time.Hour, "admin@a", epoch); !errors.Is(err, errors.KindNoSpace) {
 		t.Errorf("one token too many: %v", err)
 	}
 	r.Tokens[5].Used = 1
-	last := must(r.AddToken(mount, 1, 2*time.Hour, "admin@a", epoch))
+	last := expect.Value(r.AddToken(mount, 1, 2*time.Hour, "admin@a", epoch))
 	if len(r.Tokens) != TokensMax {
 		t.Errorf("%d tokens after a used one made room", len(r.Tokens))
 	}
@@ -172,15 +166,15 @@ func TestTokensAreBoundedAndPruned(t *testing.T) {
 }
 
 func TestTrustKeepsTheLastCAs(t *testing.T) {
-	cas := []*pki.CA{must(pki.NewCA())}
+	cas := []*pki.CA{expect.Value(pki.NewCA())}
 	trust := Trust{CAs: [][]byte{cas[0].Certificate().Raw}}
 	for n := range CAsMax + 1 {
-		cas = append(cas, must(cas[n].Successor()))
-		trust = must(trust.Rotated(cas[n], cas[n+1].Certificate()))
+		cas = append(cas, expect.Value(cas[n].Successor()))
+		trust = expect.Value(trust.Rotated(cas[n], cas[n+1].Certificate()))
 	}
-	key, current := must(pki.NewKey()), cas[len(cas)-1]
-	cert := must(current.Issue(pki.Identity{Name: "desk", Role: pki.RoleMount}, key.Public(), pki.IssueOptions{}))
-	m := must(trust.Material(key, cert))
+	key, current := expect.Value(pki.NewKey()), cas[len(cas)-1]
+	cert := expect.Value(current.Issue(pki.Identity{Name: "desk", Role: pki.RoleMount}, key.Public(), pki.IssueOptions{}))
+	m := expect.Value(trust.Material(key, cert))
 	if len(m.CAs) != 1 || !bytes.Equal(m.CAs[0].Raw, current.Certificate().Raw) {
 		t.Errorf("a client trusts %d CAs", len(m.CAs))
 	}
@@ -193,10 +187,10 @@ func TestTrustKeepsTheLastCAs(t *testing.T) {
 }
 
 func FuzzVoucher(f *testing.F) {
-	h := &history{ca: must(pki.NewCA())}
+	h := &history{ca: expect.Value(pki.NewCA())}
 	mount := h.enrol(h.enrol(h.enrol(nil, pki.RoleNode, "a"), pki.RoleNode, "b"), pki.RoleMount, "mount@desk")
 	f.Add(pki.VoucherOf(mount.Certificate))
-	stranger := must(pki.NewKey())
+	stranger := expect.Value(pki.NewKey())
 	f.Fuzz(func(t *testing.T, voucher []byte) {
 		cert, err := h.ca.Issue(peerOf(mount.Certificate).Identity, stranger.Public(), pki.IssueOptions{Voucher: voucher})
 		if err == nil && accepts(h.versions[0], &pki.Material{Certificate: cert}) {

@@ -10,12 +10,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/expect"
 )
 
 func socketPair(t *testing.T) (near, far *net.TCPConn) {
-	l := must(Listen("127.0.0.1:0"))
+	l := expect.Value(Listen("127.0.0.1:0"))
 	defer l.Close()
-	near, far = must(Dial(t.Context(), l.Addr().String())).(*net.TCPConn), must(l.Accept()).(*net.TCPConn)
+	near, far = expect.Value(Dial(t.Context(), l.Addr().String())).(*net.TCPConn), expect.Value(l.Accept()).(*net.TCPConn)
 	t.Cleanup(func() {
 		_ = near.Close()
 		_ = far.Close()
@@ -26,7 +28,7 @@ func socketPair(t *testing.T) (near, far *net.TCPConn) {
 func TestRawIOCarriesMoreThanTheSocketHolds(t *testing.T) {
 	near, far := socketPair(t)
 	sent := make([]byte, 8<<20)
-	must(rand.Read(sent))
+	expect.Value(rand.Read(sent))
 	go func() {
 		defer func() { _ = near.Close() }()
 		if n, err := rawIO(near).Write(sent); n != len(sent) || err != nil {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"testing"
 	"testing/iotest"
+
+	"dfs/internal/testing/expect"
 )
 
 type countingReader struct {
@@ -21,14 +23,14 @@ func (r *countingReader) Read(p []byte) (int, error) {
 func TestReadAheadHoldsABufferOnlyForABacklog(t *testing.T) {
 	for size, wantReads := range map[int]int{100: 1, 256 << 10: 2, 2 * gatherBytes: 3} {
 		sent := make([]byte, size)
-		must(rand.Read(sent))
+		expect.Value(rand.Read(sent))
 		source := &countingReader{Reader: bytes.NewReader(sent)}
 		r, record := &readAhead{source: source}, make([]byte, 16<<10)
 		var got []byte
 		for len(got) < size {
-			got = append(got, record[:must(r.Read(record))]...)
+			got = append(got, record[:expect.Value(r.Read(record))]...)
 			other := &readAhead{source: bytes.NewReader(make([]byte, gatherBytes)), backlog: true}
-			must(io.Copy(io.Discard, other)) // overwrites a buffer that was given back too early
+			expect.Value(io.Copy(io.Discard, other)) // overwrites a buffer that was given back too early
 		}
 		if !bytes.Equal(got, sent) || source.reads != wantReads || r.buffer != nil {
 			t.Errorf("%d bytes took %d reads instead of %d, have changed, or keep a buffer", size, source.reads, wantReads)
@@ -38,11 +40,11 @@ func TestReadAheadHoldsABufferOnlyForABacklog(t *testing.T) {
 
 func TestReadAheadSurvivesATimeout(t *testing.T) {
 	r := &readAhead{source: iotest.TimeoutReader(bytes.NewReader([]byte("abc")))}
-	must(r.Read(make([]byte, 1)))
+	expect.Value(r.Read(make([]byte, 1)))
 	if _, err := r.Read(make([]byte, 1)); err != iotest.ErrTimeout {
 		t.Fatalf("got %v, want the timeout", err)
 	}
-	if rest := must(io.ReadAll(r)); string(rest) != "bc" {
+	if rest := expect.Value(io.ReadAll(r)); string(rest) != "bc" {
 		t.Errorf("the rest is %q", rest)
 	}
 }

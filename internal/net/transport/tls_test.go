@@ -18,17 +18,11 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 )
 
 const generousWait = 30 * time.Second
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 var (
 	nodeID  = pki.Identity{Name: "n1", Role: pki.RoleNode, Node: "n1"}
@@ -47,14 +41,14 @@ type echoNode struct {
 
 func startEchoNode(t *testing.T, ca *pki.CA, id pki.Identity) *echoNode {
 	n := &echoNode{ca: ca}
-	n.guard = NewGuard(must(ca.NewCredentials(id)), func(ctx context.Context, p pki.Peer) (pki.Identity, error) {
+	n.guard = NewGuard(expect.Value(ca.NewCredentials(id)), func(ctx context.Context, p pki.Peer) (pki.Identity, error) {
 		n.asked.Add(1)
 		if admit := n.admit.Load(); admit != nil {
 			return (*admit)(ctx, p)
 		}
 		return p.Identity, nil
 	}, slog.New(slog.DiscardHandler))
-	l := n.guard.Listen(must(Listen("127.0.0.1:0")), ListenOptions{Enrol: func(c *tls.Conn) {
+	l := n.guard.Listen(expect.Value(Listen("127.0.0.1:0")), ListenOptions{Enrol: func(c *tls.Conn) {
 		read, _ := io.Copy(io.Discard, c)
 		_, _ = fmt.Fprint(c, read)
 	}})
@@ -78,7 +72,7 @@ func (n *echoNode) failAdmit(kind errors.Kind) {
 }
 
 func (n *echoNode) dial(t *testing.T) (net.Conn, error) {
-	conn, err := Dialer(must(n.ca.NewCredentials(mountID)))(t.Context(), n.addr)
+	conn, err := Dialer(expect.Value(n.ca.NewCredentials(mountID)))(t.Context(), n.addr)
 	if err == nil {
 		t.Cleanup(func() { conn.Close() })
 	}
@@ -103,7 +97,7 @@ func wantEnd(t *testing.T, conn net.Conn) {
 func wantEcho(t *testing.T, conn net.Conn) {
 	t.Helper()
 	b := []byte{1}
-	must(conn.Write(b))
+	expect.Value(conn.Write(b))
 	if _, err := conn.Read(b); err != nil {
 		t.Errorf("the connection has ended: %v", err)
 	}
@@ -120,17 +114,17 @@ func (c *countingConn) Write(p []byte) (int, error) {
 }
 
 func TestWritesAreGathered(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), nodeID)
-	raw := &countingConn{Conn: must(Dial(t.Context(), n.addr))}
-	conn := must(clientHandshake(t.Context(), raw, must(n.ca.NewCredentials(mountID)), n.addr))
+	n := startEchoNode(t, expect.Value(pki.NewCA()), nodeID)
+	raw := &countingConn{Conn: expect.Value(Dial(t.Context(), n.addr))}
+	conn := expect.Value(clientHandshake(t.Context(), raw, expect.Value(n.ca.NewCredentials(mountID)), n.addr))
 	defer raw.Close()
 	for size, wantWrites := range map[int]int64{4096: 1, 272 << 10: 1, 1 << 20: 4} {
 		sent := make([]byte, size)
-		must(rand.Read(sent))
+		expect.Value(rand.Read(sent))
 		echoed := make(chan []byte)
-		go func() { echoed <- must(io.ReadAll(io.LimitReader(conn, int64(size)))) }()
+		go func() { echoed <- expect.Value(io.ReadAll(io.LimitReader(conn, int64(size)))) }()
 		raw.writes.Store(0)
-		written := must(WriteBuffers(conn, net.Buffers{sent[:40], nil, sent[40:2000], sent[2000:]}))
+		written := expect.Value(WriteBuffers(conn, net.Buffers{sent[:40], nil, sent[40:2000], sent[2000:]}))
 		if !bytes.Equal(<-echoed, sent) || written != int64(size) || raw.writes.Load() != wantWrites {
 			t.Errorf("%d bytes: %d written in %d calls, want %d calls and the same bytes back",
 				size, written, raw.writes.Load(), wantWrites)
@@ -145,14 +139,14 @@ func TestWritesAreGathered(t *testing.T) {
 }
 
 func TestClientAcceptsOnlyNodes(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), pki.Identity{Name: "ann", Role: pki.RoleAdmin})
+	n := startEchoNode(t, expect.Value(pki.NewCA()), pki.Identity{Name: "ann", Role: pki.RoleAdmin})
 	_, err := n.dial(t)
 	wantRefusal(t, err, `not a node: it has the certificate of admin "ann"`)
 }
 
 // TestListenerChecksCertificates uses clients that do not check the node.
 func TestListenerChecksCertificates(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), nodeID)
+	n := startEchoNode(t, expect.Value(pki.NewCA()), nodeID)
 	connect := func(config *tls.Config) error {
 		config.InsecureSkipVerify = true
 		conn, err := tls.Dial("tcp", n.addr, config)
@@ -163,13 +157,13 @@ func TestListenerChecksCertificates(t *testing.T) {
 		return readRuling(conn, n.addr)
 	}
 	with := func(ca *pki.CA) []tls.Certificate {
-		return []tls.Certificate{*must(ca.NewCredentials(mountID)).TLSCertificate()}
+		return []tls.Certificate{*expect.Value(ca.NewCredentials(mountID)).TLSCertificate()}
 	}
 	wantRefusal(t, connect(&tls.Config{}), "no certificate")
-	wantRefusal(t, connect(&tls.Config{Certificates: with(must(pki.NewCA()))}), "another cluster")
-	wantRefusal(t, connect(&tls.Config{Certificates: with(must(n.ca.Successor()))}), "not signed by a trusted CA")
+	wantRefusal(t, connect(&tls.Config{Certificates: with(expect.Value(pki.NewCA()))}), "another cluster")
+	wantRefusal(t, connect(&tls.Config{Certificates: with(expect.Value(n.ca.Successor()))}), "not signed by a trusted CA")
 	wrongKey := with(n.ca)
-	wrongKey[0].PrivateKey = must(pki.NewKey())
+	wrongKey[0].PrivateKey = expect.Value(pki.NewKey())
 	if connect(&tls.Config{Certificates: wrongKey}) == nil {
 		t.Error("a certificate without its key was admitted")
 	}
@@ -182,9 +176,10 @@ func TestListenerChecksCertificates(t *testing.T) {
 }
 
 func TestEnrolmentIsBounded(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), nodeID)
+	n := startEchoNode(t, expect.Value(pki.NewCA()), nodeID)
 	for sent, wantAll := range map[int]bool{1000: true, 2 * handshakeBytesMax: false} {
-		conn := must(tls.Dial("tcp", n.addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{EnrolProtocol}}))
+		conn := expect.Value(tls.Dial("tcp", n.addr,
+			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{EnrolProtocol}}))
 		_, _ = conn.Write(make([]byte, sent)) // the node may hang up
 		_ = conn.CloseWrite()
 		reply, _ := io.ReadAll(conn)
@@ -201,7 +196,7 @@ func TestEnrolmentIsBounded(t *testing.T) {
 func TestOpenConnectionsAreRechecked(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *echoNode){
 		"revoked": func(t *testing.T, n *echoNode) {
-			conn := must(n.dial(t))
+			conn := expect.Value(n.dial(t))
 			n.failAdmit(errors.KindPermission)
 			wantEnd(t, conn)
 			_, err := n.dial(t)
@@ -209,14 +204,14 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 		},
 		"a dialled node is revoked": func(t *testing.T, n *echoNode) {
 			other := startEchoNode(t, n.ca, nodeID)
-			conn := must(n.guard.Dialer(nil)(t.Context(), other.addr))
+			conn := expect.Value(n.guard.Dialer(nil)(t.Context(), other.addr))
 			n.failAdmit(errors.KindPermission)
 			wantEnd(t, conn)
 			_, err := n.guard.Dialer(nil)(t.Context(), other.addr)
 			wantRefusal(t, err, "cannot trust the node")
 		},
 		"enrolled with another role": func(t *testing.T, n *echoNode) {
-			conn := must(n.dial(t))
+			conn := expect.Value(n.dial(t))
 			n.setAdmit(func(_ context.Context, p pki.Peer) (pki.Identity, error) {
 				return pki.Identity{Cluster: p.Cluster, Name: p.Name, Role: pki.RoleMonitor}, nil
 			})
@@ -225,14 +220,14 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 			wantRefusal(t, err, "enrolled for monitor")
 		},
 		"expired": func(t *testing.T, n *echoNode) {
-			m := must(n.ca.NewCredentials(mountID)).Material()
-			m.Certificate = must(n.ca.Issue(mountID, m.Key.Public(), pki.IssueOptions{Lifetime: 3 * time.Second}))
-			conn := must(Dialer(must(pki.NewCredentials(m)))(t.Context(), n.addr))
+			m := expect.Value(n.ca.NewCredentials(mountID)).Material()
+			m.Certificate = expect.Value(n.ca.Issue(mountID, m.Key.Public(), pki.IssueOptions{Lifetime: 3 * time.Second}))
+			conn := expect.Value(Dialer(expect.Value(pki.NewCredentials(m)))(t.Context(), n.addr))
 			defer conn.Close()
 			wantEnd(t, conn)
 		},
 		"the registry cannot tell": func(t *testing.T, n *echoNode) {
-			conn := must(n.dial(t))
+			conn := expect.Value(n.dial(t))
 			n.failAdmit(errors.KindUnavailable)
 			if _, err := n.dial(t); IsRefusal(err) || !errors.Is(err, errors.KindUnavailable) {
 				t.Errorf("a new connection: %v", err)
@@ -245,19 +240,19 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, startEchoNode(t, must(pki.NewCA()), nodeID))
+			test(t, startEchoNode(t, expect.Value(pki.NewCA()), nodeID))
 		})
 	}
 }
 
 func TestIdleStrangersKeepNobodyOut(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), nodeID)
-	established := must(n.dial(t))
+	n := startEchoNode(t, expect.Value(pki.NewCA()), nodeID)
+	established := expect.Value(n.dial(t))
 	openings := []string{"", "\x16", "\x16\x03\x01\x20\x00half a hello", "garbage"}
 	for i := range 2 * LobbyMax {
-		conn := must(net.Dial("tcp", n.addr))
+		conn := expect.Value(net.Dial("tcp", n.addr))
 		defer conn.Close()
-		must(io.WriteString(conn, openings[i%len(openings)]))
+		expect.Value(io.WriteString(conn, openings[i%len(openings)]))
 	}
 	conn, err := n.dial(t)
 	if err != nil {
@@ -292,27 +287,27 @@ func TestLobbyEvictsTheBusiestHost(t *testing.T) {
 }
 
 func TestConnectionsPerKeyAreBounded(t *testing.T) {
-	n := startEchoNode(t, must(pki.NewCA()), nodeID)
-	peer := pki.Peer{Identity: mountID, Certificate: must(n.ca.NewCredentials(mountID)).Material().Certificate}
+	n := startEchoNode(t, expect.Value(pki.NewCA()), nodeID)
+	peer := pki.Peer{Identity: mountID, Certificate: expect.Value(n.ca.NewCredentials(mountID)).Material().Certificate}
 	open := func() (*Conn, error) {
 		conn := &Conn{Conn: &visitorConn{}, peer: peer}
 		return conn, n.guard.track(t.Context(), conn)
 	}
-	first := must(open())
+	first := expect.Value(open())
 	for range ConnsPerKeyMax - 1 {
-		must(open())
+		expect.Value(open())
 	}
 	if _, err := open(); !errors.Is(err, errors.KindUnavailable) {
 		t.Errorf("one above the limit: %v", err)
 	}
 	_ = first.Close()
-	must(open())
+	expect.Value(open())
 }
 
 func TestPeersWithoutTLS(t *testing.T) {
-	creds := must(must(pki.NewCA()).NewCredentials(mountID))
+	creds := expect.Value(expect.Value(pki.NewCA()).NewCredentials(mountID))
 	for reply, want := range map[string]string{"": "probably a node without TLS", "SSH-2.0\r\n": "not a dfs node"} {
-		l := must(Listen("127.0.0.1:0"))
+		l := expect.Value(Listen("127.0.0.1:0"))
 		defer l.Close()
 		go func() {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {

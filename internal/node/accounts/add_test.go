@@ -11,6 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/accountpb"
 )
 
@@ -24,7 +25,7 @@ func TestAddMakesTheFolders(t *testing.T) {
 	l := newLeader(t)
 	inherited := account.WidenACL(account.SharedACL(), syscall.S_IFDIR)
 	l.must(l.files.SetXattr(t.Context(), superuser, fs.RootIno, layout.XattrACLDefault, inherited, 0))
-	reply := succeeded(l.add(&request{Name: "Anna", QuotaBlocks: 100}))
+	reply := expect.Value(l.add(&request{Name: "Anna", QuotaBlocks: 100}))
 	l.wantUID(&request{Name: "ben", Uid: uid(1000)}, 1000)
 	l.wantHomes("Anna 70001:70001 700, ben 1000:1000 700, " + sharedFolder)
 	if len(reply.GetWarnings()) > 0 || len(l.quotas) != 1 || l.quotas["/home/Anna"] != 100 {
@@ -43,7 +44,7 @@ func TestARefusedAddChangesNothing(t *testing.T) {
 	l.mkdir("/home", "Old", folder{uid: 1000, gid: 100, mode: 0o700})
 	l.mkdir("/home", "roots", folder{mode: 0o700})
 	l.mkdir("/home", "annas", folder{uid: account.FirstUID, mode: 0o700})
-	succeeded(l.files.Symlink(t.Context(), superuser, l.lookup("/home"), "link", "anna"))
+	expect.Value(l.files.Symlink(t.Context(), superuser, l.lookup("/home"), "link", "anna"))
 	var keys []*accountpb.Key
 	for i := range account.KeysMax + 1 {
 		keys = append(keys, keyOf(fmt.Sprint(i), ""))
@@ -97,7 +98,7 @@ func TestAdoptionKeepsOwnersAndPermissions(t *testing.T) {
 		"cleo": {uid: 1002, gid: account.SharedGID, wantGID: 1002},
 	} {
 		l.mkdir("/home", name, folder{uid: c.uid, gid: c.gid, mode: 0o750})
-		reply := succeeded(l.add(&request{Name: name, Adopt: true}))
+		reply := expect.Value(l.add(&request{Name: name, Adopt: true}))
 		if a := reply.GetAccount(); a.GetUid() != c.uid || a.GetGid() != c.wantGID {
 			t.Errorf("%s has become %v", name, a)
 		}
@@ -108,7 +109,7 @@ func TestAdoptionKeepsOwnersAndPermissions(t *testing.T) {
 		}
 	}
 	l.wantHomes("anna 1000:100 750, ben 1001:0 750, cleo 1002:70000 750, shared 0:0 755")
-	if home := succeeded(l.files.GetAttr(t.Context(), superuser, l.lookup("/home"))); home.Attr.Mode&0o777 != 0o777 {
+	if home := expect.Value(l.files.GetAttr(t.Context(), superuser, l.lookup("/home"))); home.Attr.Mode&0o777 != 0o777 {
 		t.Errorf("/home has the mode %o", home.Attr.Mode)
 	}
 	if len(l.quotas) > 0 {
@@ -172,7 +173,7 @@ func interruptAdd(t *testing.T, step int, takesEffect bool, uid *uint32) bool {
 	if exists := err == nil; exists != (len(l.list()) == 1) || exists && l.quotas["/home/anna"] == 0 {
 		t.Errorf("step %d (%s): the login gives %v, with %v and the quotas %v", step, failed, err, l.list(), l.quotas)
 	}
-	ben := succeeded(l.add(&request{Name: "ben"})).GetAccount().GetUid()
+	ben := expect.Value(l.add(&request{Name: "ben"})).GetAccount().GetUid()
 	reply, err := l.add(in)
 	if err != nil || len(reply.GetWarnings()) > 0 || reply.GetAccount().GetUid() == ben || l.quotas["/home/anna"] != 100 {
 		t.Fatalf("step %d (%s): the retry gives %v, %v, and the quotas %v", step, failed, reply, err, l.quotas)
@@ -194,7 +195,7 @@ func TestAddYieldsToTheLeaderOfAnotherTerm(t *testing.T) {
 					l.interruptNothing()
 					l.service = l.newService()
 					l.wantUID(other, 1000)
-					login = succeeded(l.logInWithKey(other.GetName()))
+					login = expect.Value(l.logInWithKey(other.GetName()))
 				}
 				return change()
 			}
@@ -227,7 +228,7 @@ func TestAddOnAFullStore(t *testing.T) {
 	for i := range count {
 		l.must(l.files.Rmdir(t.Context(), superuser, filler, fmt.Sprint(i)))
 	}
-	ben := succeeded(l.add(&request{Name: "ben"})).GetAccount().GetUid()
+	ben := expect.Value(l.add(&request{Name: "ben"})).GetAccount().GetUid()
 	l.wantHomes(fmt.Sprintf("anna 70001:70001 700, ben %d:%[1]d 700, %s", ben, sharedFolder))
 }
 
@@ -249,7 +250,7 @@ func TestAutomaticUIDsNeverRepeat(t *testing.T) {
 	l.wantUID(&request{Name: "last"}, account.LastUID)
 	_, err := l.add(&request{Name: "dora"})
 	l.wantError(err, errors.KindInvalid, "give one with --uid")
-	reply := succeeded(l.add(&request{Name: "dora", Uid: uid(70010)}))
+	reply := expect.Value(l.add(&request{Name: "dora", Uid: uid(70010)}))
 	if warnings := reply.GetWarnings(); len(warnings) != 1 || !strings.Contains(warnings[0], `also owns "/home/restored"`) {
 		t.Errorf("the warnings are %q", warnings)
 	}

@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 	"dfs/internal/testing/jsonfuzz"
 	"dfs/internal/wire/accountpb"
@@ -43,13 +44,13 @@ func TestTheLargestAccountsLeaveRoomInTheCatalog(t *testing.T) {
 		a.Keys = append(a.Keys, account.Key{Fingerprint: account.Fingerprint(fmt.Append(nil, i)),
 			Comment: strings.Repeat("c", account.CommentBytesMax)})
 	}
-	if size := len(succeeded(accountKind.Encode(a))); size*account.AccountsMax > blockstore.CatalogBytesMax/3 {
+	if size := len(expect.Value(accountKind.Encode(a))); size*account.AccountsMax > blockstore.CatalogBytesMax/3 {
 		t.Errorf("an account takes %d bytes", size)
 	}
 	for i := range a.Keys {
 		a.Keys[i].Comment = strings.Repeat("<", account.CommentBytesMax) // JSON spends six bytes on each
 	}
-	if size := len(succeeded(accountKind.Encode(a))); size > blockstore.CatalogValueBytesMax {
+	if size := len(expect.Value(accountKind.Encode(a))); size > blockstore.CatalogValueBytesMax {
 		t.Errorf("an account with escapes takes %d bytes", size)
 	}
 }
@@ -60,7 +61,7 @@ func FuzzAccount(f *testing.F) {
 		if id := a.Identity(); err == nil && (id.UID == 0 || id.GID == 0 || strings.Contains(a.Name, "/")) {
 			t.Errorf("accepted: %+v", a)
 		}
-	}, succeeded(accountKind.Encode(sampleAccount())))
+	}, expect.Value(accountKind.Encode(sampleAccount())))
 }
 
 func TestAnUnreadableAccountAndItsRemedy(t *testing.T) {
@@ -69,13 +70,13 @@ func TestAnUnreadableAccountAndItsRemedy(t *testing.T) {
 	root.UID = 0
 	for kind, stored := range map[errors.Kind][]byte{
 		errors.KindCorrupt: []byte("{"),
-		errors.KindTooNew:  succeeded(newer.Encode(sampleAccount())),
-		errors.KindInvalid: succeeded(accountKind.Encode(root)),
+		errors.KindTooNew:  expect.Value(newer.Encode(sampleAccount())),
+		errors.KindInvalid: expect.Value(accountKind.Encode(root)),
 	} {
 		l := newLeader(t)
 		l.wantUID(&request{Name: "anna"}, 70001)
 		l.wantUID(&request{Name: "ben"}, 70002)
-		anna, ben := succeeded(l.logInWithKey("anna")), succeeded(l.logInWithKey("ben"))
+		anna, ben := expect.Value(l.logInWithKey("anna")), expect.Value(l.logInWithKey("ben"))
 		l.overwrite("accounts/user/anna", stored)
 
 		if list := l.list(); len(list) != 2 || !strings.Contains(list[0].GetError(), "dfs user rm") || list[1].GetUid() == 0 {
@@ -105,7 +106,7 @@ func TestAnUnreadableHighestUIDAndItsRemedy(t *testing.T) {
 	l.must(l.remove("anna"))
 	l.overwrite(highestKind.Prefix, []byte("{"))
 	for _, noRemedy := range []*request{{Name: "low", Uid: uid(1000)}, {Name: "anna", Adopt: true}} {
-		succeeded(l.add(noRemedy))
+		expect.Value(l.add(noRemedy))
 		_, err := l.add(&request{Name: "ben"})
 		l.wantError(err, errors.KindCorrupt, highestKind.Remedy)
 	}

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/node/catalog"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/quotapb"
@@ -82,9 +83,9 @@ func newLeader(t *testing.T) *leader { return newLeaderWithBlocks(t, 1<<20) }
 
 func newLeaderWithBlocks(t *testing.T, blocks uint64) *leader {
 	l := newCatalogLeader(t)
-	l.files = succeeded(fs.New(fs.Options{OrphanInterval: -1, RootMode: 0o755}))
+	l.files = expect.Value(fs.New(fs.Options{OrphanInterval: -1, RootMode: 0o755}))
 	store := fstest.NewDisk(blocks).Open()
-	log := succeeded(wal.NewWriter(store, wal.Options{}))
+	log := expect.Value(wal.NewWriter(store, wal.Options{}))
 	clerk := fstest.NewLocks().NewClerk(store, l.files)
 	l.must(l.files.Attach(t.Context(), fs.Backend{Store: store, Clerk: clerk, Log: log}))
 	t.Cleanup(func() { _ = stderrors.Join(l.files.Close(context.Background()), log.Close()) })
@@ -161,13 +162,6 @@ func (f steppedFiles) Rename(ctx context.Context, c *fs.Caller, dir fs.Ino, from
 	return f.l.step("rename", func() error { return f.FileSystem.Rename(ctx, c, dir, from, into, to, flags) })
 }
 
-func succeeded[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func (l *leader) must(err error) {
 	l.Helper()
 	if err != nil {
@@ -222,7 +216,7 @@ func (l *leader) remove(name string) error {
 }
 
 func (l *leader) list() []*accountpb.Account {
-	return succeeded(l.service.List(l.admin(), nil)).GetAccounts()
+	return expect.Value(l.service.List(l.admin(), nil)).GetAccounts()
 }
 
 func (l *leader) logInWithKey(name string) (*accountpb.Login, error) {
@@ -237,19 +231,19 @@ func (l *leader) overwrite(key string, value []byte) {
 func (l *leader) lookup(path string) fs.Ino {
 	at := fs.RootIno
 	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' }) {
-		at = succeeded(l.files.Lookup(l.Context(), superuser, at, name)).Attr.Ino
+		at = expect.Value(l.files.Lookup(l.Context(), superuser, at, name)).Attr.Ino
 	}
 	return at
 }
 
 func (l *leader) mkdir(parent, name string, f folder) {
-	e := succeeded(l.files.Mkdir(l.Context(), superuser, l.lookup(parent), name, 0))
-	succeeded(l.files.SetAttr(l.Context(), superuser, e.Attr.Ino, 0, fs.SetAttr{UID: &f.uid, GID: &f.gid, Mode: &f.mode}))
+	e := expect.Value(l.files.Mkdir(l.Context(), superuser, l.lookup(parent), name, 0))
+	expect.Value(l.files.SetAttr(l.Context(), superuser, e.Attr.Ino, 0, fs.SetAttr{UID: &f.uid, GID: &f.gid, Mode: &f.mode}))
 }
 
 // homes describes the entries of /home, as in "anna 70001:70001 700".
 func (l *leader) homes() string {
-	entries := succeeded(readHomes(l.Context(), l.files)).entries
+	entries := expect.Value(readHomes(l.Context(), l.files)).entries
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		a := entries[name]

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/accountpb"
 )
 
@@ -26,7 +27,7 @@ func (l *leader) logIn(name, password string) (*accountpb.Login, error) {
 }
 
 func (l *leader) hasEnded(login *accountpb.Login) bool {
-	ended := succeeded(l.service.FindEnded(l.share(), &accountpb.Tickets{Tickets: []string{login.GetTicket()}}))
+	ended := expect.Value(l.service.FindEnded(l.share(), &accountpb.Tickets{Tickets: []string{login.GetTicket()}}))
 	return len(ended.GetTickets()) == 1
 }
 
@@ -53,7 +54,7 @@ func TestWrongPasswordsLookAlike(t *testing.T) {
 				t.Errorf("%s: %v after %v", name, err, took)
 			}
 		}
-		if login := succeeded(l.logIn("ANNA ", password)); login.GetName() != "Anna" || login.GetUid() != 1000 {
+		if login := expect.Value(l.logIn("ANNA ", password)); login.GetName() != "Anna" || login.GetUid() != 1000 {
 			t.Errorf("the login is %v", login)
 		}
 		_, err := l.service.LogIn(l.share(),
@@ -87,13 +88,13 @@ func TestEachChangeEndsTheLoginsOfItsAccount(t *testing.T) {
 	l := newCatalogLeader(t)
 	l.put("anna", 1000, nil)
 	l.put("ben", 1001, nil)
-	ben := succeeded(l.logInWithKey("ben"))
+	ben := expect.Value(l.logInWithKey("ben"))
 	for _, change := range []*accountpb.ChangeRequest{
 		{Name: "Anna", Password: []byte(password)},
 		{Name: "anna", AddKeys: []*accountpb.Key{keyOf("laptop", "anna@laptop")}},
 		{Name: "anna", RemoveKey: "anna@laptop"},
 	} {
-		anna := succeeded(l.logInWithKey("anna"))
+		anna := expect.Value(l.logInWithKey("anna"))
 		if l.hasEnded(anna) {
 			t.Fatal("a new login has ended")
 		}
@@ -102,7 +103,7 @@ func TestEachChangeEndsTheLoginsOfItsAccount(t *testing.T) {
 			t.Errorf("a login outlasts %v", change)
 		}
 	}
-	anna := succeeded(l.logInWithKey("anna"))
+	anna := expect.Value(l.logInWithKey("anna"))
 	l.must(l.remove("ANNA"))
 	l.wantError(l.remove("anna"), errors.KindNotExist, "no account")
 	l.put("anna", 1000, nil)
@@ -122,7 +123,7 @@ func TestARefusedChangeKeepsTheLogins(t *testing.T) {
 		keys = append(keys, keyOf(fmt.Sprint(i), "twin"))
 	}
 	l.must(l.change(&accountpb.ChangeRequest{Name: "anna", AddKeys: keys}))
-	login := succeeded(l.logInWithKey("anna"))
+	login := expect.Value(l.logInWithKey("anna"))
 	for text, in := range map[string]*accountpb.ChangeRequest{
 		"no account":           {Name: "ben", Password: []byte(password)},
 		"at most 16 keys":      {Name: "anna", AddKeys: []*accountpb.Key{keyOf("more", "")}},
@@ -148,7 +149,7 @@ func TestChangeOwnPassword(t *testing.T) {
 			return l.service.ChangeOwnPassword(l.share(),
 				&accountpb.OwnPasswordRequest{Name: name, OldPassword: []byte(old), NewPassword: []byte(wanted)})
 		}
-		before := succeeded(l.logInWithKey("anna"))
+		before := expect.Value(l.logInWithKey("anna"))
 		_, err := change("anna", password, "")
 		l.wantError(err, errors.KindInvalid, "at least 8")
 		for name, old := range map[string]string{"anna": "wrong", "keyed": ""} {
@@ -158,8 +159,8 @@ func TestChangeOwnPassword(t *testing.T) {
 		if l.hasEnded(before) {
 			t.Error("a refusal has ended the login")
 		}
-		after := succeeded(change("anna", password, "battery staple"))
-		retried := succeeded(change("anna", password, "battery staple"))
+		after := expect.Value(change("anna", password, "battery staple"))
+		retried := expect.Value(change("anna", password, "battery staple"))
 		if !l.hasEnded(before) || l.hasEnded(after) || retried.GetTicket() != after.GetTicket() {
 			t.Errorf("the logins are %v, %v and %v", before, after, retried)
 		}
@@ -171,12 +172,13 @@ func TestChangeOwnPassword(t *testing.T) {
 func TestFindEnded(t *testing.T) {
 	l := newCatalogLeader(t)
 	l.put("anna", 1000, nil)
-	tickets := []string{succeeded(l.logInWithKey("anna")).GetTicket(), "", "anna", "anna/x/", "missing/0/"}
+	tickets := []string{expect.Value(l.logInWithKey("anna")).GetTicket(), "", "anna", "anna/x/", "missing/0/"}
 	in := &accountpb.Tickets{Tickets: tickets}
-	if ended := succeeded(l.service.FindEnded(l.share(), in)).GetTickets(); len(ended) != len(tickets)-1 {
+	if ended := expect.Value(l.service.FindEnded(l.share(), in)).GetTickets(); len(ended) != len(tickets)-1 {
 		t.Errorf("ended: %q", ended)
 	}
-	if ended := succeeded(l.service.FindEnded(l.as(pki.RoleShare, "share@other"), in)).GetTickets(); len(ended) != len(tickets) {
+	ended := expect.Value(l.service.FindEnded(l.as(pki.RoleShare, "share@other"), in)).GetTickets()
+	if len(ended) != len(tickets) {
 		t.Errorf("ended for another share: %q", ended)
 	}
 	_, err := l.service.FindEnded(l.share(), &accountpb.Tickets{Tickets: make([]string, 2*account.AccountsMax+1)})

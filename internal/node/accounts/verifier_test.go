@@ -14,6 +14,7 @@ import (
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/filepb"
 )
@@ -38,7 +39,7 @@ func TestATicketWorksOnlyForItsShareAndForFiles(t *testing.T) {
 	l := newCatalogLeader(t)
 	l.put("Anna", 1000, nil)
 	l.put("ben", 1001, nil)
-	v, ticket := &Verifier{Replica: l}, succeeded(l.logInWithKey("anna")).GetTicket()
+	v, ticket := &Verifier{Replica: l}, expect.Value(l.logInWithKey("anna")).GetTicket()
 	want := pki.Identity{Role: pki.RoleClient, Name: "account:Anna", UID: 1000, GID: 1000, Groups: []uint32{70000}, Subtree: "/home"}
 	if id, err := callerOf(l.share(), v, fileCall, ticket); err != nil || !reflect.DeepEqual(id, want) {
 		t.Errorf("got %+v, %v", id, err)
@@ -65,7 +66,7 @@ func TestATicketOfAPlainClusterWorksOnlyOnLoopback(t *testing.T) {
 	l := newCatalogLeader(t)
 	l.put("anna", 1000, nil)
 	v, local := &Verifier{Replica: l}, l.from("127.0.0.1")
-	login := succeeded(l.service.LogIn(local, &accountpb.LogInRequest{Name: []byte("anna"), PublicKey: []byte(publicKey)}))
+	login := expect.Value(l.service.LogIn(local, &accountpb.LogInRequest{Name: []byte("anna"), PublicKey: []byte(publicKey)}))
 	if id, err := callerOf(local, v, fileCall, login.GetTicket()); err != nil || id.UID != 1000 {
 		t.Errorf("got %+v, %v", id, err)
 	}
@@ -82,7 +83,7 @@ func TestALaggingReplicaDoesNotJudgeATicket(t *testing.T) {
 		l.put("anna", 1000, nil)
 		for i := range tickets { // the follower first lacks the account, and then its change
 			l.must(l.change(&accountpb.ChangeRequest{Name: "anna"}))
-			tickets[i] = succeeded(l.logInWithKey("anna")).GetTicket()
+			tickets[i] = expect.Value(l.logInWithKey("anna")).GetTicket()
 			_, err := callerOf(l.share(), v, fileCall, tickets[i])
 			l.wantError(err, errors.KindUnavailable, "go on with another")
 			time.AfterFunc(lagWait/2, func() { follower.catchUp(l.memoryReplica) })
@@ -99,7 +100,7 @@ func TestAStreamEndsWithItsLogin(t *testing.T) {
 		l := newCatalogLeader(t)
 		l.put("anna", 1000, nil)
 		v := &Verifier{Replica: l}
-		stream := admittedStream{ctx: withTicket(l.share(), succeeded(l.logInWithKey("anna")).GetTicket())}
+		stream := admittedStream{ctx: withTicket(l.share(), expect.Value(l.logInWithKey("anna")).GetTicket())}
 		serve := func() error {
 			return v.stream(nil, stream, &grpc.StreamServerInfo{FullMethod: fileCall}, func(_ any, s grpc.ServerStream) error {
 				if id, _ := access.Caller(s.Context()); id.UID != 1000 {

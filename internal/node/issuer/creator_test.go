@@ -12,6 +12,7 @@ import (
 	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/enrol"
+	"dfs/internal/testing/expect"
 )
 
 func wantEnded(t *testing.T, ended token.Token) {
@@ -22,7 +23,7 @@ func wantEnded(t *testing.T, ended token.Token) {
 
 func TestTokensEndWithTheirNode(t *testing.T) {
 	s := newSite(t, "a")
-	first := must(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
+	first := expect.Value(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
 	s.start("a")
 	s.join("b", first)
 	ended, kept := newToken(t, s.admin("a"), pki.RoleAdmin), newToken(t, s.admin("b"), pki.RoleAdmin)
@@ -31,7 +32,7 @@ func TestTokensEndWithTheirNode(t *testing.T) {
 	first.Addrs = s.addrs()
 	wantEnded(t, ended)
 	wantEnded(t, first)
-	must(login(t, kept, "desk"))
+	expect.Value(login(t, kept, "desk"))
 }
 
 func TestTokensEndWithTheirKey(t *testing.T) {
@@ -40,16 +41,16 @@ func TestTokensEndWithTheirKey(t *testing.T) {
 	restart := func() {
 		s.stop("a")
 		s.start("a")
-		cert := must(enrol.Open(dir)).Material().Certificate
+		cert := expect.Value(enrol.Open(dir)).Material().Certificate
 		eventually(t, "the certificate is recorded", func() bool {
-			e := must(roster.Load(dir)).WithKey(pki.FingerprintOf(cert))
+			e := expect.Value(roster.Load(dir)).WithKey(pki.FingerprintOf(cert))
 			return e != nil && e.Expires.Equal(cert.NotAfter)
 		})
 	}
 	kept, ended := newToken(t, s.admin("a"), pki.RoleAdmin), newToken(t, s.admin("a"), pki.RoleAdmin)
 	age(t, enrol.AdminDir(dir), dir, time.Hour) // a new certificate for the same key
 	restart()
-	must(login(t, kept, "desk"))
+	expect.Value(login(t, kept, "desk"))
 
 	noError(t, os.RemoveAll(enrol.AdminDir(dir)))
 	restart()
@@ -60,9 +61,9 @@ func TestTokensEndWithTheirKey(t *testing.T) {
 func TestTokensNeedAnEnrolledCreator(t *testing.T) {
 	s := startSite(t, "a")
 	operator, desk := s.admin("a"), s.add("desk")
-	must(enrol.Enrol(t.Context(), newToken(t, operator, pki.RoleAdmin), desk.dir, enrol.Options{Name: "desk"}))
+	expect.Value(enrol.Enrol(t.Context(), newToken(t, operator, pki.RoleAdmin), desk.dir, enrol.Options{Name: "desk"}))
 	revoked := s.admin("desk")
-	must(revoked.Tokens(t.Context()))
+	expect.Value(revoked.Tokens(t.Context()))
 	noError(t, operator.Revoke(t.Context(), "admin@desk"))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // without a connection, the call waits for one
 	defer cancel()
@@ -75,8 +76,8 @@ func TestTokensNeedAnEnrolledCreator(t *testing.T) {
 func TestTokensWithoutCreatorArePruned(t *testing.T) {
 	s := newSite(t, "a")
 	s.found(nil)
-	r := must(roster.Load(s.nodes["a"].dir))
-	left := must(r.AddToken(roster.Grant{Role: pki.RoleAdmin}, 1, time.Hour, "admin@gone", time.Now()))
+	r := expect.Value(roster.Load(s.nodes["a"].dir))
+	left := expect.Value(r.AddToken(roster.Grant{Role: pki.RoleAdmin}, 1, time.Hour, "admin@gone", time.Now()))
 	noError(t, r.Save(s.nodes["a"].dir))
 	s.start("a")
 	left.Addrs = s.addrs()

@@ -21,12 +21,13 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/transport"
+	"dfs/internal/testing/expect"
 )
 
 // One node founds a cluster, and two join with its first token.
 func TestEnrolment(t *testing.T) {
 	s := newSite(t, "a")
-	first := must(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
+	first := expect.Value(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
 	s.start("a")
 	s.join("b", first)
 	s.join("c", first)
@@ -51,11 +52,11 @@ func TestEnrolment(t *testing.T) {
 
 func testIdentity(t *testing.T, s *site, operator *admin.Client) {
 	grant := admin.Grant{Role: "client", UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/photos", ReadOnly: true}
-	line := must(operator.CreateToken(t.Context(), admin.TokenOptions{Grant: grant, Uses: 2}))
-	with := must(token.Parse(line))
+	line := expect.Value(operator.CreateToken(t.Context(), admin.TokenOptions{Grant: grant, Uses: 2}))
+	with := expect.Value(token.Parse(line))
 	with.Role, with.Addrs = pki.RoleAdmin, []string{s.addr(s.follower())}
 	for _, name := range []string{"client@ann", "client@ann-2"} {
-		creds := must(login(t, with, "ann"))
+		creds := expect.Value(login(t, with, "ann"))
 		want := pki.Identity{Cluster: creds.Identity().Cluster, Name: name, Role: pki.RoleClient,
 			UID: 7, GID: 8, Groups: []uint32{9}, Subtree: "/photos", ReadOnly: true}
 		if !creds.Identity().Equal(want) {
@@ -71,7 +72,8 @@ func testIdentity(t *testing.T, s *site, operator *admin.Client) {
 	}
 	stored := []byte(s.logText())
 	s.nodes["a"].node.Replica().View(func(state *blockstore.State, _ uint64) { stored = append(stored, state.Encode()...) })
-	for _, secret := range [][]byte{with.Secret[:], must(json.Marshal(with.Secret)), []byte(line), []byte("PRIVATE KEY")} {
+	encoded := expect.Value(json.Marshal(with.Secret))
+	for _, secret := range [][]byte{with.Secret[:], encoded, []byte(line), []byte("PRIVATE KEY")} {
 		if bytes.Contains(stored, secret) {
 			t.Errorf("the state or the log has the secret %q", secret)
 		}
@@ -79,7 +81,7 @@ func testIdentity(t *testing.T, s *site, operator *admin.Client) {
 }
 
 func testBadTokens(t *testing.T, _ *site, operator *admin.Client) {
-	brief := must(token.Parse(must(operator.CreateToken(t.Context(),
+	brief := expect.Value(token.Parse(expect.Value(operator.CreateToken(t.Context(),
 		admin.TokenOptions{Grant: admin.Grant{Role: "mount"}, TTL: time.Second}))))
 	removed, foreign := newToken(t, operator, pki.RoleMount), newToken(t, operator, pki.RoleMount)
 	noError(t, operator.RemoveToken(t.Context(), removed.Secret.ID()))
@@ -87,7 +89,7 @@ func testBadTokens(t *testing.T, _ *site, operator *admin.Client) {
 	_, err := login(t, removed, "desk")
 	wantError(t, err, errors.KindNotExist, "it was removed")
 
-	foreign.CA = must(pki.NewCA()).Fingerprint()
+	foreign.CA = expect.Value(pki.NewCA()).Fingerprint()
 	_, err = login(t, foreign, "desk")
 	wantError(t, err, errors.KindForeign, "another cluster")
 
@@ -102,7 +104,7 @@ func testBadTokens(t *testing.T, _ *site, operator *admin.Client) {
 }
 
 func tokenState(t *testing.T, operator *admin.Client, of token.Token) admin.Token {
-	list := must(operator.Tokens(t.Context()))
+	list := expect.Value(operator.Tokens(t.Context()))
 	return list[slices.IndexFunc(list, func(t admin.Token) bool { return t.ID == of.Secret.ID() })]
 }
 
@@ -120,7 +122,7 @@ func testRefusalsCostNoUse(t *testing.T, _ *site, operator *admin.Client) {
 	_, err = enrol.Enrol(t.Context(), with, file, enrol.Options{Name: "spare"})
 	wantError(t, err, errors.KindNotDir, "the credentials directory")
 
-	must(login(t, with, "spare"))
+	expect.Value(login(t, with, "spare"))
 	_, err = login(t, newToken(t, operator, pki.RoleNode), "spare")
 	wantError(t, err, errors.KindExist, "dfs cert revoke spare")
 	noError(t, operator.Revoke(t.Context(), "spare"))
@@ -154,7 +156,7 @@ func testLostReply(t *testing.T, _ *site, operator *admin.Client) {
 	_, err = enrol.Enrol(t.Context(), with, dir, enrol.Options{Name: "other"})
 	wantError(t, err, errors.KindExist, "as node unlucky")
 	for range 2 { // the second time, the keys are in their key files
-		must(enrol.Enrol(t.Context(), with, dir, enrol.Options{Name: "unlucky"}))
+		expect.Value(enrol.Enrol(t.Context(), with, dir, enrol.Options{Name: "unlucky"}))
 	}
 	if used := tokenState(t, operator, with).Used; used != 1 {
 		t.Errorf("%d uses", used)
@@ -190,19 +192,19 @@ func testLaggingFollower(t *testing.T, s *site, operator *admin.Client) {
 	_, release, err := s.nodes[follower].node.Replica().HoldApply(t.Context())
 	noError(t, err)
 	defer release()
-	noError(t, reach(t, must(login(t, newToken(t, operator, pki.RoleMount), "early")), s.addr(follower)))
+	noError(t, reach(t, expect.Value(login(t, newToken(t, operator, pki.RoleMount), "early")), s.addr(follower)))
 }
 
 func testRevocation(t *testing.T, s *site, operator *admin.Client) {
-	creds := must(login(t, newToken(t, operator, pki.RoleMount), "thief"))
-	before := must(pki.NewCredentials(creds.Material()))
+	creds := expect.Value(login(t, newToken(t, operator, pki.RoleMount), "thief"))
+	before := expect.Value(pki.NewCredentials(creds.Material()))
 	renewer := enrol.Renewer{Credentials: creds, Addrs: s.addrs, Dial: transport.Dialer(creds)}
 	noError(t, renewer.Renew(t.Context()))
 	var conns []net.Conn
 	for _, addr := range s.addrs() {
-		conn := must(transport.Dialer(creds)(t.Context(), addr))
+		conn := expect.Value(transport.Dialer(creds)(t.Context(), addr))
 		defer conn.Close()
-		must(conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))) // so it may idle
+		expect.Value(conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))) // so it may idle
 		conns = append(conns, conn)
 	}
 	noError(t, operator.Revoke(t.Context(), "mount@thief"))
@@ -224,14 +226,14 @@ func testRevocation(t *testing.T, s *site, operator *admin.Client) {
 }
 
 func testRevokedAdminsTokens(t *testing.T, s *site, operator *admin.Client) {
-	creds := must(login(t, newToken(t, operator, pki.RoleAdmin), "stolen"))
-	stolen := must(admin.Dial(t.Context(), s.addrs(), admin.Options{Dial: transport.Dialer(creds)}))
+	creds := expect.Value(login(t, newToken(t, operator, pki.RoleAdmin), "stolen"))
+	stolen := expect.Value(admin.Dial(t.Context(), s.addrs(), admin.Options{Dial: transport.Dialer(creds)}))
 	defer stolen.Close()
 	theirs, ours := newToken(t, stolen, pki.RoleAdmin), newToken(t, operator, pki.RoleMonitor)
 	noError(t, operator.Revoke(t.Context(), "admin@stolen"))
 	_, err := login(t, theirs, "stolen")
 	wantError(t, err, errors.KindNotExist, "it was removed")
-	must(login(t, ours, "screen"))
+	expect.Value(login(t, ours, "screen"))
 }
 
 func testNoLockOut(t *testing.T, _ *site, operator *admin.Client) {
@@ -244,15 +246,15 @@ func testNoLockOut(t *testing.T, _ *site, operator *admin.Client) {
 func testRenewal(t *testing.T, s *site, operator *admin.Client) {
 	const old = 300 * 24 * time.Hour
 	fresh := func(dir string) bool {
-		return !enrol.Due(must(pki.LoadCredentials(dir)).Material().Certificate, time.Now())
+		return !enrol.Due(expect.Value(pki.LoadCredentials(dir)).Material().Certificate, time.Now())
 	}
 	node := s.nodes["c"].dir
 	age(t, node, node, old)
 	age(t, enrol.AdminDir(node), node, old)
 
-	dir := must(login(t, newToken(t, operator, pki.RoleMount), "laptop")).Dir()
+	dir := expect.Value(login(t, newToken(t, operator, pki.RoleMount), "laptop")).Dir()
 	age(t, dir, node, old)
-	creds := must(enrol.Open(dir))
+	creds := expect.Value(enrol.Open(dir))
 	renewer := enrol.Renewer{Credentials: creds, Addrs: s.addrs, Dial: transport.Dialer(creds), Every: time.Hour}
 	eventually(t, "a short command renews", func() bool {
 		renewer.Start()()

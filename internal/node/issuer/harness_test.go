@@ -16,7 +16,6 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/token"
-	"dfs/internal/base/errors"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
@@ -26,21 +25,9 @@ import (
 
 const patience = time.Minute
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 var noError = expect.NoError
 
-func wantError(t *testing.T, err error, kind errors.Kind, text string) {
-	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
-		t.Fatalf("got %v, want kind %d and %q", err, kind, text)
-	}
-}
+var wantError = expect.Error
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
@@ -147,7 +134,7 @@ func startSite(t *testing.T, founders ...string) *site {
 }
 
 func (s *site) add(id string) *machine {
-	m := &machine{dir: s.t.TempDir(), port: must(net.Listen("tcp", "127.0.0.1:0"))}
+	m := &machine{dir: s.t.TempDir(), port: expect.Value(net.Listen("tcp", "127.0.0.1:0"))}
 	m.opt = node.Options{
 		ID: blockstore.NodeID(id), Listen: m.port.Addr().String(), Data: s.t.TempDir(), LogKind: raftstore.LogSeg,
 		Host: node.Host{Listen: m.listen}, Logger: slog.New(slog.NewTextHandler(s, nil)).With("at", id),
@@ -167,16 +154,16 @@ func (s *site) found(first *enrol.FirstToken) string {
 	for id, m := range s.nodes {
 		dirs[id] = m.dir
 	}
-	return must(enrol.Found(dirs, first))
+	return expect.Value(enrol.Found(dirs, first))
 }
 
 func (s *site) start(ids ...string) {
 	for _, id := range ids {
 		m := s.nodes[id]
 		if !s.plain {
-			m.opt.Credentials = must(pki.LoadCredentials(m.dir))
+			m.opt.Credentials = expect.Value(pki.LoadCredentials(m.dir))
 		}
-		m.node = must(node.Start(m.opt))
+		m.node = expect.Value(node.Start(m.opt))
 	}
 }
 
@@ -201,7 +188,7 @@ func (s *site) stop(ids ...string) {
 func (s *site) join(id string, t token.Token) {
 	s.t.Helper()
 	m := s.add(id)
-	m.opt.Join = must(enrol.Enrol(s.t.Context(), t, m.dir, enrol.Options{Name: id, Wait: patience})).Addrs
+	m.opt.Join = expect.Value(enrol.Enrol(s.t.Context(), t, m.dir, enrol.Options{Name: id, Wait: patience})).Addrs
 	s.start(id)
 	noError(s.t, s.admin(id).AddNode(s.t.Context(), id, m.opt.Listen, nil))
 }
@@ -222,9 +209,9 @@ func (s *site) addrs() (addrs []string) {
 func (s *site) admin(id string) *admin.Client {
 	opt := admin.Options{LeaderWait: patience}
 	if !s.plain {
-		opt.Dial = transport.Dialer(must(enrol.Open(s.nodes[id].dir)))
+		opt.Dial = transport.Dialer(expect.Value(enrol.Open(s.nodes[id].dir)))
 	}
-	client := must(admin.Dial(s.t.Context(), s.addrs(), opt))
+	client := expect.Value(admin.Dial(s.t.Context(), s.addrs(), opt))
 	s.t.Cleanup(client.Close)
 	return client
 }
@@ -262,7 +249,8 @@ func (s *site) logged(parts ...string) bool {
 }
 
 func newToken(t *testing.T, by *admin.Client, role pki.Role) token.Token {
-	return must(token.Parse(must(by.CreateToken(t.Context(), admin.TokenOptions{Grant: admin.Grant{Role: string(role)}}))))
+	text := expect.Value(by.CreateToken(t.Context(), admin.TokenOptions{Grant: admin.Grant{Role: string(role)}}))
+	return expect.Value(token.Parse(text))
 }
 
 // login enrols in a new directory.
@@ -276,9 +264,9 @@ func login(t *testing.T, with token.Token, name string) (*pki.Credentials, error
 
 // reach makes one call on a new connection.
 func reach(t *testing.T, creds *pki.Credentials, addr string) error {
-	nodes := must(cluster.Dial([]string{addr}, cluster.Options{Dialer: transport.Dialer(creds)}))
+	nodes := expect.Value(cluster.Dial([]string{addr}, cluster.Options{Dialer: transport.Dialer(creds)}))
 	defer nodes.Close()
-	_, err := cluster.Ask(t.Context(), must(nodes.Conn(addr)))
+	_, err := cluster.Ask(t.Context(), expect.Value(nodes.Conn(addr)))
 	return err
 }
 
@@ -288,7 +276,7 @@ func refuses(t *testing.T, creds *pki.Credentials, addr string) bool {
 }
 
 func certificate(t *testing.T, by *admin.Client, name string) *admin.Certificate {
-	list := must(by.Certificates(t.Context()))
+	list := expect.Value(by.Certificates(t.Context()))
 	if i := slices.IndexFunc(list, func(c admin.Certificate) bool { return c.Name == name }); i >= 0 {
 		return &list[i]
 	}
@@ -297,9 +285,9 @@ func certificate(t *testing.T, by *admin.Client, name string) *admin.Certificate
 
 // age replaces the certificate in dir by one that was issued that long ago. The CA is the one in caDir.
 func age(t *testing.T, dir, caDir string, ago time.Duration) {
-	creds := must(pki.LoadCredentials(dir))
+	creds := expect.Value(pki.LoadCredentials(dir))
 	m := creds.Material()
-	m.Certificate = must(must(pki.LoadCA(caDir)).Issue(creds.Identity(), m.Key.Public(),
+	m.Certificate = expect.Value(expect.Value(pki.LoadCA(caDir)).Issue(creds.Identity(), m.Key.Public(),
 		pki.IssueOptions{Now: time.Now().Add(-ago), Voucher: pki.VoucherOf(m.Certificate)}))
 	noError(t, creds.Replace(m))
 }

@@ -16,13 +16,14 @@ import (
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
+	"dfs/internal/testing/expect"
 )
 
 // While c is off, every node that it knows is replaced.
 func TestNodeCatchesUpFromLaterMembers(t *testing.T) {
 	s := startSite(t, "a", "b", "c")
 	operator := s.admin("a")
-	must(operator.Certificates(t.Context()))
+	expect.Value(operator.Certificates(t.Context()))
 	s.stop("c")
 	for _, pair := range [][2]string{{"a", "d"}, {"b", "e"}} {
 		s.join(pair[1], newToken(t, operator, pki.RoleNode))
@@ -37,11 +38,12 @@ func TestNodeCatchesUpFromLaterMembers(t *testing.T) {
 	}
 	former := s.nodes["a"].dir
 	removed := []*pki.Credentials{
-		must(pki.LoadCredentials(former)), must(enrol.Open(former)),
-		must(must(pki.LoadCA(former)).NewCredentials(pki.Identity{Name: "d", Role: pki.RoleNode, Node: "d"})),
+		expect.Value(pki.LoadCredentials(former)), expect.Value(enrol.Open(former)),
+		expect.Value(expect.Value(pki.LoadCA(former)).NewCredentials(pki.Identity{Name: "d", Role: pki.RoleNode, Node: "d"})),
 	}
 	s.start("c")
-	eventually(t, "c learns of the removals", func() bool { return must(roster.Load(s.nodes["c"].dir)).Named("b") == nil })
+	eventually(t, "c learns of the removals",
+		func() bool { return expect.Value(roster.Load(s.nodes["c"].dir)).Named("b") == nil })
 
 	// Without a leader, c cannot apply its log again, so only its file tells it of the removals.
 	s.stop("c", "d", "e")
@@ -57,7 +59,7 @@ func TestNodeCatchesUpFromLaterMembers(t *testing.T) {
 func TestReplacementAndRemoval(t *testing.T) {
 	s := startSite(t, "a", "b", "c")
 	operator := s.admin("a")
-	mount := must(login(t, newToken(t, operator, pki.RoleMount), "desk"))
+	mount := expect.Value(login(t, newToken(t, operator, pki.RoleMount), "desk"))
 	shares := enrolShares(t, s, "c", "c", "c-3", "desk")
 	before := certificate(t, operator, "c")
 	s.stop("c")
@@ -79,7 +81,7 @@ func TestReplacementAndRemoval(t *testing.T) {
 	}
 	eventually(t, "c's share is refused", func() bool { return refuses(t, shares["share@c"], s.addr("a")) })
 
-	must(operator.RotateCA(t.Context()))
+	expect.Value(operator.RotateCA(t.Context()))
 	removedFirst := []string{s.addr("c"), s.addr("a")}
 	defer (&enrol.Renewer{
 		Credentials: mount, Addrs: func() []string { return removedFirst }, Dial: transport.Dialer(mount),
@@ -90,13 +92,14 @@ func TestReplacementAndRemoval(t *testing.T) {
 
 // enrolShares enrols a share for each host, with tokens that c has created. It returns them by name.
 func enrolShares(t *testing.T, s *site, hosts ...string) map[string]*pki.Credentials {
-	creds := must(enrol.Open(s.nodes["c"].dir))
-	accounts := must(accountrpc.Dial(&config.Target{Addrs: s.addrs(), Credentials: creds, Dial: transport.Dialer(creds)}))
+	creds := expect.Value(enrol.Open(s.nodes["c"].dir))
+	target := &config.Target{Addrs: s.addrs(), Credentials: creds, Dial: transport.Dialer(creds)}
+	accounts := expect.Value(accountrpc.Dial(target))
 	defer accounts.Close()
 	noError(t, accounts.Activate(t.Context()))
 	creator, shares := s.admin("c"), map[string]*pki.Credentials{}
 	for _, host := range hosts {
-		share := must(login(t, newToken(t, creator, pki.RoleShare), host))
+		share := expect.Value(login(t, newToken(t, creator, pki.RoleShare), host))
 		shares[share.Identity().Name] = share
 	}
 	return shares
@@ -105,14 +108,14 @@ func enrolShares(t *testing.T, s *site, hosts ...string) map[string]*pki.Credent
 // The only survivor has also lost the key of its admin identity.
 func TestRecovery(t *testing.T) {
 	s := startSite(t, "a", "b")
-	mount := must(login(t, newToken(t, s.admin("a"), pki.RoleMount), "desk"))
+	mount := expect.Value(login(t, newToken(t, s.admin("a"), pki.RoleMount), "desk"))
 	a := s.nodes["a"]
-	lost := []*pki.Credentials{must(enrol.Open(a.dir)), must(pki.LoadCredentials(s.nodes["b"].dir))}
+	lost := []*pki.Credentials{expect.Value(enrol.Open(a.dir)), expect.Value(pki.LoadCredentials(s.nodes["b"].dir))}
 	s.stop("a", "b")
-	survivor := must(node.OpenSurvivor(a.opt.Data, a.opt.Logger))
-	must(survivor.Recover())
+	survivor := expect.Value(node.OpenSurvivor(a.opt.Data, a.opt.Logger))
+	expect.Value(survivor.Recover())
 	noError(t, survivor.Close())
-	lost[0] = must(pki.NewCredentials(lost[0].Material())) // so that it does not follow the file
+	lost[0] = expect.Value(pki.NewCredentials(lost[0].Material())) // so that it does not follow the file
 	noError(t, os.RemoveAll(enrol.AdminDir(a.dir)))
 	s.start("a")
 	eventually(t, "the lost keys are revoked", func() bool {
@@ -125,10 +128,10 @@ func TestRecovery(t *testing.T) {
 func TestRotation(t *testing.T) {
 	s := startSite(t, "a", "b", "c")
 	operator := s.admin("a")
-	oldCA := must(pki.LoadCA(s.nodes["a"].dir))
+	oldCA := expect.Value(pki.LoadCA(s.nodes["a"].dir))
 	unused := newToken(t, operator, pki.RoleMount)
-	running := must(login(t, newToken(t, operator, pki.RoleMount), "running"))
-	idle := must(login(t, newToken(t, operator, pki.RoleMount), "idle"))
+	running := expect.Value(login(t, newToken(t, operator, pki.RoleMount), "running"))
+	idle := expect.Value(login(t, newToken(t, operator, pki.RoleMount), "idle"))
 	addrs := s.addrs()
 	defer (&enrol.Renewer{
 		Credentials: running, Addrs: func() []string { return addrs }, Dial: transport.Dialer(running),
@@ -154,8 +157,8 @@ func TestRotation(t *testing.T) {
 	eventually(t, "c fetches the CA", func() bool { return switched("c") && switched("admin@c") })
 
 	noError(t, (&enrol.Renewer{Credentials: idle, Addrs: s.addrs, Dial: transport.Dialer(idle)}).Renew(t.Context()))
-	impostor := must(oldCA.NewCredentials(pki.Identity{Name: "a", Role: pki.RoleNode, Node: "a"})).Material()
-	for _, creds := range []*pki.Credentials{running, idle, must(enrol.Open(s.nodes["c"].dir))} {
+	impostor := expect.Value(oldCA.NewCredentials(pki.Identity{Name: "a", Role: pki.RoleNode, Node: "a"})).Material()
+	for _, creds := range []*pki.Credentials{running, idle, expect.Value(enrol.Open(s.nodes["c"].dir))} {
 		noError(t, reach(t, creds, s.addr("c")))
 		if _, err := pki.Verify([]*x509.Certificate{impostor.Certificate}, creds.Material().CAs); err == nil {
 			t.Errorf("%s still trusts the old CA", creds.Identity())
@@ -191,7 +194,7 @@ func TestFoundingAnExistingCluster(t *testing.T) {
 	for _, extra := range []int{roster.EntriesMax - 3, 0} {
 		s.stop("a")
 		s.found(nil)
-		r := must(roster.Load(s.nodes["a"].dir))
+		r := expect.Value(roster.Load(s.nodes["a"].dir))
 		for n := range extra {
 			r.Entries = append(r.Entries,
 				roster.Entry{Name: fmt.Sprint("mount@", n), Key: fmt.Sprint(n), Grant: roster.Grant{Role: pki.RoleMount}})
@@ -199,8 +202,8 @@ func TestFoundingAnExistingCluster(t *testing.T) {
 		noError(t, r.Save(s.nodes["a"].dir))
 		s.start("a")
 		operator := s.admin("a")
-		noError(t, reach(t, must(login(t, newToken(t, operator, pki.RoleMount), "desk")), s.addr("a")))
-		if list := must(operator.Certificates(t.Context())); len(list) != extra+3 {
+		noError(t, reach(t, expect.Value(login(t, newToken(t, operator, pki.RoleMount), "desk")), s.addr("a")))
+		if list := expect.Value(operator.Certificates(t.Context())); len(list) != extra+3 {
 			t.Fatalf("%d keys are enrolled, want %d", len(list), extra+3)
 		}
 		if extra > 0 {

@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/node/catalog"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/jobpb"
 )
 
@@ -37,13 +38,6 @@ func (l lister) List(ctx context.Context, in *jobpb.ListRequest, _ ...grpc.CallO
 	return l.leader.List(ctx, in)
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestAnUnreadableJobKeepsItsEntryAndItsCredentials(t *testing.T) {
 	ctx, replica := t.Context(), soloReplica{blockstore.NewState()}
 	features := blockstore.FeatureCatalog | blockstore.FeatureSnapshots
@@ -59,14 +53,15 @@ func TestAnUnreadableJobKeepsItsEntryAndItsCredentials(t *testing.T) {
 	other.Name = "other"
 	newer := jobKind
 	newer.Format++
-	must(0, catalog.Commit(ctx, replica,
-		newer.PutOp(job.Name, must(newer.Encode(job)), 0), jobKind.PutOp(other.Name, must(jobKind.Encode(other)), 0)))
+	expect.Value(0, catalog.Commit(ctx, replica,
+		newer.PutOp(job.Name, expect.Value(newer.Encode(job)), 0),
+		jobKind.PutOp(other.Name, expect.Value(jobKind.Encode(other)), 0)))
 
-	listed := must(backupjob.DecodeList(must(leader.List(ctx, &jobpb.ListRequest{}))))
+	listed := expect.Value(backupjob.DecodeList(expect.Value(leader.List(ctx, &jobpb.ListRequest{}))))
 	if len(listed) != 2 || !strings.Contains(listed[0].Error, "dfs backup job rm") || listed[1].ID != other.ID {
 		t.Errorf("the jobs are %+v", listed)
 	}
-	if _, err := leader.Record(ctx, &jobpb.RecordRequest{Job: must(job.Encode())}); err == nil {
+	if _, err := leader.Record(ctx, &jobpb.RecordRequest{Job: expect.Value(job.Encode())}); err == nil {
 		t.Error("a record has replaced the entry")
 	}
 	r.poll()
@@ -74,7 +69,7 @@ func TestAnUnreadableJobKeepsItsEntryAndItsCredentials(t *testing.T) {
 		t.Error("the credentials are gone")
 	}
 
-	must(leader.Remove(ctx, &jobpb.NameRequest{Name: job.Name}))
+	expect.Value(leader.Remove(ctx, &jobpb.NameRequest{Name: job.Name}))
 	r.poll()
 	if ids := r.credentialIDs(); len(ids) > 0 {
 		t.Errorf("after the removal, the node has the credentials %q", ids)

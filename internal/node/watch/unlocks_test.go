@@ -10,6 +10,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -62,7 +63,7 @@ func TestFailedUnlockMessageIsRepeated(t *testing.T) {
 
 func TestNewTargetHearsOfNoPastUnlock(t *testing.T) {
 	simulate(t, func(w *world) {
-		must(w.nodes["a"].Propose(w.t.Context(),
+		expect.Value(w.nodes["a"].Propose(w.t.Context(),
 			blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.FeatureEncryption)}))
 		w.report(unlockOfC("a", time.Now()))
 		w.expect(soon, "a:unlock")
@@ -80,7 +81,8 @@ func TestFullSendLogFitsTheCatalog(t *testing.T) {
 		l.Problems[problemOf(admin.Warning{Node: fmt.Sprint(i)})] = episode{Relapses: relapsesMax, Ended: now}
 		l.toldUnlocks([]admin.Unlock{unlockOfC(fmt.Sprint(i), now)})
 	}
-	if size := len(must(sendLogKind.Encode(l))); size > blockstore.CatalogValueBytesMax || len(l.Unlocks) != unlocksMax {
+	size := len(expect.Value(sendLogKind.Encode(l)))
+	if size > blockstore.CatalogValueBytesMax || len(l.Unlocks) != unlocksMax {
 		t.Errorf("%d bytes with %d unlocks", size, len(l.Unlocks))
 	}
 }

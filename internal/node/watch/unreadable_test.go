@@ -6,13 +6,14 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/node/catalog"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
 )
 
 const damaged = "{"
 
 func (w *world) damage(key string) {
-	must(0, catalog.Commit(w.t.Context(), w.service().Replica, blockstore.CatalogOp{
+	expect.Value(0, catalog.Commit(w.t.Context(), w.service().Replica, blockstore.CatalogOp{
 		Action: blockstore.CatalogPut, Key: key, Value: []byte(damaged), IfVersion: blockstore.AnyVersion}))
 }
 
@@ -42,7 +43,7 @@ func TestAnUnreadableSendLogStaysAndSilencesNothing(t *testing.T) {
 		w.fail("x")
 		w.expect(3*soon, "a:problem")
 		w.wantReported(sendLogKind.Prefix + id)
-		must(w.service().RemoveTarget(w.t.Context(), &watchpb.TargetRequest{Id: id}))
+		expect.Value(w.service().RemoveTarget(w.t.Context(), &watchpb.TargetRequest{Id: id}))
 		if left := sendLogKind.List(w.service().Replica); len(left) > 0 {
 			w.t.Errorf("after the remedy: %+v", left)
 		}

@@ -14,6 +14,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 	"dfs/internal/testing/jsonfuzz"
 	"dfs/internal/testing/tier"
@@ -155,11 +156,11 @@ func TestRemovedTargetLeavesNothing(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.fail("x")
 		w.expect(soon, "a:problem")
-		id := must(w.service().ListTargets(t.Context(), nil)).GetTargets()[0].GetId()
-		must(w.service().RemoveTarget(w.t.Context(), &watchpb.TargetRequest{Id: id}))
+		id := expect.Value(w.service().ListTargets(t.Context(), nil)).GetTargets()[0].GetId()
+		expect.Value(w.service().RemoveTarget(w.t.Context(), &watchpb.TargetRequest{Id: id}))
 		w.fail("y")
 		w.expect(10 * time.Minute)
-		file := string(must(os.ReadFile(filepath.Join(w.dir, "b"))))
+		file := string(expect.Value(os.ReadFile(filepath.Join(w.dir, "b"))))
 		if left := w.state.CatalogList("notify/"); len(left) > 0 || strings.Contains(file, "secret") {
 			t.Errorf("left: %v and %s", left, file)
 		}
@@ -184,7 +185,7 @@ func TestSendLogFitsIntoTheCatalog(t *testing.T) {
 		for p := range l.Problems {
 			l.Problems[p] = episode{Relapses: relapsesMax, Ended: time.Now()}
 		}
-		if size := len(must(sendLogKind.Encode(l))); size > blockstore.CatalogValueBytesMax {
+		if size := len(expect.Value(sendLogKind.Encode(l))); size > blockstore.CatalogValueBytesMax {
 			t.Fatalf("%d bytes", size)
 		}
 	}
@@ -236,9 +237,9 @@ func exampleDocuments() map[string][]byte {
 	l := sendLog{Revision: 3, Alarmed: true, Sent: at, Error: "refused",
 		Problems: map[problem]episode{problemOf(admin.Warning{Kind: "disk", Node: "a", Subject: "d"}): {1, at}}}
 	return map[string][]byte{
-		"target": must(targetKind.Encode(settings)), "ledger": must(sendLogKind.Encode(l)),
-		"usage": must(usageKind.Encode(usageHistory{{at, 1, 2}})),
-		"local": must(localState{"3fa9c1": {settings, l}}.encode()),
+		"target": expect.Value(targetKind.Encode(settings)), "ledger": expect.Value(sendLogKind.Encode(l)),
+		"usage": expect.Value(usageKind.Encode(usageHistory{{at, 1, 2}})),
+		"local": expect.Value(localState{"3fa9c1": {settings, l}}.encode()),
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/leading"
 	"dfs/internal/observe/notify"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -77,21 +78,14 @@ func (w *world) restart(id string) {
 	w.nodes[id] = m
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func (w *world) service() service { return w.nodes[w.leader].service }
 
 func (w *world) add(in *watchpb.AddTargetRequest) string {
-	return must(w.service().AddTarget(w.t.Context(), in)).GetId()
+	return expect.Value(w.service().AddTarget(w.t.Context(), in)).GetId()
 }
 
 func (w *world) overview() *watchpb.OverviewResponse {
-	return must(w.service().Overview(w.t.Context(), nil))
+	return expect.Value(w.service().Overview(w.t.Context(), nil))
 }
 
 func (w *world) locked(f func()) {

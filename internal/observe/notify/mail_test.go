@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
 )
@@ -25,14 +26,15 @@ func startSMTP(t *testing.T) *json.Decoder {
 	lender.Close()
 	pair, file := lender.TLS.Certificates[0], filepath.Join(t.TempDir(), "server.pem")
 	content := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(pair.PrivateKey))})...)
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY",
+			Bytes: expect.Value(x509.MarshalPKCS8PrivateKey(pair.PrivateKey))})...)
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("SSL_CERT_FILE", file)
 	server := exec.CommandContext(t.Context(), "/usr/bin/python3", "testdata/smtpd.py", file)
-	must(server.StdinPipe())
-	out := must(server.StdoutPipe())
+	expect.Value(server.StdinPipe())
+	out := expect.Value(server.StdoutPipe())
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

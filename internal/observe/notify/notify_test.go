@@ -14,16 +14,12 @@ import (
 	"unicode/utf8"
 
 	"dfs/admin"
+	"dfs/internal/testing/expect"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
+func targetAt(url string) *Target {
+	return expect.Value(Parse(Settings{URL: url, After: DefaultAfter}))
 }
-
-func targetAt(url string) *Target { return must(Parse(Settings{URL: url, After: DefaultAfter})) }
 
 const oddName = "Grüße\r\nBcc: x@example.org\r\n.\r\n\"\x1b[2J =?utf-8?q?x?="
 
@@ -79,7 +75,7 @@ func FuzzParse(f *testing.F) {
 func TestNamesStayTextOverHTTP(t *testing.T) {
 	requests, bodies := make(chan *http.Request, 1), make(chan []byte, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		bodies <- must(io.ReadAll(r.Body))
+		bodies <- expect.Value(io.ReadAll(r.Body))
 		requests <- r
 	}))
 	defer server.Close()
@@ -113,15 +109,15 @@ func TestFailuresShowNoSecret(t *testing.T) {
 		{"smtp://%s?to=a@b.c", "", "in time"},
 		{"smtps://%s?to=a@b.c", "", "in time"},
 	} {
-		listener := must(net.Listen("tcp", "127.0.0.1:0"))
+		listener := expect.Value(net.Listen("tcp", "127.0.0.1:0"))
 		ctx, timeOut := context.WithCancel(t.Context())
 		result := make(chan error)
 		go func() { result <- targetAt(fmt.Sprintf(c.url, listener.Addr())).Send(ctx, Message{}) }()
-		conn := must(listener.Accept())
+		conn := expect.Value(listener.Accept())
 		if !strings.HasPrefix(c.url, "smtp:") {
-			must(conn.Read(make([]byte, 4096)))
+			expect.Value(conn.Read(make([]byte, 4096)))
 		}
-		if must(io.WriteString(conn, c.reply)) == 0 {
+		if expect.Value(io.WriteString(conn, c.reply)) == 0 {
 			timeOut()
 		}
 		if got := fmt.Sprint(<-result); !strings.Contains(got, c.want) || strings.Contains(got, "SECRET") {

@@ -13,11 +13,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/expect"
 )
 
 // serveOnce returns the address of a server that takes one connection.
 func serveOnce(t *testing.T, serve func(net.Conn)) string {
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	listener := expect.Value(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { _ = listener.Close() })
 	go func() {
 		if conn, err := listener.Accept(); err == nil {
@@ -30,8 +32,8 @@ func serveOnce(t *testing.T, serve func(net.Conn)) string {
 
 func serveHTTPReply(t *testing.T, reply string) string {
 	return serveOnce(t, func(conn net.Conn) {
-		must(io.ReadAll(must(http.ReadRequest(bufio.NewReader(conn))).Body))
-		must(io.WriteString(conn, reply))
+		expect.Value(io.ReadAll(expect.Value(http.ReadRequest(bufio.NewReader(conn))).Body))
+		expect.Value(io.WriteString(conn, reply))
 	})
 }
 
@@ -68,7 +70,7 @@ func TestMailServerEchoesSecret(t *testing.T) {
 			addr := serveOnce(t, func(conn net.Conn) {
 				commands := bufio.NewScanner(conn)
 				for _, reply := range []string{"220 hi", "250-hi\r\n250 AUTH PLAIN", "535 5.7.8 Login " + echo + " refused"} {
-					must(io.WriteString(conn, reply+"\r\n"))
+					expect.Value(io.WriteString(conn, reply+"\r\n"))
 					commands.Scan()
 				}
 			})

@@ -12,6 +12,7 @@ import (
 	"unicode/utf16"
 
 	"dfs/admin"
+	"dfs/internal/testing/expect"
 )
 
 func TestIgnoredHeartbeatFails(t *testing.T) {
@@ -23,7 +24,7 @@ func TestIgnoredHeartbeatFails(t *testing.T) {
 		"200 OK\r\n\r\nOK (rate limited)\n": "--after",
 	} {
 		url := "http://" + serveHTTPReply(t, "HTTP/1.1 "+reply)
-		target := must(Parse(Settings{URL: url, After: DefaultAfter, Heartbeat: true}))
+		target := expect.Value(Parse(Settings{URL: url, After: DefaultAfter, Heartbeat: true}))
 		if got := fmt.Sprint(target.Send(t.Context(), Message{})); !strings.Contains(got, want) {
 			t.Errorf("after %q: got %s, want %s", reply, got, want)
 		}
@@ -41,7 +42,7 @@ func post(t *testing.T, path string, m Message) (got chatFields) {
 	t.Helper()
 	bodies := make(chan []byte, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		bodies <- must(io.ReadAll(r.Body))
+		bodies <- expect.Value(io.ReadAll(r.Body))
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer server.Close()

@@ -10,18 +10,19 @@ import (
 	"time"
 
 	"dfs/internal/auth/pki"
+	"dfs/internal/testing/expect"
 )
 
 // TestIdleConnectionsMakeRoom: a full port closes its oldest idle connection, and none that is being served.
 func TestIdleConnectionsMakeRoom(t *testing.T) {
 	const request = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
-	node := credentials(must(pki.NewCA()), pki.RoleNode, "a")
+	node := credentials(expect.Value(pki.NewCA()), pki.RoleNode, "a")
 	for name, c := range map[string]struct {
 		creds *pki.Credentials
 		sent  string
 	}{"silent": {}, "silent with TLS": {node, ""}, "half a request": {node, "GET /"}, "kept alive": {node, request}} {
 		t.Run(name, func(t *testing.T) {
-			s := must(Listen(Options{Addr: "127.0.0.1:0", Credentials: c.creds, Log: slog.New(slog.DiscardHandler)}))
+			s := expect.Value(Listen(Options{Addr: "127.0.0.1:0", Credentials: c.creds, Log: slog.New(slog.DiscardHandler)}))
 			defer s.Close()
 			slow := make(chan struct{})
 			s.Handle("/", echo)
@@ -29,10 +30,10 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 			s.Start(admitUnlessRevoked)
 			deadline := time.Now().Add(ReadTimeout - idleMin) // before any timeout makes room
 			send := func(text string) net.Conn {
-				conn := must(net.Dial("tcp", s.Addr()))
+				conn := expect.Value(net.Dial("tcp", s.Addr()))
 				t.Cleanup(func() { _ = conn.Close() })
-				must(0, conn.SetDeadline(deadline))
-				must(io.WriteString(conn, text))
+				expect.Value(0, conn.SetDeadline(deadline))
+				expect.Value(io.WriteString(conn, text))
 				return conn
 			}
 			wantReply := func(what string, conn net.Conn) {

@@ -15,21 +15,15 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func credentials(ca *pki.CA, role pki.Role, name string) *pki.Credentials {
 	id := pki.Identity{Role: role, Name: name}
 	if role == pki.RoleNode {
 		id.Node = name
 	}
-	return must(ca.NewCredentials(id))
+	return expect.Value(ca.NewCredentials(id))
 }
 
 func admitUnlessRevoked(_ context.Context, p pki.Peer, _ []*x509.Certificate) (pki.Identity, error) {
@@ -44,11 +38,12 @@ var echo = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 })
 
 func TestWhoMayAsk(t *testing.T) {
-	ca, foreign := must(pki.NewCA()), must(pki.NewCA())
+	ca, foreign := expect.Value(pki.NewCA()), expect.Value(pki.NewCA())
 	g := newGate(Options{Credentials: credentials(ca, pki.RoleNode, "a"), Names: []string{"A.example:7470"}}, admitUnlessRevoked, echo)
 	chain := func(c *pki.Credentials) []*x509.Certificate { return []*x509.Certificate{c.Material().Certificate} }
 	admin := chain(credentials(ca, pki.RoleAdmin, "ann"))
-	expired := must(ca.Issue(pki.Identity{Role: pki.RoleAdmin, Name: "old"}, admin[0].PublicKey, pki.IssueOptions{Lifetime: -1e9}))
+	expired := expect.Value(ca.Issue(pki.Identity{Role: pki.RoleAdmin, Name: "old"}, admin[0].PublicKey,
+		pki.IssueOptions{Lifetime: -1e9}))
 	const near, far = "127.0.0.1:9", "192.0.2.1:9"
 	for _, c := range []struct {
 		request, from string
@@ -82,12 +77,12 @@ func TestWhoMayAsk(t *testing.T) {
 }
 
 func TestServerAndProxy(t *testing.T) {
-	ca, log := must(pki.NewCA()), slog.New(slog.DiscardHandler)
-	s := must(Listen(Options{Addr: "127.0.0.1:0", Credentials: credentials(ca, pki.RoleNode, "a"), Log: log}))
+	ca, log := expect.Value(pki.NewCA()), slog.New(slog.DiscardHandler)
+	s := expect.Value(Listen(Options{Addr: "127.0.0.1:0", Credentials: credentials(ca, pki.RoleNode, "a"), Log: log}))
 	defer s.Close()
 	s.Handle("/", echo)
 	s.Start(admitUnlessRevoked)
-	p := must(StartProxy(t.Context(), "127.0.0.1:0", s.Addr(), credentials(ca, pki.RoleAdmin, "ann"), log))
+	p := expect.Value(StartProxy(t.Context(), "127.0.0.1:0", s.Addr(), credentials(ca, pki.RoleAdmin, "ann"), log))
 	defer p.Close()
 	for url, want := range map[string]string{
 		"http://" + s.Addr() + "/x":                                        "200 monitor /x",
@@ -95,7 +90,8 @@ func TestServerAndProxy(t *testing.T) {
 		p.URL + "api/x":            "200 admin /api/x",
 		p.URL[:len(p.URL)-2] + "/": "403 open the whole address",
 	} {
-		reply := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil))))
+		request := expect.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil))
+		reply := expect.Value(http.DefaultClient.Do(request))
 		body, _ := io.ReadAll(reply.Body) // the connection is reset after the reply to an overlong request
 		if got := fmt.Sprint(reply.StatusCode, " ", string(body)); !strings.HasPrefix(got, want) {
 			t.Errorf("%.80s: got %s, want %s", url, got, want)
@@ -104,7 +100,7 @@ func TestServerAndProxy(t *testing.T) {
 	}
 	for want, creds := range map[string]*pki.Credentials{
 		"it is revoked":   credentials(ca, pki.RoleAdmin, "revoked"),
-		"another cluster": credentials(must(pki.NewCA()), pki.RoleAdmin, "ann"),
+		"another cluster": credentials(expect.Value(pki.NewCA()), pki.RoleAdmin, "ann"),
 	} {
 		if _, err := StartProxy(t.Context(), "127.0.0.1:0", s.Addr(), creds, log); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
@@ -113,13 +109,14 @@ func TestServerAndProxy(t *testing.T) {
 }
 
 func TestSuspendedServerTakesNewRoutes(t *testing.T) {
-	s := must(Listen(Options{Addr: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}))
+	s := expect.Value(Listen(Options{Addr: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}))
 	defer s.Close()
 	expect := func(want string) {
 		t.Helper()
-		reply := must(http.Get("http://" + s.Addr() + "/x"))
+		reply := expect.Value(http.Get("http://" + s.Addr() + "/x"))
 		defer func() { _ = reply.Body.Close() }()
-		if got := fmt.Sprintf("%d %s", reply.StatusCode, must(io.ReadAll(reply.Body))); !strings.HasPrefix(got, want) {
+		got := fmt.Sprintf("%d %s", reply.StatusCode, expect.Value(io.ReadAll(reply.Body)))
+		if !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -134,14 +131,14 @@ func TestSuspendedServerTakesNewRoutes(t *testing.T) {
 }
 
 func TestFallbackDecidesWhileNoNodeReplies(t *testing.T) {
-	ca := must(pki.NewCA())
+	ca := expect.Value(pki.NewCA())
 	v := &Visitors{Addrs: func() []string { return []string{"a:1"} },
 		Dial:     func(context.Context, string) (net.Conn, error) { return nil, errors.Of(errors.KindUnavailable) },
 		Fallback: func(p pki.Peer) (pki.Identity, error) { return admitUnlessRevoked(t.Context(), p, nil) }}
 	for name, isAdmitted := range map[string]bool{"ann": true, "revoked": false} {
 		material := credentials(ca, pki.RoleMonitor, name).Material()
 		chain := []*x509.Certificate{material.Certificate}
-		id, err := v.Admit(t.Context(), must(pki.Verify(chain, material.CAs)), chain)
+		id, err := v.Admit(t.Context(), expect.Value(pki.Verify(chain, material.CAs)), chain)
 		if isAdmitted && (err != nil || id.Role != pki.RoleMonitor) || !isAdmitted && !errors.Is(err, errors.KindPermission) {
 			t.Errorf("%s: %v, %v", name, id, err)
 		}

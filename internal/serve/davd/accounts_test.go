@@ -15,6 +15,7 @@ import (
 	"dfs/internal/client/fileconn"
 	"dfs/internal/serve"
 	"dfs/internal/testing/accounttest"
+	"dfs/internal/testing/expect"
 )
 
 // household is a share with accounts on a real node.
@@ -23,12 +24,7 @@ type household struct {
 	share *Server
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = expect.NoError
 
 func TestHousehold(t *testing.T) {
 	t.Parallel()

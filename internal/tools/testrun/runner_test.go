@@ -13,14 +13,7 @@ import (
 
 const samplePackage = "dfs/internal/tools/testrun/testdata/sample"
 
-var must = expect.NoError
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	must(t, err)
-	return string(content)
-}
+var must, read = expect.NoError, expect.ReadFile
 
 // runSample runs the sample package with the real go test. It returns the runner, and the tests that ran, in order.
 func runSample(t *testing.T, modeName string) (*runner, []string) {

@@ -20,15 +20,9 @@ import (
 	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // bench is a Server behind in-memory connections, whose Admit counts the requests and refuses the name "bad".
 type bench struct {
@@ -40,8 +34,8 @@ type bench struct {
 }
 
 func newBench(t *testing.T) *bench {
-	b := &bench{ca: must(pki.NewCA())}
-	b.creds = must(b.ca.NewCredentials(pki.Identity{Name: "a", Role: pki.RoleNode, Node: "a"}))
+	b := &bench{ca: expect.Value(pki.NewCA())}
+	b.creds = expect.Value(b.ca.NewCredentials(pki.Identity{Name: "a", Role: pki.RoleNode, Node: "a"}))
 	b.server = &Server{Log: slog.New(slog.DiscardHandler)}
 	b.server.Admit = func(_ context.Context, r *Request, _ string) (*Reply, error) {
 		b.admitted.Add(1)
@@ -79,20 +73,21 @@ func (b *bench) connect(host byte) net.Conn {
 
 func (b *bench) newcomer(name string) *Newcomer {
 	return &Newcomer{
-		Token: token.Token{CA: b.ca.Fingerprint()}, Name: name, Keys: []crypto.Signer{must(pki.NewKey())}, Now: time.Now,
+		Token: token.Token{CA: b.ca.Fingerprint()}, Name: name, Keys: []crypto.Signer{expect.Value(pki.NewKey())},
+		Now: time.Now,
 	}
 }
 
 func TestSecretGoesOnlyToANodeOfTheCluster(t *testing.T) {
 	for want, spoil := range map[string]func(*bench, *Newcomer){
-		"another cluster": func(_ *bench, n *Newcomer) { n.Token.CA = must(pki.NewCA()).Fingerprint() },
+		"another cluster": func(_ *bench, n *Newcomer) { n.Token.CA = expect.Value(pki.NewCA()).Fingerprint() },
 		"not a node": func(b *bench, _ *Newcomer) {
-			b.creds = must(b.ca.NewCredentials(pki.Identity{Name: "desk", Role: pki.RoleMount}))
+			b.creds = expect.Value(b.ca.NewCredentials(pki.Identity{Name: "desk", Role: pki.RoleMount}))
 		},
 		"not signed by a trusted CA": func(b *bench, _ *Newcomer) { // it only shows the right CA's certificate
-			m := must(must(b.ca.Successor()).NewCredentials(b.creds.Identity())).Material()
+			m := expect.Value(expect.Value(b.ca.Successor()).NewCredentials(b.creds.Identity())).Material()
 			m.CAs = append(m.CAs, b.ca.Certificate())
-			b.creds = must(pki.NewCredentials(m))
+			b.creds = expect.Value(pki.NewCredentials(m))
 		},
 		"clock is wrong": func(_ *bench, n *Newcomer) { n.Now = func() time.Time { return time.Unix(0, 0) } },
 	} {
@@ -122,7 +117,7 @@ func TestRequestMustProveItsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		n := b.newcomer("desk")
-		n.Keys = append(n.Keys, borrowedKey{n.Keys[0], must(pki.NewKey()).Public()})
+		n.Keys = append(n.Keys, borrowedKey{n.Keys[0], expect.Value(pki.NewKey()).Public()})
 		if _, err := n.Ask(t.Context(), b.connect(1)); !errors.Is(err, errors.KindPermission) || b.admitted.Load() != 0 {
 			t.Errorf("got %v after %d requests", err, b.admitted.Load())
 		}
@@ -133,9 +128,10 @@ func TestSizeAndTimeAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		for sent, want := range map[string]errors.Kind{"\x00\x01\x00\x00": errors.KindTooBig, "\x00\x00": errors.KindUnavailable} {
-			start, conn := time.Now(), must(b.newcomer("").handshake(t.Context(), b.connect(1)))
-			must(io.WriteString(conn, sent))
-			if reply := must(read[Reply](conn, replyBytesMax)); reply.Refusal.Kind != want || time.Since(start) > requestWait {
+			start, conn := time.Now(), expect.Value(b.newcomer("").handshake(t.Context(), b.connect(1)))
+			expect.Value(io.WriteString(conn, sent))
+			reply := expect.Value(read[Reply](conn, replyBytesMax))
+			if reply.Refusal.Kind != want || time.Since(start) > requestWait {
 				t.Errorf("%q: got %+v after %v", sent, reply.Refusal, time.Since(start))
 			}
 		}
@@ -153,10 +149,10 @@ func TestRefusalsSlowOnlyTheirHost(t *testing.T) {
 		if n := b.admitted.Load(); n != exchangesPerHostMax {
 			t.Errorf("%d requests of one host were considered at once", n)
 		}
-		must(b.newcomer("other").Ask(t.Context(), b.connect(2)))
+		expect.Value(b.newcomer("other").Ask(t.Context(), b.connect(2)))
 		time.Sleep(refusalPause)
 		synctest.Wait()
-		must(b.newcomer("later").Ask(t.Context(), b.connect(1)))
+		expect.Value(b.newcomer("later").Ask(t.Context(), b.connect(1)))
 	})
 }
 
@@ -182,15 +178,15 @@ func TestGolden(t *testing.T) {
 
 func FuzzMessages(f *testing.F) {
 	request, reply := samples(f)
-	public := must(pki.MarshalPublicKey(must(pki.NewKey()).Public()))
+	public := expect.Value(pki.MarshalPublicKey(expect.Value(pki.NewKey()).Public()))
 	f.Add(request, public, []byte{0x30, 6, 2, 1, 1, 2, 1, 1})
 	f.Add(reply, []byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, raw, key, proof []byte) {
 		if r, err := read[Reply](bytes.NewReader(raw), requestBytesMax); err == nil {
 			_, _, _ = r.Trust.Parse()
 		}
-		framed := must(Encode(&Request{Keys: []Key{{key, proof}}})) // reaches what lies behind the checksum
-		requests := []*Request{must(Decode[Request](framed))}
+		framed := expect.Value(Encode(&Request{Keys: []Key{{key, proof}}})) // reaches what lies behind the checksum
+		requests := []*Request{expect.Value(Decode[Request](framed))}
 		if r, err := read[Request](bytes.NewReader(raw), requestBytesMax); err == nil {
 			requests = append(requests, r)
 		}

@@ -35,12 +35,7 @@ var (
 
 var must = expect.NoError
 
-func wantError(t testing.TB, err error, kind errors.Kind, text string) {
-	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
-		t.Fatalf("got %v, want an error of kind %d with %q", err, kind, text)
-	}
-}
+var wantError = expect.Error
 
 // world is a cluster in memory, whose snapshots are copies of its disk.
 type world struct {

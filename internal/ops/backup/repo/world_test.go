@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -36,12 +35,7 @@ var ctx = context.Background()
 
 var must = expect.NoError
 
-func wantError(t testing.TB, err error, kind errors.Kind, text string) {
-	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
-		t.Fatalf("got %v, want an error of kind %d with %q", err, kind, text)
-	}
-}
+var wantError = expect.Error
 
 // blocks is the content of a store. A block is never changed in place.
 type blocks map[wal.Addr][]byte
