@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/errors"
 	"dfs/internal/client/encryptionrpc"
 )
 
@@ -56,8 +55,4 @@ func showRecoveryKey(c *cobra.Command, key string) error {
 func addAdmitFlag(c *cobra.Command, admit *bool) {
 	c.Flags().BoolVar(admit, vault.AdmitFlag[len("--"):], false,
 		"in an encrypted cluster, accept directories that dfs cannot encrypt, such as on LUKS or ZFS")
-}
-
-func errEncryptionNeedsTLS() error {
-	return errors.New(errors.KindInvalid, "encryption needs a cluster with TLS: see dfs secure --help")
 }

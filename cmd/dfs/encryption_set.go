@@ -74,7 +74,8 @@ type settingsChange struct {
 
 func (s *settingsChange) send(ctx context.Context, checkOnly bool) (encryptionrpc.Changed, error) {
 	if !s.operator.usesTLS() {
-		return encryptionrpc.Changed{}, errEncryptionNeedsTLS()
+		return encryptionrpc.Changed{}, errors.New(errors.KindInvalid,
+			"encryption needs a cluster with TLS: see dfs secure --help")
 	}
 	s.request.CheckOnly = checkOnly
 	return encryptionrpc.Change(ctx, s.operator.target, s.wait, s.request)

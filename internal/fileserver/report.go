@@ -19,8 +19,7 @@ type reportSource struct {
 func (s reportSource) Usage() lockstate.Usage {
 	usage := lockstate.Usage{DirtyBytes: uint64(s.log.Stats().PendingBytes + s.server.DirectWrites().HeldBytes)}
 	if read := s.server.counters.Load(); read != nil {
-		counters := (*read)()
-		usage.Counters = &counters
+		usage.Counters = new((*read)())
 	}
 	return usage
 }

@@ -43,6 +43,12 @@ func Caller(ctx context.Context) (pki.Identity, bool) {
 	return p.Identity, ok
 }
 
+// CallerName returns the name in the caller's certificate. All callers of a plain cluster have the name "".
+func CallerName(ctx context.Context) string {
+	id, _ := Caller(ctx)
+	return id.Name
+}
+
 // CallerPeer is Caller with the caller's certificate.
 func CallerPeer(ctx context.Context) (pki.Peer, bool) {
 	p, ok := peer.FromContext(ctx)

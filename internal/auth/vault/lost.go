@@ -8,12 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/jsonfile"
 )
 
@@ -116,14 +115,5 @@ func topOf(dir string) string {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute
 	}
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = resolved
-	}
-	for ; dir != "/"; dir = filepath.Dir(dir) {
-		var self, parent unix.Stat_t
-		if unix.Stat(dir, &self) != nil || unix.Stat(filepath.Dir(dir), &parent) != nil || self.Dev != parent.Dev {
-			break
-		}
-	}
-	return dir
+	return fstab.MountPointOf(dir)
 }

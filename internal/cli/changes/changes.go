@@ -34,7 +34,7 @@ var errTopRemoved = errors.New(errors.KindNotExist, "the watched directory was r
 
 // Run returns when ctx ends, Report fails or the directory is removed.
 func (w Watch) Run(ctx context.Context) error {
-	dirs := newDirectories(w)
+	dirs := &directories{watch: w, recent: map[uint64]knownPlace{}}
 	for ctx.Err() == nil {
 		n, ok := w.Notices.Pop()
 		if !ok {

@@ -42,10 +42,6 @@ type knownPlace struct {
 	expires time.Time
 }
 
-func newDirectories(w Watch) *directories {
-	return &directories{watch: w, recent: map[uint64]knownPlace{}}
-}
-
 // before makes n the current notice.
 func (d *directories) before(n feed.Queued) {
 	d.arrived = n.Since

@@ -15,15 +15,9 @@ const wrongPasswordDelay = 250 * time.Millisecond
 
 func errWrong() error { return errors.New(errors.KindPermission, "wrong name, password or key") }
 
-// shareOf names the caller for its tickets. All shares of a plain cluster have the name "".
-func shareOf(ctx context.Context) string {
-	caller, _ := access.Caller(ctx)
-	return caller.Name
-}
-
 func loginOf(ctx context.Context, e entry) *accountpb.Login {
 	return &accountpb.Login{Name: e.Value.Name, Uid: e.Value.UID, Version: e.Version,
-		Ticket: e.Value.Ticket(shareOf(ctx), e.Version)}
+		Ticket: e.Value.Ticket(access.CallerName(ctx), e.Version)}
 }
 
 // LogIn implements accountpb.AccountsServer.
@@ -107,7 +101,7 @@ func (s *service) FindEnded(ctx context.Context, in *accountpb.Tickets) (*accoun
 	ended := &accountpb.Tickets{}
 	for _, ticket := range in.GetTickets() {
 		id, _ := account.ParseTicket(ticket)
-		if e := accountKind.Get(s.replica, id); !e.Value.Accepts(ticket, shareOf(ctx), e.Version) {
+		if e := accountKind.Get(s.replica, id); !e.Value.Accepts(ticket, access.CallerName(ctx), e.Version) {
 			ended.Tickets = append(ended.Tickets, ticket)
 		}
 	}

@@ -136,8 +136,7 @@ func (s *service) announce(ctx context.Context) {
 
 // audit logs the account's name. Package access cannot, because it hides a request that may hold a password.
 func (s *service) audit(ctx context.Context, event, name string) {
-	caller, _ := access.Caller(ctx)
-	s.log.Info(event, "account", name, "by", caller.Name)
+	s.log.Info(event, "account", name, "by", access.CallerName(ctx))
 }
 
 func errUnknown(name string) error {

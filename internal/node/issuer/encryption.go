@@ -9,9 +9,6 @@ import (
 // Roster returns the newest roster that the node has seen. The caller must not modify it.
 func (i *Issuer) Roster() *roster.Roster { return i.store.known.Load() }
 
-// Roster is Issuer.Roster on a storage node.
-func (m *Mirror) Roster() *roster.Roster { return m.known.Load() }
-
 // SaveRoster is Roster, after bringing the node's file up to date. The roster is valid even with an error.
 func (i *Issuer) SaveRoster() (*roster.Roster, error) {
 	for {

@@ -207,8 +207,3 @@ func (i *Issuer) at(ctx context.Context, m raftstore.Member, call nodeCall) erro
 func leaderMissing(err error) bool {
 	return errors.Is(err, errors.KindNotLeader) || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout)
 }
-
-func callerName(ctx context.Context) string {
-	caller, _ := access.Caller(ctx)
-	return caller.Name
-}

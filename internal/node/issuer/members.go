@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/token"
@@ -78,7 +79,7 @@ func (i *Issuer) RemoveMember(ctx context.Context, id blockstore.NodeID,
 
 // callerNode returns the node that holds the caller's key, or "".
 func callerNode(ctx context.Context, r *roster.Roster) string {
-	if e := r.Named(callerName(ctx)); e != nil {
+	if e := r.Named(access.CallerName(ctx)); e != nil {
 		return e.Node
 	}
 	return ""

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"time"
 
+	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/base/errors"
@@ -72,7 +73,7 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate, 
 		}
 		e, current := r.WithKey(pki.FingerprintOf(cert)), pki.FingerprintOf(cas[0])
 		if e == nil && ownAdmin {
-			if e = r.AdminOf(callerName(ctx)); e != nil {
+			if e = r.AdminOf(access.CallerName(ctx)); e != nil {
 				r.RemoveTokensOf(e)
 			}
 		}
@@ -89,7 +90,7 @@ func (i *Issuer) recordCertificate(ctx context.Context, cert *x509.Certificate, 
 	})
 	if err == nil && name != "" {
 		i.log.Info("certificate renewed", "name", name, "key", pki.FingerprintOf(cert).String()[:16],
-			"expires", cert.NotAfter, "by", callerName(ctx))
+			"expires", cert.NotAfter, "by", access.CallerName(ctx))
 	}
 	return err
 }

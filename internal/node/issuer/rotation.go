@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/base/errors"
@@ -46,7 +47,7 @@ func (i *Issuer) rotate(ctx context.Context, from string) error {
 		return err
 	})
 	if err == nil {
-		i.log.Info("CA rotated", "from", from, "to", next.Fingerprint().String(), "by", callerName(ctx))
+		i.log.Info("CA rotated", "from", from, "to", next.Fingerprint().String(), "by", access.CallerName(ctx))
 	}
 	return err
 }

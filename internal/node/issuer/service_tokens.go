@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/token"
@@ -41,7 +42,7 @@ func (s *service) CreateToken(ctx context.Context, in *enrolpb.CreateTokenReques
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("token created", "token", t.Secret.ID(), "role", grant.Role, "by", callerName(ctx))
+	s.log.Info("token created", "token", t.Secret.ID(), "role", grant.Role, "by", access.CallerName(ctx))
 	return &enrolpb.CreateTokenResponse{Token: t.Encode()}, nil
 }
 

@@ -40,8 +40,7 @@ type part[T any] struct {
 
 func partOf[T, V any](v viewer, r reading[T], view func(T) V) (p part[V]) {
 	if !r.at.IsZero() {
-		data := view(r.value)
-		p.Data, p.AgeMillis = &data, time.Since(r.at).Milliseconds()
+		p.Data, p.AgeMillis = new(view(r.value)), time.Since(r.at).Milliseconds()
 	}
 	if !r.pending.IsZero() {
 		p.PendingMillis = time.Since(r.pending).Milliseconds()

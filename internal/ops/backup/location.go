@@ -14,6 +14,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/wire/snapshotpb"
@@ -39,26 +40,8 @@ func Locate(dir string) (Location, error) {
 	}
 	return Location{
 		place:      fmt.Sprintf("%x", sha256.Sum256([]byte(host+":"+dir))),
-		mountPoint: fmt.Sprintf("%.255s", escape.Name(MountPointOf(dir))),
+		mountPoint: fmt.Sprintf("%.255s", escape.Name(fstab.MountPointOf(dir))),
 	}, nil
-}
-
-// MountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares
-// device numbers, because the mount table also has the bind mounts of a service's sandbox.
-func MountPointOf(path string) string {
-	for ; path != "/"; path = filepath.Dir(path) {
-		if resolved, err := filepath.EvalSymlinks(path); err == nil {
-			path = resolved
-			break
-		}
-	}
-	for ; path != "/"; path = filepath.Dir(path) {
-		var self, parent unix.Stat_t
-		if unix.Stat(path, &self) != nil || unix.Stat(filepath.Dir(path), &parent) != nil || self.Dev != parent.Dev {
-			break
-		}
-	}
-	return path
 }
 
 // Check refuses the location of a chain in dir if it held a repository, or if it was on another mount point in its last

@@ -7,9 +7,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/systemd"
@@ -35,7 +35,7 @@ func AddBackupJob(ctx context.Context, client *admin.Client, c *config.Config, j
 	if err := repo.CheckAlone(a.Path); err != nil {
 		return added, errors.New(errors.KindOf(err), "the service must own all of the directory, but %w", err)
 	}
-	undo, err := systemd.AdoptRepository(ctx, a.Path, backup.MountPointOf(a.Path))
+	undo, err := systemd.AdoptRepository(ctx, a.Path, fstab.MountPointOf(a.Path))
 	if err != nil {
 		return added, err
 	}

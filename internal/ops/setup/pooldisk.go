@@ -12,11 +12,11 @@ import (
 	"dfs/admin"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/pool/report"
 	"dfs/internal/space/diskspace"
@@ -130,7 +130,7 @@ func (n *Node) adoptPoolDisk(ctx context.Context, dir string) (undo func() error
 	if err := storage.Check("", []string{dir}); err != nil {
 		return nil, err
 	}
-	return systemd.AdoptDisk(ctx, dir, backup.MountPointOf(dir))
+	return systemd.AdoptDisk(ctx, dir, fstab.MountPointOf(dir))
 }
 
 // adoptListedDisks prepares the service for the disks that are new in its settings. A disk that the service has had

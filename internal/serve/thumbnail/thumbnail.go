@@ -78,13 +78,13 @@ type Maker struct {
 
 // NewMaker returns a Maker with an empty cache.
 func NewMaker() *Maker {
-	return &Maker{cache: newCache(cacheBytesMax), turns: newTurns(decodeBytesMax, runtime.GOMAXPROCS(0))}
+	return &Maker{cache: &cache{Limit: cacheBytesMax}, turns: newTurns(decodeBytesMax, runtime.GOMAXPROCS(0))}
 }
 
 // Get returns the thumbnail of a file that had this version when it was opened. The error is a Refusal, ErrChanged, or
 // that of the file or of ctx. Accounts take turns at decoding.
 func (m *Maker) Get(ctx context.Context, account string, file File, version Version) (Image, error) {
-	if known, ok := m.cache.get(version); ok {
+	if known, ok := m.cache.Get(version); ok {
 		return known.image, known.err
 	}
 	from := &source{ctx: ctx, file: file}
@@ -99,7 +99,8 @@ func (m *Maker) Get(ctx context.Context, account string, file File, version Vers
 	if now != version { // a snapshot may have the old version, and other readers
 		return Image{}, ErrChanged
 	}
-	m.cache.put(version, outcome{image: image, err: err})
+	made := outcome{image: image, err: err}
+	m.cache.Put(version, made, made.bytes())
 	return image, err
 }
 
@@ -118,7 +119,7 @@ func (m *Maker) make(account string, from *source, version Version) (Image, erro
 			return Image{}, err
 		}
 		defer release()
-		if known, ok := m.cache.get(version); ok { // another request has made it meanwhile
+		if known, ok := m.cache.Get(version); ok { // another request has made it meanwhile
 			return known.image, known.err
 		}
 		// The collector would let the next pictures pile up on this one's garbage.

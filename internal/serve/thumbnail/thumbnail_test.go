@@ -241,7 +241,7 @@ func TestPassingFailuresAreNotRemembered(t *testing.T) {
 		if _, err := f.get(ctx, m); err != want {
 			t.Errorf("got %v, want %v", err, want)
 		}
-		if known, ok := m.cache.get(old); ok {
+		if known, ok := m.cache.Get(old); ok {
 			t.Errorf("after %v, the cache has %v", want, known.err)
 		}
 		cancel()
@@ -275,13 +275,14 @@ func TestADecoderMayPanicOrTakeTooLong(t *testing.T) {
 }
 
 func TestCacheEvictsTheLeastRecentlyUsed(t *testing.T) {
-	c := newCache(3 * (entryBytes + 100))
+	c := &cache{Limit: 3 * (entryBytes + 100)}
+	made := outcome{image: Image{Data: make([]byte, 100)}}
 	for _, inode := range []uint64{1, 2, 2, 3, 4} {
-		c.put(Version{Inode: inode}, outcome{image: Image{Data: make([]byte, 100)}})
-		c.get(Version{Inode: 1})
+		c.Put(Version{Inode: inode}, made, made.bytes())
+		c.Get(Version{Inode: 1})
 	}
 	for inode, want := range map[uint64]bool{1: true, 2: false, 3: true, 4: true} {
-		if _, ok := c.get(Version{Inode: inode}); ok != want {
+		if _, ok := c.Get(Version{Inode: inode}); ok != want {
 			t.Errorf("the cache has %d: %t", inode, ok)
 		}
 	}

@@ -1,4 +1,5 @@
-// Package fstab tells a directory whose disk is not mounted yet from one that is really empty.
+// Package fstab tells a directory whose disk is not mounted yet from one that is really empty,
+// and finds mount points.
 package fstab
 
 import (
@@ -7,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -22,6 +25,24 @@ type entry struct {
 }
 
 func (e entry) covers(path string) bool { return strings.HasPrefix(path+"/", e.point+"/") }
+
+// MountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares
+// device numbers, because the mount table also has the bind mounts of a service's sandbox.
+func MountPointOf(path string) string {
+	for ; path != "/"; path = filepath.Dir(path) {
+		if resolved, err := filepath.EvalSymlinks(path); err == nil {
+			path = resolved
+			break
+		}
+	}
+	for ; path != "/"; path = filepath.Dir(path) {
+		var self, parent unix.Stat_t
+		if unix.Stat(path, &self) != nil || unix.Stat(filepath.Dir(path), &parent) != nil || self.Dev != parent.Dev {
+			break
+		}
+	}
+	return path
+}
 
 // Unmounted says why a path does not lead to the file system that fstab lists for it.
 type Unmounted struct {

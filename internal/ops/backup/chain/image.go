@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 
+	"dfs/internal/base/lru"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/flow"
@@ -26,8 +27,8 @@ const (
 type image struct {
 	links   []*link // newest first
 	decoder *archive.Decoder
-	lists   flow.Cache[frameKey, []archive.Extent] // without data
-	frames  flow.Cache[frameKey, []archive.Extent]
+	lists   lru.Cache[frameKey, []archive.Extent] // without data
+	frames  lru.Cache[frameKey, []archive.Extent]
 }
 
 // link is one open backup of the chain.

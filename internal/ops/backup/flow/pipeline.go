@@ -1,4 +1,4 @@
-// Package flow has what long transfers share: an ordered pipeline, Bounded calls, a cache and progress reports.
+// Package flow has what long transfers share: an ordered pipeline, Bounded calls and progress reports.
 package flow
 
 import (

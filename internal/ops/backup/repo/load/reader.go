@@ -10,9 +10,9 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lru"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/extract"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/wal"
@@ -31,8 +31,8 @@ type Reader struct {
 	decoder *archive.Decoder
 
 	turn   chan struct{} // guards the caches; held during a fetch, so that no frame is fetched twice
-	parts  flow.Cache[format.ID, []format.Entry]
-	frames flow.Cache[format.Frame, []archive.Extent]
+	parts  lru.Cache[format.ID, []format.Entry]
+	frames lru.Cache[format.Frame, []archive.Extent]
 	ranges []packRange // the last one of each pack, oldest first
 }
 
@@ -105,7 +105,7 @@ func (r *Reader) Entries(ctx context.Context, root *format.Root, span wal.Span) 
 }
 
 // cached looks a value up, or loads it along with its cost.
-func cached[K comparable, V any](ctx context.Context, r *Reader, c *flow.Cache[K, V], key K,
+func cached[K comparable, V any](ctx context.Context, r *Reader, c *lru.Cache[K, V], key K,
 	load func() (V, int, error),
 ) (value V, _ error) {
 	select {

@@ -6,18 +6,13 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/client/backupjob"
 	"dfs/internal/ops/backup/repo/format"
 )
 
 // Retention says which backups stay. Each rule keeps the last backup of so many periods. Only periods with a backup
 // count, and the present time plays no part. So an outage or a jump of the clock removes nothing.
-type Retention struct {
-	Last    int `json:"last,omitempty"`
-	Daily   int `json:"daily,omitempty"`
-	Weekly  int `json:"weekly,omitempty"`
-	Monthly int `json:"monthly,omitempty"`
-	Yearly  int `json:"yearly,omitempty"`
-}
+type Retention backupjob.Retention
 
 // Validate refuses a retention that keeps nothing.
 func (r Retention) Validate() error {

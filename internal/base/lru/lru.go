@@ -1,14 +1,19 @@
-package flow
+// Package lru has a cache that evicts what was used least recently.
+package lru
 
 import (
 	"container/list"
+	"sync"
 )
 
-// Cache keeps the most recently used values, up to a total cost.
+// Cache keeps the most recently used values, up to a total cost. It is safe for concurrent use.
 type Cache[K comparable, V any] struct {
-	Limit, cost int
-	items       map[K]*list.Element
-	order       list.List // of cacheItem, newest first
+	Limit int
+
+	mu    sync.Mutex
+	cost  int
+	items map[K]*list.Element
+	order list.List // of cacheItem, newest first
 }
 
 type cacheItem[K comparable, V any] struct {
@@ -19,6 +24,8 @@ type cacheItem[K comparable, V any] struct {
 
 // Get returns a value, and marks it as used.
 func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	e, ok := c.items[key]
 	if !ok {
 		return value, false
@@ -29,6 +36,8 @@ func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 
 // Put does nothing if the key is present.
 func (c *Cache[K, V]) Put(key K, value V, cost int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.items == nil {
 		c.items = map[K]*list.Element{}
 	}
