@@ -42,7 +42,8 @@ for module in . bench; do
 		--output.text.path=stdout --output.text.print-issued-lines=false ./...) | without_old_unchecked_errors || failed=1
 done
 GOARCH=arm64 "$go" build "$check_only" -ldflags=-w -o /dev/null ./cmd/dfs
-GOOS=darwin GOARCH=arm64 "$go" build "$check_only" ./posixclient
-GOOS=windows GOARCH=amd64 "$go" build "$check_only" ./posixclient
+for system in darwin/arm64 windows/amd64; do # nothing runs these, so they need no optimization
+	GOOS=${system%/*} GOARCH=${system#*/} "$go" build -gcflags='all=-N -l -dwarf=false' ./posixclient
+done
 [ $failed = 0 ] || exit 1
 echo "lint: no findings"

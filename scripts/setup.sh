@@ -127,6 +127,12 @@ unpack_promtool() (
 	dpkg-deb --fsys-tarfile "$dir"/*.deb | tar -xO ./usr/bin/promtool >"$dir/promtool" && install -D "$dir/promtool" "$tools/promtool"
 )
 
+# build_versitygw GO uses -trimpath, because Go's cache has the common packages in that form.
+build_versitygw() {
+	say "building versitygw into $tools"
+	CGO_ENABLED=0 GOBIN=$tools nice "$1" install -trimpath -ldflags=-w github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2
+}
+
 # fetch_release_modules GO: some tests build the releases in a namespace without a network.
 fetch_release_modules() (
 	dir=$(mktemp -d) && trap 'rm -rf "$dir"' EXIT || exit
@@ -238,6 +244,9 @@ gocmd=$(find_go || true)
 if [ -z "$gocmd" ] && ! have go; then
 	missing+=(golang-go)
 fi
+if [ "$purpose" = long ] && [ -n "$gocmd" ] && ! have versitygw; then
+	build_versitygw "$gocmd" >&2 & # apt leaves the processors idle
+fi
 if [ ${#missing[@]} -gt 0 ]; then
 	if [ "$(id -u)" -eq 0 ] && have apt-get; then
 		apt_install ca-certificates "${missing[@]}"
@@ -273,11 +282,6 @@ if [ -z "$gocmd" ]; then
 fi
 if [ "$purpose" = long ]; then # the servers of tests/repository
 	install_peer sshd openssh-server "ssh.service ssh.socket"
-	if ! have versitygw; then
-		say "building versitygw into $tools"
-		CGO_ENABLED=0 GOBIN=$tools nice "$gocmd" install github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2 ||
-			die "versitygw could not be built, and the tests of S3 need it"
-	fi
 fi
 if [ "$purpose" = long ]; then # tests/recipes; a package with services comes before those that depend on it
 	install_peer smbd samba "smbd.service nmbd.service samba-ad-dc.service"
@@ -292,6 +296,8 @@ if [ "$purpose" = long ]; then # tests/recipes; a package with services comes be
 fi
 if [ "$purpose" = long ]; then
 	fetch_release_modules "$gocmd"
+	wait
+	have versitygw || build_versitygw "$gocmd" || die "versitygw could not be built, and the tests of S3 need it"
 fi
 if [ "$purpose" = deb ] && ! newer_or_equal "$(version_of "$gocmd")" "$recommended"; then
 	say "warning: Go $(version_of "$gocmd") lacks the security fixes of Go $recommended, and so will this package." \
