@@ -18,7 +18,10 @@ check)
 	scripts/gofmt.sh "$go"
 	;;
 long)
-	[ $# -gt 0 ] || scripts/setup.sh lint >/dev/null
+	if [ $# -eq 0 ]; then
+		scripts/setup.sh lint >/dev/null
+		scripts/lint.sh "$go"
+	fi
 	[ "${ALL:-0}" = 0 ] || run=all
 	export DFS_SEED=${DFS_SEED:-$(packaging/version.sh time)}
 	echo "---- DFS_SEED=$DFS_SEED"

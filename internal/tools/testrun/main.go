@@ -4,7 +4,7 @@
 //	testrun check               the unit tests with -short, from Go's cache where nothing has changed
 //	testrun short [PACKAGES…]   every test without the marker tier.Long
 //	testrun long PACKAGES…      the tests with that marker
-//	testrun long                those whose turn it is, lint, and the runs race and arm64
+//	testrun long                those whose turn it is, and the runs race and arm64
 //	testrun all                 the same without turns
 //	testrun race                the concurrent packages under the race detector
 //	testrun arm64               the tests of golden files and of parity, under qemu

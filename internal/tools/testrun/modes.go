@@ -34,8 +34,6 @@ var modes = map[string]mode{
 type stage struct {
 	title string
 	jobs  []job
-	// beside is a command that runs meanwhile, on the processor time that the jobs leave.
-	beside []string
 }
 
 // job is one go test command.
@@ -93,8 +91,7 @@ func planLong(packages []testPackage, wholeTree bool) []stage {
 		return []stage{long}
 	}
 	long.jobs = append(long.jobs, arm64Jobs(packages)...) // the last long tests leave processors idle
-	long.beside = []string{"scripts/lint.sh", "go"}
-	return append([]stage{long}, planRace(packages, wholeTree)...)
+	return append(planRace(packages, wholeTree), long)
 }
 
 // job returns the job that runs these top-level tests of the package.

@@ -142,16 +142,6 @@ func (r *report) take(e event) {
 	}
 }
 
-// noteCommand takes the outcome of a command that is no test.
-func (r *report) noteCommand(name, output string, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.printf("---- %s\n%s", name, output)
-	if err != nil {
-		r.failures = append(r.failures, fmt.Sprintf("%s: %v\n%s", name, err, lastLines([]string{output})))
-	}
-}
-
 func (r *report) noteFailure(id testID) {
 	if id.test == "" {
 		r.adoptUnfinished(id)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
@@ -60,7 +59,7 @@ func (r *runner) buildBinary(ctx context.Context) error {
 	r.report.printf("---- building dfs\n")
 	binary := filepath.Join(r.scratch.dir, "bin", "dfs")
 	r.env = append(r.env, "DFS_BINARY="+binary)
-	build := r.command(ctx, "go", "build", "-o", binary, "./cmd/dfs")
+	build := r.goCommand(ctx, "build", "-o", binary, "./cmd/dfs")
 	build.Stdout = os.Stdout
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("building dfs: %w", err)
@@ -68,10 +67,10 @@ func (r *runner) buildBinary(ctx context.Context) error {
 	return nil
 }
 
-// command returns a command in a process group of its own. So Ctrl-C reaches only this process, and the tests'
+// goCommand returns a command in a process group of its own. So Ctrl-C reaches only this process, and the tests'
 // processes still have their parents when killProcesses looks for them.
-func (r *runner) command(ctx context.Context, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program, args...)
+func (r *runner) goCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Env = r.env
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -84,11 +83,6 @@ func (r *runner) command(ctx context.Context, program string, args ...string) *e
 
 func (r *runner) runStage(ctx context.Context, s stage) error {
 	r.report.printf("---- %s\n", s.title)
-	var beside sync.WaitGroup
-	defer beside.Wait()
-	if s.beside != nil {
-		beside.Go(func() { r.runBeside(ctx, s.beside) })
-	}
 	var running errgroup.Group
 	running.SetLimit(packagesAtOnce)
 	for _, j := range s.jobs {
@@ -97,19 +91,9 @@ func (r *runner) runStage(ctx context.Context, s stage) error {
 	return running.Wait()
 }
 
-// runBeside runs a command at the lowest priority, and reports its outcome.
-func (r *runner) runBeside(ctx context.Context, command []string) {
-	cmd := r.command(ctx, "nice", append([]string{"-n", "19"}, command...)...)
-	cmd.Stderr = nil
-	output, err := cmd.CombinedOutput()
-	if ctx.Err() == nil {
-		r.report.noteCommand(command[0], string(output), err)
-	}
-}
-
 // runJob returns no error for a failed test, because the report has that.
 func (r *runner) runJob(ctx context.Context, j job) error {
-	cmd := r.command(ctx, "go", slices.Concat([]string{"-C", j.module, "test", "-json"}, j.flags, j.packages)...)
+	cmd := r.goCommand(ctx, slices.Concat([]string{"-C", j.module, "test", "-json"}, j.flags, j.packages)...)
 	cmd.Env = slices.Concat(cmd.Env, j.env)
 	events, err := cmd.StdoutPipe()
 	if err != nil {

@@ -67,14 +67,6 @@ func TestLongRunRepeatsOnlyInconclusiveTests(t *testing.T) {
 	}
 }
 
-func TestCommandBesideAStageCanFailTheRun(t *testing.T) {
-	r := &runner{report: newReport(new(strings.Builder))}
-	must(t, r.runStage(t.Context(), stage{beside: []string{"sh", "-c", "echo a finding >&2; exit 1"}}))
-	if failures := r.report.failures; len(failures) != 1 || !strings.Contains(failures[0], "a finding") {
-		t.Errorf("failures: %q, want the command's", failures)
-	}
-}
-
 func TestMisplacedMarkerIsRefused(t *testing.T) {
 	for source, accepted := range map[string]bool{
 		`func TestA(t *testing.T) { tier.Long(t); t.Parallel() }`:                      true,
