@@ -15,7 +15,7 @@ func reportToWire(r *lockstate.Report) *lockpb.Report {
 		return &lockpb.Want{Id: w.Lock, Dir: w.Entry.Dir, Name: []byte(w.Entry.Name)}
 	})}
 	if u := r.Usage; u != nil {
-		w.Usage = &lockpb.Usage{DirtyBytes: u.DirtyBytes, UptimeMilli: ttlMilli(u.Uptime)}
+		w.Usage = &lockpb.Usage{DirtyBytes: u.DirtyBytes, UptimeMilli: ttlMilli(u.Uptime), UnrescuedFiles: u.UnrescuedFiles}
 		if c := u.Counters; c != nil {
 			w.Usage.Counters = &lockpb.Counters{ReadBytes: c.ReadBytes, WrittenBytes: c.WrittenBytes,
 				LatencyCounts: c.Latency.Counts[:], LatencySumNanos: int64(c.Latency.Sum)}
@@ -32,7 +32,8 @@ func reportFromWire(w *lockpb.Report) *lockstate.Report {
 		return lockstate.Want{Lock: w.GetId(), Entry: lockstate.Entry{Dir: w.GetDir(), Name: string(w.GetName())}}
 	})}
 	if u := w.GetUsage(); u != nil {
-		r.Usage = &lockstate.Usage{DirtyBytes: u.GetDirtyBytes(), Uptime: duration(u.GetUptimeMilli())}
+		r.Usage = &lockstate.Usage{DirtyBytes: u.GetDirtyBytes(), Uptime: duration(u.GetUptimeMilli()),
+			UnrescuedFiles: u.GetUnrescuedFiles()}
 		if c := u.GetCounters(); c != nil {
 			r.Usage.Counters = &lockstate.Counters{ReadBytes: c.GetReadBytes(), WrittenBytes: c.GetWrittenBytes()}
 			r.Usage.Counters.Latency.Sum = time.Duration(c.GetLatencySumNanos())

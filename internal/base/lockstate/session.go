@@ -22,6 +22,7 @@ const (
 	Unresponsive State = "unresponsive" // connected, but silent: its process is stopped, or its link is down
 	Disconnected State = "disconnected" // it has no connection: its process has probably died
 	Awaited      State = "awaited"      // it has not reconnected since a leader change, which delays all grants
+	Absent       State = "absent"       // its lease has expired, and it keeps its locks until another session needs one
 	Ending       State = "ending"       // it is evicted or fenced, and keeps its locks until its lease expires
 )
 
@@ -30,14 +31,16 @@ type Client struct {
 	ID    uint64 `json:"id"`
 	Name  string `json:"name"` // as MountName makes it, or such as "file service of node a"
 	State State  `json:"state"`
-	// LeaseLeft is the time until the leader fences the session, unless the session renews its lease.
+	// LeaseLeft is the time until the session's lease expires, unless the session renews it.
 	LeaseLeft time.Duration `json:"lease_left_ns"`
+	// AbsentFor is the time since the lease of an absent session expired.
+	AbsentFor time.Duration `json:"absent_ns,omitempty"`
 }
 
 // String returns one line of printable text.
 func (c Client) String() string {
-	if c.State == Active {
-		return fmt.Sprintf("session %d %q (active)", c.ID, c.Name)
+	if c.State == Active || c.State == Absent {
+		return fmt.Sprintf("session %d %q (%s)", c.ID, c.Name, c.State)
 	}
 	return fmt.Sprintf("session %d %q (%s, lease expires in %v)", c.ID, c.Name, c.State, c.LeaseLeft.Round(time.Second))
 }
@@ -62,6 +65,8 @@ type Session struct {
 // Usage is what a file server reports about itself.
 type Usage struct {
 	DirtyBytes uint64 `json:"dirty_bytes"` // changes that are not durable yet
+	// UnrescuedFiles counts the files that an ended session has lost, and that are not in the rescue folder yet.
+	UnrescuedFiles uint64 `json:"unrescued_files,omitempty"`
 	// Uptime is the age of the session on the file server's clock. The difference of two is the interval for rates.
 	Uptime time.Duration `json:"uptime_ns"`
 	// Counters is nil if the file server does not count its operations.

@@ -131,6 +131,8 @@ const (
 	FileOp_FILE_OP_CANCEL        FileOp = 4
 	FileOp_FILE_OP_DELEGATE      FileOp = 5 // a second reply recalls the delegation
 	FileOp_FILE_OP_RETURN        FileOp = 6 // of the delegation; has no reply
+	FileOp_FILE_OP_RECLAIM       FileOp = 7 // a lock of the predecessor
+	FileOp_FILE_OP_FORGET        FileOp = 8 // the predecessor's other locks; has no reply
 )
 
 // Enum value maps for FileOp.
@@ -143,6 +145,8 @@ var (
 		4: "FILE_OP_CANCEL",
 		5: "FILE_OP_DELEGATE",
 		6: "FILE_OP_RETURN",
+		7: "FILE_OP_RECLAIM",
+		8: "FILE_OP_FORGET",
 	}
 	FileOp_value = map[string]int32{
 		"FILE_OP_NONE":          0,
@@ -152,6 +156,8 @@ var (
 		"FILE_OP_CANCEL":        4,
 		"FILE_OP_DELEGATE":      5,
 		"FILE_OP_RETURN":        6,
+		"FILE_OP_RECLAIM":       7,
+		"FILE_OP_FORGET":        8,
 	}
 )
 
@@ -430,12 +436,13 @@ func (x *Report) GetWants() []*Want {
 }
 
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	DirtyBytes    uint64                 `protobuf:"varint,1,opt,name=dirty_bytes,json=dirtyBytes,proto3" json:"dirty_bytes,omitempty"`
-	UptimeMilli   uint64                 `protobuf:"varint,2,opt,name=uptime_milli,json=uptimeMilli,proto3" json:"uptime_milli,omitempty"`
-	Counters      *Counters              `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	DirtyBytes     uint64                 `protobuf:"varint,1,opt,name=dirty_bytes,json=dirtyBytes,proto3" json:"dirty_bytes,omitempty"`
+	UptimeMilli    uint64                 `protobuf:"varint,2,opt,name=uptime_milli,json=uptimeMilli,proto3" json:"uptime_milli,omitempty"`
+	Counters       *Counters              `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
+	UnrescuedFiles uint64                 `protobuf:"varint,4,opt,name=unrescued_files,json=unrescuedFiles,proto3" json:"unrescued_files,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
@@ -487,6 +494,13 @@ func (x *Usage) GetCounters() *Counters {
 		return x.Counters
 	}
 	return nil
+}
+
+func (x *Usage) GetUnrescuedFiles() uint64 {
+	if x != nil {
+		return x.UnrescuedFiles
+	}
+	return 0
 }
 
 type Counters struct {
@@ -695,15 +709,18 @@ func (x *Blocker) GetLeaseLeftMilli() uint64 {
 }
 
 type Hello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"` // 0: open a new one
-	Token         []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`    // 16 bytes
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	TtlMilli      uint64                 `protobuf:"varint,4,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"` // 0: the server's default
-	Version       string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`                    // of the client's binary; the first release sends neither this nor features
-	Features      uint64                 `protobuf:"varint,6,opt,name=features,proto3" json:"features,omitempty"`                 // that the binary supports, as in blockstore.Features
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Writer           uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"` // 0: open a new one
+	Token            []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`    // 16 bytes
+	Name             string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	TtlMilli         uint64                 `protobuf:"varint,4,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`            // 0: the server's default
+	Version          string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`                               // of the client's binary; the first release sends neither this nor features
+	Features         uint64                 `protobuf:"varint,6,opt,name=features,proto3" json:"features,omitempty"`                            // that the binary supports, as in blockstore.Features
+	MayBeAbsent      bool                   `protobuf:"varint,7,opt,name=may_be_absent,json=mayBeAbsent,proto3" json:"may_be_absent,omitempty"` // the client knows the rules of absence; see package away
+	Predecessor      uint64                 `protobuf:"varint,8,opt,name=predecessor,proto3" json:"predecessor,omitempty"`                      // the same mount's previous session, 0: none
+	PredecessorToken []byte                 `protobuf:"bytes,9,opt,name=predecessor_token,json=predecessorToken,proto3" json:"predecessor_token,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -776,6 +793,27 @@ func (x *Hello) GetFeatures() uint64 {
 		return x.Features
 	}
 	return 0
+}
+
+func (x *Hello) GetMayBeAbsent() bool {
+	if x != nil {
+		return x.MayBeAbsent
+	}
+	return false
+}
+
+func (x *Hello) GetPredecessor() uint64 {
+	if x != nil {
+		return x.Predecessor
+	}
+	return 0
+}
+
+func (x *Hello) GetPredecessorToken() []byte {
+	if x != nil {
+		return x.PredecessorToken
+	}
+	return nil
 }
 
 // Claims: everything that is held, in one or more pieces.
@@ -1055,6 +1093,7 @@ type Acquire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Mode          Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=dfs.lock.v1.Mode" json:"mode,omitempty"`
+	Optional      bool                   `protobuf:"varint,3,opt,name=optional,proto3" json:"optional,omitempty"` // the leader declines it if an absent session is in the way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1101,6 +1140,13 @@ func (x *Acquire) GetMode() Mode {
 		return x.Mode
 	}
 	return Mode_MODE_NONE
+}
+
+func (x *Acquire) GetOptional() bool {
+	if x != nil {
+		return x.Optional
+	}
+	return false
 }
 
 // FirstRead: what whoever asks for a lock reads first.
@@ -1490,6 +1536,7 @@ type ServerMessage struct {
 	Recall        bool                   `protobuf:"varint,13,opt,name=recall,proto3" json:"recall,omitempty"`                        // with sync: also return the reserved blocks that are not in use
 	EndGrants     bool                   `protobuf:"varint,14,opt,name=end_grants,json=endGrants,proto3" json:"end_grants,omitempty"` // with sync: also end all grants of pool slots
 	Demand        uint64                 `protobuf:"varint,15,opt,name=demand,proto3" json:"demand,omitempty"`                        // odd: announce changes; even: stop; 0: no news
+	Declined      []uint64               `protobuf:"varint,16,rep,packed,name=declined,proto3" json:"declined,omitempty"`             // locks whose optional acquires get no grant
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1629,11 +1676,20 @@ func (x *ServerMessage) GetDemand() uint64 {
 	return 0
 }
 
+func (x *ServerMessage) GetDeclined() []uint64 {
+	if x != nil {
+		return x.Declined
+	}
+	return nil
+}
+
 type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"`
 	TtlMilli      uint64                 `protobuf:"varint,2,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`
 	Prefetch      bool                   `protobuf:"varint,3,opt,name=prefetch,proto3" json:"prefetch,omitempty"` // the leader serves prefetches; the first release does not
+	Absence       bool                   `protobuf:"varint,4,opt,name=absence,proto3" json:"absence,omitempty"`   // the leader knows the rules of absence
+	Lapsed        bool                   `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"`     // the session has lost its shared locks: it may only send its records and end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1685,6 +1741,20 @@ func (x *Welcome) GetTtlMilli() uint64 {
 func (x *Welcome) GetPrefetch() bool {
 	if x != nil {
 		return x.Prefetch
+	}
+	return false
+}
+
+func (x *Welcome) GetAbsence() bool {
+	if x != nil {
+		return x.Absence
+	}
+	return false
+}
+
+func (x *Welcome) GetLapsed() bool {
+	if x != nil {
+		return x.Lapsed
 	}
 	return false
 }
@@ -2060,12 +2130,13 @@ const file_lock_proto_rawDesc = "" +
 	"\x03ids\x18\x03 \x03(\x04R\x03ids\"[\n" +
 	"\x06Report\x12(\n" +
 	"\x05usage\x18\x01 \x01(\v2\x12.dfs.lock.v1.UsageR\x05usage\x12'\n" +
-	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\"~\n" +
+	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\"\xa7\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vdirty_bytes\x18\x01 \x01(\x04R\n" +
 	"dirtyBytes\x12!\n" +
 	"\fuptime_milli\x18\x02 \x01(\x04R\vuptimeMilli\x121\n" +
-	"\bcounters\x18\x03 \x01(\v2\x15.dfs.lock.v1.CountersR\bcounters\"\xa1\x01\n" +
+	"\bcounters\x18\x03 \x01(\v2\x15.dfs.lock.v1.CountersR\bcounters\x12'\n" +
+	"\x0funrescued_files\x18\x04 \x01(\x04R\x0eunrescuedFiles\"\xa1\x01\n" +
 	"\bCounters\x12\x1d\n" +
 	"\n" +
 	"read_bytes\x18\x01 \x01(\x04R\treadBytes\x12#\n" +
@@ -2081,14 +2152,17 @@ const file_lock_proto_rawDesc = "" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
-	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\x9c\x01\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\x8f\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1b\n" +
 	"\tttl_milli\x18\x04 \x01(\x04R\bttlMilli\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\tR\aversion\x12\x1a\n" +
-	"\bfeatures\x18\x06 \x01(\x04R\bfeatures\"\xb2\x01\n" +
+	"\bfeatures\x18\x06 \x01(\x04R\bfeatures\x12\"\n" +
+	"\rmay_be_absent\x18\a \x01(\bR\vmayBeAbsent\x12 \n" +
+	"\vpredecessor\x18\b \x01(\x04R\vpredecessor\x12+\n" +
+	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -2108,10 +2182,11 @@ const file_lock_proto_rawDesc = "" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12!\n" +
 	"\x02to\x18\x04 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x02to\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04open\x18\x06 \x01(\bR\x04open\"@\n" +
+	"\x04open\x18\x06 \x01(\bR\x04open\"\\\n" +
 	"\aAcquire\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12%\n" +
-	"\x04mode\x18\x02 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\"D\n" +
+	"\x04mode\x18\x02 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x1a\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"D\n" +
 	"\tFirstRead\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x05spans\x18\x02 \x03(\v2\x11.dfs.lock.v1.SpanR\x05spans\"H\n" +
@@ -2136,7 +2211,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xa1\x04\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xbd\x04\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2156,11 +2231,14 @@ const file_lock_proto_rawDesc = "" +
 	"\x06recall\x18\r \x01(\bR\x06recall\x12\x1d\n" +
 	"\n" +
 	"end_grants\x18\x0e \x01(\bR\tendGrants\x12\x16\n" +
-	"\x06demand\x18\x0f \x01(\x04R\x06demand\"Z\n" +
+	"\x06demand\x18\x0f \x01(\x04R\x06demand\x12\x1a\n" +
+	"\bdeclined\x18\x10 \x03(\x04R\bdeclined\"\x8c\x01\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +
-	"\bprefetch\x18\x03 \x01(\bR\bprefetch\"5\n" +
+	"\bprefetch\x18\x03 \x01(\bR\bprefetch\x12\x18\n" +
+	"\aabsence\x18\x04 \x01(\bR\aabsence\x12\x16\n" +
+	"\x06lapsed\x18\x05 \x01(\bR\x06lapsed\"5\n" +
 	"\aClaimed\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"\x87\x01\n" +
@@ -2194,7 +2272,7 @@ const file_lock_proto_rawDesc = "" +
 	"\tFILE_READ\x10\x00\x12\x0e\n" +
 	"\n" +
 	"FILE_WRITE\x10\x01\x12\x0f\n" +
-	"\vFILE_UNLOCK\x10\x02*\x96\x01\n" +
+	"\vFILE_UNLOCK\x10\x02*\xbf\x01\n" +
 	"\x06FileOp\x12\x10\n" +
 	"\fFILE_OP_NONE\x10\x00\x12\x0f\n" +
 	"\vFILE_OP_SET\x10\x01\x12\x10\n" +
@@ -2202,7 +2280,9 @@ const file_lock_proto_rawDesc = "" +
 	"\x15FILE_OP_RELEASE_OWNER\x10\x03\x12\x12\n" +
 	"\x0eFILE_OP_CANCEL\x10\x04\x12\x14\n" +
 	"\x10FILE_OP_DELEGATE\x10\x05\x12\x12\n" +
-	"\x0eFILE_OP_RETURN\x10\x062M\n" +
+	"\x0eFILE_OP_RETURN\x10\x06\x12\x13\n" +
+	"\x0fFILE_OP_RECLAIM\x10\a\x12\x12\n" +
+	"\x0eFILE_OP_FORGET\x10\b2M\n" +
 	"\x04Lock\x12E\n" +
 	"\aSession\x12\x1a.dfs.lock.v1.ClientMessage\x1a\x1a.dfs.lock.v1.ServerMessage(\x010\x01B\x1aZ\x18dfs/internal/wire/lockpbb\x06proto3"
 
