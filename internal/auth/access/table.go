@@ -70,6 +70,8 @@ var table = map[string]rule{
 	sessionpb.Sessions_Paths_FullMethodName: adminQuery,
 	sessionpb.Sessions_Evict_FullMethodName: adminAct,
 
+	sessionpb.Sessions_Rescued_FullMethodName: status,
+
 	sessionpb.ThinClients_List_FullMethodName: status,
 
 	jobpb.BackupJobs_List_FullMethodName:   status,

@@ -1,4 +1,5 @@
-// Package sessions is the leader's side of dfs session, dfs lock and the feed, and each node's list of its thin clients.
+// Package sessions is the leader's side of dfs session, dfs lock, the feed and the report on rescued files, and each
+// node's list of its thin clients.
 package sessions
 
 import (

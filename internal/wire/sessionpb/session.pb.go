@@ -447,6 +447,139 @@ func (*EvictResponse) Descriptor() ([]byte, []int) {
 	return file_session_proto_rawDescGZIP(), []int{9}
 }
 
+type RescuedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RescuedRequest) Reset() {
+	*x = RescuedRequest{}
+	mi := &file_session_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RescuedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RescuedRequest) ProtoMessage() {}
+
+func (x *RescuedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_session_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RescuedRequest.ProtoReflect.Descriptor instead.
+func (*RescuedRequest) Descriptor() ([]byte, []int) {
+	return file_session_proto_rawDescGZIP(), []int{10}
+}
+
+type RescuedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directories   []*RescuedDirectory    `protobuf:"bytes,1,rep,name=directories,proto3" json:"directories,omitempty"` // the first few
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RescuedResponse) Reset() {
+	*x = RescuedResponse{}
+	mi := &file_session_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RescuedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RescuedResponse) ProtoMessage() {}
+
+func (x *RescuedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_session_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RescuedResponse.ProtoReflect.Descriptor instead.
+func (*RescuedResponse) Descriptor() ([]byte, []int) {
+	return file_session_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RescuedResponse) GetDirectories() []*RescuedDirectory {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+// RescuedDirectory is /folder/uid.
+type RescuedDirectory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Folder        string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	Uid           uint32                 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RescuedDirectory) Reset() {
+	*x = RescuedDirectory{}
+	mi := &file_session_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RescuedDirectory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RescuedDirectory) ProtoMessage() {}
+
+func (x *RescuedDirectory) ProtoReflect() protoreflect.Message {
+	mi := &file_session_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RescuedDirectory.ProtoReflect.Descriptor instead.
+func (*RescuedDirectory) Descriptor() ([]byte, []int) {
+	return file_session_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RescuedDirectory) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *RescuedDirectory) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
 var File_session_proto protoreflect.FileDescriptor
 
 const file_session_proto_rawDesc = "" +
@@ -473,12 +606,19 @@ const file_session_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"(\n" +
 	"\fEvictRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\"\x0f\n" +
-	"\rEvictResponse2\x9f\x02\n" +
+	"\rEvictResponse\"\x10\n" +
+	"\x0eRescuedRequest\"U\n" +
+	"\x0fRescuedResponse\x12B\n" +
+	"\vdirectories\x18\x01 \x03(\v2 .dfs.session.v1.RescuedDirectoryR\vdirectories\"<\n" +
+	"\x10RescuedDirectory\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\rR\x03uid2\xeb\x02\n" +
 	"\bSessions\x12A\n" +
 	"\x04List\x12\x1b.dfs.session.v1.ListRequest\x1a\x1c.dfs.session.v1.ListResponse\x12D\n" +
 	"\x05Locks\x12\x1c.dfs.session.v1.LocksRequest\x1a\x1d.dfs.session.v1.LocksResponse\x12D\n" +
 	"\x05Paths\x12\x1c.dfs.session.v1.PathsRequest\x1a\x1d.dfs.session.v1.PathsResponse\x12D\n" +
-	"\x05Evict\x12\x1c.dfs.session.v1.EvictRequest\x1a\x1d.dfs.session.v1.EvictResponse2^\n" +
+	"\x05Evict\x12\x1c.dfs.session.v1.EvictRequest\x1a\x1d.dfs.session.v1.EvictResponse\x12J\n" +
+	"\aRescued\x12\x1e.dfs.session.v1.RescuedRequest\x1a\x1f.dfs.session.v1.RescuedResponse2^\n" +
 	"\vThinClients\x12O\n" +
 	"\x04List\x12\".dfs.session.v1.ThinClientsRequest\x1a#.dfs.session.v1.ThinClientsResponseB\x1dZ\x1bdfs/internal/wire/sessionpbb\x06proto3"
 
@@ -494,7 +634,7 @@ func file_session_proto_rawDescGZIP() []byte {
 	return file_session_proto_rawDescData
 }
 
-var file_session_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_session_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_session_proto_goTypes = []any{
 	(*ThinClientsRequest)(nil),  // 0: dfs.session.v1.ThinClientsRequest
 	(*ThinClientsResponse)(nil), // 1: dfs.session.v1.ThinClientsResponse
@@ -506,25 +646,31 @@ var file_session_proto_goTypes = []any{
 	(*PathsResponse)(nil),       // 7: dfs.session.v1.PathsResponse
 	(*EvictRequest)(nil),        // 8: dfs.session.v1.EvictRequest
 	(*EvictResponse)(nil),       // 9: dfs.session.v1.EvictResponse
-	nil,                         // 10: dfs.session.v1.PathsResponse.PathsEntry
+	(*RescuedRequest)(nil),      // 10: dfs.session.v1.RescuedRequest
+	(*RescuedResponse)(nil),     // 11: dfs.session.v1.RescuedResponse
+	(*RescuedDirectory)(nil),    // 12: dfs.session.v1.RescuedDirectory
+	nil,                         // 13: dfs.session.v1.PathsResponse.PathsEntry
 }
 var file_session_proto_depIdxs = []int32{
-	10, // 0: dfs.session.v1.PathsResponse.paths:type_name -> dfs.session.v1.PathsResponse.PathsEntry
-	2,  // 1: dfs.session.v1.Sessions.List:input_type -> dfs.session.v1.ListRequest
-	4,  // 2: dfs.session.v1.Sessions.Locks:input_type -> dfs.session.v1.LocksRequest
-	6,  // 3: dfs.session.v1.Sessions.Paths:input_type -> dfs.session.v1.PathsRequest
-	8,  // 4: dfs.session.v1.Sessions.Evict:input_type -> dfs.session.v1.EvictRequest
-	0,  // 5: dfs.session.v1.ThinClients.List:input_type -> dfs.session.v1.ThinClientsRequest
-	3,  // 6: dfs.session.v1.Sessions.List:output_type -> dfs.session.v1.ListResponse
-	5,  // 7: dfs.session.v1.Sessions.Locks:output_type -> dfs.session.v1.LocksResponse
-	7,  // 8: dfs.session.v1.Sessions.Paths:output_type -> dfs.session.v1.PathsResponse
-	9,  // 9: dfs.session.v1.Sessions.Evict:output_type -> dfs.session.v1.EvictResponse
-	1,  // 10: dfs.session.v1.ThinClients.List:output_type -> dfs.session.v1.ThinClientsResponse
-	6,  // [6:11] is the sub-list for method output_type
-	1,  // [1:6] is the sub-list for method input_type
-	1,  // [1:1] is the sub-list for extension type_name
-	1,  // [1:1] is the sub-list for extension extendee
-	0,  // [0:1] is the sub-list for field type_name
+	13, // 0: dfs.session.v1.PathsResponse.paths:type_name -> dfs.session.v1.PathsResponse.PathsEntry
+	12, // 1: dfs.session.v1.RescuedResponse.directories:type_name -> dfs.session.v1.RescuedDirectory
+	2,  // 2: dfs.session.v1.Sessions.List:input_type -> dfs.session.v1.ListRequest
+	4,  // 3: dfs.session.v1.Sessions.Locks:input_type -> dfs.session.v1.LocksRequest
+	6,  // 4: dfs.session.v1.Sessions.Paths:input_type -> dfs.session.v1.PathsRequest
+	8,  // 5: dfs.session.v1.Sessions.Evict:input_type -> dfs.session.v1.EvictRequest
+	10, // 6: dfs.session.v1.Sessions.Rescued:input_type -> dfs.session.v1.RescuedRequest
+	0,  // 7: dfs.session.v1.ThinClients.List:input_type -> dfs.session.v1.ThinClientsRequest
+	3,  // 8: dfs.session.v1.Sessions.List:output_type -> dfs.session.v1.ListResponse
+	5,  // 9: dfs.session.v1.Sessions.Locks:output_type -> dfs.session.v1.LocksResponse
+	7,  // 10: dfs.session.v1.Sessions.Paths:output_type -> dfs.session.v1.PathsResponse
+	9,  // 11: dfs.session.v1.Sessions.Evict:output_type -> dfs.session.v1.EvictResponse
+	11, // 12: dfs.session.v1.Sessions.Rescued:output_type -> dfs.session.v1.RescuedResponse
+	1,  // 13: dfs.session.v1.ThinClients.List:output_type -> dfs.session.v1.ThinClientsResponse
+	8,  // [8:14] is the sub-list for method output_type
+	2,  // [2:8] is the sub-list for method input_type
+	2,  // [2:2] is the sub-list for extension type_name
+	2,  // [2:2] is the sub-list for extension extendee
+	0,  // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_session_proto_init() }
@@ -538,7 +684,7 @@ func file_session_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_session_proto_rawDesc), len(file_session_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

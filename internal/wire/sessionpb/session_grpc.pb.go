@@ -21,17 +21,18 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Sessions_List_FullMethodName  = "/dfs.session.v1.Sessions/List"
-	Sessions_Locks_FullMethodName = "/dfs.session.v1.Sessions/Locks"
-	Sessions_Paths_FullMethodName = "/dfs.session.v1.Sessions/Paths"
-	Sessions_Evict_FullMethodName = "/dfs.session.v1.Sessions/Evict"
+	Sessions_List_FullMethodName    = "/dfs.session.v1.Sessions/List"
+	Sessions_Locks_FullMethodName   = "/dfs.session.v1.Sessions/Locks"
+	Sessions_Paths_FullMethodName   = "/dfs.session.v1.Sessions/Paths"
+	Sessions_Evict_FullMethodName   = "/dfs.session.v1.Sessions/Evict"
+	Sessions_Rescued_FullMethodName = "/dfs.session.v1.Sessions/Rescued"
 )
 
 // SessionsClient is the client API for Sessions service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Sessions is served by the leader, from its memory. Only Paths reveals names of files.
+// Sessions is served by the leader, from its memory and its replica. Only Paths reveals names of files.
 type SessionsClient interface {
 	// List replies with a page of lockstate.Session, by ascending id.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
@@ -40,6 +41,8 @@ type SessionsClient interface {
 	Paths(ctx context.Context, in *PathsRequest, opts ...grpc.CallOption) (*PathsResponse, error)
 	// Evict returns when the session is fenced and its locks are free.
 	Evict(ctx context.Context, in *EvictRequest, opts ...grpc.CallOption) (*EvictResponse, error)
+	// Rescued lists the users' directories in the rescue folders that are not empty. It takes no lock.
+	Rescued(ctx context.Context, in *RescuedRequest, opts ...grpc.CallOption) (*RescuedResponse, error)
 }
 
 type sessionsClient struct {
@@ -90,11 +93,21 @@ func (c *sessionsClient) Evict(ctx context.Context, in *EvictRequest, opts ...gr
 	return out, nil
 }
 
+func (c *sessionsClient) Rescued(ctx context.Context, in *RescuedRequest, opts ...grpc.CallOption) (*RescuedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RescuedResponse)
+	err := c.cc.Invoke(ctx, Sessions_Rescued_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SessionsServer is the server API for Sessions service.
 // All implementations must embed UnimplementedSessionsServer
 // for forward compatibility.
 //
-// Sessions is served by the leader, from its memory. Only Paths reveals names of files.
+// Sessions is served by the leader, from its memory and its replica. Only Paths reveals names of files.
 type SessionsServer interface {
 	// List replies with a page of lockstate.Session, by ascending id.
 	List(context.Context, *ListRequest) (*ListResponse, error)
@@ -103,6 +116,8 @@ type SessionsServer interface {
 	Paths(context.Context, *PathsRequest) (*PathsResponse, error)
 	// Evict returns when the session is fenced and its locks are free.
 	Evict(context.Context, *EvictRequest) (*EvictResponse, error)
+	// Rescued lists the users' directories in the rescue folders that are not empty. It takes no lock.
+	Rescued(context.Context, *RescuedRequest) (*RescuedResponse, error)
 	mustEmbedUnimplementedSessionsServer()
 }
 
@@ -124,6 +139,9 @@ func (UnimplementedSessionsServer) Paths(context.Context, *PathsRequest) (*Paths
 }
 func (UnimplementedSessionsServer) Evict(context.Context, *EvictRequest) (*EvictResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Evict not implemented")
+}
+func (UnimplementedSessionsServer) Rescued(context.Context, *RescuedRequest) (*RescuedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Rescued not implemented")
 }
 func (UnimplementedSessionsServer) mustEmbedUnimplementedSessionsServer() {}
 func (UnimplementedSessionsServer) testEmbeddedByValue()                  {}
@@ -218,6 +236,24 @@ func _Sessions_Evict_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Sessions_Rescued_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RescuedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SessionsServer).Rescued(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Sessions_Rescued_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SessionsServer).Rescued(ctx, req.(*RescuedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Sessions_ServiceDesc is the grpc.ServiceDesc for Sessions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -240,6 +276,10 @@ var Sessions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Evict",
 			Handler:    _Sessions_Evict_Handler,
+		},
+		{
+			MethodName: "Rescued",
+			Handler:    _Sessions_Rescued_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
