@@ -56,8 +56,7 @@ func listSessions(ctx context.Context, leader sessionpb.SessionsClient) ([]Sessi
 }
 
 // tooOldToAnnounce returns the names for Status.CannotAnnounce.
-func tooOldToAnnounce(ctx context.Context, leader sessionpb.SessionsClient) (names []string) {
-	list, _ := listSessions(ctx, leader) // see askLeader
+func tooOldToAnnounce(list []Session) (names []string) {
 	for _, s := range list {
 		if s.CannotAnnounce {
 			names = append(names, s.Name)

@@ -73,6 +73,8 @@ type Status struct {
 	// CannotAnnounce names the sessions that are too old to report their changes to watchers. It does not affect Verdict,
 	// and is empty if the leader is that old too.
 	CannotAnnounce []string `json:"cannot_announce,omitempty"`
+	// Absent lists the absent sessions by id. They cause neither a fault nor a warning.
+	Absent []AbsentSession `json:"absent_sessions,omitempty"`
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 
@@ -129,7 +131,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings,
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
-		Encryption: j.Encryption, CannotAnnounce: f.CannotAnnounce,
+		Encryption: j.Encryption, CannotAnnounce: tooOldToAnnounce(f.Sessions), Absent: absentOf(f.Sessions),
 		members: f.Members, others: f.Others, commands: f.Commands}, nil
 }
 

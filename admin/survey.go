@@ -90,7 +90,12 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 	defer cancel()
 	snapshots := snapshotpb.NewSnapshotsClient(conn)
 	var asks sync.WaitGroup
-	asks.Go(func() { f.CannotAnnounce = tooOldToAnnounce(ctx, sessionpb.NewSessionsClient(conn)) })
+	sessions := sessionpb.NewSessionsClient(conn)
+	asks.Go(func() { f.Sessions, _ = listSessions(ctx, sessions) })
+	asks.Go(func() {
+		reply, _ := sessions.Rescued(ctx, &sessionpb.RescuedRequest{})
+		f.Rescued = reply.GetDirectories()
+	})
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
 		asks.Go(func() { f.Snapshots, _ = snapshots.Overview(ctx, &snapshotpb.OverviewRequest{}) })
 	}

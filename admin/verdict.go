@@ -94,6 +94,8 @@ const (
 	WarnKeyChange    = verdict.WarnKeyChange // its Node is the member that the others wait for
 	WarnKeyUpkeep    = verdict.WarnKeyUpkeep
 	WarnNonMember    = verdict.WarnNonMember // its Subject is the id of a node that has not finished its join
+	WarnRescued      = verdict.WarnRescued   // its Subject is the path of a user's directory in the rescue folder
+	WarnUnrescued    = verdict.WarnUnrescued // its Subject is the session's name
 )
 
 // The kinds of Encryption.Notes.

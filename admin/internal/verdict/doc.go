@@ -10,6 +10,7 @@
 // Shortages (why writes fail with ENOSPC) and warnings (what is slow, or will soon fail) never change the verdict.
 // So a cluster can be "healthy but full". A figure that an older node does not report causes no warning.
 // A lasting limit of encryption that the operator may have chosen is only a note, which nobody is notified of.
+// An absent session is not even that, because a laptop may sleep.
 //
 // # The order of faults
 //

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 	"dfs/internal/wire/encryptionpb"
+	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )
@@ -41,8 +43,8 @@ type Figures struct {
 	Watch      *watchpb.OverviewResponse
 	BackupJobs []backupjob.Job // see SetBackupJobs
 	Quotas     []quota.Report
-	// CannotAnnounce is passed on to admin.Status. Judge ignores it.
-	CannotAnnounce []string
+	Sessions   []lockstate.Session
+	Rescued    []*sessionpb.RescuedDirectory
 
 	MemberStates  []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes     []report.Node               // from the leader, also before the pool is enabled
@@ -83,7 +85,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f),
-		encryptionWarnings(f, j.Encryption))
+		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f))
 	return j
 }
 

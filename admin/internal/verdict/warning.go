@@ -62,6 +62,8 @@ const (
 	WarnKeyChange    WarningKind = "key_change"
 	WarnKeyUpkeep    WarningKind = "key_upkeep"
 	WarnNonMember    WarningKind = "unlocks_non_member"
+	WarnRescued      WarningKind = "rescued_files"
+	WarnUnrescued    WarningKind = "unrescued_files"
 
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"
