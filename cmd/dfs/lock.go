@@ -90,7 +90,8 @@ func partyRows(lock, role string, parties []admin.LockParty, total int) (rows []
 		if p.PID != 0 {
 			client += fmt.Sprintf(", for process %d", p.PID)
 		}
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%d\t%s\t%s", lock, role, mode, waiting, p.ID, p.State, client))
+		state := lockstate.StateText(p.Client)
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%d\t%s\t%s", lock, role, mode, waiting, p.ID, state, client))
 	}
 	if more := total - len(parties); more > 0 {
 		rows = append(rows, fmt.Sprintf("%s\t%s\t\t\t\t\tand %d more", lock, role, more))

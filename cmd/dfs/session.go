@@ -12,6 +12,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/base/parse"
 )
 
@@ -29,7 +30,10 @@ func newSessionListCommand(wait *time.Duration) *cobra.Command {
 		Long: `List the sessions: one for each mount, and one for each node that serves thin clients.
 
 LEASE is the time left and the full length. DIRTY is the data that is not durable yet, as of the
-session's last report. A dash means that the session has reported nothing, as older versions do.`,
+session's last report. A dash means that the session has reported nothing, as older versions do.
+
+An absent session belongs to a mount that sleeps, is cut off or has crashed. It keeps its locks until
+another session needs one.`,
 		Example: "  dfs session ls 127.0.0.1:7470\n  dfs session ls --json | jq '.[] | select(.state != \"active\")'",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
@@ -42,6 +46,9 @@ func (o *operator) printSessions(list []admin.Session) {
 		if s.CannotAnnounce {
 			o.notice(cannotAnnounceLine(s.Name)) // a script would take it for a row on the standard output
 		}
+	}
+	if slices.ContainsFunc(list, func(s admin.Session) bool { return s.State == lockstate.Absent }) {
+		o.notice(absenceAdvice)
 	}
 }
 
@@ -57,8 +64,12 @@ func sessionRow(s admin.Session) string {
 	if s.Usage != nil {
 		dirty = parse.SizeText(s.Usage.DirtyBytes)
 	}
-	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%v of %v\t%d\t%s", s.ID, escape.Name(host), escape.Name(dir), pid,
-		escape.Name(cmp.Or(s.Version, "-")), s.State, s.LeaseLeft.Round(time.Second), s.Lease, s.Locks, dirty)
+	lease := fmt.Sprintf("%v of %v", s.LeaseLeft.Round(time.Second), s.Lease)
+	if s.State == lockstate.Absent {
+		lease = fmt.Sprintf("expired %v ago", s.AbsentFor.Round(time.Second))
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, escape.Name(host), escape.Name(dir), pid,
+		escape.Name(cmp.Or(s.Version, "-")), s.State, lease, s.Locks, dirty)
 }
 
 func newSessionEvictCommand(wait *time.Duration) *cobra.Command {
@@ -83,10 +94,18 @@ revoke its certificate.`,
 			return err
 		}
 		if i := slices.IndexFunc(list, func(s admin.Session) bool { return s.ID == id }); i >= 0 {
-			o.printf("evicting session %d %q: its lease expires in %v\n", id, list[i].Name, list[i].LeaseLeft.Round(time.Second))
+			o.printf("evicting session %d %q: %s\n", id, list[i].Name, evictionWait(list[i]))
 		}
 		err = o.client.EvictSession(ctx, id)
 		return o.printSuccess(err,
 			"session %d is evicted and its locks are free; it has lost its file locks and any unflushed changes\n", id)
 	})
+}
+
+// evictionWait says what the eviction of s waits for.
+func evictionWait(s admin.Session) string {
+	if s.State == lockstate.Absent {
+		return "it is " + lockstate.StateText(s.Client)
+	}
+	return fmt.Sprintf("its lease expires in %v", s.LeaseLeft.Round(time.Second))
 }

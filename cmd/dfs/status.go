@@ -36,7 +36,8 @@ func newStatusCommand() *cobra.Command {
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is
 running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup,
-a disk that is left to encrypt. dfs notify sends the verdict and the warnings to you.
+a disk that is left to encrypt, rescued files. dfs notify sends the verdict and the warnings to you.
+An absent mount, such as a sleeping laptop, is listed but is no warning.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -131,6 +132,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	}
 	o.printSnapshotStatus(s.Snapshots)
 	o.printJobStatus(s)
+	o.printAbsent(s.Absent)
 	for _, name := range s.CannotAnnounce {
 		o.printf("%s\n", cannotAnnounceLine(name))
 	}

@@ -40,9 +40,17 @@ type Client struct {
 // String returns one line of printable text.
 func (c Client) String() string {
 	if c.State == Active || c.State == Absent {
-		return fmt.Sprintf("session %d %q (%s)", c.ID, c.Name, c.State)
+		return fmt.Sprintf("session %d %q (%s)", c.ID, c.Name, StateText(c))
 	}
 	return fmt.Sprintf("session %d %q (%s, lease expires in %v)", c.ID, c.Name, c.State, c.LeaseLeft.Round(time.Second))
+}
+
+// StateText returns a session's state, with the length of an absence.
+func StateText(c Client) string {
+	if c.State == Absent {
+		return fmt.Sprintf("absent for %v", c.AbsentFor.Round(time.Second))
+	}
+	return string(c.State)
 }
 
 // Session is a file server's session: that of a mount, or of a node's service for thin clients.

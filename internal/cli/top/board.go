@@ -111,7 +111,8 @@ func (b *board) add(s sample) {
 func counts(s admin.Session) bool { return s.Usage != nil && s.Usage.Counters != nil }
 
 func loadSince(earlier mount, now admin.Session) *load {
-	if !counts(now) || !counts(earlier.Session) || now.UsageAge > staleAfter {
+	isStale := now.UsageAge > staleAfter || now.State == lockstate.Absent
+	if !counts(now) || !counts(earlier.Session) || isStale {
 		return nil
 	}
 	from, to := earlier.Usage.Counters, now.Usage.Counters
@@ -136,4 +137,14 @@ func (b *board) total() (sum load, known int) {
 		}
 	}
 	return sum, known
+}
+
+// present counts the mounts that are not absent. Only they can have a load.
+func (b *board) present() (n int) {
+	for _, m := range b.mounts {
+		if m.State != lockstate.Absent {
+			n++
+		}
+	}
+	return n
 }

@@ -35,9 +35,12 @@ var orders = []order{
 }
 
 // sorted puts the sessions that are in trouble first, since they may be the reason why the others are slow.
+// Absent sessions delay nobody, and come last.
 func (b *board) sorted(o order) []mount {
 	rank := func(m mount) (int, float64) {
 		switch {
+		case m.State == lockstate.Absent:
+			return -1, 0
 		case m.State != lockstate.Active:
 			return 2, 0
 		case m.load == nil:
@@ -116,6 +119,9 @@ func figures(l *load, dirty string) string {
 
 func (b *board) row(m mount, nameWidth int) string {
 	name, dirty := fit(m.name(), nameWidth), "?"
+	if m.State == lockstate.Absent && b.err == nil {
+		return name + oneLineCell(lockstate.StateText(m.Client))
+	}
 	if m.State != lockstate.Active && b.err == nil {
 		return name + oneLineCell(fmt.Sprintf("%s, lease expires in %v", m.State, m.LeaseLeft.Round(time.Second)))
 	}
@@ -130,10 +136,11 @@ func oneLineCell(text string) string { return fmt.Sprintf("%*s", figuresWidth, o
 func (b *board) totalRow(nameWidth int) string {
 	sum, known := b.total()
 	name, l := "total", &sum
-	if known < len(b.mounts) {
-		name = fmt.Sprintf("total of %d in %d", known, len(b.mounts))
+	present := b.present()
+	if known < present {
+		name = fmt.Sprintf("total of %d in %d", known, present)
 	}
-	if b.err != nil || known == 0 && len(b.mounts) > 0 {
+	if b.err != nil || known == 0 && present > 0 {
 		name, l = "total", nil
 	}
 	return strings.TrimRight(fit(name, nameWidth)+figures(l, ""), " ")

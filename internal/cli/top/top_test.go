@@ -68,3 +68,15 @@ func TestScreenFitsAndNamesStayText(t *testing.T) {
 		}
 	}
 }
+
+func TestAbsentMountsComeLastAndLeaveTheTotalWhole(t *testing.T) {
+	var b board
+	b.add(sample{sessions: []admin.Session{session(1, "/laptop", 10), session(2, "/desk", 10)}})
+	laptop := session(1, "/laptop", 13)
+	laptop.State, laptop.AbsentFor = lockstate.Absent, 200*time.Second
+	b.add(sample{sessions: []admin.Session{laptop, session(2, "/desk", 13)}})
+	const want = `h:/desk .*\nh:/laptop +absent for 3m20s\ntotal +0 B +1.0 KiB +5 `
+	if !regexp.MustCompile(want).MatchString(b.plain()) {
+		t.Errorf("no %s in\n%s", want, b.plain())
+	}
+}
