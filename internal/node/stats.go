@@ -46,5 +46,6 @@ func (n *Node) Stats() metrics.Node {
 		s.Jobs = n.group.jobs.Known()
 	}
 	s.Quotas, _ = n.group.quotas.Reports()
+	s.Sessions, _ = n.group.locks.Inspector().Sessions(0)
 	return s
 }

@@ -40,6 +40,7 @@ func TestInBrowser(t *testing.T) {
 	t.Run("dev cluster", func(t *testing.T) { testDevCluster(b.For(t)) })
 	t.Run("pool", func(t *testing.T) { testPool(b.For(t)) })
 	t.Run("locked cluster", func(t *testing.T) { testLockedCluster(b.For(t)) })
+	t.Run("absent mounts", func(t *testing.T) { testAbsentMounts(b.For(t)) })
 	t.Run("hostile text", func(t *testing.T) { testHostileText(b.For(t)) })
 }
 

@@ -44,9 +44,9 @@ export type SnapshotSummary = {
   schedule: Record<string, number>; held_bytes: number; pool_held_bytes: number; waits_until?: string; error?: string;
 };
 
-export type Client = { id: number; name: string; state: string; lease_left_ns: number };
+export type Client = { id: number; name: string; state: string; lease_left_ns: number; absent_ns?: number };
 export type Session = Client & { host: string; mount_point: string; version: string; dirty_bytes: number | null };
-export type Sessions = { total: number; rows: Session[] };
+export type Sessions = { total: number; absent: number; rows: Session[] };
 export type Party = Client & { waiting_ns: number };
 export type Lock = {
   kind: string; inode?: number; path?: string;

@@ -172,8 +172,9 @@ func (v viewer) status(s *admin.Status) statusView {
 }
 
 type sessionsView struct {
-	Total int          `json:"total"`
-	Rows  []sessionRow `json:"rows"`
+	Total  int          `json:"total"`
+	Absent int          `json:"absent"` // of Total
+	Rows   []sessionRow `json:"rows"`
 }
 
 type sessionRow struct {
@@ -185,22 +186,25 @@ type sessionRow struct {
 	DirtyBytes *uint64 `json:"dirty_bytes"` // nil if the session does not report them
 }
 
-// sessionsOf puts the sessions in trouble first, so that the limit does not hide them.
+// sessionsOf puts the sessions in trouble first, so that the limit does not hide them. Absent ones come last.
 func sessionsOf(sessions []admin.Session) sessionsView {
-	var troubled, active []sessionRow
+	var troubled, active, absent []sessionRow
 	for _, s := range sessions {
 		row := sessionRow{Client: s.Client, Host: s.Host, MountPoint: s.MountPoint, Version: s.Version, Locks: s.Locks}
 		if s.Usage != nil {
 			row.DirtyBytes = &s.Usage.DirtyBytes
 		}
-		if s.State == lockstate.Active {
+		switch s.State {
+		case lockstate.Active:
 			active = append(active, row)
-		} else {
+		case lockstate.Absent:
+			absent = append(absent, row)
+		default:
 			troubled = append(troubled, row)
 		}
 	}
-	rows := append(troubled, active...)
-	return sessionsView{Total: len(rows), Rows: rows[:min(len(rows), sessionRowsMax)]}
+	rows := slices.Concat(troubled, active, absent)
+	return sessionsView{Total: len(rows), Absent: len(absent), Rows: rows[:min(len(rows), sessionRowsMax)]}
 }
 
 // snapshots lists the newest first. Only admins may list the names.

@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
@@ -48,6 +49,7 @@ func everything() string {
 	node.Snapshots.HeldBlocks, node.Snapshots.PoolHeldBlocks = 1, 2
 	node.Quotas = []quota.Report{{}}
 	node.Jobs = []backupjob.Job{{}}
+	node.Sessions = []lockstate.Session{{}}
 	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
 		get(routesOf(func() LockedNode { return LockedNode{} }), "/metrics").Body.String() +

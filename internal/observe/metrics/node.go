@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
@@ -21,6 +22,7 @@ type Node struct {
 	Quotas     []quota.Report               // nil unless the node leads
 	Pool       *report.Pool                 // nil unless the node leads
 	Jobs       []backupjob.Job              // nil unless the node leads
+	Sessions   []lockstate.Session          // nil unless the node leads
 }
 
 // leaderSilenceMax is how long a ready follower may go without a message from its leader. A removed node keeps the
@@ -65,7 +67,7 @@ func (n Node) export(out sink) {
 	out.gauge("raft_log_bytes", "Size of the node's log.", float64(s.LogBytes))
 	out.gauge("store_capacity_bytes", "Capacity of the store; 0 until it is measured.", float64(s.Space.CapacityBlocks)*wal.BlockSize)
 	out.gauge("store_used_bytes", "Used space of the store.", float64(s.Space.UsedBlocks)*wal.BlockSize)
-	out.gauge("sessions", "Live sessions of file servers.", float64(s.Writers))
+	out.gauge("sessions", "Sessions of file servers, absent ones included.", float64(s.Writers))
 	out.certificate(s.CertificateExpires)
 	for op, h := range n.Operations {
 		if h.Count() > 0 { // so that a node without thin clients has few series
@@ -78,6 +80,7 @@ func (n Node) export(out sink) {
 	exportPool(out, n.Pool)
 	exportJobs(out, n.Jobs)
 	exportQuotas(out, n.Quotas)
+	exportAbsence(out, n.Sessions)
 }
 
 func (s sink) certificate(expires time.Time) {

@@ -165,10 +165,15 @@ function table(headings, rows) {
 }
 
 const empty = (/** @type {string} */ text) => el("p.muted", text);
-const sessionBadge = (/** @type {api.Client} */ s) => badge(s.state === "active" ? "good" : "warn", s.state);
+
+/** @param {api.Client} s */
+function sessionBadge(s) {
+  if (s.state === "absent") return badge("asleep", `absent for ${seconds((s.absent_ns ?? 0) / 1e6)}`);
+  return badge(s.state === "active" ? "good" : "warn", s.state);
+}
 
 /** @param {api.Sessions} sessions */
-function drawSessions({ total, rows }) {
+function drawSessions({ total, absent, rows }) {
   if (!total) return empty("Nothing is mounted.");
   const about = (/** @type {api.Session} */ s) =>
     [s.host, `session ${s.id}`, s.version !== "unknown" && s.version].filter(Boolean).join(" · ");
@@ -177,7 +182,9 @@ function drawSessions({ total, rows }) {
     sessionBadge(s), s.lease_left_ns > 0 ? seconds(s.lease_left_ns / 1e6) : "expired",
     s.dirty_bytes === null ? "unknown" : bytes(s.dirty_bytes)];
   return [folded("sessions", rows, (shown) => table(["Mount", "State", ">Lease", ">Dirty"], shown.map(row))),
-    total > rowsFolded && empty(count(total, "session") + (total > rows.length ? "; dfs session ls lists them all." : "."))];
+    total > rowsFolded && empty(count(total, "session") + (total > rows.length ? "; dfs session ls lists them all." : ".")),
+    absent > 0 && empty(`${count(absent, "mount is", "mounts are")} absent, which is no fault: a laptop may sleep. ` +
+      "If one has crashed, dfs session evict ends its session.")];
 }
 
 /** @param {api.Locks} report */
