@@ -15,7 +15,8 @@ import (
 type sleepingLaptop struct{ hostile }
 
 func (sleepingLaptop) Status(context.Context) (*admin.Status, error) {
-	return &admin.Status{Verdict: admin.Healthy, Cause: "all 3 nodes are up"}, nil
+	return &admin.Status{Verdict: admin.Healthy, Cause: "the only node is up",
+		Nodes: []admin.Node{{ID: "a", Role: "leader", State: admin.StateUp}}}, nil
 }
 
 func (sleepingLaptop) Sessions(context.Context) ([]admin.Session, error) {
