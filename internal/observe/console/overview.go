@@ -191,7 +191,7 @@ func sessionsOf(sessions []admin.Session) sessionsView {
 	var troubled, active, absent []sessionRow
 	for _, s := range sessions {
 		row := sessionRow{Client: s.Client, Host: s.Host, MountPoint: s.MountPoint, Version: s.Version, Locks: s.Locks}
-		if s.Usage != nil {
+		if s.Usage != nil && s.State != lockstate.Absent { // an absent mount has accepted changes since its last report
 			row.DirtyBytes = &s.Usage.DirtyBytes
 		}
 		switch s.State {
