@@ -124,13 +124,14 @@ type SessionClerk struct {
 	files  clerkFiles
 	sync   clerkSync
 	report clerkReport
+	away   clerkAway
 }
 
 // leaseState is what the clerk knows of its lease besides its end.
 type leaseState struct {
 	seq     uint64                   // of the last keep-alive
 	sent    map[uint64]time.Duration // when those not answered yet were sent
-	changed chan struct{}            // closed and made anew when the lease is renewed or the session ends
+	changed chan struct{}            // closed and made anew when the lease is renewed, a silence ends or the session ends
 	expired bool                     // LeaseExpired was called since the last renewal
 }
 
@@ -220,8 +221,7 @@ func (c *SessionClerk) finishLocked(cause error) bool {
 	c.ended = cause
 	c.leaseEnd.Store(0)
 	close(c.done)
-	close(c.lease.changed)
-	c.lease.changed = make(chan struct{})
+	c.signalLeaseLocked()
 	for _, l := range c.table.locks {
 		for _, w := range l.waiters {
 			w.finish(cause)
@@ -232,17 +232,25 @@ func (c *SessionClerk) finishLocked(cause error) bool {
 	return true
 }
 
+func (c *SessionClerk) signalLeaseLocked() {
+	close(c.lease.changed)
+	c.lease.changed = make(chan struct{})
+}
+
 // end is the end of the session by the server: final.
 func (c *SessionClerk) end(cause error) {
 	cause = errors.New(errors.KindSessionEnded, "session %d has ended: %w", c.Session().Writer, cause)
 	c.mu.Lock()
 	first := c.finishLocked(cause)
 	tell := first && !c.closing
-	h := c.holder
+	h, level := c.holder, slog.LevelError
+	if c.away.hasLapsed {
+		level = slog.LevelInfo
+	}
 	c.mu.Unlock()
 	c.stop()
 	if tell {
-		c.o.Logger.Error("the leader has ended this session", "cause", cause)
+		c.o.Logger.Log(c.ctx, level, "the leader has ended this session", "cause", cause)
 		h.SessionEnded(cause)
 	}
 }
@@ -272,6 +280,11 @@ func (c *SessionClerk) LeaseLeft() time.Duration {
 
 // WaitLease waits for a live lease.
 func (c *SessionClerk) WaitLease(ctx context.Context) error {
+	return c.awaitLeader(ctx, "a lease renewal", func() bool { return c.LeaseLeft() > 0 })
+}
+
+// awaitLeader waits for a condition that only a message of the leader makes true.
+func (c *SessionClerk) awaitLeader(ctx context.Context, what string, holds func() bool) error {
 	for {
 		c.mu.Lock()
 		changed, ended := c.lease.changed, c.ended
@@ -279,14 +292,14 @@ func (c *SessionClerk) WaitLease(ctx context.Context) error {
 		if ended != nil {
 			return ended
 		}
-		if c.LeaseLeft() > 0 {
+		if holds() {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			c.mu.Lock()
-			err := c.unreachedLocked(ctx, "a lease renewal")
+			err := c.unreachedLocked(ctx, what)
 			c.mu.Unlock()
 			return err
 		}
@@ -301,7 +314,7 @@ func margin(ttl time.Duration) time.Duration { return ttl / 10 }
 // reports whether the lease had run out unnoticed.
 func (c *SessionClerk) renewedLocked(seq uint64) (unnoticed bool) {
 	sent, ok := c.lease.sent[seq]
-	if !ok || c.ended != nil || c.closing && c.leaseEnd.Load() == 0 {
+	if !ok || c.ended != nil || c.away.hasLapsed || c.closing && c.leaseEnd.Load() == 0 {
 		return false
 	}
 	for s := range c.lease.sent {
@@ -313,8 +326,7 @@ func (c *SessionClerk) renewedLocked(seq uint64) (unnoticed bool) {
 	unnoticed = old != 0 && time.Duration(old) <= c.o.Clock() && !c.lease.expired
 	c.leaseEnd.Store(max(old, int64(sent+c.ttl-margin(c.ttl))))
 	c.lease.expired = false
-	close(c.lease.changed)
-	c.lease.changed = make(chan struct{})
+	c.signalLeaseLocked()
 	return unnoticed
 }
 

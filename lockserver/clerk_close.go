@@ -103,7 +103,7 @@ func (c *SessionClerk) sayEnd(ctx context.Context, clean bool) error {
 	for {
 		var told *connection
 		err := c.waitFor(ctx, func() bool {
-			if c.conn != nil && c.conn.attached {
+			if c.conn != nil && (c.conn.attached || c.away.hasLapsed) {
 				told = c.conn
 				c.out.End = &End{Clean: clean}
 				chans.Wake(c.wake)

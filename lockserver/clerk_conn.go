@@ -99,8 +99,10 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 		return false, err
 	}
 	defer c.detach(k)
-	if err = c.claim(k); err != nil {
-		return false, err
+	if !c.hasLapsed() { // a lapsed session only ends
+		if err = c.claim(k); err != nil {
+			return false, err
+		}
 	}
 	impatient.Stop()
 	sent := make(chan error, 1)
@@ -130,7 +132,8 @@ func (c *SessionClerk) attach(k *connection) error {
 	h := newHello(c.Session())
 	h.Name, h.TTL = c.o.Name, c.o.TTL
 	c.outbox.Obey(0) // until this leader demands notices; it publishes a gap for the time between
-	if err := k.stream.Send(&ClientMsg{Hello: h, announcement: feed.Announcement{Supported: true}}); err != nil {
+	first := &ClientMsg{Hello: h, announcement: feed.Announcement{Supported: true}, away: c.helloPart()}
+	if err := k.stream.Send(first); err != nil {
 		return err
 	}
 	m, err := k.stream.Recv()
@@ -150,6 +153,7 @@ func (c *SessionClerk) attach(k *connection) error {
 	c.conn, k.prefetch.offered = k, w.Prefetch
 	c.out = ClientMsg{}
 	clear(c.lease.sent)
+	c.welcomedLocked(m.away)
 	onEpoch := c.onEpoch
 	c.mu.Unlock()
 	k.hear()
@@ -338,6 +342,9 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 		return
 	}
 	c.obeyLocked(m)
+	if k.attached {
+		c.heardLocked()
+	}
 	unnoticed := m.Renewed != 0 && c.renewedLocked(m.Renewed)
 	if m.Renewed != 0 {
 		k.renewed.Store(k.heard.Load())
@@ -350,6 +357,9 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	}
 	for _, r := range m.Revokes {
 		c.revokeLocked(r)
+	}
+	for _, id := range m.away.Declined {
+		c.declinedLocked(LockID(id))
 	}
 	k.prefetch.finish(m.Prefetched)
 	for _, f := range m.Files {
@@ -465,6 +475,7 @@ func sendClientPieces(stream ClientStream, m *ClientMsg) error {
 		piece.Releases, m.Releases = split(m.Releases)
 		if len(m.Releases) == 0 {
 			piece.Acquires, m.Acquires = split(m.Acquires)
+			piece.away.Optional, m.away.Optional = split(m.away.Optional)
 			piece.Files, m.Files = split(m.Files)
 			piece.Reads, m.Reads = split(m.Reads)
 		}

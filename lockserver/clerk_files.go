@@ -18,6 +18,8 @@ type clerkFiles struct {
 	uses  map[LockID]*fileUse   // at most delegationsMax
 
 	limits *fileLimits
+
+	heldAtEnd map[LockID][]fileHold // see awayClerk.AsPredecessor
 }
 
 type fileCall struct {
@@ -51,6 +53,7 @@ func (f *clerkFiles) fail(cause error) {
 		call.err = cause
 		close(call.done)
 	}
+	f.heldAtEnd = f.held
 	f.init()
 }
 
@@ -251,7 +254,11 @@ func (c *SessionClerk) TestFileLock(ctx context.Context, id LockID, l FileLock) 
 func (c *SessionClerk) HoldsFileLock(id LockID, owner uint64, flock bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.files.held[id], func(h fileHold) bool { return h.owner == owner && h.Flock == flock })
+	held := c.files.held[id]
+	if c.ended != nil && c.away.isAllowed { // the successor may reclaim them
+		held = c.files.heldAtEnd[id]
+	}
+	return slices.ContainsFunc(held, func(h fileHold) bool { return h.owner == owner && h.Flock == flock })
 }
 
 // ReleaseFileLocks lets go what owner has on the inode. It waits a short time
@@ -286,6 +293,12 @@ func (c *SessionClerk) fileCall(ctx context.Context, r FileRequest) (FileReply, 
 		c.mu.Unlock()
 		return reply, nil
 	}
+	call := c.callFileLocked(r)
+	c.mu.Unlock()
+	return c.awaitFile(ctx, call)
+}
+
+func (c *SessionClerk) callFileLocked(r FileRequest) *fileCall {
 	c.files.ref++
 	r.Ref = c.files.ref
 	call := &fileCall{req: r, done: make(chan struct{})}
@@ -293,7 +306,10 @@ func (c *SessionClerk) fileCall(ctx context.Context, r FileRequest) (FileReply, 
 	c.files.note(call)
 	c.report.noteRequest(r.ID)
 	c.sendFileLocked(r)
-	c.mu.Unlock()
+	return call
+}
+
+func (c *SessionClerk) awaitFile(ctx context.Context, call *fileCall) (FileReply, error) {
 	select {
 	case <-call.done:
 		return call.answer()

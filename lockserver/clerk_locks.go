@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
@@ -54,9 +55,10 @@ type clerkLock struct {
 // lockWaiter is one Acquire that waits for one lock; it is pinned for it by
 // whoever wakes it.
 type lockWaiter struct {
-	mode Mode
-	err  error
-	done chan struct{}
+	mode     Mode
+	optional bool
+	err      error
+	done     chan struct{}
 }
 
 func (w *lockWaiter) finish(err error) {
@@ -158,7 +160,7 @@ func (c *SessionClerk) Acquire(ctx context.Context, reqs ...Request) error {
 	if c.pinAllLocked(list) {
 		return nil
 	}
-	c.prefetchLocked(list)
+	c.prefetchLocked(list, away.IsOptional(ctx))
 	for i, r := range list {
 		if err := c.pinLocked(ctx, r); err != nil {
 			for _, done := range list[:i] {
@@ -218,22 +220,25 @@ func (c *SessionClerk) pinAllLocked(list []Request) bool {
 // prefetchLocked asks for everything that is missing in one message. What
 // comes is pinned in order only; until then it may be revoked again, so
 // asking ahead can make no circle.
-func (c *SessionClerk) prefetchLocked(list []Request) {
+func (c *SessionClerk) prefetchLocked(list []Request, optional bool) {
 	for _, r := range list {
 		if l := c.entryLocked(r.ID); l.mode < r.Mode && l.revoke == revokeNone {
-			c.askLocked(l, r.Mode)
+			c.askLocked(l, r.Mode, optional)
 		}
 		c.tidyLocked(c.table.locks[r.ID])
 	}
 }
 
 // askLocked asks the server for l unless that has been done.
-func (c *SessionClerk) askLocked(l *clerkLock, mode Mode) {
+func (c *SessionClerk) askLocked(l *clerkLock, mode Mode, optional bool) {
 	if c.conn == nil || !c.conn.attached || l.asked >= mode || l.mode >= mode {
 		return
 	}
 	l.asked = mode
 	c.report.noteRequest(l.id)
+	if optional {
+		c.out.away.SetOptional(len(c.out.Acquires))
+	}
 	c.out.Acquires = append(c.out.Acquires, Request{l.id, mode})
 	c.readAlongLocked(l)
 	chans.Wake(c.wake)
@@ -249,10 +254,10 @@ func (c *SessionClerk) pinLocked(ctx context.Context, r Request) error {
 		l.pin()
 		return nil
 	}
-	w := &lockWaiter{mode: r.Mode, done: make(chan struct{})}
+	w := &lockWaiter{mode: r.Mode, optional: away.IsOptional(ctx), done: make(chan struct{})}
 	l.waiters = append(l.waiters, w)
 	if l.revoke == revokeNone {
-		c.askLocked(l, r.Mode)
+		c.askLocked(l, r.Mode, w.optional)
 	}
 	begun := c.o.Clock()
 	c.report.beginWait(r.ID)
@@ -304,7 +309,7 @@ func (c *SessionClerk) leaveLocked(l *clerkLock, w *lockWaiter, err error) error
 // serveLocked pins whoever waits for l and can be pinned now, in order, and
 // asks the server for the rest.
 func (c *SessionClerk) serveLocked(l *clerkLock) {
-	most := None
+	most, optional := None, true
 	kept := l.waiters[:0]
 	for _, w := range l.waiters {
 		if l.pinnable(w.mode) {
@@ -314,11 +319,12 @@ func (c *SessionClerk) serveLocked(l *clerkLock) {
 		}
 		kept = append(kept, w)
 		most = max(most, w.mode)
+		optional = optional && w.optional
 	}
 	clear(l.waiters[len(kept):])
 	l.waiters = kept
 	if most > l.mode && l.revoke == revokeNone {
-		c.askLocked(l, most)
+		c.askLocked(l, most, optional)
 	}
 }
 

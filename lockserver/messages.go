@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
@@ -108,7 +109,11 @@ type ClientMsg struct {
 	Prefetches []Prefetch // only to a leader whose Welcome offers them
 
 	announcement feed.Announcement
+	away         away.ClientPart
 }
+
+// For dfs's own packages: Away returns what m says about absence, to be read or set.
+func (m *ClientMsg) Away() *away.ClientPart { return &m.away }
 
 // For dfs's own packages: Announcement returns what m says about the feed.
 func (m *ClientMsg) Announcement() feed.Announcement { return m.announcement }
@@ -180,7 +185,11 @@ type ServerMsg struct {
 	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none
 
 	demand feed.Demand
+	away   away.ServerPart
 }
+
+// For dfs's own packages: Away returns what m says about absence, to be read or set.
+func (m *ServerMsg) Away() *away.ServerPart { return &m.away }
 
 // For dfs's own packages: Demand returns the leader's demand for notices, or 0 if m has none.
 func (m *ServerMsg) Demand() feed.Demand { return m.demand }

@@ -75,7 +75,7 @@ func (t *Table) prefetch(now time.Time, id blockstore.WriterID, stream uint64, p
 	if s == nil || !s.ready || t.awaited > 0 {
 		return
 	}
-	w := waiter{s, p.Mode, now}
+	w := waiter{s: s, mode: p.Mode, since: now}
 	for _, id := range p.IDs {
 		if len(s.locks) >= t.o.SessionLocksMax || len(t.locks)-t.idle.Len() >= t.o.LocksMax {
 			return

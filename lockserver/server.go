@@ -169,6 +169,7 @@ func (s *Server) rule(ctx context.Context, epoch blockstore.Epoch) {
 	current := r.refresh(time.Now(), true)
 	if current {
 		s.reign = r
+		r.fenceMarked()
 	}
 	awaited := r.table.Awaited()
 	s.mu.Unlock()
@@ -180,8 +181,9 @@ func (s *Server) rule(ctx context.Context, epoch blockstore.Epoch) {
 	var wg sync.WaitGroup
 	wg.Go(r.prover)
 	wg.Go(r.timer)
+	wg.Go(r.sweepMarks)
 	wg.Wait()
-	r.fences.Wait()
+	r.proposals.Wait()
 }
 
 func (s *Server) begin(ctx context.Context, epoch blockstore.Epoch) (index uint64, ok bool) {

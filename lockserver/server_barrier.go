@@ -11,11 +11,11 @@ import (
 )
 
 // Barrier returns once the log holds every operation that had returned in any session before the call, except those
-// of fenced sessions. No session stops writing meanwhile.
+// of fenced or absent sessions. No session stops writing meanwhile.
 //
 //  1. The leader sends a numbered Sync to each session, and again to a session that reconnects.
 //  2. The session flushes what it has, and replies Synced with that number.
-//  3. The leader waits until each session has replied or has ended in the log. A dead mount takes one lease.
+//  3. The leader waits until each session has replied, is absent or has ended in the log. A dead mount takes one lease.
 //  4. The leader proves that it still leads, so no other leader has admitted a session that it missed.
 //
 // Every session must support blockstore.FeatureSnapshots. If ctx ends first, the error names a session that has not
@@ -45,7 +45,7 @@ type barrier struct {
 }
 
 // passed reports whether the barrier need not wait for s any more. The caller holds Server.mu.
-func (b *barrier) passed(s *session) bool { return s.over || s.synced >= b.number }
+func (b *barrier) passed(s *session) bool { return s.over || s.isAbsent() || s.synced >= b.number }
 
 // await waits until every session of the barrier is done. It calls done under Server.mu.
 func (s *Server) await(ctx context.Context, b *barrier, done func(*session) bool) error {

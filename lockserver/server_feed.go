@@ -96,7 +96,7 @@ func (r *reign) updateDemand() {
 
 func (r *reign) allObey() bool {
 	for _, s := range r.table.sessions {
-		if !s.over && !s.feed.isTooOld && s.feed.obeyed != r.feed.demand {
+		if !s.over && !s.isAbsent() && !s.feed.isTooOld && s.feed.obeyed != r.feed.demand {
 			return false
 		}
 	}

@@ -64,6 +64,7 @@ func (s *session) owesRecall() bool { return s.synced < s.recallWanted }
 
 // RecallGrants asks sessions to end their grants of pool slots, and does not wait. A session that has not answered
 // within RevokeTimeout is fenced, which ends its grants too. Repeating an open recall does not extend that time.
+// For an absent session, the time begins at its return.
 func (s *Server) RecallGrants(writers []blockstore.WriterID) error {
 	_, err := s.beginBarrier(func(session *session, number uint64) bool {
 		if session.owesGrants() || !slices.Contains(writers, session.id) {
@@ -78,7 +79,7 @@ func (s *Server) RecallGrants(writers []blockstore.WriterID) error {
 func (s *session) owesGrants() bool { return s.synced < s.grantsWanted }
 
 func (t *Table) enforceGrantRecall(now time.Time, s *session) {
-	if limit := t.o.RevokeTimeout; s.owesGrants() && !s.over && now.Sub(s.grantsRecalled) >= limit {
+	if limit := t.o.RevokeTimeout; s.owesGrants() && !s.over && !s.isAbsent() && now.Sub(s.grantsRecalled) >= limit {
 		t.doom(s, fmt.Sprintf("session %d %q did not return its pool slots within %v", s.id, s.label.name, limit))
 	}
 }

@@ -29,7 +29,7 @@ type reign struct {
 	pending    map[*serverStream]keepAlive // the newest of each stream: its answer serves the older ones
 	wakeProver chan struct{}
 	wakeTimer  chan struct{}
-	fences     sync.WaitGroup
+	proposals  sync.WaitGroup // of fences and marks
 
 	lastBarrier uint64
 	feed        reignFeed
@@ -78,7 +78,11 @@ func (r *reign) flush() {
 	for _, o := range r.table.Drain() {
 		if o.Fence {
 			name := r.table.name(o.Session)
-			r.fences.Go(func() { r.fence(o.Session, name) })
+			r.proposals.Go(func() { r.fence(o.Session, name) })
+			continue
+		}
+		if o.change != 0 {
+			r.absenceChanged(o)
 			continue
 		}
 		st := r.streams[o.Session]
@@ -93,6 +97,8 @@ func (r *reign) flush() {
 			st.out.Revokes = append(st.out.Revokes, *o.Revoke)
 		case o.File != nil:
 			st.out.Files = append(st.out.Files, *o.File)
+		case o.declined != nil:
+			st.out.away.Declined = append(st.out.away.Declined, uint64(*o.declined))
 		case o.Close != nil:
 			r.log.Log(r.ctx, o.closeLevel(), "ending a session", "session", o.Session, "cause", o.Close)
 			st.close(o.Close)
@@ -116,16 +122,9 @@ func (o *Output) closeLevel() slog.Level {
 // fence proposes the end of a session until the outcome is known.
 func (r *reign) fence(id blockstore.WriterID, name string) {
 	r.log.Warn("a session's lease has expired; fencing the session", "session", id, "name", name)
-	for {
-		res, err := r.s.p.Propose(r.ctx, blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: id})
-		if err == nil {
-			r.do(func(now time.Time) { r.ended(now, id, res.Index, false) })
-			r.log.Warn("fenced a session and released its locks", "session", id, "name", name, "index", res.Index)
-			return
-		}
-		if retry.Sleep(r.ctx, 50*time.Millisecond) != nil {
-			return
-		}
+	if res, isKnown := r.proposeUntilKnown(blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: id}); isKnown {
+		r.do(func(now time.Time) { r.ended(now, id, res.Index, false) })
+		r.log.Warn("fenced a session and released its locks", "session", id, "name", name, "index", res.Index)
 	}
 }
 
@@ -169,7 +168,7 @@ func (r *reign) timer() {
 		if ticked.Sub(refreshed) >= time.Second {
 			refreshed = ticked
 			r.refresh(ticked, false)
-			if len(r.table.sessions) > 0 {
+			if r.table.hasPresent() {
 				chans.Wake(r.wakeProver) // see unproven
 			}
 		}
@@ -245,7 +244,7 @@ func (r *reign) hasUrgent() bool {
 // unproven reports whether a proof is due that no keep-alive waits for, the last one having begun at last: clients that wait to attach send
 // none, and the table has to know whether the log moves. The caller holds mu.
 func (r *reign) unproven(last time.Time) bool {
-	return len(r.table.sessions) > 0 && (!r.table.proving.IsZero() || time.Since(last) >= 2*time.Second)
+	return r.table.hasPresent() && (!r.table.proving.IsZero() || time.Since(last) >= 2*time.Second)
 }
 
 // retry puts keep-alives back: a later proof serves them as well.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 )
@@ -52,7 +53,7 @@ func (st *serverStream) close(err error) {
 
 // queued wakes the sender, and ends a stream whose client does not read.
 func (st *serverStream) queued() {
-	if n := len(st.out.Grants) + len(st.out.Revokes) + len(st.out.Files); n > st.r.s.o.QueueMax {
+	if n := len(st.out.Grants) + len(st.out.Revokes) + len(st.out.Files) + len(st.out.away.Declined); n > st.r.s.o.QueueMax {
 		st.close(errors.New(errors.KindUnavailable, "session %d has %d unread messages: closing its connection", st.writer, n))
 	}
 	chans.Wake(st.wake)
@@ -162,6 +163,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 		return nil, nil, err
 	}
 	r.table.announced(writer, first)
+	r.table.noteHello(writer, h.Token, first.away)
 	if old := r.streams[writer]; old != nil {
 		old.close(errors.New(errors.KindUnavailable, "session %d has reconnected", writer))
 	}
@@ -170,7 +172,8 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	st.out.Epoch = r.epoch
 	r.streams[writer] = st
 	r.flush()
-	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl, Prefetch: true}}, nil
+	part := away.ServerPart{KnowsAbsence: true, Lapsed: r.table.sessions[writer].absence.lapse == lapsed}
+	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl, Prefetch: true}, away: part}, nil
 }
 
 // hello waits for a stream's first message, not for ever.
@@ -285,7 +288,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	}
 	st.wants(m.Reads)
 	r.table.Release(now, st.writer, st.number, m.Releases)
-	r.table.Acquire(now, st.writer, st.number, m.Acquires)
+	r.table.acquire(now, st.writer, st.number, m.Acquires, m.away)
 	r.table.Files(st.writer, st.number, m.Files)
 	for _, p := range m.Prefetches {
 		r.table.prefetch(now, st.writer, st.number, p, LockID(r.nextInode))
@@ -332,7 +335,10 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 
 // endSession closes the writer; the session answers nothing any more by its own word.
 func (s *Server) endSession(ctx context.Context, st *serverStream, e *End) error {
-	st.r.do(func(time.Time) { st.noteEnd() })
+	st.r.do(func(time.Time) {
+		st.noteEnd()
+		st.r.table.noteEnd(st.writer, st.number)
+	})
 	cmd := blockstore.Command{Kind: blockstore.CmdCloseWriter, Writer: st.writer, Token: st.token}
 	if e.Clean {
 		cmd.Count = 1
@@ -377,14 +383,15 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		piece.Grants, m.Grants = split(m.Grants)
 		more := len(m.Grants) > 0
 		if more {
-			piece.Revokes, piece.Files, piece.Prefetched = nil, nil, 0
+			piece.Revokes, piece.Files, piece.Prefetched, piece.away.Declined = nil, nil, 0, nil
 		} else {
 			piece.Revokes, m.Revokes = split(m.Revokes)
 			piece.Files, m.Files = split(m.Files)
-			more = len(m.Revokes)+len(m.Files) > 0
+			piece.away.Declined, m.away.Declined = split(m.away.Declined)
+			more = len(m.Revokes)+len(m.Files)+len(m.away.Declined) > 0
 		}
 		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || piece.demand != 0
-		if piece.Claimed != nil || hasNumber || len(piece.Grants)+len(piece.Revokes)+len(piece.Files) > 0 {
+		if piece.Claimed != nil || hasNumber || len(piece.Grants)+len(piece.Revokes)+len(piece.Files)+len(piece.away.Declined) > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}

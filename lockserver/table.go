@@ -52,6 +52,9 @@ type Output struct {
 	Close   error // the stream ends with it
 	Quiet   bool  // with Close: the session itself asked for its end
 	Fence   bool
+
+	declined *LockID // an optional request for it
+	change   absenceChange
 }
 
 // Table is the lock table of one reign: pure, driven by one caller at a time,
@@ -63,6 +66,7 @@ type Output struct {
 //   - nothing is granted before every expected session is ready or ended;
 //   - a session's locks go to nobody else until its fence (or close) has been applied
 //     and its lease, counted from the last keep-alive that may have been answered, is over;
+//     for the shared locks of an absent session, a mark in the log takes the place of the fence;
 //   - a grant's MinIndex is at least every index that any release of that lock brought.
 type Table struct {
 	o        TableOptions
@@ -74,12 +78,14 @@ type Table struct {
 	idle     *list.List // of *lock: nobody holds it, waits for it or told it open; oldest first
 	sessions map[blockstore.WriterID]*session
 	awaited  int // sessions from before this reign that are neither ready nor ended
+	absent   int // sessions
 	ranges   []*ownRange
 	waiting  map[*lock]struct{} // locks with a queue
 	files    map[LockID]*fileLocks
 	blocked  map[fileOwner][]*fileWait // POSIX owners that wait
 
 	delegations map[LockID]*delegation
+	kept        keptLocks
 	lastTick    time.Time
 	proving     time.Time // when the first proof of leadership began of those since the last that succeeded; zero: none
 	out         []Output
@@ -108,6 +114,7 @@ type session struct {
 	delegated map[LockID]struct{} // the files whose delegation it has
 	label     sessionLabel
 	feed      sessionFeed
+	absence   absence
 
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features
@@ -149,9 +156,15 @@ type hold struct {
 }
 
 type waiter struct {
-	s     *session
-	mode  Mode
-	since time.Time
+	s        *session
+	mode     Mode
+	since    time.Time
+	optional bool // it is declined rather than end an absence
+}
+
+// conflicts reports whether h is in the way of w.
+func (h *hold) conflicts(w waiter) bool {
+	return h.s != w.s && (w.mode == Exclusive || h.mode == Exclusive)
 }
 
 // NewTable makes the table of a reign that began with BeginEpoch applied at
@@ -162,6 +175,7 @@ func NewTable(o TableOptions, epoch blockstore.Epoch, begin uint64) *Table {
 		o: o, epoch: epoch, common: begin, locks: map[LockID]*lock{}, idle: list.New(),
 		sessions: map[blockstore.WriterID]*session{}, waiting: map[*lock]struct{}{}, files: map[LockID]*fileLocks{},
 		blocked: map[fileOwner][]*fileWait{}, entries: map[uint64]lockstate.Entry{}, delegations: map[LockID]*delegation{},
+		kept: keptLocks{byFile: map[LockID][]keptLock{}},
 	}
 }
 
@@ -173,7 +187,7 @@ func (t *Table) Drain() []Output {
 }
 
 func (t *Table) emit(s *session, o Output) {
-	if s.stream == 0 && !o.Fence {
+	if s.stream == 0 && !o.Fence && o.change == 0 {
 		return
 	}
 	if s.claims != nil && (o.Grant != nil || o.Revoke != nil) {

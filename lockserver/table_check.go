@@ -4,13 +4,16 @@ import "fmt"
 
 // Check verifies the table's invariants; tests call it after every step.
 func (t *Table) Check() error {
-	awaited := 0
+	awaited, absent := 0, 0
 	for id, s := range t.sessions {
 		if s.id != id {
 			return fmt.Errorf("session %d stands under %d", s.id, id)
 		}
 		if s.awaited {
 			awaited++
+		}
+		if s.isAbsent() {
+			absent++
 		}
 		for lid, l := range s.locks {
 			if t.locks[lid] != l {
@@ -20,6 +23,9 @@ func (t *Table) Check() error {
 				return fmt.Errorf("session %d has lock %d but nothing to do with it", id, lid)
 			}
 		}
+	}
+	if absent != t.absent {
+		return fmt.Errorf("%d sessions are absent, the table counts %d", absent, t.absent)
 	}
 	if awaited != t.awaited {
 		return fmt.Errorf("%d sessions are awaited, the table counts %d", awaited, t.awaited)

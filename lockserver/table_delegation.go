@@ -40,7 +40,8 @@ type deferredRequest struct {
 func (t *Table) delegate(s *session, r FileRequest) {
 	f := t.files[r.ID]
 	alone := f == nil || len(f.queue) == 0 && !slices.ContainsFunc(f.held, func(h fileHold) bool { return h.s != s })
-	if !alone || t.awaited > 0 || t.delegations[r.ID] != nil || len(s.delegated) >= delegationsMax ||
+	hasKept := len(t.kept.byFile[r.ID]) > 0 // the clerk's own grants would not contest them
+	if !alone || hasKept || t.awaited > 0 || t.delegations[r.ID] != nil || len(s.delegated) >= delegationsMax ||
 		s.fileCnt+delegatedLocksMax >= t.o.FileLocksMax {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindAgain})
 		return
@@ -58,6 +59,9 @@ func (t *Table) deferForRecall(s *session, r FileRequest) bool {
 	d := t.delegations[r.ID]
 	if d == nil || d.s == s || r.Op == fileDelegate || r.Op == fileReturn {
 		return false
+	}
+	if d.s.isAbsent() {
+		t.fenceAbsent(d.s)
 	}
 	if len(d.deferred) == 0 {
 		t.replyFile(d.s, FileReply{Ref: d.ref, Kind: errors.KindInterrupted})

@@ -51,6 +51,10 @@ func (t *Table) Files(id blockstore.WriterID, stream uint64, reqs []FileRequest)
 			t.delegate(s, r)
 		case fileReturn:
 			t.endDelegation(s, r.ID)
+		case fileReclaim:
+			t.reclaim(s, r)
+		case fileForget:
+			t.kept.forget(s.absence.predecessor)
 		case FileCancel:
 			t.cancelFile(s, r)
 		case FileReleaseOwner:
@@ -74,6 +78,14 @@ func (l FileLock) normal() FileLock {
 func (l FileLock) overlaps(o FileLock) bool {
 	return l.Flock == o.Flock && l.Start <= o.End && o.Start <= l.End
 }
+
+// conflicts reports whether two owners cannot hold l and o at once.
+func (l FileLock) conflicts(o FileLock) bool {
+	return l.overlaps(o) && (l.Type == FileWrite || o.Type == FileWrite)
+}
+
+// blocks reports whether h is in the way of o's lock l.
+func (h *fileHold) blocks(o fileOwner, l FileLock) bool { return h.fileOwner != o && h.conflicts(l) }
 
 func (t *Table) replyFile(s *session, r FileReply) { t.emit(s, Output{File: &r}) }
 
@@ -126,7 +138,12 @@ func (t *Table) tryFile(f *fileLocks, w *fileWait) bool {
 		return false
 	}
 	block := f.blocker(w.fileOwner, w.req.Lock)
+	if block == nil {
+		t.kept.contest(f.id, w.req.Lock)
+	}
 	switch {
+	case block != nil && t.fenceBlockers(f, w):
+		return false
 	case w.req.Op == FileTest:
 		answer := w.req.Lock
 		answer.Type = FileUnlock
@@ -151,7 +168,7 @@ func (t *Table) tryFile(f *fileLocks, w *fileWait) bool {
 func (f *fileLocks) blocker(o fileOwner, l FileLock) *fileHold {
 	for i := range f.held {
 		h := &f.held[i]
-		if h.fileOwner != o && h.overlaps(l) && (h.Type == FileWrite || l.Type == FileWrite) {
+		if h.blocks(o, l) {
 			return h
 		}
 	}

@@ -5,16 +5,21 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 )
 
 // Acquire queues requests of a session. One that waits for the lock already
 // has its request raised to the greater mode, in its place.
 func (t *Table) Acquire(now time.Time, id blockstore.WriterID, stream uint64, reqs []Request) {
+	t.acquire(now, id, stream, reqs, away.ClientPart{})
+}
+
+func (t *Table) acquire(now time.Time, id blockstore.WriterID, stream uint64, reqs []Request, part away.ClientPart) {
 	s := t.live(id, stream)
 	if s == nil || !s.ready {
 		return
 	}
-	for _, r := range reqs {
+	for n, r := range reqs {
 		if len(s.locks) >= 2*t.o.SessionLocksMax || len(t.locks) >= 2*t.o.LocksMax+t.o.RememberMax {
 			t.doom(s, fmt.Sprintf("session %d exceeds the limit on locks (it has %d), and does not release idle ones", id, len(s.locks)))
 			return
@@ -24,11 +29,12 @@ func (t *Table) Acquire(now time.Time, id blockstore.WriterID, stream uint64, re
 		for i := range l.queue {
 			if l.queue[i].s == s {
 				l.queue[i].mode = max(l.queue[i].mode, r.Mode)
+				l.queue[i].optional = l.queue[i].optional && part.IsOptional(n)
 				queued = true
 			}
 		}
 		if !queued {
-			l.queue = append(l.queue, waiter{s, r.Mode, now})
+			l.queue = append(l.queue, waiter{s: s, mode: r.Mode, since: now, optional: part.IsOptional(n)})
 			s.locks[l.id] = l
 		}
 		t.advance(now, l)
@@ -45,7 +51,11 @@ func (t *Table) advance(now time.Time, l *lock) {
 	}
 	for len(l.queue) > 0 {
 		w := l.queue[0]
-		if w.s.doomed != "" {
+		isDeclined := w.optional && l.isHeldByAbsent(w)
+		if isDeclined {
+			t.emit(w.s, Output{declined: &l.id})
+		}
+		if isDeclined || w.s.doomed != "" {
 			l.queue = l.queue[1:]
 			l.forgetSession(w.s)
 			continue
@@ -63,7 +73,7 @@ func (t *Table) advance(now time.Time, l *lock) {
 // fits reports whether no other session's hold is in the way of w.
 func (l *lock) fits(w waiter) bool {
 	for _, h := range l.holders {
-		if h.s != w.s && (w.mode == Exclusive || h.mode == Exclusive) {
+		if h.conflicts(w) {
 			return false
 		}
 	}
@@ -105,13 +115,17 @@ func (t *Table) revokeFor(now time.Time, l *lock, w waiter) {
 		to = None
 	}
 	for _, h := range l.holders {
-		if h.s != w.s && (w.mode == Exclusive || h.mode == Exclusive) {
+		if h.conflicts(w) {
 			t.revoke(now, l, h, to)
 		}
 	}
 }
 
 func (t *Table) revoke(now time.Time, l *lock, h *hold, to Mode) {
+	if h.s.isAbsent() {
+		t.need(h)
+		return
+	}
 	if now.Sub(h.granted) < t.o.MinHold {
 		return
 	}
@@ -235,6 +249,9 @@ func (t *Table) lost(now time.Time, every time.Duration) time.Duration {
 // giveBack prolongs what is waited for by a time that nobody could use.
 func (t *Table) giveBack(late time.Duration) {
 	for _, s := range t.sessions {
+		if s.isAbsent() {
+			continue
+		}
 		s.expires, s.claimBy = s.expires.Add(late), s.claimBy.Add(late)
 		s.grantsRecalled = s.grantsRecalled.Add(late)
 	}
@@ -303,8 +320,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 		case s.over && !now.Before(s.expires):
 			t.free(now, s)
 		case !s.over && !s.fencing && !now.Before(s.expires):
-			s.fencing = true
-			t.emit(s, Output{Fence: true})
+			t.expired(now, s)
 		case s.expires.After(now) && s.expires.Before(next):
 			next = s.expires
 		}

@@ -42,6 +42,9 @@ func (s *session) client(now time.Time) lockstate.Client {
 	switch {
 	case s.over || s.fencing || s.doomed != "":
 		c.State = lockstate.Ending
+	case s.isAbsent():
+		c.State = lockstate.Absent
+		c.AbsentFor = now.Sub(s.absence.since)
 	case s.awaited:
 		c.State = lockstate.Awaited
 	case s.stream == 0:

@@ -19,6 +19,7 @@ func (t *Table) Attach(received time.Time, id blockstore.WriterID, stream uint64
 	if err := s.refuse(id); err != nil {
 		return err
 	}
+	t.endAbsence(received, s)
 	s.stream = stream
 	s.claims = &Claims{}
 	t.dropQueued(received, s)
@@ -35,6 +36,8 @@ func (s *session) refuse(id blockstore.WriterID) error {
 		return errors.New(errors.KindUnavailable, "%s", s.doomed)
 	case s.fencing:
 		return errors.New(errors.KindUnavailable, "the lease of session %d has expired, and the session is being fenced", id)
+	case s.absence.lapse == lapseProposed:
+		return errors.New(errors.KindUnavailable, "the lease of session %d has expired, and its shared locks are being released", id)
 	}
 	return nil
 }
@@ -80,14 +83,14 @@ func (t *Table) Received(received time.Time, id blockstore.WriterID, stream uint
 // answered now. Leadership must have been proven since it arrived.
 func (t *Table) Renew(received time.Time, id blockstore.WriterID, stream uint64) bool {
 	s := t.live(id, stream)
-	return s != nil && s.ready && !s.fencing && !received.Add(s.ttl).After(s.expires)
+	return s != nil && s.ready && !s.fencing && s.absence.lapse == notLapsed && !received.Add(s.ttl).After(s.expires)
 }
 
 // Claims takes a piece of what a client holds; with the last one it settles,
 // and returns the answer. Before that it returns nil. An error ends the stream.
 func (t *Table) Claims(now time.Time, id blockstore.WriterID, stream uint64, c *Claims) (*Claimed, error) {
 	s := t.live(id, stream)
-	if s == nil || s.claims == nil {
+	if s == nil || s.claims == nil || s.absence.lapse != notLapsed {
 		return nil, errors.New(errors.KindInvalid, "claims of session %d outside an attach: the client is defective", id)
 	}
 	all := s.claims
@@ -363,6 +366,9 @@ func (t *Table) Ended(now time.Time, id blockstore.WriterID, index uint64, quiet
 // free gives away everything of a session that is fenced and whose lease is over.
 func (t *Table) free(now time.Time, s *session) {
 	delete(t.sessions, s.id)
+	if s.absence.keepsFiles {
+		t.keepFiles(s)
+	}
 	if s.ready {
 		t.common = max(t.common, s.end)
 	} else {
@@ -378,6 +384,7 @@ func (t *Table) free(now time.Time, s *session) {
 		t.advance(now, l)
 	}
 	t.freeFiles(s)
+	t.endAbsence(now, s)
 	if s.awaited {
 		s.awaited = false
 		t.arrived(now)

@@ -76,6 +76,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	if m.End != nil {
 		w.End = &lockpb.End{Clean: m.End.Clean}
 	}
+	clientAwayToWire(*m.Away(), w)
 	return w
 }
 
@@ -126,6 +127,7 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	if w.End != nil {
 		m.End = &ls.End{Clean: w.End.Clean}
 	}
+	*m.Away() = clientAwayFromWire(w)
 	return m, nil
 }
 
@@ -170,6 +172,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	if m.Claimed != nil {
 		w.Claimed = &lockpb.Claimed{First: m.Claimed.First, Count: m.Claimed.Count}
 	}
+	serverAwayToWire(*m.Away(), w)
 	return w
 }
 
@@ -197,6 +200,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		return out
 	})
 	m.SetDemand(feed.Demand(w.Demand))
+	*m.Away() = serverAwayFromWire(w)
 	if w.Welcome != nil {
 		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli), Prefetch: w.Welcome.Prefetch}
 	}

@@ -1,0 +1,112 @@
+package lockserver
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+)
+
+// markPrefix begins the catalog's key for a lapsed session. The writer follows, in decimal. The entry has no value.
+const markPrefix = "lapsed/"
+
+// absenceChange is an Output that concerns the reign, whether or not the session has a stream.
+type absenceChange uint8
+
+const (
+	becameAbsent absenceChange = iota + 1
+	needsMark
+)
+
+func (r *reign) absenceChanged(o Output) {
+	s := r.table.sessions[o.Session]
+	if s == nil {
+		return
+	}
+	name := s.label.name
+	if o.change == needsMark {
+		r.proposals.Go(func() { r.mark(o.Session, name) })
+		return
+	}
+	r.log.Info("a session's lease has expired; it is absent until one of its locks is needed", "session", s.id, "name", name)
+	if st := r.streams[s.id]; st != nil && st.number == o.Stream {
+		st.close(errors.New(errors.KindUnavailable, "the lease of session %d has expired", s.id))
+	}
+	if r.feed.demand.IsOn() {
+		r.publishGap(s, "is absent")
+	}
+}
+
+// mark records a lapse in the log. Like a fence, a mark cannot come from a leader that was deposed.
+func (r *reign) mark(id blockstore.WriterID, name string) {
+	put := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: markKey(id), IfVersion: blockstore.AnyVersion}
+	res, isKnown := r.proposeUntilKnown(blockstore.CatalogCommand(put))
+	if !isKnown {
+		return
+	}
+	r.do(func(now time.Time) { r.table.finishLapse(now, id, res.Err == nil) })
+	if res.Err == nil {
+		r.log.Info("released the shared locks of an absent session", "session", id, "name", name)
+	}
+}
+
+// proposeUntilKnown repeats an idempotent command until it has a result, or the reign ends.
+func (r *reign) proposeUntilKnown(cmd blockstore.Command) (res blockstore.Result, isKnown bool) {
+	for {
+		if res, err := r.s.p.Propose(r.ctx, cmd); err == nil {
+			return res, true
+		}
+		if retry.Sleep(r.ctx, 50*time.Millisecond) != nil {
+			return res, false
+		}
+	}
+}
+
+func markKey(id blockstore.WriterID) string { return markPrefix + strconv.FormatUint(uint64(id), 10) }
+
+// marks returns the marked writers that are live, and those that have ended.
+func (r *reign) marks() (live, ended []blockstore.WriterID) {
+	r.s.p.View(func(state *blockstore.State, _ uint64) {
+		for _, entry := range state.CatalogList(markPrefix) {
+			number, err := strconv.ParseUint(strings.TrimPrefix(entry.Key, markPrefix), 10, 64)
+			if err != nil {
+				continue
+			}
+			id := blockstore.WriterID(number)
+			if _, isLive := state.Writer(id); isLive {
+				live = append(live, id)
+			} else {
+				ended = append(ended, id)
+			}
+		}
+	})
+	return live, ended
+}
+
+// fenceMarked begins a reign. The lease of a marked session is over for good, so nobody has to wait for it.
+func (r *reign) fenceMarked() {
+	live, _ := r.marks()
+	for _, id := range live {
+		if s := r.table.sessions[id]; s != nil {
+			s.expires = time.Time{}
+			r.table.fence(s)
+		}
+	}
+}
+
+// sweepMarks deletes the marks of ended sessions, until the reign ends.
+func (r *reign) sweepMarks() {
+	for retry.Sleep(r.ctx, time.Second) == nil {
+		_, ended := r.marks()
+		var ops []blockstore.CatalogOp
+		for _, id := range ended[:min(len(ended), blockstore.CatalogOpsMax)] {
+			ops = append(ops, blockstore.CatalogOp{Action: blockstore.CatalogDelete, Key: markKey(id), IfVersion: blockstore.AnyVersion})
+		}
+		if len(ops) > 0 {
+			r.proposeUntilKnown(blockstore.CatalogCommand(ops...))
+		}
+	}
+}
