@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/internal/base/away"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
@@ -21,6 +22,7 @@ type completeBackend struct {
 	Log   wal.Log
 
 	Outbox *feed.Outbox // nil if the clerk announces nothing
+	Away   away.Clerk   // nil if the session may not be absent
 }
 
 type completeClerk struct {
@@ -34,6 +36,7 @@ type completeClerk struct {
 type (
 	lockDiscarder interface{ Discard(lockstate.FreedInode) }
 	announcer     interface{ Outbox() *feed.Outbox }
+	absentee      interface{ Away() away.Clerk }
 )
 
 // adaptBackend adds a fallback for each method that the store or the clerk lacks. Only the parts of other
@@ -43,7 +46,8 @@ func adaptBackend(be Backend) completeBackend {
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
 		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b)}
 	outbox := compat.Or[announcer](c, b).Outbox()
-	return completeBackend{be.Store, compat.Or[blockstore.HeadroomSource](be.Store, b), clerk, be.Log, outbox}
+	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
+	return completeBackend{be.Store, room, clerk, be.Log, outbox, compat.Or[absentee](c, b).Away()}
 }
 
 // basicBackend has no snapshots. It prefetches, discards and announces nothing. An owner holds its file lock until it
@@ -56,6 +60,7 @@ func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool         
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
 func (basicBackend) Discard(lockstate.FreedInode)                                   {}
 func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
+func (basicBackend) Away() away.Clerk                                               { return nil }
 
 func (b basicBackend) AcquireReading(ctx context.Context, r lockserver.Request,
 	_ ...blockstore.ReadSpan) (*lockserver.Brought, error) {

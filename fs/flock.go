@@ -9,7 +9,7 @@ import (
 )
 
 // File locks live in the lock service, so they hold in the whole cluster. What is here only
-// remembers which descriptors have set one: they are void when the session ends.
+// remembers which descriptors have set one: they are void when the session ends, unless the next one reclaims the locks.
 
 func clusterLock(l FileLock) lockserver.FileLock {
 	return lockserver.FileLock{Owner: l.Owner, Start: l.Start, End: l.End, Type: lockserver.FileLockType(l.Type), PID: l.PID, Flock: l.Flock}
@@ -114,7 +114,12 @@ func (s *Server) lockHandle(id Handle, l FileLock) (*handle, error) {
 
 // dropPosix lets go the POSIX locks of owner at a close(2), through whichever descriptor of the file they were set.
 func (s *Server) dropPosix(h *handle, owner uint64) {
-	if ss := s.cur.Load(); ss != nil {
+	ss := s.cur.Load()
+	if ss == nil {
+		s.handles.forgetOwner(h.ino, lockOwner{owner, false})
+		ss = s.sessionForUnlock()
+	}
+	if ss != nil {
 		ss.be.Clerk.ReleaseFileLocks(lockserver.LockID(h.ino), owner, false)
 		s.dropOwner(ss, h, lockOwner{owner, false})
 	}
@@ -127,7 +132,7 @@ func (s *Server) dropLocks(h *handle) {
 	owners := h.owners
 	h.owners, h.over = nil, true
 	h.mu.Unlock()
-	ss := s.cur.Load()
+	ss := s.sessionForUnlock()
 	if ss == nil {
 		return
 	}

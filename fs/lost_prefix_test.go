@@ -38,7 +38,7 @@ func TestNothingFollowsLostWrites(t *testing.T) {
 				result := make(chan error)
 				go func() { result <- calls[0](f) }()
 				synctest.Wait()
-				open.sessionLost(nil, true)
+				open.sessionLost(true, false)
 				f.w.attach(f.mount)
 				want(t, name, <-result, syscall.EIO)
 				for _, call := range calls[1:] {

@@ -110,6 +110,9 @@ func (n *node) needsAtime(in *layout.Inode, now time.Time) bool {
 
 // touchAtime sets atime if the exclusive lock is at hand and nobody else works on the inode. It does not wait.
 func (ss *session) touchAtime(ino uint64) {
+	if !ss.inContact() {
+		return
+	}
 	n := ss.node(ino)
 	defer ss.put(n)
 	ss.ifIdle(n, lockserver.Exclusive, func() {

@@ -134,7 +134,7 @@ func (s *Server) LeaseExpired() {
 }
 
 // SessionEnded drops the session: what was not durable is lost and reported once by every descriptor of such a file,
-// descriptors with a file lock fail from now on, the kernel's caches are void.
+// descriptors with a file lock fail from now on (but see resume.go), the kernel's caches are void.
 func (s *Server) SessionEnded(cause error) {
 	s.mu.Lock()
 	ss := s.ss
@@ -147,11 +147,16 @@ func (s *Server) SessionEnded(cause error) {
 	s.signalLocked()
 	s.mu.Unlock()
 	open := s.handles.inodes()
-	loss := s.kernel.SessionLost(open)
 	lost := ss.lostInodes()
+	intact := s.suspendOpen(ss, open, lost)
+	loss := s.kernel.SessionLost(open)
 	s.untold.add(lost)
-	s.handles.each(func(h *handle) { h.sessionLost(ss, lost[h.ino]) })
-	s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes are lost", "cause", cause, "files", len(lost))
+	s.handles.each(func(h *handle) { h.sessionLost(lost[h.ino], intact[h.ino]) })
+	if ss.be.Away != nil && len(lost) == 0 {
+		s.log.Info("the session with the cluster was ended: caches are invalidated, and no change is lost", "cause", cause)
+	} else {
+		s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes are lost", "cause", cause, "files", len(lost))
+	}
 	ss.tellLost(lost)
 	ss.voidKernel(open, loss)
 	if f := s.opts.SessionEnded; f != nil {
@@ -186,13 +191,13 @@ func (ss *session) voidKernel(open []uint64, loss pagecoherence.Loss) {
 }
 
 // sessionLost marks a descriptor whose session ended.
-func (h *handle) sessionLost(ss *session, dirty bool) {
+func (h *handle) sessionLost(dirty, mayGoOn bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if dirty && h.kernel { // a thin client is answered when it is durable: it has lost nothing
 		h.lost = lossUntold
 	}
-	if len(h.owners) > 0 {
+	if len(h.owners) > 0 && !mayGoOn {
 		h.broken = true
 	}
 	if h.n != nil {

@@ -33,7 +33,7 @@ type Backend struct {
 // Every operation follows one template:
 //
 //	do          get the session (wait for one, bounded); again under the next one if it ended before anything was committed
-//	admit       wait until the log takes more bytes, with nothing pinned
+//	admit       wait until the leader was heard lately and the log takes more bytes, with nothing pinned
 //	look        names that decide which inodes are concerned, under locks that are let go again
 //	lock        all locks, in order; re-check what was looked up, start again if it changed
 //	check       arguments, permissions, limits
@@ -58,6 +58,8 @@ type Server struct {
 	untold  untold
 	kernel  pagecoherence.Kernel
 	outage  outage
+
+	resumption resumption
 
 	leftNoOrphans atomic.Bool // see OrphansLeft
 }
@@ -85,7 +87,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		return err
 	}
 	ss.mover.Active() // so that the first write knows of the pool
-	s.publish(ss)
+	s.resume(ctx, ss)
 	if resumed {
 		ss.spawn(ss.sweeper.claimOpen)
 	}
@@ -305,6 +307,9 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 
 // admit waits until the log takes that many bytes more. Nothing may be pinned.
 func (ss *session) admit(ctx context.Context, bytes int) error {
+	if err := ss.awaitContact(ctx); err != nil {
+		return err
+	}
 	return ss.admitBy(ctx, func(ctx context.Context) error { return ss.be.Log.Admit(ctx, bytes) })
 }
 

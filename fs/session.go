@@ -49,8 +49,13 @@ type session struct {
 	replies  replyCache
 	handOver handOver
 
-	treeMu   ilock      // the local lock of lockserver.LockRename
-	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
+	treeMu    ilock      // the local lock of lockserver.LockRename
+	commitMu  sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
+	hasLapsed bool       // guarded by commitMu: nothing is committed any more
+
+	// Server.resume sets these under resumption.mu, before the first operation.
+	hasResumed bool
+	keptStores map[uint64]bool // the files whose pages may be written back although they date from an earlier session
 }
 
 func newSession(s *Server, be Backend) *session {
@@ -85,6 +90,9 @@ func newSession(s *Server, be Backend) *session {
 	ss.siblings.init(ss)
 	ss.replies.ss = ss
 	ss.handOver.ss = ss
+	if ss.be.Away != nil {
+		ss.be.Away.OnLapse(ss.flushLapsed)
+	}
 	return ss
 }
 

@@ -73,16 +73,23 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 			if err := h.tellLostWrite(off, w); err != nil {
 				return err
 			}
-			if w.kind == IOWriteBack && (s.kernel.RefusesWriteBack(h.ino) || ss != live) {
+			if w.kind == IOWriteBack && (s.refusesStores(ss, h.ino) || ss != live && !ss.keptStores[h.ino]) {
 				return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
 			}
 			h.hold(ss)
+			// The kernel takes a page for clean after a failed write-back. So the log takes those stores even in a long gap.
+			if err := ss.awaitContact(ctx); err != nil && (w.kind != IOWriteBack || isSessionEnd(err)) {
+				return err
+			}
 			how := w
 			how.part = w.part || done+len(piece) < len(data)
 			start, err = ss.writePiece(ctx, h, piece, off+uint64(done), how)
 			return err
 		})
 		if err != nil {
+			if w.kind == IOWriteBack {
+				s.storesFailed(h.ino)
+			}
 			return s.cutShort(ctx, h, at, done, err)
 		}
 		if done == 0 {

@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore/blockrpc"
 	"dfs/fs"
 	"dfs/fuse"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/retry"
@@ -50,6 +51,8 @@ type Options struct {
 	// SessionFile, if set, remembers the session on disk, so that after a crash the next process with
 	// this file ends it at once. One file for each mount point.
 	SessionFile string
+	// MayBeAbsent lets the session outlast a gap in the link: see package away.
+	MayBeAbsent bool
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock func() time.Duration
 
@@ -70,7 +73,8 @@ type FileServer struct {
 	wg   sync.WaitGroup
 	lost chan error
 
-	file *sessionFile // nil: none
+	file        *sessionFile     // nil: none
+	predecessor away.Predecessor // of the next session; only Open and then heal use it
 
 	counters atomic.Pointer[func() lockstate.Counters] // see SetCounters
 
@@ -164,6 +168,8 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if opt.SessionFile != "" {
 		if f.file, err = takeSessionFile(ctx, opt.SessionFile, cl, opt.Logger); err != nil {
 			opt.Logger.Warn("cannot use the session file; after a crash, other mounts will wait for this lease to expire", "error", err)
+		} else {
+			f.predecessor = f.file.predecessor
 		}
 	}
 	if err := f.attach(ctx); err != nil {
@@ -208,7 +214,7 @@ func (f *FileServer) current() *backend {
 
 // attach opens a session and gives it to the file server.
 func (f *FileServer) attach(ctx context.Context) error {
-	be, err := openBackend(ctx, f.cluster, f.Server, f.opt)
+	be, err := openBackend(ctx, f.cluster, f.Server, f.opt, f.predecessor)
 	if err != nil {
 		return err
 	}
@@ -229,11 +235,18 @@ func (f *FileServer) attach(ctx context.Context) error {
 }
 
 // openBackend opens a session whose locks s holds. After an error nothing is left open.
-func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Options) (_ *backend, err error) {
+func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Options,
+	predecessor away.Predecessor) (_ *backend, err error) {
 	b := &backend{holder: &holder{Holder: s}}
 	b.end = b.abandon
-	b.clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
+	b.clerk, err = lockrpc.New(cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
 	if err != nil {
+		return nil, err
+	}
+	if opt.MayBeAbsent {
+		b.clerk.AllowAbsence(away.Options{Predecessor: predecessor})
+	}
+	if err := b.clerk.Start(ctx); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -259,8 +272,17 @@ func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.l
 
 // heal opens a new session whenever the last one was lost.
 func (f *FileServer) heal() {
-	h := healer{lost: f.lost, live: f.Live, leave: func() { f.leave(f.current()) }, attach: f.attach, log: f.opt.Logger}
+	h := healer{lost: f.lost, live: f.Live, leave: f.leaveCurrent, attach: f.attach, log: f.opt.Logger}
 	h.run(f.ctx)
+}
+
+// leaveCurrent abandons the session that has ended, which becomes the next one's predecessor.
+func (f *FileServer) leaveCurrent() {
+	b := f.current()
+	if clerk := b.clerk.Away(); clerk != nil {
+		f.predecessor = clerk.AsPredecessor()
+	}
+	f.leave(b)
 }
 
 // healer replaces sessions that were lost. leave gives the present one up and does not wait for anything, attach opens the next.
@@ -281,7 +303,7 @@ func (h *healer) run(ctx context.Context) {
 			if h.live() { // said of a session that was lost while it was being opened: another has come since
 				continue
 			}
-			h.log.Error("the session was lost; opening a new one", "cause", cause)
+			h.log.Warn("the session was lost; opening a new one", "cause", cause)
 		}
 		h.leave()
 		if !h.reopen(ctx) {

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/leading"
 	"dfs/internal/base/quota"
@@ -69,7 +70,7 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	}
 	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
-	be, err := openBackend(opening, cl, server, opt)
+	be, err := openBackend(opening, cl, server, opt, away.Predecessor{})
 	if err != nil {
 		return 0, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fuse"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/net/cluster"
@@ -40,6 +41,10 @@ const deadSessionWait = 10 * time.Second
 type sessionFile struct {
 	f   *os.File
 	log *slog.Logger
+
+	// predecessor is the session that the file named. If that may still be alive, naming it to the leader only keeps it
+	// from becoming absent.
+	predecessor away.Predecessor
 
 	mu  sync.Mutex
 	now sessionRecord // what was written last
@@ -125,6 +130,9 @@ func (s *sessionFile) endPredecessor(ctx context.Context, cl *cluster.Cluster) e
 		return nil
 	}
 	r, session, err := decodeSession(b)
+	if err == nil {
+		s.predecessor = away.Predecessor{Writer: uint64(session.Writer), Token: session.Token}
+	}
 	switch {
 	case errors.Is(err, errors.KindTooNew), errors.Is(err, errors.KindForeign):
 		return errors.New(errors.KindOf(err), "the session file %s is left alone: %w", s.f.Name(), err)

@@ -159,7 +159,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		return nil, err
 	}
 	server, err := fileserver.Open(ctx, cl, fileserver.Options{
-		Name: name, TTL: c.Lease, Logger: log,
+		Name: name, TTL: c.Lease, MayBeAbsent: true, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
@@ -28,6 +29,7 @@ type Clerk interface {
 	lockserver.Clerk
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
+	Away() away.Clerk
 	Discard(freed lockstate.FreedInode)
 	Outbox() *feed.Outbox
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)

@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/seam"
@@ -64,6 +65,7 @@ func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
 func (grantingClerk) Discard(lockstate.FreedInode)                         {}
 func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
+func (grantingClerk) Away() away.Clerk                                     { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }
 
 func (grantingClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}

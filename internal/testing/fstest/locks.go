@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
@@ -63,7 +64,9 @@ func (t *Locks) Revokes() int {
 
 // Clerk is one file server's lockserver.Clerk.
 type Clerk struct {
-	Notices   *feed.Outbox               // nil: the file server announces nothing
+	Notices *feed.Outbox // nil: the file server announces nothing
+	// Absence is what Away returns.
+	Absence   away.Clerk
 	OnDiscard func(lockstate.FreedInode) // may be nil
 
 	t      *Locks

@@ -1,6 +1,7 @@
 package fstest
 
 import (
+	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 )
@@ -9,6 +10,9 @@ import (
 
 // Outbox returns c.Notices.
 func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
+
+// Away returns c.Absence.
+func (c *Clerk) Away() away.Clerk { return c.Absence }
 
 // Discard calls c.OnDiscard. The lock stays held.
 func (c *Clerk) Discard(freed lockstate.FreedInode) {
