@@ -23,6 +23,8 @@ type making struct {
 	target  string // of a symlink
 	open    bool
 	flags   uint32 // of the open
+
+	inheritsNoAccess bool // it takes neither the group nor the default ACL of its directory
 }
 
 // made is what came out.
@@ -227,6 +229,7 @@ func (ss *session) makeIn(ctx context.Context, t *tx, dir, n *node, k making) (*
 		t.addOrphan(n.ino, layout.OrphanUnlinked)
 		return in, nil
 	}
+	t.noteName(n, entryAt{}, entryAt{dir.ino, k.name})
 	d := t.dir(ctx, dir)
 	if err := d.Insert(k.name, n.ino, k.mode&typeMask); err != nil {
 		return nil, err
@@ -249,7 +252,7 @@ func (ss *session) newFile(ctx context.Context, t *tx, dir *node, din *layout.In
 	if k.c != nil {
 		in.UID, in.GID, umask = k.c.UID, k.c.GID, k.c.Umask
 	}
-	if din.Mode&syscall.S_ISGID != 0 {
+	if din.Mode&syscall.S_ISGID != 0 && !k.inheritsNoAccess {
 		in.GID = din.GID
 		switch {
 		case in.IsDir():
@@ -275,6 +278,9 @@ func (ss *session) newFile(ctx context.Context, t *tx, dir *node, din *layout.In
 	}
 	if in.IsDir() || in.IsRegular() {
 		in.Flags |= din.Flags & layout.FlagKeep
+	}
+	if k.inheritsNoAccess {
+		return in, nil
 	}
 	return in, ss.inheritACL(ctx, t, dir, din, n, in, umask)
 }
@@ -327,6 +333,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		t := ss.newTx()
 		defer t.done()
 		t.completes(completion{})
+		t.noteName(n, entryAt{}, entryAt{dn.ino, name})
 		if err := ss.link(ctx, c, t, dn, n, name); err != nil {
 			return err
 		}

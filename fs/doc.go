@@ -62,6 +62,7 @@
 //	internal/stock           reserved blocks and unused inode numbers
 //	internal/allowance       what a session may still add to each quota tree
 //	internal/direct          the queue in which bulk writes wait for the pool
+//	internal/rescue          saves the files whose changes have ended with a session
 //	internal/mover           moves pieces to the pool, through movingFiles
 //	blockReader              reads from the store and the pool
 //	reservation, admission   a session's room in the store; one large write's room in the store and the pool
@@ -78,6 +79,7 @@
 // # Recovery
 //
 // A file server keeps nothing on a disk of its own. When its session was ended it drops its caches, tells
-// the loss, and goes on with the next Backend that Attach gives it; open files stay open. What a dead one left (unlinked files,
+// the loss, and goes on with the next Backend that Attach gives it; open files stay open. With EnableRescue it then saves
+// the files that have lost contents or a name: see internal/rescue. What a dead one left (unlinked files,
 // truncations in steps) stands in its orphan list, which any other adopts or a Collector frees.
 package fs

@@ -24,6 +24,8 @@ type world struct {
 	walTarget int
 	// onDurable, if set, runs after each record and before the next.
 	onDurable func(wal.Gen)
+	// sink, if set, stands between the log and the store of the next session.
+	sink func(*fstest.Store) wal.Sink
 }
 
 // newWorld has a pool in the tests whose names begin with TestPool.
@@ -76,7 +78,11 @@ func (w *world) attach(m *mount) {
 	w.t.Helper()
 	m.store = w.disk.Open()
 	m.clerk = w.locks.NewClerk(m.store, m.Server)
-	log, err := wal.NewWriter(m.store, wal.Options{RecordBytesTarget: w.walTarget, OnDurable: w.onDurable})
+	var sink wal.Sink = m.store
+	if w.sink != nil {
+		sink = w.sink(m.store)
+	}
+	log, err := wal.NewWriter(sink, wal.Options{RecordBytesTarget: w.walTarget, OnDurable: w.onDurable})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -165,16 +165,24 @@ func (ss *session) lostInodes() map[uint64]bool {
 // tellLost logs what was lost, by name.
 func (ss *session) tellLost(lost map[uint64]bool) {
 	lines := make([]string, 0, len(lost))
+	awaitsRescue := ss.s.awaitingRescue()
+	kept := map[string]bool{}
 	for ino := range lost {
-		lines = append(lines, ss.path(ino))
+		file := ss.path(ino)
+		lines = append(lines, file)
+		kept[file] = awaitsRescue[ino]
 	}
 	slices.Sort(lines)
 	for i, file := range lines {
 		if i == lostLogMax {
-			ss.s.log.Warn("unsaved changes of more files are lost", "more", len(lines)-i)
+			ss.s.log.Warn("unsaved changes of more files could not be applied", "more", len(lines)-i)
 			return
 		}
-		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), "unsaved changes of a file are lost", slog.String("file", file))
+		message := "unsaved changes of a file are lost"
+		if kept[file] {
+			message = "unsaved changes of a file could not be applied; the file will be rescued"
+		}
+		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), message, slog.String("file", file))
 	}
 }
 

@@ -159,6 +159,7 @@ func (ss *session) put(n *node) {
 				t.attrsOnly.add(v.ino)
 			}
 			t.unlink(v)
+			ss.keepName(v)
 			delete(t.nodes, v.ino)
 		}
 		v = before

@@ -81,6 +81,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	// it overtakes finds no name, rightly.
 	later := ss.dropLink(ctx, t, n, d.In, c, rmdir)
 	t.completes(completion{})
+	t.noteName(n, entryAt{dir, name}, entryAt{})
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}

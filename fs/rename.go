@@ -118,6 +118,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 		return false, err
 	}
 	t.completes(completion{})
+	t.noteRename(r)
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}

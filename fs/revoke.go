@@ -155,8 +155,9 @@ func (s *Server) SessionEnded(cause error) {
 	if ss.be.Away != nil && len(lost) == 0 {
 		s.log.Info("the session with the cluster was ended: caches are invalidated, and no change is lost", "cause", cause)
 	} else {
-		s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes are lost", "cause", cause, "files", len(lost))
+		s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes could not be applied", "cause", cause, "files", len(lost))
 	}
+	ss.keepLost()
 	ss.tellLost(lost)
 	ss.voidKernel(open, loss)
 	if f := s.opts.SessionEnded; f != nil {

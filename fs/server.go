@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
@@ -58,6 +59,7 @@ type Server struct {
 	untold  untold
 	kernel  pagecoherence.Kernel
 	outage  outage
+	rescuer *rescue.Rescuer // nil without EnableRescue
 
 	resumption resumption
 
@@ -90,6 +92,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 	s.resume(ctx, ss)
 	if resumed {
 		ss.spawn(ss.sweeper.claimOpen)
+		ss.startRescue()
 	}
 	if s.opts.OrphanInterval > 0 {
 		ss.spawn(ss.sweeper.run)
@@ -114,6 +117,7 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	s.mu.Unlock()
 	if old != nil {
 		old.stop(errors.Of(errors.KindSessionEnded))
+		old.keepLost()
 		go old.freeCache()
 	}
 	return ss, old != nil, nil
@@ -285,6 +289,11 @@ func (ss *session) waited(ctx context.Context, err error, what string) error {
 // answer looks at the lease when an answer is made; the locks are still held. An
 // operation that has committed passes that, and gets EIO if the session is over.
 func (ss *session) answer(ctx context.Context, committed bool) error {
+	if committed {
+		if err := ss.flushIfUnrescuable(ctx); err != nil {
+			return err
+		}
+	}
 	if ss.be.Clerk.LeaseLeft() > 0 {
 		return nil
 	}

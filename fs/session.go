@@ -10,6 +10,7 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
+	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 )
@@ -41,6 +42,9 @@ type session struct {
 	usage  usage
 	mover  *mover.Mover
 	queue  *direct.Queue // is be.Log
+
+	journal  *rescue.Journal // nil without Server.EnableRescue
+	lostKept sync.Once       // see keepLost
 
 	reaper   reaper
 	sweeper  sweeper
@@ -76,6 +80,9 @@ func newSession(s *Server, be Backend) *session {
 	})
 	ss.be.Log = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
+	if s.rescuer != nil {
+		ss.journal = rescue.NewJournal(ss.queue.Durable)
+	}
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
 	if s.opts.Quotas != nil {
 		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())

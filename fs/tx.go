@@ -42,6 +42,7 @@ type tx struct {
 	stream     direct.Write
 	bill       allowance.Bill
 	modified   *node // the file whose contents it changes, if any
+	names      []nameChange
 }
 
 type txInode struct {
@@ -177,7 +178,7 @@ func (t *tx) commit(ctx context.Context) error {
 		ss.space.Overwrites.Return(t.overwrite)
 		return err
 	}
-	t.swap()
+	t.swapAndNote(ctx)
 	t.tellModes()
 	if t.modified != nil {
 		ss.announceChange(feed.Modify, t.modified)

@@ -162,6 +162,10 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
+	if opt.MayBeAbsent {
+		host, _ := os.Hostname() // it only labels the folders
+		f.EnableRescue(away.RescueOptions{Host: host})
+	}
 	if f.views, err = newViews(cl, o); err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func (p *pausing) finish(t *testing.T) {
 	c.Check()
 }
 
-var namesLostFile = regexp.MustCompile(`msg="unsaved changes of a file are lost" file="/round0-\d/dirty \(inode `)
+var namesLostFile = regexp.MustCompile(`msg="unsaved changes of a file could not be applied; the file will be rescued" file="/round0-\d/dirty \(inode `)
 
 // round reports whether the stop lost data.
 func (p *pausing) round(t *testing.T, dir string) bool {

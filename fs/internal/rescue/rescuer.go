@@ -1,0 +1,224 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/fs/internal/blockcache"
+	"dfs/internal/base/away"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/loglimit"
+	"dfs/internal/base/retry"
+)
+
+const (
+	// heldBytesMax is the memory of the waiting files from which the Rescuer is full.
+	heldBytesMax = 256 << 20
+	// cleanBytesMax is how many bytes of clean blocks one loss keeps.
+	cleanBytesMax = 32 << 20
+	// A flush follows batchFilesMax files, or a file that brings their size to batchBytesMax.
+	batchFilesMax, batchBytesMax = 256, 8 << 20
+	// The pause between attempts grows from pauseMin to pauseMax.
+	pauseMin, pauseMax = 250 * time.Millisecond, 10 * time.Second
+	// NamesMax is how many paths an away.Files has.
+	NamesMax = 5
+	// hostBytesMax bounds the host's part of a folder's name.
+	hostBytesMax = 64
+)
+
+// Rescuer holds the lost files of a file server until they are rescued. It is safe for concurrent use.
+type Rescuer struct {
+	// HeldBytesMax is heldBytesMax. Tests lower it before the first loss.
+	HeldBytesMax int64
+	// Names supplies the paths that a session does not know.
+	Names FormerNames
+
+	host      string
+	log       *slog.Logger
+	heldBytes atomic.Int64 // changes under mu
+
+	mu      sync.Mutex
+	waiting []*file // in the order of their rescue
+	state   away.RescueState
+}
+
+// New returns a Rescuer without files.
+func New(opts away.RescueOptions, log *slog.Logger) *Rescuer {
+	host := strings.ReplaceAll(escape.Line(opts.Host), "/", "_")
+	return &Rescuer{HeldBytesMax: heldBytesMax, host: escape.Shorten(host, hostBytesMax), log: log}
+}
+
+// IsFull reports whether the Rescuer takes no more files. It becomes true only in Take, and so between two sessions.
+func (r *Rescuer) IsFull() bool { return r.heldBytes.Load() >= r.HeldBytesMax }
+
+// Ended is what is left of a session that has ended.
+type Ended struct {
+	At      time.Time
+	Journal *Journal
+	Cache   *blockcache.Cache
+	// EntryOf returns the name under which an inode was last seen.
+	EntryOf func(ino uint64) (Entry, bool)
+}
+
+// Take copies the lost files out of an ended session, whose cache may be closed afterwards.
+func (r *Rescuer) Take(e Ended) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	j := e.Journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	durable := e.Cache.Freeze()
+	lost := j.atRisk(durable)
+	j.files, j.order = nil, nil
+	if r.IsFull() { // no change of this session has been acknowledged before it was durable
+		return
+	}
+	// Small files come first. A disk image then delays no document, and takes no clean blocks from one.
+	slices.SortFunc(lost, func(a, b *history) int {
+		return cmp.Or(cmp.Compare(a.in.Size, b.in.Size), cmp.Compare(a.in.Ino, b.in.Ino))
+	})
+	l := &loss{name: strings.TrimSpace(e.At.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
+	paths := newPlaces(e.EntryOf)
+	spareBytes := min(cleanBytesMax, (r.HeldBytesMax-r.heldBytes.Load())/2)
+	for _, h := range lost {
+		f := newFile(h, e.Cache, durable, &spareBytes)
+		f.loss = l
+		if len(f.links) > 0 {
+			f.path = paths.at(f.in.Ino, f.links[len(f.links)-1])
+		} else {
+			f.path = paths.of(f.in.Ino)
+		}
+		r.waiting = append(r.waiting, f)
+		r.heldBytes.Add(f.bytes)
+	}
+	slices.SortStableFunc(r.waiting, func(a, b *file) int { return cmp.Compare(a.in.Size, b.in.Size) })
+}
+
+// Inodes returns the inode numbers of the waiting files.
+func (r *Rescuer) Inodes() map[uint64]bool {
+	inos := map[uint64]bool{}
+	for _, f := range r.files() {
+		inos[f.in.Ino] = true
+	}
+	return inos
+}
+
+func (r *Rescuer) files() []*file {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.waiting)
+}
+
+// State describes the rescues so far.
+func (r *Rescuer) State() away.RescueState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := r.state
+	state.Waiting.Count = len(r.waiting)
+	for _, f := range r.waiting[:min(len(r.waiting), NamesMax)] {
+		state.Waiting.First = append(state.Waiting.First, f.path.String())
+	}
+	return state
+}
+
+// Run rescues the waiting files. It returns when none is left, or when ctx ends with the session. The Run of the
+// session before must have returned.
+func (r *Rescuer) Run(ctx context.Context, s Session) {
+	if len(r.files()) == 0 {
+		return
+	}
+	w := &worker{Session: s, entries: map[uint64]Entry{}, in: make([]byte, chunkBytes), out: make([]byte, chunkBytes)}
+	backoff := retry.Backoff{Min: pauseMin, Max: pauseMax}
+	for {
+		err := r.attempt(ctx, w)
+		if ctx.Err() != nil {
+			return
+		}
+		r.noteResult(err)
+		if err == nil || backoff.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+// attempt tries each waiting file once, and returns the first error. A file that fails does not hold up the others.
+func (r *Rescuer) attempt(ctx context.Context, w *worker) (failure error) {
+	rescued := map[string]int{} // by folder
+	defer r.logRescued(ctx, rescued)
+	for files := r.files(); len(files) > 0 && ctx.Err() == nil; {
+		var batch []*file
+		for bytes := uint64(0); len(files) > 0 && len(batch) < batchFilesMax && bytes < batchBytesMax; files = files[1:] {
+			err := w.rescue(ctx, files[0])
+			if isUnreachable := errors.Is(err, errors.KindSessionEnded) || ctx.Err() != nil; isUnreachable {
+				return cmp.Or(err, ctx.Err())
+			}
+			if err == nil {
+				batch = append(batch, files[0])
+				bytes += files[0].in.Size
+			}
+			failure = cmp.Or(failure, err)
+			files[0] = nil // its memory is free after the flush
+		}
+		if err := w.Flush(ctx); err != nil {
+			return err
+		}
+		r.finish(ctx, batch, rescued)
+	}
+	return failure
+}
+
+// finish forgets files whose rescue is durable, and counts them by folder.
+func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]int) {
+	done := map[*file]bool{}
+	folder := ""
+	for _, f := range batch {
+		done[f] = true
+		rescued[f.saved.folder]++
+		folder = cmp.Or(f.saved.folder, folder)
+		if f.saved.mark != "" {
+			r.log.WarnContext(ctx, "a rescued file may differ from what was written: check it", "file", f.saved.path)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.state.Folder = cmp.Or(folder, r.state.Folder)
+	r.waiting = slices.DeleteFunc(r.waiting, func(f *file) bool { return done[f] })
+	for _, f := range batch {
+		r.heldBytes.Add(-f.bytes)
+	}
+}
+
+func (r *Rescuer) logRescued(ctx context.Context, rescued map[string]int) {
+	ctx = loglimit.Exempt(ctx)
+	for _, folder := range slices.Sorted(maps.Keys(rescued)) {
+		if folder == "" {
+			r.log.InfoContext(ctx, "files are whole in their place, and need no rescue", "files", rescued[folder])
+		} else {
+			r.log.WarnContext(ctx, "files were rescued: move them back, or delete them", "folder", folder, "files", rescued[folder])
+		}
+	}
+}
+
+// noteResult logs a failure unless the attempt before had the same cause.
+func (r *Rescuer) noteResult(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil {
+		r.state.Cause = ""
+		return
+	}
+	r.state.Failures++
+	if cause := err.Error(); cause != r.state.Cause {
+		r.state.Cause = cause
+		r.log.Error("files cannot be rescued yet; they stay in memory while this mount tries again, so do not end it",
+			"files", len(r.waiting), "bytes", r.heldBytes.Load(), "cause", cause)
+	}
+}

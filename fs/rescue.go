@@ -1,0 +1,181 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/fs/internal/rescue"
+	"dfs/internal/base/away"
+	"dfs/internal/base/errors"
+)
+
+// Package rescue describes a rescue. This file gives it the changes and the remains of a session, and rescue_session.go
+// the operations of the next one.
+
+// For dfs's own packages: EnableRescue makes the Server save the files whose changes end with a session. Call it before
+// the first Attach.
+func (s *Server) EnableRescue(opts away.RescueOptions) { s.rescuer = rescue.New(opts, s.log) }
+
+// For dfs's own packages: RescueState describes the rescues so far. It does not wait for the cluster.
+func (s *Server) RescueState() away.RescueState {
+	if s.rescuer == nil {
+		return away.RescueState{}
+	}
+	s.mu.Lock()
+	ss := s.ss
+	s.mu.Unlock()
+	if ss != nil && ss.lost.Load() { // SessionEnded may not have got that far
+		ss.keepLost()
+	}
+	return s.rescuer.State()
+}
+
+// For dfs's own packages: DirtyFiles returns the files that would need a rescue if the session ended now. It does not
+// wait for the cluster.
+func (s *Server) DirtyFiles() (files away.Files) {
+	ss := s.cur.Load()
+	if ss == nil || ss.journal == nil {
+		return files
+	}
+	inos := ss.journal.AtRisk()
+	files.Count = len(inos)
+	for _, ino := range inos[:min(len(inos), rescue.NamesMax)] {
+		files.First = append(files.First, rescue.Path(ino, ss.lastEntry))
+	}
+	return files
+}
+
+// nameChange is a name that an operation gives to an inode, or takes from it. A rename does both.
+type nameChange struct {
+	n        *node
+	from, to entryAt
+}
+
+// noteName tells the journal of a name. from or to may be zero.
+func (t *tx) noteName(n *node, from, to entryAt) {
+	if t.ss.journal != nil {
+		t.names = append(t.names, nameChange{n, from, to})
+	}
+}
+
+// noteRename is noteName for all that a rename moves or replaces.
+func (t *tx) noteRename(r *renaming) {
+	from, to := entryAt{r.dir, r.name}, entryAt{r.newDir, r.newName}
+	t.noteName(r.cn, from, to)
+	if r.exch {
+		t.noteName(r.vn, to, from)
+	} else if r.vn != nil {
+		t.noteName(r.vn, to, entryAt{})
+	}
+}
+
+func (at entryAt) entry() rescue.Entry { return rescue.Entry{Dir: at.dir, Name: at.name} }
+
+// swapAndNote is swap, and notes the operation in the journal.
+func (t *tx) swapAndNote(ctx context.Context) {
+	if t.ss.journal == nil || t.adopts != nil {
+		t.swap()
+		return
+	}
+	var room [2]rescue.Change
+	changes := room[:0]
+	for _, ti := range t.inodes {
+		if !ti.new.IsRegular() {
+			continue
+		}
+		c := rescue.Change{Old: ti.old, New: ti.new, Modifies: ti.n == t.modified}
+		c.Exempt = clientRequestOf(ctx) != nil || isRescue(ctx)
+		if c.Modifies {
+			c.Cleared = t.blocks.Cleared(&ti.n.data)
+		}
+		for _, name := range t.names {
+			if name.n == ti.n {
+				c.Unlinked, c.Linked = name.from.entry(), name.to.entry()
+			}
+		}
+		changes = append(changes, c)
+	}
+	t.ss.journal.Note(t.gen, changes, t.swap)
+}
+
+// flushIfUnrescuable makes a committed change durable if the rescuer has no room for it. The caller may hold locks.
+func (ss *session) flushIfUnrescuable(ctx context.Context) error {
+	if ss.journal == nil || !ss.s.rescuer.IsFull() || isRescue(ctx) {
+		return nil
+	}
+	bctx, cancel := ss.bound(ctx)
+	defer cancel()
+	err := ss.waited(ctx, ss.be.Log.Flush(bctx, 0), "flushing")
+	if isSessionEnd(err) {
+		return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: %w", err)
+	}
+	return err
+}
+
+// keepLost gives the lost files of an ended session to the rescuer. It must precede freeCache, and may be repeated.
+func (ss *session) keepLost() {
+	if ss.journal == nil {
+		return
+	}
+	ss.lostKept.Do(func() {
+		ss.s.rescuer.Take(rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry})
+		ss.nodes.mu.Lock()
+		defer ss.nodes.mu.Unlock()
+		for _, n := range ss.nodes.nodes {
+			ss.keepName(n)
+		}
+	})
+}
+
+// keepName remembers the name of a node that is about to be forgotten.
+func (ss *session) keepName(n *node) {
+	if ss.journal == nil {
+		return
+	}
+	in := n.in.Load()
+	if e, ok := n.entry(); ok && in != freedInode {
+		ss.s.rescuer.Names.Add(n.ino, e, in == nil || in.IsDir())
+	}
+}
+
+// entry returns the name under which n was met last, unless that was a lookup of "..".
+func (n *node) entry() (rescue.Entry, bool) {
+	at := n.at.Load()
+	if at == nil || at.name == ".." {
+		return rescue.Entry{}, false
+	}
+	return at.entry(), true
+}
+
+// lastEntry returns the name under which this session or an earlier one met an inode last.
+func (ss *session) lastEntry(ino uint64) (rescue.Entry, bool) {
+	if n := ss.nodes.peek(ino); n != nil {
+		if e, ok := n.entry(); ok {
+			return e, true
+		}
+	}
+	return ss.s.rescuer.Names.Get(ino)
+}
+
+// awaitingRescue returns the inode numbers of the files that the rescuer holds.
+func (s *Server) awaitingRescue() map[uint64]bool {
+	if s.rescuer == nil {
+		return nil
+	}
+	return s.rescuer.Inodes()
+}
+
+// startRescue rescues what earlier sessions have lost. Server.begin waits for this work before the next session takes
+// operations. So none of the rescue's operations is repeated in a session that lacks the ones before it.
+func (ss *session) startRescue() {
+	if ss.journal == nil {
+		return
+	}
+	ss.spawn(func(ctx context.Context) {
+		ss.s.rescuer.Run(context.WithValue(ctx, rescueKey{}, true), &rescueSession{s: ss.s, changed: map[uint64]bool{}})
+	})
+}
+
+type rescueKey struct{}
+
+// isRescue reports whether an operation belongs to a rescue.
+func isRescue(ctx context.Context) bool { return ctx.Value(rescueKey{}) != nil }

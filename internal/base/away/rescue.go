@@ -1,0 +1,33 @@
+package away
+
+// The marks in the name of a rescued file that may differ from what its writer last saw. A mark stands in parentheses
+// before the extension: "report (incomplete).odt".
+const (
+	// ChangedMark says that the file was changed or removed before its durable part was copied.
+	ChangedMark = "changed meanwhile"
+	// IncompleteMark says that some of the durable part could not be read. Zeros stand in its place.
+	IncompleteMark = "incomplete"
+)
+
+// RescueOptions make a file server rescue the files whose changes an ended session has lost.
+type RescueOptions struct {
+	// Host is part of the name of each rescue's folder.
+	Host string
+}
+
+// Files counts files, and has the paths of the first few.
+type Files struct {
+	Count int      `json:"count"`
+	First []string `json:"first,omitempty"`
+}
+
+// RescueState describes the rescues of one file server.
+type RescueState struct {
+	// Waiting are the files that exist only in memory.
+	Waiting Files `json:"waiting"`
+	// Failures counts the attempts that have left files waiting. Cause is the error of the last attempt, if it failed.
+	Failures int    `json:"failures"`
+	Cause    string `json:"cause,omitempty"`
+	// Folder is the path of the folder that has last received a file, from the file system's root.
+	Folder string `json:"folder,omitempty"`
+}
