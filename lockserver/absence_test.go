@@ -240,6 +240,23 @@ func TestNewLeaderFencesALapsedSessionAtOnce(t *testing.T) {
 	})
 }
 
+// The mark of epoch 1 reaches the log after another leader has renewed the lease.
+func TestLateMarkWaitsForTheLease(t *testing.T) {
+	simAway(t, 2, func(t *testing.T, c *fakeCluster) {
+		a, rival := c.laptop(away.Predecessor{}), c.client(ClerkOptions{})
+		a.must(1, Shared)
+		c.elect(c.nodes[1])
+		time.Sleep(2 * time.Second)
+		late := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: markKey(a.Session().Writer), Value: markValue(1)}
+		_, err := c.lead.Propose(t.Context(), blockstore.CatalogCommand(late))
+		expect.NoError(t, err)
+		c.elect(c.nodes[0])
+		if !rival.lock(pastLease, Request{1, Exclusive}) || a.LeaseLeft() > 0 || !c.over(a.Session()) {
+			t.Errorf("the rival has no lock, or has it beside a lease of %v", a.LeaseLeft())
+		}
+	})
+}
+
 func TestNewLeaderTakesASessionThatLostNothing(t *testing.T) {
 	simAway(t, 2, func(t *testing.T, c *fakeCluster) {
 		a := c.laptop(away.Predecessor{})

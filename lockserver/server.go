@@ -169,7 +169,7 @@ func (s *Server) rule(ctx context.Context, epoch blockstore.Epoch) {
 	current := r.refresh(time.Now(), true)
 	if current {
 		s.reign = r
-		r.fenceMarked()
+		r.endMarked()
 	}
 	awaited := r.table.Awaited()
 	s.mu.Unlock()

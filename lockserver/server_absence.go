@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 	"time"
@@ -10,7 +11,8 @@ import (
 	"dfs/internal/base/retry"
 )
 
-// markPrefix begins the catalog's key for a lapsed session. The writer follows, in decimal. The entry has no value.
+// markPrefix begins the catalog's key for a lapsed session. The writer follows, in decimal. The value is the epoch
+// that proposed the mark, also in decimal.
 const markPrefix = "lapsed/"
 
 // absenceChange is an Output that concerns the reign, whether or not the session has a stream.
@@ -42,7 +44,8 @@ func (r *reign) absenceChanged(o Output) {
 
 // mark records a lapse in the log. Like a fence, a mark cannot come from a leader that was deposed.
 func (r *reign) mark(id blockstore.WriterID, name string) {
-	put := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: markKey(id), IfVersion: blockstore.AnyVersion}
+	put := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: markKey(id), Value: markValue(r.epoch),
+		IfVersion: blockstore.AnyVersion}
 	res, isKnown := r.proposeUntilKnown(blockstore.CatalogCommand(put))
 	if !isKnown {
 		return
@@ -67,32 +70,41 @@ func (r *reign) proposeUntilKnown(cmd blockstore.Command) (res blockstore.Result
 
 func markKey(id blockstore.WriterID) string { return markPrefix + strconv.FormatUint(uint64(id), 10) }
 
-// marks returns the marked writers that are live, and those that have ended.
-func (r *reign) marks() (live, ended []blockstore.WriterID) {
+func markValue(epoch blockstore.Epoch) []byte { return strconv.AppendUint(nil, uint64(epoch), 10) }
+
+// markedWriter is a writer with a mark in the catalog.
+type markedWriter struct {
+	id     blockstore.WriterID
+	isLive bool
+	// hasExpired says that the writer has not attached since the mark was proposed, so no leader has renewed its lease.
+	// A proposal may reach the log in a later term of the same node.
+	hasExpired bool
+}
+
+func (r *reign) markedWriters() (list []markedWriter) {
 	r.s.p.View(func(state *blockstore.State, _ uint64) {
 		for _, entry := range state.CatalogList(markPrefix) {
-			number, err := strconv.ParseUint(strings.TrimPrefix(entry.Key, markPrefix), 10, 64)
+			id, err := strconv.ParseUint(strings.TrimPrefix(entry.Key, markPrefix), 10, 64)
 			if err != nil {
 				continue
 			}
-			id := blockstore.WriterID(number)
-			if _, isLive := state.Writer(id); isLive {
-				live = append(live, id)
-			} else {
-				ended = append(ended, id)
-			}
+			w, isLive := state.Writer(blockstore.WriterID(id))
+			list = append(list, markedWriter{blockstore.WriterID(id), isLive, bytes.Equal(entry.Value, markValue(w.Epoch))})
 		}
 	})
-	return live, ended
+	return list
 }
 
-// fenceMarked begins a reign. The lease of a marked session is over for good, so nobody has to wait for it.
-func (r *reign) fenceMarked() {
-	live, _ := r.marks()
-	for _, id := range live {
-		if s := r.table.sessions[id]; s != nil {
+// endMarked begins a reign. No marked session is renewed again, and nobody has to wait for one whose lease is over.
+func (r *reign) endMarked() {
+	for _, w := range r.markedWriters() {
+		s := r.table.sessions[w.id]
+		if s == nil {
+			continue
+		}
+		r.table.doom(s, "the session was absent when the leader changed")
+		if w.hasExpired {
 			s.expires = time.Time{}
-			r.table.fence(s)
 		}
 	}
 }
@@ -100,10 +112,11 @@ func (r *reign) fenceMarked() {
 // sweepMarks deletes the marks of ended sessions, until the reign ends.
 func (r *reign) sweepMarks() {
 	for retry.Sleep(r.ctx, time.Second) == nil {
-		_, ended := r.marks()
 		var ops []blockstore.CatalogOp
-		for _, id := range ended[:min(len(ended), blockstore.CatalogOpsMax)] {
-			ops = append(ops, blockstore.CatalogOp{Action: blockstore.CatalogDelete, Key: markKey(id), IfVersion: blockstore.AnyVersion})
+		for _, w := range r.markedWriters() {
+			if !w.isLive && len(ops) < blockstore.CatalogOpsMax {
+				ops = append(ops, blockstore.CatalogOp{Action: blockstore.CatalogDelete, Key: markKey(w.id), IfVersion: blockstore.AnyVersion})
+			}
 		}
 		if len(ops) > 0 {
 			r.proposeUntilKnown(blockstore.CatalogCommand(ops...))
