@@ -24,6 +24,8 @@ type world struct {
 	walTarget int
 	// onDurable, if set, runs after each record and before the next.
 	onDurable func(wal.Gen)
+	// onClerk, if set, gets each clerk before its session begins.
+	onClerk func(*fstest.Clerk)
 	// sink, if set, stands between the log and the store of the next session.
 	sink func(*fstest.Store) wal.Sink
 }
@@ -78,6 +80,9 @@ func (w *world) attach(m *mount) {
 	w.t.Helper()
 	m.store = w.disk.Open()
 	m.clerk = w.locks.NewClerk(m.store, m.Server)
+	if w.onClerk != nil {
+		w.onClerk(m.clerk)
+	}
 	var sink wal.Sink = m.store
 	if w.sink != nil {
 		sink = w.sink(m.store)
