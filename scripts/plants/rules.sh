@@ -25,7 +25,7 @@ edit lockserver/server_reign.go 'if err := r.s.p.ProveLeadership(r.ctx)' 'if PLA
 
 # Locks are released only after both the fence and the end of the lease.
 plant locks-freed-before-fence lockserver TestFenceBeforeFree
-edit lockserver/table_grant.go 't.emit(s, Output{Fence: true})' '@; if PLANTED { t.free(now, s) }'
+edit lockserver/table_grant.go 't.expired(now, s)' '@; if PLANTED { t.free(now, s) }'
 
 plant locks-freed-before-lease-ends lockserver TestBothOver
 edit lockserver/table_session.go 'if quiet || !now.Before(s.expires)' '@ || PLANTED'

@@ -1,0 +1,39 @@
+# Violations of the rules in docs/internals/absence.md. scripts/plant.sh reads this file.
+
+# Only a fence frees an exclusive lock, and only a mark a shared one.
+plant absent-holder-is-not-fenced lockserver TestNeededExclusiveLockFences
+edit lockserver/table_absence.go 'if h.mode == Exclusive {' 'if PLANTED { h.mode = Shared }; @'
+
+plant lapse-before-the-mark lockserver TestReturnDuringTheProposal
+edit lockserver/table_absence.go 't.emit(s, Output{change: needsMark})' '@; if PLANTED { t.finishLapse(time.Now(), s.id, true) }'
+
+# A lapsed session is never renewed.
+plant new-leader-ignores-the-mark lockserver TestNewLeaderFencesALapsedSessionAtOnce
+edit lockserver/server.go 'r.endMarked()' 'if !PLANTED { @ }'
+
+plant late-mark-frees-at-once lockserver TestLateMarkWaitsForTheLease
+edit lockserver/server_absence.go 'if w.hasExpired' '@ || PLANTED'
+
+plant released-leader-is-trusted lockserver TestExpiredSessionDistrustsAReleasedLeader
+edit lockserver/clerk_away.go '!welcome.KnowsAbsence && hasExpired' '@ && !PLANTED'
+
+# A file lock is reclaimed only if nobody could have had it since.
+plant free-lock-is-reclaimed lockserver TestReclaimWhatNobodyWanted
+edit lockserver/table_kept.go '!isValid || !isKept' '@ && !PLANTED'
+
+plant delegation-beside-kept-locks lockserver TestReclaimWhatNobodyWanted
+edit lockserver/table_delegation.go 'len(t.kept.byFile[r.ID]) > 0' '@ && !PLANTED'
+
+# Old stores reach only a file that nobody has changed.
+plant stores-over-a-changed-file fs TestStoresStayOutOfAChangedFile
+edit fs/resume.go 'if in.Ctime == ctime' '@ || PLANTED'
+
+plant stores-beside-a-lost-neighbour fs TestLockedDescriptorAfterAFence
+edit fs/resume.go '!hasLostNeighbour(n)' '(@ || PLANTED)'
+
+# A mount accepts no change in a gap, nor behind the flush of a lapsed session.
+plant changes-in-a-gap fs TestChangesWaitForContact
+edit fs/away.go 'return ss.be.Away == nil' '@ || PLANTED'
+
+plant changes-after-a-lapse fs TestLapseLosesNothing
+edit fs/away.go 'ss.hasLapsed = true' 'ss.hasLapsed = !PLANTED'
