@@ -128,7 +128,7 @@ func (s *schedule) run(d, every time.Duration) {
 // one puts one fault in.
 func (s *schedule) one() {
 	w := s.w
-	switch k := s.rng.IntN(100); {
+	switch k := s.rng.IntN(101); {
 	case k < 20:
 		s.reset()
 	case k < 32:
@@ -161,8 +161,10 @@ func (s *schedule) one() {
 		s.replaceNode()
 	case k < 98:
 		go w.compareNow()
-	default:
+	case k < 100:
 		s.checkpoint()
+	default:
+		s.sendAway()
 	}
 }
 

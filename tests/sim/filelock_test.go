@@ -34,24 +34,39 @@ type fileHold struct {
 	fs.FileLock
 	m       *mount
 	process context.Context
-	clerk   lockserver.Clerk
+	clerk   lockserver.Clerk // that got it
+
+	server *fileserver.FileServer
+	handle fs.Handle
+	ino    fs.Ino
+	rival  *fileHold // had a valid lock that conflicts with this one; guarded by fileLocks.mu
 }
 
 // valid reports whether the program may rely on the lock.
-func (h *fileHold) valid() bool { return h.process.Err() == nil && h.clerk.LeaseLeft() > 0 }
+func (h *fileHold) valid() bool {
+	return h.process.Err() == nil && (h.clerk.LeaseLeft() > 0 || h.isReclaimed())
+}
+
+// isReclaimed reports whether a later session holds the lock, and has a lease.
+func (h *fileHold) isReclaimed() bool {
+	c := h.server.Clerk()
+	return c != h.clerk && c.LeaseLeft() > 0 && c.HoldsFileLock(lockserver.LockID(h.ino), h.Owner, h.Flock)
+}
 
 func (h *fileHold) conflicts(o *fileHold) bool {
 	return h.Flock == o.Flock && (h.Flock || h.Start <= o.End && o.Start <= h.End) &&
 		(h.Type == fs.LockWrite || o.Type == fs.LockWrite)
 }
 
-// fileLockCounts shows that the workload reaches delegations.
-type fileLockCounts struct{ Granted, Delegated, Recalls int }
+// fileLockCounts shows that the workload reaches delegations, and locks that outlast their session.
+type fileLockCounts struct{ Granted, Delegated, Recalls, Reclaimed, Contested int }
 
 func (c *fileLockCounts) add(o fileLockCounts) {
 	c.Granted += o.Granted
 	c.Delegated += o.Delegated
 	c.Recalls += o.Recalls
+	c.Reclaimed += o.Reclaimed
+	c.Contested += o.Contested
 }
 
 func (l *fileLocks) useFiles(sp *space) {
@@ -101,8 +116,12 @@ func (l *fileLocks) visit(rng *rand.Rand, m *mount, f *lockedFile, burst int) {
 		}
 		if left == 0 {
 			time.Sleep(time.Duration(rng.Int64N(int64(700 * time.Millisecond))))
+			m.awaitReturn()
 		}
 		m.runs()
+		if h.clerk.LeaseLeft() <= 0 {
+			l.goesOn(h)
+		}
 		l.forget(f, h)
 		if h.Type = fs.LockUnlock; left > 0 && s.SetLock(ctx, handle, h.FileLock, false) != nil {
 			return
@@ -129,6 +148,7 @@ func (l *fileLocks) acquire(ctx context.Context, s *fileserver.FileServer, handl
 	}
 	l.mu.Unlock()
 	began := time.Now()
+	h.server, h.handle, h.ino = s, handle, f.ino
 	if s.SetLock(ctx, handle, h.FileLock, wait) != nil || s.Clerk() != h.clerk {
 		return false
 	}
@@ -144,13 +164,33 @@ func (l *fileLocks) acquire(ctx context.Context, s *fileserver.FileServer, handl
 	return true
 }
 
+// goesOn reports whether the descriptor of a lock still works. It must not once a rival has had the lock.
+func (l *fileLocks) goesOn(h *fileHold) bool {
+	l.mu.Lock()
+	rival := h.rival
+	l.mu.Unlock()
+	_, err := h.server.Read(h.process, h.handle, make([]byte, 1), 0)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err == nil && rival != nil:
+		l.w.fail("%s goes on with the file lock %+v, although %s has had %+v",
+			h.m.name, h.FileLock, rival.m.name, rival.FileLock)
+	case rival != nil:
+		l.counts.Contested++
+	case err == nil && h.isReclaimed():
+		l.counts.Reclaimed++
+	}
+	return err == nil
+}
+
 func (l *fileLocks) forget(f *lockedFile, h *fileHold) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.holds = slices.DeleteFunc(f.holds, func(o *fileHold) bool { return o == h })
 }
 
-// checkExclusion fails if two valid locks conflict.
+// checkExclusion fails if two valid locks conflict. It notes the rival of a lock that is not valid now.
 func (l *fileLocks) checkExclusion() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,8 +201,16 @@ func (l *fileLocks) checkExclusion() {
 					l.w.fail("file locks of %s conflict: %s has %+v, and %s has %+v",
 						f.name, a.m.name, a.FileLock, b.m.name, b.FileLock)
 				}
+				a.noteRival(b)
+				b.noteRival(a)
 			}
 		}
+	}
+}
+
+func (h *fileHold) noteRival(o *fileHold) {
+	if h.conflicts(o) && o.valid() {
+		h.rival = o
 	}
 }
 

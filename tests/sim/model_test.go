@@ -44,6 +44,8 @@ type op struct {
 	sure  bool   // the outcome is known
 	safe  bool   // a write with O_SYNC, or an fsync of its descriptor has succeeded: it is not lost, not before that either (R2, R5)
 
+	misses mountSet // a snapshot's read may miss the last changes of these absent mounts
+
 	call, ret time.Duration
 }
 
@@ -66,6 +68,9 @@ func (o op) String() string {
 	}
 	if o.safe {
 		s += " safe"
+	}
+	if o.misses != 0 {
+		s += fmt.Sprintf(" misses %b", o.misses)
 	}
 	return s
 }
@@ -182,6 +187,9 @@ func step(s state, o op) []state {
 		return []state{s.fold(map[int]int{o.owner: len(s.pend)})}
 	case opLose:
 		return s.lose(o.owner)
+	}
+	if o.misses != 0 {
+		return s.readWithoutAbsent(o)
 	}
 	before := s // an operation that failed may not even have looked
 	s = s.seen(o)
@@ -396,6 +404,11 @@ func TestModel(t *testing.T) {
 	lost := func(safe bool) []op {
 		return []op{{kind: opWrite, val: 7, safe: safe, call: 1}, {kind: opLose, call: 3}, {kind: opSync, call: 5}, {kind: opRead, call: 7}}
 	}
+	snapshotted := func(misses mountSet, val, later uint64) []op {
+		return []op{{kind: opWrite, owner: 101, val: 7, call: 1}, {kind: opWrite, owner: 101, val: 8, call: 3},
+			{kind: opRead, owner: snapshotOwner, val: val, misses: misses, call: 5},
+			{kind: opLose, owner: 101, call: 7}, {kind: opRead, owner: 201, val: later, call: 9}}
+	}
 	for what, tc := range map[string]struct {
 		history []op
 		legal   bool
@@ -405,6 +418,9 @@ func TestModel(t *testing.T) {
 		"neither rename wins":                   {renames(9), false},
 		"a write is lost before another's sync": {lost(false), true},
 		"a write is lost before its own fsync":  {lost(true), false},
+		"a snapshot misses an absent mount":     {snapshotted(1<<0, 7, 8), true},
+		"a snapshot misses a present mount":     {snapshotted(1<<1, 7, 8), false},
+		"a write is lost that a snapshot has":   {snapshotted(1<<0, 7, 0), false},
 	} {
 		for i := range tc.history {
 			o := &tc.history[i]

@@ -14,12 +14,21 @@ import (
 	"dfs/internal/net/cluster"
 )
 
+const (
+	lease      = 5 * time.Second
+	quorumWait = 20 * time.Second
+)
+
 // mount is a machine on which a file server runs. Its clock of leases runs by rate, from an offset of its own,
 // and may jump ahead (a suspended machine); its clock of day is anywhere and may jump both ways.
 type mount struct {
 	w    *world
 	name string
 	host *host
+
+	mayBeAbsent bool
+	isAway      atomic.Bool  // between leave and comeBack
+	leaseless   atomic.Int64 // when it was last seen without a lease
 
 	rate float64
 	skip atomic.Int64 // jumps of the lease clock
@@ -42,6 +51,7 @@ func (w *world) newMount(name string) *mount {
 	m.rate = 0.96 + 0.08*rng.Float64() // the lease allows for a tenth between two clocks
 	m.skip.Store(int64(rng.Uint64N(uint64(1000 * time.Hour))))
 	m.day.Store(int64(rng.IntN(7200)-3600) * int64(time.Second))
+	m.mayBeAbsent = w.mayBeAbsent(len(w.mounts))
 	close(m.unwound)
 	w.mounts = append(w.mounts, m)
 	return m
@@ -67,9 +77,10 @@ func (m *mount) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server, err := fileserver.Open(ctx, cl, fileserver.Options{Name: m.name, TTL: 5 * time.Second, Logger: log, Clock: m.leaseClock,
+	server, err := fileserver.Open(ctx, cl, fileserver.Options{Name: m.name, TTL: lease, Logger: log, Clock: m.leaseClock,
+		MayBeAbsent: m.mayBeAbsent,
 		SessionFile: filepath.Join(m.w.dir, m.name, "session"),
-		FS:          fs.Options{CacheBytes: 1 << 20, QuorumWait: 20 * time.Second, InodeBatch: 64, ReserveBatch: 256, Now: m.dayClock, OrphanInterval: 7 * time.Second}})
+		FS:          fs.Options{CacheBytes: 1 << 20, QuorumWait: quorumWait, InodeBatch: 64, ReserveBatch: 256, Now: m.dayClock, OrphanInterval: 7 * time.Second}})
 	if err != nil {
 		cl.Close()
 		return fmt.Errorf("file server %s does not start: %w", m.name, err)

@@ -34,6 +34,8 @@ type host struct {
 	muted  bool // its disk failed: its process is about to end itself
 	frozen bool // its processes do not run: its kernel takes connections and bytes
 	listen map[string]*listener
+
+	unplugged bool // all its links are cut
 }
 
 // link is what goes from one machine to another.
@@ -160,7 +162,7 @@ func (h *host) connect(addr string) (*conn, time.Duration, error) {
 	if h.down {
 		return nil, 0, &net.OpError{Op: "dial", Net: "sim", Addr: simAddr(addr), Err: syscall.ENETDOWN}
 	}
-	if to == nil || to.off || h.frozen || there.cut || back.cut {
+	if to == nil || to.off || h.frozen || there.cut || back.cut || h.unplugged || to.unplugged {
 		return nil, 100 * time.Millisecond, nil
 	}
 	l := to.listen[addr]
@@ -213,6 +215,9 @@ func (s *stream) wake() {
 func (s *stream) held() bool {
 	if s.reported {
 		return false
+	}
+	if s.from.unplugged || s.to.unplugged {
+		return true
 	}
 	return s.from.off || s.to.off || s.from.frozen || s.to.frozen || s.n.linkLocked(s.from.name, s.to.name).cut
 }

@@ -53,6 +53,26 @@ func (h *host) freeze(frozen bool) {
 	h.n.wakeLocked()
 }
 
+// unplug cuts or joins all links of a machine.
+func (h *host) unplug(unplugged bool) {
+	h.n.mu.Lock()
+	defer h.n.mu.Unlock()
+	h.unplugged = unplugged
+	h.n.wakeLocked()
+}
+
+// isConnected reports whether a connection from one machine to another is open at both ends.
+func (n *network) isConnected(from, to string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.local.name == from && c.remote.name == to && c.in.end == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // kill ends every connection of a machine's processes. With the power off nobody is told; else its kernel tells the others.
 func (h *host) kill(power bool) {
 	n := h.n

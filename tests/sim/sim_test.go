@@ -412,6 +412,7 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		all.Snaps.Checked, all.Snaps.Reread, all.Snaps.Removed)
 	soak.Figures(t, "%d file locks granted, %d of them under a delegation; %d requests for another mount's delegated file",
 		all.Locks.Granted, all.Locks.Delegated, all.Locks.Recalls)
+	soak.Figures(t, "%d file locks reclaimed, %d lost to a rival", all.Locks.Reclaimed, all.Locks.Contested)
 	soak.Figures(t, "%d faults, %d a seed", faults, faults/max(n, 1))
 	for kind, k := range all.Faults {
 		t.Logf("%8d %s", k, kind)

@@ -30,6 +30,7 @@ const (
 type snapshot struct {
 	admin.Snapshot
 	call, ret time.Duration // it was taken between these times
+	absent    mountSet      // that may have been absent meanwhile
 	first     *image        // its blocks at the first read; nil before that
 	removing  bool          // a removal was requested, so the snapshot may be gone
 }
@@ -137,6 +138,7 @@ func (o *operator) take(ctx context.Context) error {
 func (o *operator) adopt(taken admin.Snapshot) *snapshot {
 	o.w.note("snapshot %s has index %d", taken.Name, taken.Index)
 	s := &snapshot{Snapshot: taken, call: o.requested[taken.Name], ret: o.w.since()}
+	s.absent = o.w.absentSince(s.call)
 	o.snapshots = append(o.snapshots, s)
 	return s
 }
@@ -215,6 +217,7 @@ func (o *operator) read(ctx context.Context, s *snapshot) error {
 	}
 	for _, read := range reads {
 		read.owner, read.call, read.ret, read.sure = snapshotOwner, s.call, s.ret, true
+		read.misses = s.absent
 		o.w.add(read, nil)
 	}
 	return nil

@@ -28,6 +28,7 @@ func (w *world) watch(end <-chan struct{}) {
 		w.oneHolder()
 		w.locks.checkExclusion()
 		w.oneLeader()
+		w.noteLeaseless()
 	}
 }
 
