@@ -14,7 +14,7 @@ import (
 //
 //  1. Lock the list, copy its entries to this writer's list, and trim its pages.
 //  2. Unlock the list, since the rest may take long. Flush, and strike the retired writer.
-//  3. Reap each orphan. One that is still open stays on this writer's list.
+//  3. Reap each orphan. One that is still open, or that an absent mount has locked, stays on this writer's list.
 func (w *sweeper) adopt(ctx context.Context, writer blockstore.WriterID) (damaged error) {
 	ss := w.ss
 	// The store may still lack an earlier attempt's trim. Its pages would then be counted as freed twice.
@@ -41,7 +41,7 @@ func (w *sweeper) adopt(ctx context.Context, writer blockstore.WriterID) (damage
 	for _, o := range list {
 		if err := ss.reaper.reap(ctx, o.Ino); isDamage(err) {
 			damaged = err
-		} else if err != nil {
+		} else if unlessDeclined(err) != nil {
 			return err
 		}
 	}

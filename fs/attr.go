@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
@@ -102,6 +103,16 @@ func (ss *session) statUse(ino uint64) use {
 	return u
 }
 
+// lockForStat takes statUse's lock. It settles for a shared one if an absent mount is in the way of the exclusive one.
+func (ss *session) lockForStat(ctx context.Context, p *pins, ino uint64) error {
+	if u := ss.statUse(ino); u.mode == lockserver.Exclusive {
+		if err := ss.lock(away.Optional(ctx), p, u); !away.IsDeclined(err) {
+			return err
+		}
+	}
+	return ss.lock(ctx, p, shared(ino))
+}
+
 // GetAttr tells the attributes.
 func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err error) {
 	err = s.query(ctx, func(ss *session) error {
@@ -118,7 +129,7 @@ func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err 
 func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, err error) {
 	began := n.kernel.AttrStamp()
 	var p pins
-	if err := ss.lock(ctx, &p, ss.statUse(n.ino)); err != nil {
+	if err := ss.lockForStat(ctx, &p, n.ino); err != nil {
 		return e, err
 	}
 	defer p.unlock()

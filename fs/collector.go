@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
@@ -19,6 +20,7 @@ import (
 // tail of a truncated one. Any other unlinked file may be open in a process that has lost its session and is about
 // to claim the file under a new one. Such a file is freed when two rounds, Options.OrphanInterval apart, find it
 // open nowhere. A list stays with its retired writer until all of it is done, so a Collector can stop at any time.
+// What an absent mount has locked waits for a later round.
 //
 // The zero value is ready. A Collector is not safe for concurrent use.
 type Collector struct {
@@ -48,9 +50,9 @@ func (c *Collector) Round(ctx context.Context, s *Server, be Backend) (damaged e
 	}
 	maps.DeleteFunc(c.unopened, func(o listedOrphan, _ time.Time) bool { return !slices.Contains(retired, o.writer) })
 	for _, w := range retired {
-		if err := c.collectList(ctx, ss, w); isDamage(err) {
+		if err := c.collectList(away.Optional(ctx), ss, w); isDamage(err) {
 			damaged = err
-		} else if err != nil {
+		} else if unlessDeclined(err) != nil {
 			return err
 		}
 	}
@@ -79,10 +81,10 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 		}
 		if isDamage(err) {
 			damaged = err
-		} else if err != nil {
+		} else if unlessDeclined(err) != nil {
 			return err
 		}
-		waiting = waiting || !due
+		waiting = waiting || !due || away.IsDeclined(err)
 	}
 	if waiting || damaged != nil {
 		return damaged

@@ -8,6 +8,7 @@ import (
 	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
@@ -217,7 +218,7 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 
 // lookupLoose answers a kernel about a child whose lock is not held; see Lookup.
 func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name string, nameIndex uint64) (e Entry, again bool, err error) {
-	wctx, cancel := context.WithTimeout(ctx, childWait)
+	wctx, cancel := context.WithTimeout(away.Optional(ctx), childWait)
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
 	n := ss.node(child)
 	defer ss.put(n)

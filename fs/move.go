@@ -6,6 +6,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
@@ -63,14 +64,23 @@ func (f movingFiles) Commit(events table.Events) error {
 	return err
 }
 
-// ifMovable calls step with the file locked, unless the file is gone or must stay as it is.
+// ifMovable calls step with the file locked, unless the file is gone or must stay as it is. An optional move also skips a
+// file that an absent mount has locked.
 func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in *layout.Inode) error) error {
+	skipped := skippedFilesOf(ctx)
+	if skipped.has(u.ino) {
+		return nil
+	}
 	err := f.ss.withInode(ctx, u, func(n *node, in *layout.Inode) error {
 		if !in.Movable() {
 			return nil
 		}
 		return step(n, in)
 	})
+	if away.IsDeclined(err) {
+		skipped.add(u.ino)
+		return nil
+	}
 	if errors.Is(err, errors.KindStale) {
 		return nil
 	}

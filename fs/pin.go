@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 )
@@ -191,12 +192,21 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 			wcancel()
 			return true, nil
 		}
+		isGuess := mode > u.pinMode()
+		if isGuess {
+			wctx = away.Optional(wctx)
+		}
 		err := ss.handOver.acquire(wctx, n, u, req)
 		again := n.kernel.StopWaiting(w)
 		wcancel()
 		if err == nil {
 			n.kernel.Pinned(mode)
 			return false, nil
+		}
+		if isGuess && away.IsDeclined(err) { // an absent mount may keep its shared lock
+			mode = u.pinMode()
+			req.Mode = mode
+			continue
 		}
 		// KindDeadlock: another operation here has had it pinned shared for long. That one does not wait for this one.
 		again = again || errors.Is(err, errors.KindDeadlock)

@@ -4,17 +4,19 @@ import (
 	"context"
 
 	"dfs/fs/internal/pagecoherence"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 )
 
-// This file has the reads of a mount's replay. They check no permission and prefetch nothing.
+// This file has the reads of a mount's replay. They check no permission and prefetch nothing. An event is
+// not worth ending an absence, so they may fail with away.ErrDeclined.
 
 // For dfs's own packages: ProbeName returns the inode behind a name, or 0 if the name or its directory is gone. Unlike
 // Lookup, it leaves that inode's lock with its writer.
 func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.do1(ctx, shared(at.Dir), func(n *node) error {
+		return ss.do1(away.Optional(ctx), shared(at.Dir), func(n *node) error {
 			n.kernel.NoteNames()
 			e, err := ss.find(ctx, n, at.Name)
 			if err != nil {
@@ -33,6 +35,7 @@ func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err err
 // For dfs's own packages: ProbeAttr returns an inode's attributes. The kernel may take them from the reply to the
 // request of ctx, without a timeout. Errors: KindStale.
 func (s *Server) ProbeAttr(ctx context.Context, q feed.AttrQuery) (Attr, error) {
+	ctx = away.Optional(ctx)
 	if q.IsSetAttr {
 		return s.uncachedAttr(ctx, Ino(q.Ino), pagecoherence.Forced)
 	}

@@ -6,6 +6,7 @@ import (
 	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 )
 
@@ -123,7 +124,7 @@ func (ss *session) loadAll(ctx context.Context, inos []uint64, index uint64) err
 		nodes[i] = ss.node(ino)
 	}
 	defer ss.putAll(nodes)
-	wctx, cancel := context.WithTimeout(ctx, handOverWait)
+	wctx, cancel := context.WithTimeout(away.Optional(ctx), handOverWait)
 	defer cancel()
 	if unpin, err := ss.pinShared(wctx, inos); err == nil {
 		defer unpin()

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 )
 
@@ -27,20 +28,20 @@ type reaper struct {
 // reapLater reaps an orphan in the background.
 func (r *reaper) reapLater(ino uint64) {
 	r.background(func(ctx context.Context) {
-		if err := r.reap(ctx, ino); err != nil && ctx.Err() == nil {
+		if err := r.reap(ctx, ino); unlessDeclined(err) != nil && ctx.Err() == nil {
 			r.ss.s.log.Warn("could not free the blocks of an unlinked or truncated file; will retry", "inode", ino, "err", err)
 		}
 	})
 	r.ss.usage.reaping()
 }
 
-// background runs a job that may free blocks.
+// background runs a job that may free blocks. The job ends no absence: a later sweep does what it leaves.
 func (r *reaper) background(job func(ctx context.Context)) {
 	r.mu.Lock()
 	r.jobs++
 	r.mu.Unlock()
 	r.ss.spawn(func(ctx context.Context) {
-		job(ctx)
+		job(away.Optional(ctx))
 		r.endTurn(1)
 	})
 }

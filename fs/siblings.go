@@ -8,6 +8,7 @@ import (
 
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/lockserver"
 )
 
@@ -157,7 +158,7 @@ func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.
 			}
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, handOverWait)
+	ctx, cancel := context.WithTimeout(away.Optional(ctx), handOverWait)
 	defer cancel()
 	if err == nil && clerk.Acquire(ctx, reqs...) == nil {
 		clerk.Unpin(ids...)

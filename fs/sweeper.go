@@ -12,7 +12,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/lockserver"
 )
 
@@ -21,6 +23,9 @@ const closedMax = 4096
 
 // claimsAtOnce is how many locks claimOpen waits for at a time.
 const claimsAtOnce = 256
+
+// claimRetry is the time between two requests for an open file's lock that an absent mount holds.
+const claimRetry = 5 * time.Second
 
 // sweeper finds the orphans that nobody needs any more, and hands them to the reaper.
 //
@@ -40,8 +45,9 @@ type sweeper struct {
 	closed map[uint64]bool
 }
 
-// run sweeps at once and then every OrphanInterval, until ctx ends.
+// run sweeps at once and then every OrphanInterval, until ctx ends. It skips what an absent mount has locked.
 func (w *sweeper) run(ctx context.Context) {
+	ctx = away.Optional(ctx)
 	tick := time.NewTicker(w.ss.s.opts.OrphanInterval)
 	defer tick.Stop()
 	seen := map[blockstore.WriterID]bool{}
@@ -76,7 +82,7 @@ func (w *sweeper) sweep(ctx context.Context, seen map[blockstore.WriterID]bool) 
 			}
 		}
 		if seen != nil && o.Kind == layout.OrphanUnlinked {
-			if err := w.noteIfUnopened(ctx, o.Ino); err != nil {
+			if err := w.noteIfUnopened(ctx, o.Ino); unlessDeclined(err) != nil {
 				return err
 			}
 			if !w.unopened[o.Ino] || !unopenedBefore[o.Ino] {
@@ -85,7 +91,7 @@ func (w *sweeper) sweep(ctx context.Context, seen map[blockstore.WriterID]bool) 
 		}
 		if err := ss.reaper.reap(ctx, o.Ino); isDamage(err) {
 			damaged = err
-		} else if err != nil {
+		} else if unlessDeclined(err) != nil {
 			return err
 		}
 	}
@@ -115,7 +121,7 @@ func (w *sweeper) sweepRetired(ctx context.Context, seen map[blockstore.WriterID
 		}
 		if err := w.adopt(ctx, writer); isDamage(err) {
 			damaged = err
-		} else if err != nil {
+		} else if unlessDeclined(err) != nil {
 			return err
 		}
 	}
@@ -183,7 +189,9 @@ func (w *sweeper) sweepClosed(ctx context.Context) {
 	for ino := range closed {
 		// If the lock has come back, its grant has cleared the open mark.
 		if !w.ss.s.inUse(ino) && w.ss.be.Clerk.Held(lockserver.LockID(ino)) == lockserver.None {
-			if err := w.checkClosed(ctx, ino); err != nil {
+			if err := w.checkClosed(ctx, ino); away.IsDeclined(err) {
+				continue
+			} else if err != nil {
 				w.ss.s.log.Debug("looking at a file that was closed; tried again later", "inode", ino, "err", err)
 				break
 			}
@@ -197,12 +205,26 @@ func (w *sweeper) sweepClosed(ctx context.Context) {
 
 // claimOpen takes the lock of each inode that is in use here, so that the next holder learns that it is open. No lock
 // stays pinned while another is awaited, because thin clients' session inodes come first in the lock order whatever
-// their numbers.
+// their numbers. A lock that an absent mount holds is requested again until that mount is back or fenced.
 func (w *sweeper) claimOpen(ctx context.Context) {
+	s := w.ss.s
+	inos := slices.Concat(s.handles.inodes(), s.known.all())
+	for {
+		inos = w.claim(away.Optional(ctx), inos)
+		if len(inos) == 0 || retry.Sleep(ctx, claimRetry) != nil {
+			return
+		}
+		inos = slices.DeleteFunc(inos, func(ino uint64) bool { return !s.inUse(ino) })
+	}
+}
+
+// claim is one pass of claimOpen. It returns the inodes whose locks were declined.
+func (w *sweeper) claim(ctx context.Context, inos []uint64) (declined []uint64) {
 	ss := w.ss
+	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(claimsAtOnce)
-	for _, ino := range slices.Concat(ss.s.handles.inodes(), ss.s.known.all()) {
+	for _, ino := range inos {
 		if ctx.Err() != nil {
 			break
 		}
@@ -210,11 +232,16 @@ func (w *sweeper) claimOpen(ctx context.Context) {
 			unpin, err := ss.pinShared(ctx, []uint64{ino})
 			if err == nil {
 				unpin()
+			} else if away.IsDeclined(err) {
+				mu.Lock()
+				defer mu.Unlock()
+				declined = append(declined, ino)
 			}
-			return err
+			return unlessDeclined(err)
 		})
 	}
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
 		ss.s.log.Warn("could not reacquire the locks of open files; unlinked ones may be freed", "err", err)
 	}
+	return declined
 }

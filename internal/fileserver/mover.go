@@ -56,6 +56,7 @@ type Mover struct {
 	scanned  storeState // before the last scan; zero if this leader has not scanned
 	totals   backlog.Totals
 	rewrites []slot.Owner
+	skips    moverSkips
 	poolWait backlog.Wait // at the last look
 	failure  error        // of the last round
 }
@@ -112,6 +113,9 @@ func (m *Mover) Status() backlog.Status {
 	status.Known = active && !m.scanned.at.IsZero() && (status.Bytes > 0 || !grown)
 	switch {
 	case status.Bytes == 0 && len(m.rewrites) == 0:
+		if len(m.skips.files) > 0 {
+			status.Wait = backlog.WaitAbsent
+		}
 	case now.held():
 		status.Wait = backlog.WaitStoreHeld
 	case m.poolWait != backlog.WaitNone:
@@ -150,7 +154,7 @@ func (m *Mover) Rewrite(owners []slot.Owner) {
 	defer m.mu.Unlock()
 	m.rewrites = append(m.rewrites, owners[:min(len(owners), rewritesMax-len(m.rewrites))]...)
 	slices.SortFunc(m.rewrites, slot.Owner.Compare)
-	m.rewrites = slices.Compact(m.rewrites)
+	m.rewrites = slices.DeleteFunc(slices.Compact(m.rewrites), m.skips.has)
 }
 
 // Run moves data while the cluster has a pool, until ctx ends. It is work for leading.Run.
@@ -197,17 +201,19 @@ func (m *Mover) forgetTerm() {
 	m.scanned = storeState{}
 	m.totals = backlog.Totals{}
 	m.failure = nil
+	m.skips = moverSkips{}
 }
 
 // wanted reports whether a scan may find anything new.
 func (m *Mover) wanted(ctx context.Context, now storeState) bool {
 	m.mu.Lock()
 	last, totals, rewrites := m.scanned, m.totals, len(m.rewrites)
+	skipsEnd := m.skips.areOver(now, totals)
 	m.mu.Unlock()
 	switch {
 	case now.at.Before(m.next):
 		return false
-	case last.at.IsZero(), last.lastWrite != now.lastWrite, totals.Busy > 0:
+	case last.at.IsZero(), last.lastWrite != now.lastWrite, totals.Busy > 0, skipsEnd:
 		return true
 	case totals.Resting > 0 && now.at.Sub(last.at) >= rescanAfter:
 		return true
@@ -258,6 +264,8 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 	if store.Pressure() {
 		policy.Quiet, policy.Urgent, pause = time.Second, true, pressurePause
 	}
+	var isNeeded bool
+	policy.Skip, isNeeded = m.reviewSkips(now)
 	start := time.Now()
 	totals, err := backlog.Scan(ctx, m.device, policy, func(slot.Owner) error { return nil })
 	if err != nil {
@@ -275,23 +283,39 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 	if hasRoom := m.hasRoom(ctx); !hasRoom || !hasWork { // Status needs the pool's state for busy files too
 		return nil
 	}
-	rewrites := m.takeRewrites()
+	repairs, rewrites := m.takeRewrites()
 	return m.session(ctx, func(files *fs.Server) error {
-		return cmp.Or(m.moveDue(ctx, files, policy), files.MovePieces(ctx, rewrites, true))
+		return cmp.Or(m.moveDue(ctx, files, policy, isNeeded), files.MovePieces(ctx, repairs, true),
+			m.moveOptionally(ctx, files, rewrites, true))
 	})
 }
 
-func (m *Mover) takeRewrites() []slot.Owner {
+// takeRewrites empties the queue. repairs are the pieces that came from Repair.
+func (m *Mover) takeRewrites() (repairs, others []slot.Owner) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	rewrites := m.rewrites
+	for _, o := range m.rewrites {
+		if m.skips.damaged[o] {
+			repairs = append(repairs, o)
+		} else {
+			others = append(others, o)
+		}
+	}
 	m.rewrites = nil
-	return rewrites
+	m.skips.damaged = nil
+	return repairs, others
 }
 
-// moveDue goes on after the failure of a file, as long as the term lasts and the pool has room.
-func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Policy) (failure error) {
+// moveDue goes on after the failure of a file, as long as the term lasts and the pool has room. Only needed moves
+// end an absence.
+func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Policy, isNeeded bool) (failure error) {
 	var pieces []slot.Owner
+	move := func() error {
+		if isNeeded {
+			return files.MovePieces(ctx, pieces, false)
+		}
+		return m.moveOptionally(ctx, files, pieces, false)
+	}
 	_, err := backlog.Scan(ctx, m.device, policy, func(o slot.Owner) error {
 		if pieces = append(pieces, o); len(pieces) < roundPieces {
 			return nil
@@ -299,7 +323,7 @@ func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Po
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := files.MovePieces(ctx, pieces, false)
+		err := move()
 		if failure, pieces = cmp.Or(failure, err), pieces[:0]; err != nil && (!files.Live() || !m.hasRoom(ctx)) {
 			return err
 		}
@@ -311,5 +335,5 @@ func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Po
 	if err != nil {
 		return err
 	}
-	return cmp.Or(failure, files.MovePieces(ctx, pieces, false))
+	return cmp.Or(failure, move())
 }

@@ -27,6 +27,7 @@ type movingCluster struct {
 	pool            *fstest.Pool
 	mover           *Mover
 	files, leader   *fs.Server
+	clerks          map[*fs.Server]*fstest.Clerk
 	sessions, scans atomic.Int32
 	reads           atomic.Int32
 	held, snapshot  atomic.Uint64 // as the mover sees them
@@ -41,6 +42,7 @@ func withMover(t *testing.T, test func(*testing.T, *movingCluster)) {
 		const capacity = 1024
 		c := &movingCluster{t: t, disk: fstest.NewDisk(capacity), changed: map[blockstore.ChunkID]uint64{}}
 		locks := fstest.NewLocks()
+		c.clerks = map[*fs.Server]*fstest.Clerk{}
 		c.pool = c.disk.EnablePool(1 << 20)
 		c.files, c.leader = c.open(locks, fs.Options{}), c.open(locks, fs.Options{Pool: c.disk.PoolClient})
 		c.mover = NewMover(nil, c, nil, "", slog.New(slog.DiscardHandler))
@@ -81,7 +83,8 @@ func (c *movingCluster) open(locks *fstest.Locks, o fs.Options) *fs.Server {
 	store := c.disk.Open()
 	log, err := wal.NewWriter(store, wal.Options{})
 	c.must(err)
-	c.must(s.Attach(c.t.Context(), fs.Backend{Store: store, Clerk: locks.NewClerk(store, s), Log: log}))
+	c.clerks[s] = locks.NewClerk(store, s)
+	c.must(s.Attach(c.t.Context(), fs.Backend{Store: store, Clerk: c.clerks[s], Log: log}))
 	c.t.Cleanup(func() {
 		c.must(s.Close(context.Background()))
 		c.must(log.Close())

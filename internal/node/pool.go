@@ -23,7 +23,7 @@ func (g *group) openPool(opt *Options, h *host) {
 	g.pool.leader = poolleader.New(poolleader.Options{
 		Replica: g.replica, Sessions: g.locks, Log: g.log,
 		Inspector: g.pool.client, Readable: g.pool.client.Readable,
-		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite,
+		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g},
 	})
 	g.pool.leader.Register(h)

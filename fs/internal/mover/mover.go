@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool"
@@ -143,7 +144,7 @@ func (m *Mover) work(ctx context.Context, batch []slot.Owner) {
 	case !m.hasRoom(sp.Pool):
 		err = poolError{errors.Of(errors.KindNoSpace)}
 	default:
-		err = m.moveBatch(ctx, batch, false)
+		err = m.moveBatch(away.Optional(ctx), batch, false)
 	}
 	if err != nil && ctx.Err() == nil {
 		m.log.Debug("could not move data to the pool; it stays in the store for now", "error", err)

@@ -31,6 +31,8 @@ type Policy struct {
 	Held uint64
 	// Chosen says how many of the patched pieces are due. It comes from the Totals of an earlier scan.
 	Chosen Patched
+	// Skip has the files that an absent mount has locked. Their pieces are not due.
+	Skip map[uint64]bool
 }
 
 // Totals counts the movable blocks in the store.
@@ -39,6 +41,7 @@ type Totals struct {
 	Busy    uint64 // due once their file is quiet
 	Resting uint64 // recent overwrites
 	Patches uint64 // in patched pieces, recent or not
+	Skipped uint64 // in the files of Policy.Skip
 
 	patched     Patched
 	busyPatches uint64
@@ -123,6 +126,8 @@ func (s *scan) count(p storedPiece) (due bool) {
 		pooled = uint64(s.pointer(p.Owner).Mask.Count())
 	}
 	switch {
+	case s.policy.Skip[p.Ino]:
+		s.totals.Skipped += p.blocks
 	case p.blocks < pooled:
 		return s.countPatched(p)
 	case pooled > 0 && s.recent(p) && !s.policy.Urgent:

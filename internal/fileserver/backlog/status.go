@@ -7,6 +7,7 @@ type Wait string
 const (
 	WaitNone      Wait = "" // the data is moving, or there is none
 	WaitBusyFiles Wait = "the files are still being written"
+	WaitAbsent    Wait = "an absent mount has locked the files"
 	WaitPoolFull  Wait = "the pool is full"
 	WaitPoolDown  Wait = "too few nodes with working disks are up"
 	WaitStoreHeld Wait = "snapshots hold the store, which is full" // moves have used their half of the overdraft
@@ -14,7 +15,8 @@ const (
 
 // Status is the work of the leader's mover.
 type Status struct {
-	// Bytes are about to leave the store, or would if nothing blocked them. Overwrites that may stay do not count.
+	// Bytes are about to leave the store, or would if nothing blocked them. Overwrites that may stay do not count,
+	// nor do the files that an absent mount has locked.
 	Bytes uint64
 	// Known is false before this leader's first scan, and if Bytes is 0 although the store has grown since the last.
 	Known bool

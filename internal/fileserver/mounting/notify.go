@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/feed"
@@ -94,14 +95,14 @@ func (f replayFiles) Stat(ctx context.Context, node uint64, isSetAttr bool) (fs.
 }
 
 func (f replayFiles) GetXattr(ctx context.Context, node uint64, name string) ([]byte, error) {
-	return f.server.GetXattr(ctx, &fs.Caller{}, f.ino(node), name)
+	return f.server.GetXattr(away.Optional(ctx), &fs.Caller{}, f.ino(node), name)
 }
 
 func (f replayFiles) Locate(ctx context.Context, dir uint64) (feed.Place, error) {
 	if f.ino(dir) == fs.RootIno { // it lies above a mounted subdirectory
 		return feed.Place{}, nil
 	}
-	parent, name, err := f.nameOf(ctx, f.ino(dir))
+	parent, name, err := f.nameOf(away.Optional(ctx), f.ino(dir))
 	if errors.Is(err, errors.KindStale) || err == nil && name == "" {
 		return feed.Place{}, nil
 	}

@@ -54,6 +54,8 @@ type Options struct {
 	Backlog func() backlog.Status
 	// Rewrite has pieces moved to new slots.
 	Rewrite func(owners []slot.Owner)
+	// Repair is Rewrite for pieces that lack redundancy. It may be nil, and Rewrite then gets those too.
+	Repair func(owners []slot.Owner)
 	// NarrowAfter replaces healing.NarrowAfter, unless it is 0. Simulations set it.
 	NarrowAfter time.Duration
 	Encryption  Encryption
@@ -69,6 +71,9 @@ type Leader struct {
 // New returns a Leader.
 func New(opt Options) *Leader {
 	opt.NarrowAfter = cmp.Or(opt.NarrowAfter, healing.NarrowAfter)
+	if opt.Repair == nil {
+		opt.Repair = opt.Rewrite
+	}
 	return &Leader{opt: opt}
 }
 
@@ -115,7 +120,7 @@ func (l *Leader) Lead(ctx context.Context, number uint64) {
 	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1), collect: make(chan chan struct{}),
 		changing: semaphore.NewWeighted(1), granting: semaphore.NewWeighted(1)}
 	t.collector = collector.New(t, t.Log)
-	t.examiner = remains.New(t, t.Rewrite)
+	t.examiner = remains.New(t, t.Repair)
 	for t.loadNarrowing(ctx) != nil || t.recordRecovery(ctx) != nil {
 		if retry.Sleep(ctx, roundPause) != nil {
 			return

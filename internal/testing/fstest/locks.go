@@ -75,6 +75,7 @@ type Clerk struct {
 	ranges []blockstore.InodeRange
 	given  map[lockserver.LockID]bool // of the ranges: not implicit any more
 	ended  bool
+	absent absence
 	lease  func() time.Duration
 }
 
@@ -239,6 +240,10 @@ func (c *Clerk) acquire(ctx context.Context, r lockserver.Request) error {
 		c.t.mu.Unlock()
 		return nil
 	}
+	if away.IsOptional(ctx) && c.isBlockedByAbsent(r) {
+		c.t.mu.Unlock()
+		return away.ErrDeclined
+	}
 	st := c.t.state(r.ID)
 	q := &request{c: c, mode: r.Mode, got: make(chan struct{})}
 	st.queue = append(st.queue, q)
@@ -355,6 +360,10 @@ func (t *Locks) revoke(id lockserver.LockID, c *Clerk, h *holding, to lockserver
 		return
 	}
 	h.asked = true
+	if c.absent != present {
+		c.need()
+		return
+	}
 	t.revokes++
 	go func() {
 		c.holder.PrepareRevoke(id, to)
