@@ -14,7 +14,11 @@ func (a awayClerk) AsPredecessor() away.Predecessor {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := away.Predecessor{Writer: uint64(c.ses.Writer), Token: c.ses.Token}
-	for id, held := range c.files.heldAtEnd {
+	byFile := c.files.heldAtEnd
+	if c.ended == nil { // the mount has learnt of the end from a refused record
+		byFile = c.files.held
+	}
+	for id, held := range byFile {
 		for _, h := range held {
 			owner := away.FileOwner{Ino: uint64(id), Owner: h.Owner, Flock: h.Flock}
 			l := away.FileLock{FileOwner: owner, Start: h.Start, End: h.End, Write: h.Type == FileWrite, PID: h.PID}

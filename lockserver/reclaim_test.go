@@ -232,3 +232,16 @@ func TestKeptLocksAreBounded(t *testing.T) {
 		t.Errorf("%d locks are kept, from session %d on", k.count, k.sessions[0].Writer)
 	}
 }
+
+// A refused record can tell a mount of its fence before the clerk has reconnected. TestTripSimulation, seed 3.
+func TestReclaimBeforeTheClerkKnowsOfItsEnd(t *testing.T) {
+	simAway(t, 1, func(t *testing.T, c *fakeCluster) {
+		a := c.lockingLaptop()
+		a.leaveFor(pastLease)
+		c.laptop(away.Predecessor{}).getsPromptly(unrelatedInode, Shared)
+		next := c.laptop(a.Away().AsPredecessor())
+		if got := next.Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
+			t.Errorf("reclaimed %+v, want %+v", got, bothOwners)
+		}
+	})
+}
