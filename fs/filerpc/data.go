@@ -273,7 +273,13 @@ func (s *Server) Flush(ctx context.Context, r *filepb.HandleRequest) (*filepb.Em
 	if err != nil {
 		return nil, err
 	}
-	return &filepb.Empty{}, open.files.Flush(ctx, open.h, ownerOf(ctx, r.GetHandle().GetClient(), r.GetOwner()))
+	owner := ownerOf(ctx, r.GetHandle().GetClient(), r.GetOwner())
+	ctx, done, err := s.beginLock(ctx, r.GetHandle(), owner) // it releases the owner's POSIX locks
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return &filepb.Empty{}, open.files.Flush(ctx, open.h, owner)
 }
 
 func (s *Server) Release(ctx context.Context, r *filepb.HandleRequest) (*filepb.Empty, error) {

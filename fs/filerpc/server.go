@@ -118,6 +118,7 @@ type client struct {
 	opening     map[uint64]bool // the numbers under which a change under way opens a file; true: closed already
 	next        uint64
 	session     *handle // its session, open here; nil: it is not
+	attachment  uint64  // the highest filepb.Handle.Attachment of its lock calls
 }
 
 // handle is an open file or directory.
@@ -282,7 +283,8 @@ func (s *Server) Attach(req *filepb.AttachRequest, stream grpc.ServerStreamingSe
 		return err
 	}
 	defer s.detach(id)
-	if err := stream.Send(&filepb.AttachResponse{Incarnation: incarnation, Node: s.opt.Node, Confined: confined}); err != nil {
+	if err := stream.Send(&filepb.AttachResponse{Incarnation: incarnation, Node: s.opt.Node, Confined: confined,
+		OrdersLocks: true}); err != nil {
 		return err
 	}
 	return s.watch(stream.Context(), f)

@@ -109,7 +109,8 @@ type AttachResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation   []byte                 `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of what this node keeps for the client
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	Confined      bool                   `protobuf:"varint,3,opt,name=confined,proto3" json:"confined,omitempty"` // the node wants a Proof for each inode that is not a directory
+	Confined      bool                   `protobuf:"varint,3,opt,name=confined,proto3" json:"confined,omitempty"`                          // the node wants a Proof for each inode that is not a directory
+	OrdersLocks   bool                   `protobuf:"varint,4,opt,name=orders_locks,json=ordersLocks,proto3" json:"orders_locks,omitempty"` // the node knows Handle.attachment
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +162,13 @@ func (x *AttachResponse) GetNode() string {
 func (x *AttachResponse) GetConfined() bool {
 	if x != nil {
 		return x.Confined
+	}
+	return false
+}
+
+func (x *AttachResponse) GetOrdersLocks() bool {
+	if x != nil {
+		return x.OrdersLocks
 	}
 	return false
 }
@@ -1556,9 +1564,13 @@ func (x *SetAttrRequest) GetKillPriv() bool {
 
 // Handle names an open file of one client on one node, while that keeps the client's incarnation.
 type Handle struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Client        []byte                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Client []byte                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// Rises with each connection that the client uses; 0: it does not count them. A SetLock or Flush ends its owner's
+	// calls with a lower number, and the node refuses such calls from then on. A client that counts also undoes its
+	// own canceled SetLock.
+	Attachment    uint64 `protobuf:"varint,3,opt,name=attachment,proto3" json:"attachment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1603,6 +1615,13 @@ func (x *Handle) GetClient() []byte {
 func (x *Handle) GetNumber() uint64 {
 	if x != nil {
 		return x.Number
+	}
+	return 0
+}
+
+func (x *Handle) GetAttachment() uint64 {
+	if x != nil {
+		return x.Attachment
 	}
 	return 0
 }
@@ -2857,11 +2876,12 @@ const file_file_proto_rawDesc = "" +
 	"file.proto\x12\vdfs.file.v1\"\a\n" +
 	"\x05Empty\"'\n" +
 	"\rAttachRequest\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\fR\x06client\"b\n" +
+	"\x06client\x18\x01 \x01(\fR\x06client\"\x85\x01\n" +
 	"\x0eAttachResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\fR\vincarnation\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1a\n" +
-	"\bconfined\x18\x03 \x01(\bR\bconfined\"B\n" +
+	"\bconfined\x18\x03 \x01(\bR\bconfined\x12!\n" +
+	"\forders_locks\x18\x04 \x01(\bR\vordersLocks\"B\n" +
 	"\x0eSessionRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\"p\n" +
@@ -2974,10 +2994,13 @@ const file_file_proto_rawDesc = "" +
 	"\x05_modeB\x06\n" +
 	"\x04_uidB\x06\n" +
 	"\x04_gidB\a\n" +
-	"\x05_size\"8\n" +
+	"\x05_size\"X\n" +
 	"\x06Handle\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xaa\x01\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1e\n" +
+	"\n" +
+	"attachment\x18\x03 \x01(\x04R\n" +
+	"attachment\"\xaa\x01\n" +
 	"\vOpenRequest\x12+\n" +
 	"\x06caller\x18\x01 \x01(\v2\x13.dfs.file.v1.CallerR\x06caller\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x14\n" +
