@@ -110,7 +110,9 @@ func TestUpgradeBrokenOff(t *testing.T) {
 		lock := func(owner uint64, typ fs.LockType) fs.FileLock { return fs.FileLock{Owner: owner, End: 9, Type: typ} }
 		must(t, r.SetLock(ctx, h, lock(1, fs.LockRead), false))
 		wantKind(t, "a request that was broken off", r.SetLock(broken, h, lock(1, fs.LockWrite), wait), errors.KindInterrupted)
-		<-undone
+		if len(undone) > 0 {
+			t.Errorf("waiting %v: the lesser lock was released for a moment", wait)
+		}
 		found, err := r.TestLock(ctx, h, lock(2, fs.LockWrite))
 		must(t, err)
 		if found.Type != fs.LockRead {

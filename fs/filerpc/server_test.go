@@ -65,7 +65,13 @@ func start(t *testing.T, opt filerpc.Options) *service {
 // serve is start without the connection.
 func serve(t *testing.T, opt filerpc.Options) *service {
 	t.Helper()
-	s := &service{t: t, disk: fstest.NewDisk(1 << 20), locks: fstest.NewLocks()}
+	return serveOn(t, fstest.NewDisk(1<<20), fstest.NewLocks(), opt)
+}
+
+// serveOn is serve for one of several nodes of a cluster.
+func serveOn(t *testing.T, disk *fstest.Disk, locks *fstest.Locks, opt filerpc.Options) *service {
+	t.Helper()
+	s := &service{t: t, disk: disk, locks: locks}
 	var err error
 	s.files, err = fs.New(fs.Options{OrphanInterval: -1})
 	must(t, err)

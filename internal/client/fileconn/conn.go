@@ -10,6 +10,8 @@
 // that as soon as the node changes, so that a file that has lost its name stays.
 //
 // The other nodes are those that were dialled, and the members as the node in use last listed them (members.go).
+//
+// File locks live on one node. If the connection to it breaks, the client returns there if it can (detour.go).
 package fileconn
 
 import (
@@ -62,6 +64,8 @@ type Conn struct {
 	left      map[string][]leftOpen // by incarnation
 	lastTried string                // the address after which a search begins
 	closed    bool
+	uses      uint64  // the number of the latest attachment
+	detour    *detour // nil: there is no node to return to
 }
 
 // Attachment is a live Attach stream to one node.
@@ -76,6 +80,11 @@ type Attachment struct {
 
 	turn    Gate                    // held by who opens the session
 	session *filepb.SessionResponse // the client's, as opened here; nil: not yet
+
+	number      uint64       // see filepb.Handle.Attachment
+	ordersLocks bool         // the node knows that number
+	lockCalls   atomic.Int64 // calls without a reply that may have changed a file lock
+	heard       time.Time    // when the node last listed the members; guarded by Conn.mu
 }
 
 // New makes a connection to the cluster with these nodes, without a node yet. wait bounds the search for one that
@@ -153,8 +162,7 @@ func (c *Conn) Live() (*Attachment, error) {
 		return nil, errors.New(errors.KindBadHandle, "the client is closed")
 	}
 	if c.current != nil && c.current.isDead() {
-		c.current.close()
-		c.current = nil
+		c.dropLocked()
 	}
 	return c.current, nil
 }
@@ -202,12 +210,20 @@ func (c *Conn) use(a *Attachment) (*Attachment, error) {
 		a.close()
 		return nil, errors.New(errors.KindBadHandle, "the client is closed")
 	}
+	c.useLocked(a)
+	return a, nil
+}
+
+func (c *Conn) useLocked(a *Attachment) {
+	c.uses++
+	a.number = c.uses
+	a.heard = time.Now()
 	c.current = a
 	c.lastTried = a.Addr // others may have been asked meanwhile
 	c.arrivedLocked(a)
+	c.continueDetourLocked(a)
 	go c.follow(a)
 	go c.watchMembers(a)
-	return a, nil
 }
 
 // unreachable is the error of a search that found no node: of the context, if that ended it.
@@ -220,8 +236,7 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 }
 
 // attach opens the client's session on the node at addr.
-func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
-	var watch cluster.RefusalWatch
+func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWatch) (*Attachment, error) {
 	cc, err := grpc.NewClient(cluster.DialTarget(addr),
 		append(cluster.DialOptions(nil, watch.Dialer(c.dial)), c.opt.dialOptions()...)...)
 	if err != nil {
@@ -252,6 +267,7 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 		return nil, got.err
 	}
 	a.Incarnation = got.incarnation
+	a.ordersLocks = got.ordersLocks
 	var calls grpc.ClientConnInterface = cc
 	if got.confined {
 		calls = provingConn{calls, &c.proofs}
@@ -267,6 +283,7 @@ func (c *Conn) attach(ctx context.Context, addr string) (*Attachment, error) {
 type attached struct {
 	incarnation string
 	confined    bool
+	ordersLocks bool
 	err         error
 }
 
@@ -276,7 +293,7 @@ func (a *Attachment) listen(life context.Context, id []byte, first chan<- attach
 	if err == nil {
 		var answer *filepb.AttachResponse
 		answer, err = stream.Recv()
-		first <- attached{string(answer.GetIncarnation()), answer.GetConfined(), err}
+		first <- attached{string(answer.GetIncarnation()), answer.GetConfined(), answer.GetOrdersLocks(), err}
 	} else {
 		first <- attached{err: err}
 	}
@@ -306,8 +323,7 @@ func (c *Conn) failed(a *Attachment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == a {
-		a.close()
-		c.current = nil
+		c.dropLocked()
 	}
 }
 
@@ -350,6 +366,7 @@ func (c *Conn) Call(ctx context.Context, what string, f func(ctx context.Context
 // time that a node took does not count as a search for one.
 func (c *Conn) call(ctx context.Context, what string, patient bool, doubt func() bool, f func(ctx context.Context, a *Attachment) error) error {
 	started := time.Now()
+	setbacks := 0
 	for tries := 1; ; tries++ {
 		a, err := c.Get(ctx)
 		if err != nil {
@@ -369,6 +386,7 @@ func (c *Conn) call(ctx context.Context, what string, patient bool, doubt func()
 			return err
 		}
 		c.failed(a)
+		setbacks = c.countSetback(a, setbacks)
 		if c.wait > 0 && time.Since(started) > c.wait {
 			c.waitRanOut()
 			return unsure(doubt(), what, errors.New(errors.KindUnavailable, "%s: no node could do it within %s: %w", what, c.wait, err))

@@ -70,6 +70,7 @@ func (c *Conn) learnMembers(ctx context.Context, a *Attachment) error {
 	}
 	addrs := cluster.Addresses(info.Members)
 	c.mu.Lock()
+	a.heard = time.Now()
 	isNew := len(addrs) > 0 && !slices.Equal(addrs, c.members.learned)
 	if isNew {
 		c.members.learned = addrs

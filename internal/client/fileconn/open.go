@@ -3,6 +3,7 @@ package fileconn
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,6 +28,8 @@ type Open struct {
 	dir    bool
 	caller *filepb.Caller
 	turn   Gate // held while it is opened again
+
+	unlocking atomic.Pointer[Attachment] // whose lockCalls count the Close of this file
 
 	mu      sync.Mutex
 	wanted  uint64                   // the number that a node is asked to give it
@@ -129,7 +132,7 @@ func (o *Open) On(ctx context.Context, a *Attachment) (*filepb.Handle, error) {
 	if err != nil {
 		return nil, &notOpened{err}
 	}
-	return &filepb.Handle{Client: o.c.id, Number: n}, nil
+	return &filepb.Handle{Client: o.c.id, Number: n, Attachment: a.number}, nil
 }
 
 // notOpened is the error of a call through an Open that could not be made, as the file is not open on the node in use.
@@ -251,6 +254,9 @@ func (o *Open) Change(ctx context.Context, what string, op func(ctx context.Cont
 // Through is op on the open file as a call of a node, where the file is opened first if need be.
 func (o *Open) Through(op func(ctx context.Context, a *Attachment, h *filepb.Handle) error) func(ctx context.Context, a *Attachment) error {
 	return func(ctx context.Context, a *Attachment) error {
+		if err := o.c.awaitDetour(ctx, a, o.isLockedOn); err != nil {
+			return &notOpened{err}
+		}
 		h, err := o.On(ctx, a)
 		if err != nil {
 			return err
@@ -283,6 +289,7 @@ func (o *Open) Close(ctx context.Context, flush bool, after error) error {
 	o.c.proofs.removeTicket(o)
 	o.c.mu.Lock()
 	delete(o.c.opens, o)
+	o.beginUnlockingLocked()
 	o.forgetLocks()
 	o.c.mu.Unlock()
 	o.mu.Unlock()
@@ -321,6 +328,9 @@ func (o *Open) closeOn(ctx context.Context, a *Attachment, n uint64, flush bool)
 		}
 		_, closed = a.Files.Release(ctx, r)
 	}
+	if !Lost(closed) && o.unlocking.CompareAndSwap(a, nil) {
+		a.lockCalls.Add(-1)
+	}
 	if closed != nil && Lost(closed) {
 		if back := o.leave(a, n); back != nil {
 			closed = o.closeOn(ctx, back, n, false)
@@ -340,6 +350,7 @@ func (c *Conn) follow(a *Attachment) {
 	c.closeLeft(a)
 	c.reopenAll(a)
 	<-a.dead
+	c.failed(a)
 	for c.needsOther(a) {
 		if _, err := c.Get(context.Background()); err == nil { // else the wait is over; whoever needs a node gets the error
 			return
@@ -347,11 +358,11 @@ func (c *Conn) follow(a *Attachment) {
 	}
 }
 
-// needsOther reports whether something is open and no node is in use but that of a, which has failed.
+// needsOther reports whether something is open or may be locked, and no node is in use but that of a, which has failed.
 func (c *Conn) needsOther(a *Attachment) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.closed && (c.current == nil || c.current == a) && len(c.opens) > 0
+	return !c.closed && (c.current == nil || c.current == a) && (len(c.opens) > 0 || c.detour != nil)
 }
 
 // reopenAll opens on the node of a what is open and is not so there.

@@ -45,7 +45,7 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 		if turn < nodes {
 			addr := c.addr()
 			search.Ask(turn, func() answer {
-				a, err := c.attach(ctx, addr)
+				a, err := c.attach(ctx, addr, new(cluster.RefusalWatch))
 				return answer{a, err}
 			})
 			deadline = time.Now().Add(askNextAfter)

@@ -55,12 +55,20 @@ func (o *Open) requestLock(ctx context.Context, l *filepb.Lock, wait bool) error
 		call = o.Wait
 	}
 	return call(ctx, "setlk", func(ctx context.Context, a *Attachment, h *filepb.Handle) error {
+		// A lock that is set during a detour would be lost with the return.
+		if err := o.c.awaitDetour(ctx, a, func(*Attachment) bool { return true }); err != nil {
+			return err
+		}
 		if err := a.AwaitTidy(ctx); err != nil {
 			return err
 		}
+		a.lockCalls.Add(1)
 		_, err := a.Files.SetLock(ctx, &filepb.LockRequest{Handle: h, Lock: l, Wait: wait})
 		if err == nil {
 			o.NoteLock(a, l)
+		}
+		if replied := !Lost(err) && !errors.Is(err, errors.KindTimeout); replied {
+			a.lockCalls.Add(-1)
 		}
 		return err
 	})
@@ -76,8 +84,16 @@ func (o *Open) restoreLocks(l *filepb.Lock) {
 		before = o.Held(l)
 	}
 	for _, held := range before {
-		if err := o.requestLock(ctx, held, false); errors.Is(err, errors.KindAgain) { // another owner has taken it
+		err := o.requestLock(ctx, held, false)
+		mayStayWeaker := err != nil && ctx.Err() != nil && weakens(l, held)
+		if mayStayWeaker || errors.Is(err, errors.KindAgain) { // another owner may have taken it
 			o.LoseLocks(held)
 		}
 	}
+}
+
+// weakens reports whether l releases or downgrades the lock held.
+func weakens(l, held *filepb.Lock) bool {
+	const read, write = 0, 1
+	return l.GetType() == Unlock || l.GetType() == read && held.GetType() == write
 }

@@ -5,6 +5,7 @@ import (
 	stderrors "errors"
 	"net"
 	"sync/atomic"
+	"syscall"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
@@ -38,6 +39,12 @@ func (w *RefusalWatch) Refusal(addr string, err error) error {
 		return *dialErr
 	}
 	return nil
+}
+
+// HostReplied reports whether the last dial has got a connection, or has found that nothing listens on the port.
+func (w *RefusalWatch) HostReplied() bool {
+	dialErr := w.lastDial.Load()
+	return dialErr != nil && (*dialErr == nil || stderrors.Is(*dialErr, syscall.ECONNREFUSED))
 }
 
 // FoundLockedStore reports whether the last dial to addr has found a member whose store is locked.
