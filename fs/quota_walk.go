@@ -196,6 +196,7 @@ func (t *tx) commitLabel(ctx context.Context, dir *node, name string, n *node) (
 		return false, err
 	}
 	// The label must be durable before another session changes dir, or the ledger could forget the tree meanwhile.
+	// A shared lock can lapse without that flush, so a session that may be absent must not walk.
 	dir.touched(t.gen)
 	return true, nil
 }

@@ -2,14 +2,8 @@ package fs
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"sync"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/lockserver"
 )
@@ -18,19 +12,9 @@ import (
 // next one takes calls, it decides about each open file:
 //
 //   - File locks go on if the leader has kept them (away.Clerk.Reclaim).
-//   - Stores through a mapping are written back if the file's ctime shows that nobody has changed the file.
+//   - Stores through a mapping are written back if the file's ctime shows that nobody has changed the file (oldStores).
 //
 // A descriptor with a file lock fails from then on if its file has lost a lock, a change or such stores.
-
-// verifyWait bounds the wait for the locks of mapped files, because all calls wait meanwhile.
-const verifyWait = 5 * time.Second
-
-// resumption is what waits for the next session's decisions.
-type resumption struct {
-	// mu is also held from the last look at the descriptors until the session takes calls: see sessionForUnlock.
-	mu     sync.Mutex
-	ctimes map[uint64]layout.Time // of the files whose pages may have stores that can be kept
-}
 
 // suspendOpen runs at the end of a session, before the kernel's pages are voided. It returns the open files whose
 // locked descriptors may go on.
@@ -38,28 +22,43 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool) (
 	if ss.be.Away == nil {
 		return nil
 	}
-	r := &s.resumption
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ctimes == nil {
-		r.ctimes = map[uint64]layout.Time{}
-	}
+	s.resuming.Lock()
+	defer s.resuming.Unlock()
 	intact = map[uint64]bool{}
+	for _, ino := range open {
+		intact[ino] = !lost[ino]
+	}
+	if !ss.hasResumed { // it took no calls, so the session before still describes the files
+		return intact
+	}
+	s.forgetIdleOwners(ss)
+	stores := map[uint64]storedFile{}
 	hasLostNeighbour := ss.neighboursOfLost(open, lost)
 	for _, ino := range open {
 		n := ss.nodes.peek(ino)
-		if !ss.hasResumed || n == nil || !n.kernel.MayHaveDirtyPages() {
-			intact[ino] = !lost[ino]
+		if n == nil || !n.kernel.MayHaveDirtyPages() {
 			continue
 		}
 		in := n.in.Load()
-		isVoid := s.refusesStores(ss, ino)
-		if in != nil && !isVoid && !hasLostNeighbour(n) {
-			intact[ino] = true
-			r.ctimes[ino] = in.Ctime
+		isVoid := s.kernel.RefusesWriteBack(ino) && s.oldStores.check(ss, ino) != nil
+		intact[ino] = in != nil && !isVoid && !hasLostNeighbour(n)
+		if intact[ino] {
+			stores[ino] = storedFile{ctime: in.Ctime}
 		}
 	}
+	s.oldStores.replace(stores)
 	return intact
+}
+
+// forgetIdleOwners forgets the owners that hold no lock. The end of the session may have cut off their last unlock.
+func (s *Server) forgetIdleOwners(ss *session) {
+	holds := map[away.FileOwner]bool{}
+	for _, l := range ss.be.Away.AsPredecessor().FileLocks {
+		holds[l.FileOwner] = true
+	}
+	s.handles.each(func(h *handle) {
+		h.forgetOwners(func(o lockOwner) bool { return !holds[h.fileOwner(o)] })
+	})
 }
 
 // neighboursOfLost returns whether a file's directory has an open file that lost a change, which may be that file.
@@ -101,96 +100,37 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 	}
 	bctx, cancel := s.bound(ctx)
 	defer cancel()
-	unused := map[away.FileOwner]bool{}
+	reclaimed := map[away.FileOwner]bool{}
 	for _, o := range ss.be.Away.Reclaim(bctx, s.handles.fileOwners()) {
-		unused[o] = true
+		reclaimed[o] = true
 	}
-	reclaimed := maps.Clone(unused)
-	r := &s.resumption
-	unchanged := ss.unchangedFiles(ctx, r.snapshot())
+	s.oldStores.verify(ctx, ss)
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if ss.ctx.Err() != nil {
-		return // the next session decides
-	}
+	s.resuming.Lock()
+	defer s.resuming.Unlock()
+	hasEnded := ss.ctx.Err() != nil // the next session decides about the stores, but cannot know which locks were refused
 	s.handles.each(func(h *handle) {
-		_, hasStores := r.ctimes[h.ino]
-		if hasStores {
+		hasStores, keepsStores := s.oldStores.state(ss, h.ino)
+		hasLostLock := slices.ContainsFunc(h.fileOwners(), func(o away.FileOwner) bool { return !reclaimed[o] })
+		hasLostStores := hasStores && !keepsStores && !hasEnded
+		if hasLostLock || hasLostStores {
+			h.breakIfLocked()
+		}
+		if keepsStores && !hasEnded {
 			h.hold(ss) // for the next suspendOpen
 		}
-		owners := h.fileOwners()
-		hasLostLock := slices.ContainsFunc(owners, func(o away.FileOwner) bool { return !reclaimed[o] })
-		if hasLostLock || hasStores && !unchanged[h.ino] {
-			h.breakIfLocked()
-		}
-		for _, o := range owners {
-			delete(unused, o)
-		}
 	})
-	maps.DeleteFunc(unchanged, func(ino uint64, _ bool) bool { _, hasStores := r.ctimes[ino]; return !hasStores })
-	ss.keptStores = unchanged
-	ss.hasResumed = true
-	r.ctimes = nil
-	for o := range unused { // closed meanwhile
-		ss.be.Clerk.ReleaseFileLocks(lockserver.LockID(o.Ino), o.Owner, o.Flock)
-	}
-	s.publish(ss)
-}
-
-func (r *resumption) snapshot() map[uint64]layout.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return maps.Clone(r.ctimes)
-}
-
-// unchangedFiles locks the files, and returns those that still have their ctime. From then on, a revoke of such a lock
-// waits for the write-back of the pages.
-func (ss *session) unchangedFiles(ctx context.Context, ctimes map[uint64]layout.Time) map[uint64]bool {
-	ctx, cancel := context.WithTimeout(ctx, verifyWait)
-	defer cancel()
-	var mu sync.Mutex
-	unchanged := map[uint64]bool{}
-	var g errgroup.Group
-	g.SetLimit(claimsAtOnce)
-	for ino, ctime := range ctimes {
-		g.Go(func() error {
-			return ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
-				if in.Ctime == ctime {
-					n.kernel.NotePages()
-					mu.Lock()
-					defer mu.Unlock()
-					unchanged[ino] = true
-				}
-				return nil
-			})
-		})
-	}
-	if err := g.Wait(); err != nil {
-		ss.s.log.Warn("could not check an open file; stores through its mappings are lost", "err", err)
-	}
-	return unchanged
-}
-
-// refusesStores reports whether the file's pages may date from an ended session that ss does not continue.
-func (s *Server) refusesStores(ss *session, ino uint64) bool {
-	return !ss.keptStores[ino] && s.kernel.RefusesWriteBack(ino)
-}
-
-// storesFailed is called after a failed write-back. Between sessions, those were stores that the next one would keep.
-func (s *Server) storesFailed(ino uint64) {
-	r := &s.resumption
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if _, hasStores := r.ctimes[ino]; !hasStores {
+	if hasEnded {
 		return
 	}
-	delete(r.ctimes, ino)
-	s.handles.each(func(h *handle) {
-		if h.ino == ino {
-			h.breakIfLocked()
-		}
-	})
+	for _, o := range s.handles.fileOwners() {
+		delete(reclaimed, o)
+	}
+	for o := range reclaimed { // their descriptors were closed meanwhile, or have failed
+		ss.be.Clerk.ReleaseFileLocks(lockserver.LockID(o.Ino), o.Owner, o.Flock)
+	}
+	ss.hasResumed = true
+	s.publish(ss)
 }
 
 // sessionForUnlock returns the session that holds the file locks of an owner whom the descriptors have just forgotten.
@@ -199,18 +139,26 @@ func (s *Server) sessionForUnlock() *session {
 	if ss := s.cur.Load(); ss != nil {
 		return ss
 	}
-	s.resumption.mu.Lock()
-	defer s.resumption.mu.Unlock()
+	s.resuming.Lock()
+	defer s.resuming.Unlock()
 	return s.cur.Load()
 }
 
 // forgetOwner is for a close between two sessions.
 func (t *handleTable) forgetOwner(ino uint64, o lockOwner) {
 	for _, h := range t.lockers(ino) {
-		h.mu.Lock()
-		h.owners = slices.DeleteFunc(h.owners, func(other lockOwner) bool { return other == o })
-		h.mu.Unlock()
+		h.forgetOwners(func(other lockOwner) bool { return other == o })
 	}
+}
+
+func (h *handle) forgetOwners(isGone func(lockOwner) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.owners = slices.DeleteFunc(h.owners, isGone)
+}
+
+func (h *handle) fileOwner(o lockOwner) away.FileOwner {
+	return away.FileOwner{Ino: h.ino, Owner: o.owner, Flock: o.flock}
 }
 
 func (t *handleTable) fileOwners() (owners []away.FileOwner) {
@@ -226,7 +174,7 @@ func (h *handle) fileOwners() (owners []away.FileOwner) {
 		return nil
 	}
 	for _, o := range h.owners {
-		owners = append(owners, away.FileOwner{Ino: h.ino, Owner: o.owner, Flock: o.flock})
+		owners = append(owners, h.fileOwner(o))
 	}
 	return owners
 }

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -19,8 +20,9 @@ type fakeAway struct {
 	clerk     *fstest.Clerk
 	contact   chan struct{} // closed while in contact
 	flush     func(context.Context) error
-	isLost    bool   // nothing is reclaimed
-	onReclaim func() // runs after the locks are set
+	held      []away.FileLock // at the end of the session
+	isLost    bool            // nothing is reclaimed
+	onReclaim func()          // runs after the locks are set
 }
 
 func (a *fakeAway) InContact() bool {
@@ -43,6 +45,8 @@ func (a *fakeAway) AwaitContact(ctx context.Context) error {
 
 func (a *fakeAway) OnLapse(flush func(context.Context) error) { a.flush = flush }
 
+func (a *fakeAway) AsPredecessor() away.Predecessor { return away.Predecessor{FileLocks: a.held} }
+
 func (a *fakeAway) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner) {
 	for _, o := range owners {
 		l := lockserver.FileLock{Owner: o.Owner, End: 1<<63 - 1, Type: lockserver.FileWrite, Flock: o.Flock}
@@ -63,6 +67,8 @@ type awayScene struct {
 	ino    Ino
 	locked Handle
 	theirs Handle // the rival's, of the same file
+
+	isLaundered atomic.Bool // from then on, new invalidations do not wait
 }
 
 var awayLock = FileLock{Owner: 1, End: 1<<63 - 1, Type: LockWrite}
@@ -75,10 +81,15 @@ func playAway(t *testing.T, script func(t *testing.T, s *awayScene)) {
 		s.w.onClerk = func(c *fstest.Clerk) { c.Absence, s.away.clerk = s.away, c }
 		s.ino, s.theirs = s.rival.create(RootIno, "db-shm")
 		launder := make(chan struct{}) // the kernel's old pages stay until the test ends
-		s.mount = s.w.mount(Options{Invalidator: &hook{f: func() { <-launder }}})
+		s.mount = s.w.mount(Options{Invalidator: &hook{f: func() {
+			if !s.isLaundered.Load() {
+				<-launder
+			}
+		}}})
 		s.locked = h0(t, s.mount, "db-shm")
 		s.write(s.locked, "old", 0)
 		s.must(s.setLock(s.locked, awayLock))
+		s.away.held = []away.FileLock{{FileOwner: away.FileOwner{Ino: uint64(s.ino), Owner: awayLock.Owner}}}
 		s.must(s.SyncAll(ctx))
 		defer time.Sleep(time.Second) // the old sessions are buried
 		defer close(launder)
@@ -123,7 +134,13 @@ func TestLockedDescriptorAfterAFence(t *testing.T) {
 			s.w.attach(s.mount)
 			s.away.onReclaim = func() {}
 		}, 0},
-		"lock lost":           {func(s *awayScene) { s.fence(); s.away.isLost = true }, syscall.EIO},
+		"lock lost": {func(s *awayScene) { s.fence(); s.away.isLost = true }, syscall.EIO},
+		"lock lost before a second fence": {func(s *awayScene) {
+			s.fence()
+			s.away.isLost, s.away.onReclaim = true, s.fence
+			s.w.attach(s.mount)
+			s.away.isLost, s.away.onReclaim = false, func() {}
+		}, syscall.EIO},
 		"change lost":         {func(s *awayScene) { s.write(s.locked, "new", 0); s.fence() }, syscall.EIO},
 		"open neighbour lost": {func(s *awayScene) { dirtyFile(s, RootIno); s.fence() }, syscall.EIO},
 		"rival writes": {func(s *awayScene) {
@@ -161,6 +178,48 @@ func TestStoresStayOutOfAChangedFile(t *testing.T) {
 		if got := s.rival.read(s.theirs, 3, 0); got != "new" {
 			t.Errorf("the rival reads %q", got)
 		}
+	})
+}
+
+// Before Linux 6.16, a revoke's invalidation does not wait for a write-back that waits for the next session.
+func TestOldStoresStayOutAfterARevoke(t *testing.T) {
+	playAway(t, func(t *testing.T, s *awayScene) {
+		s.fence()
+		s.w.attach(s.mount)
+		synctest.Wait()
+		s.isLaundered.Store(true)
+		s.rival.write(s.theirs, "new", 0)
+		want(t, "write-back", s.writeBack(), syscall.EIO)
+		if got := s.rival.read(s.theirs, 3, 0); got != "new" {
+			t.Errorf("the rival reads %q", got)
+		}
+		_, err := s.Read(ctx, s.locked, make([]byte, 3), 0)
+		want(t, "the locked descriptor", err, syscall.EIO)
+	})
+}
+
+func TestRevokeWaitsForAWriteBackInAGap(t *testing.T) {
+	playAway(t, func(t *testing.T, s *awayScene) {
+		s.isLaundered.Store(true)
+		s.away.contact = make(chan struct{})
+		done := make(chan error)
+		go func() { done <- s.writeBack() }()
+		synctest.Wait()
+		time.AfterFunc(time.Second, func() { close(s.away.contact) })
+		s.rival.write(s.theirs, "new", 0)
+		want(t, "write-back", <-done, 0)
+		if got := s.rival.read(s.theirs, 3, 0); got != "new" {
+			t.Errorf("the rival reads %q", got)
+		}
+	})
+}
+
+func TestUnlockInTheGapBreaksNothing(t *testing.T) {
+	playAway(t, func(t *testing.T, s *awayScene) {
+		s.away.held, s.away.isLost = nil, true
+		s.fence()
+		s.w.attach(s.mount)
+		s.must(s.setLock(s.locked, awayLock))
 	})
 }
 

@@ -84,6 +84,7 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 		n.in.Store(nil)
 		n.brought.Store(nil)
 		n.data.Invalidate()
+		ss.s.oldStores.setKeeper(n.ino, nil)
 	}
 	n.hints.noteRevoke(to)
 }

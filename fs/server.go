@@ -61,7 +61,9 @@ type Server struct {
 	outage  outage
 	rescuer *rescue.Rescuer // nil without EnableRescue
 
-	resumption resumption
+	// resuming is held from resume's last look at the descriptors until the session takes calls: see sessionForUnlock.
+	resuming  sync.Mutex
+	oldStores oldStores
 
 	leftNoOrphans atomic.Bool // see OrphansLeft
 }

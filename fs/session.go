@@ -53,13 +53,10 @@ type session struct {
 	replies  replyCache
 	handOver handOver
 
-	treeMu    ilock      // the local lock of lockserver.LockRename
-	commitMu  sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
-	hasLapsed bool       // guarded by commitMu: nothing is committed any more
-
-	// Server.resume sets these under resumption.mu, before the first operation.
-	hasResumed bool
-	keptStores map[uint64]bool // the files whose pages may be written back although they date from an earlier session
+	treeMu     ilock      // the local lock of lockserver.LockRename
+	commitMu   sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
+	hasLapsed  bool       // guarded by commitMu: nothing is committed any more
+	hasResumed bool       // guarded by Server.resuming: it has taken calls
 }
 
 func newSession(s *Server, be Backend) *session {

@@ -54,6 +54,7 @@ type writing struct {
 	atEnd    bool
 	part     bool   // of a copy: not its end
 	copied   uint64 // of a copy: bytes done with this
+	isOld    bool   // of a write-back: its pages may date from an earlier session
 	before   []byte // the part of the piece that was written before a wait for room
 	room     admission
 
@@ -73,22 +74,20 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 			if err := h.tellLostWrite(off, w); err != nil {
 				return err
 			}
-			if w.kind == IOWriteBack && (s.refusesStores(ss, h.ino) || ss != live && !ss.keptStores[h.ino]) {
-				return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
-			}
 			h.hold(ss)
-			// The kernel takes a page for clean after a failed write-back. So the log takes those stores even in a long gap.
-			if err := ss.awaitContact(ctx); err != nil && (w.kind != IOWriteBack || isSessionEnd(err)) {
-				return err
-			}
+			w.isOld = w.kind == IOWriteBack && (s.kernel.RefusesWriteBack(h.ino) || ss != live)
 			how := w
 			how.part = w.part || done+len(piece) < len(data)
-			start, err = ss.writePiece(ctx, h, piece, off+uint64(done), how)
+			if w.kind == IOWriteBack {
+				start, err = ss.writeBackPiece(ctx, h, piece, off+uint64(done), how)
+			} else if err = ss.awaitContact(ctx); err == nil {
+				start, err = ss.writePiece(ctx, h, piece, off+uint64(done), how)
+			}
 			return err
 		})
 		if err != nil {
-			if w.kind == IOWriteBack {
-				s.storesFailed(h.ino)
+			if w.isOld || w.kind == IOWriteBack && !s.Live() {
+				s.oldStoresFailed(h.ino)
 			}
 			return s.cutShort(ctx, h, at, done, err)
 		}
@@ -191,6 +190,11 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		return 0, err
 	}
 	defer ss.unlockSingle(l)
+	if w.isOld { // the lock may have been elsewhere since the first check
+		if err := ss.s.oldStores.check(ss, h.ino); err != nil {
+			return 0, err
+		}
+	}
 	sentFor := off
 	n := l.n
 	if w.kind == IOPages {

@@ -19,7 +19,7 @@ type clerkFiles struct {
 
 	limits *fileLimits
 
-	heldAtEnd map[LockID][]fileHold // see awayClerk.AsPredecessor
+	heldAtEnd map[LockID][]fileHold // see reclaimableLocked
 }
 
 type fileCall struct {
@@ -254,11 +254,7 @@ func (c *SessionClerk) TestFileLock(ctx context.Context, id LockID, l FileLock) 
 func (c *SessionClerk) HoldsFileLock(id LockID, owner uint64, flock bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	held := c.files.held[id]
-	if c.ended != nil && c.away.isAllowed { // the successor may reclaim them
-		held = c.files.heldAtEnd[id]
-	}
-	return slices.ContainsFunc(held, func(h fileHold) bool { return h.owner == owner && h.Flock == flock })
+	return slices.ContainsFunc(c.reclaimableLocked()[id], func(h fileHold) bool { return h.owner == owner && h.Flock == flock })
 }
 
 // ReleaseFileLocks lets go what owner has on the inode. It waits a short time

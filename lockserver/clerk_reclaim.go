@@ -9,16 +9,20 @@ import (
 
 // This file passes file locks on to the same mount's next session. table_kept.go has the leader's side.
 
+// reclaimableLocked returns the file locks that the session holds, or that its successor may reclaim.
+func (c *SessionClerk) reclaimableLocked() map[LockID][]fileHold {
+	if c.ended != nil && c.away.isAllowed {
+		return c.files.heldAtEnd
+	}
+	return c.files.held
+}
+
 func (a awayClerk) AsPredecessor() away.Predecessor {
 	c := a.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := away.Predecessor{Writer: uint64(c.ses.Writer), Token: c.ses.Token}
-	byFile := c.files.heldAtEnd
-	if c.ended == nil { // the mount has learnt of the end from a refused record
-		byFile = c.files.held
-	}
-	for id, held := range byFile {
+	for id, held := range c.reclaimableLocked() {
 		for _, h := range held {
 			owner := away.FileOwner{Ino: uint64(id), Owner: h.Owner, Flock: h.Flock}
 			l := away.FileLock{FileOwner: owner, Start: h.Start, End: h.End, Write: h.Type == FileWrite, PID: h.PID}

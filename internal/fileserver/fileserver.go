@@ -373,7 +373,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	cerr := now.closeClerk(leased)
 	ended := cerr == nil || errors.Is(cerr, errors.KindSessionEnded)
 	if !ended {
-		f.opt.Logger.Warn("the cluster did not confirm the end of the session; its locks stay until its lease expires", "error", cerr)
+		f.opt.Logger.Warn("the cluster did not confirm the end of the session; other mounts get its locks once its lease has expired", "error", cerr)
 	}
 	err = cmp.Or(err, now.log.Close())
 	now.store.Close()

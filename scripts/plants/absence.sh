@@ -26,7 +26,10 @@ edit lockserver/table_delegation.go 'len(t.kept.byFile[r.ID]) > 0' '@ && !PLANTE
 
 # Old stores reach only a file that nobody has changed.
 plant stores-over-a-changed-file fs TestStoresStayOutOfAChangedFile
-edit fs/resume.go 'if in.Ctime == ctime' '@ || PLANTED'
+edit fs/stores.go 'if in.Ctime == f.ctime' '@ || PLANTED'
+
+plant stores-after-a-revoke fs TestOldStoresStayOutAfterARevoke
+edit fs/revoke.go 'ss.s.oldStores.setKeeper(n.ino, nil)' 'if !PLANTED { @ }'
 
 plant stores-beside-a-lost-neighbour fs TestLockedDescriptorAfterAFence
 edit fs/resume.go '!hasLostNeighbour(n)' '(@ || PLANTED)'
