@@ -166,11 +166,18 @@ func (ss *session) lostInodes() map[uint64]bool {
 func (ss *session) tellLost(lost map[uint64]bool) {
 	lines := make([]string, 0, len(lost))
 	awaitsRescue := ss.s.awaitingRescue()
-	kept := map[string]bool{}
+	messages := map[string]string{}
 	for ino := range lost {
 		file := ss.path(ino)
 		lines = append(lines, file)
-		kept[file] = awaitsRescue[ino]
+		switch {
+		case awaitsRescue[ino]:
+			messages[file] = "unsaved changes of a file could not be applied; the file will be rescued"
+		case ss.journal != nil && isDirectory(ss.nodes.peek(ino)): // its new files are not lost
+			messages[file] = "unsaved changes of a directory could not be applied"
+		default:
+			messages[file] = "unsaved changes of a file are lost"
+		}
 	}
 	slices.Sort(lines)
 	for i, file := range lines {
@@ -178,11 +185,7 @@ func (ss *session) tellLost(lost map[uint64]bool) {
 			ss.s.log.Warn("unsaved changes of more files could not be applied", "more", len(lines)-i)
 			return
 		}
-		message := "unsaved changes of a file are lost"
-		if kept[file] {
-			message = "unsaved changes of a file could not be applied; the file will be rescued"
-		}
-		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), message, slog.String("file", file))
+		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), messages[file], slog.String("file", file))
 	}
 }
 
