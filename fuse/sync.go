@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse/internal/procfs"
+	"dfs/internal/base/activity"
 )
 
 // A whole mount is made durable in four ways:
@@ -59,11 +60,14 @@ func (c syncingConn) syncAll(ctx context.Context) error {
 }
 
 func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr string, dest []byte) (uint32, gofuse.Status) {
-	if attr != syncAttribute {
+	if attr != syncAttribute && attr != activity.UnsavedAttribute {
 		return c.conn.GetXAttr(cancel, h, attr, dest)
 	}
 	if uid, _ := idsOf(h); uid != 0 && int(uid) != os.Geteuid() {
 		return 0, gofuse.ENOTSUP // the kernel has checked no permission; other users must open the root
+	}
+	if attr == activity.UnsavedAttribute {
+		return c.unsaved(dest)
 	}
 	c.opt.Monitor.Log.EndReaders(logReaderWait) // an unmount follows
 	if c.opt.Uncached {
@@ -73,6 +77,21 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 	r := c.begin(cancel, h, "sync")
 	defer c.end(r)
 	return 0, c.status(r, c.fs.SyncMount(r))
+}
+
+// unsaved replies with activity.UnsavedAttribute.
+func (c syncingConn) unsaved(dest []byte) (uint32, gofuse.Status) {
+	if c.opt.Monitor.Unsaved == nil {
+		return 0, gofuse.ENOTSUP
+	}
+	value, err := c.opt.Monitor.Unsaved()
+	switch {
+	case err != nil:
+		return 0, gofuse.EIO
+	case len(value) > len(dest):
+		return uint32(len(value)), gofuse.ERANGE
+	}
+	return uint32(copy(dest, value)), gofuse.OK
 }
 
 // StatFs flushes and then fails if the caller is umount(8).

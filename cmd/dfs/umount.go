@@ -16,7 +16,8 @@ func newUmountCommand() *cobra.Command {
 		Use:   "umount DIR",
 		Short: "make a mount's changes durable, then unmount it",
 		Long: `Make everything written through the mount at DIR durable on a majority of the nodes, then
-detach it. umount(8) does the same once dfs install-helpers has been run.`,
+detach it. A running rescue finishes first. If changes would be lost, the mount stays, and
+the error names their files. umount(8) does the same once dfs install-helpers has been run.`,
 		Example: "  dfs umount /mnt/dfs\n  dfs umount --wait 10s /mnt/dfs",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -27,7 +28,7 @@ detach it. umount(8) does the same once dfs install-helpers has been run.`,
 			return err
 		},
 	}
-	durationVar(c.Flags(), &opt.Wait, "wait", time.Minute, "how long to wait for the flush")
+	durationVar(c.Flags(), &opt.Wait, "wait", time.Minute, "how long to wait for the flush and a running rescue")
 	c.Flags().BoolVar(&opt.Lazy, "lazy", false, "detach a mount that is in use; it ends when no program uses it")
 	c.Flags().BoolVar(&opt.Force, "force", false, "unmount even if the flush fails; unsynced data may be lost")
 	return c

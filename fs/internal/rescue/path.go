@@ -16,6 +16,8 @@ const (
 	depthMax = 2048
 	// formerNamesMax is how many names of files, and how many of directories, FormerNames keeps at least.
 	formerNamesMax = 1 << 14
+	// shownBytesMax bounds a path in a message.
+	shownBytesMax = 512
 	// extensionBytesMax is the length up to which a name's extension stays behind its mark.
 	extensionBytesMax = 16
 )
@@ -64,15 +66,20 @@ func (p *place) names() (top uint64, names []string) {
 	return p.ino, names
 }
 
+// String is for messages. It leaves out the beginning of a long path.
 func (p *place) String() string {
 	top, names := p.names()
-	switch {
-	case len(names) == 0:
+	if len(names) == 0 {
 		return fmt.Sprintf("inode %d", top)
-	case top == layout.RootIno:
-		return "/" + strings.Join(names, "/")
 	}
-	return "…/" + strings.Join(names, "/")
+	text := "/" + strings.Join(names, "/")
+	if len(text) > shownBytesMax {
+		return "…" + strings.ToValidUTF8(text[len(text)-shownBytesMax:], "")
+	}
+	if top != layout.RootIno {
+		return "…" + text
+	}
+	return text
 }
 
 // Path returns the path of an inode for a message, as far as entryOf knows it.

@@ -10,6 +10,10 @@ import (
 	"dfs/internal/base/stats"
 )
 
+// UnsavedAttribute is an extended attribute with an away.Unsaved in JSON. It has the paths of all users' files, so only
+// root and the mount's user can read it.
+const UnsavedAttribute = "system.dfs.unsaved"
+
 // Monitor is the record of one mount. It is safe for concurrent use.
 type Monitor struct {
 	// Log is the access log.
@@ -18,6 +22,8 @@ type Monitor struct {
 	LogNode uint64
 	// DirtyBytes returns the amount of data that is not durable yet. It may be nil.
 	DirtyBytes func() uint64
+	// Unsaved returns the value of UnsavedAttribute. It may be nil.
+	Unsaved func() ([]byte, error)
 
 	started       time.Time
 	read, written atomic.Uint64

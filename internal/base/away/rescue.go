@@ -31,3 +31,10 @@ type RescueState struct {
 	// Folder is the path of the folder that has last received a file, from the file system's root.
 	Folder string `json:"folder,omitempty"`
 }
+
+// Unsaved is what the end of a mount's process would lose.
+type Unsaved struct {
+	// Dirty are the files that have contents or a name which the live session has not made durable.
+	Dirty  Files       `json:"dirty"`
+	Rescue RescueState `json:"rescue"`
+}

@@ -3,6 +3,7 @@ package mounting
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -190,29 +191,33 @@ func (s localServer) warnings(c Config) (list []string) {
 func (m *Mount) Wait(ctx context.Context) error {
 	defer m.kernel.Discharge()
 	defer m.notify.close()
+	var began time.Time
 	select {
 	case <-m.kernel.Done():
+		began = time.Now()
 		if m.kernel.Aborted() {
 			// The kernel may still answer from its caches, which nothing can invalidate now. So the session is not closed:
 			// its locks are freed when the lease, and with it every cache timeout, has run out.
 			m.log.Warn("the connection to the kernel was aborted; this mount's locks are freed when its lease ends",
 				"dir", m.kernel.Dir())
-			return m.flush()
+			return stderrors.Join(m.flush(), m.finishRescue(began))
 		}
 	case <-ctx.Done():
+		began = time.Now()
 		unflushed := m.flush()
 		m.detach()
 		if unflushed != nil {
-			return unflushed
+			return stderrors.Join(unflushed, m.finishRescue(began))
 		}
 	}
+	unrescued := m.finishRescue(began)
 	m.notify.close() // before its connection, whose end it would report
 	closing, cancel := context.WithTimeout(context.Background(), stopWait)
 	defer cancel()
 	if err := m.fs.Close(closing); err != nil {
-		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), err)
+		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), stderrors.Join(err, unrescued))
 	}
-	return nil
+	return unrescued
 }
 
 func (m *Mount) flush() error {

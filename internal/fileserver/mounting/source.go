@@ -2,6 +2,7 @@ package mounting
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fuse"
 	"dfs/internal/base/activity"
+	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver"
@@ -28,6 +30,8 @@ type fileSystem interface {
 	setMonitor(m *activity.Monitor)
 	subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) notifying
 	connected() bool
+	// unsaved does not wait for the cluster.
+	unsaved() away.Unsaved
 	warnings(c Config) []string
 }
 
@@ -48,6 +52,7 @@ func (s localServer) connected() bool { return s.LeaseLeft() > 0 }
 // setMonitor makes the file server report the mount's figures to the leader.
 func (s localServer) setMonitor(m *activity.Monitor) {
 	m.DirtyBytes = func() uint64 { return uint64(s.Stats().PendingBytes) }
+	m.Unsaved = func() ([]byte, error) { return json.Marshal(s.unsaved()) }
 	s.SetCounters(func() lockstate.Counters {
 		c := m.Counters()
 		return lockstate.Counters{ReadBytes: c.ReadBytes, WrittenBytes: c.WrittenBytes, Latency: c.Latency()}

@@ -28,6 +28,10 @@ func (u SystemUnmount) Run(ctx context.Context, dir string) error {
 	}
 	err = Unmount(ctx, dir, UnmountOptions{Wait: u.Wait, Lazy: u.Lazy && !u.Force})
 	unflushed, busy := stderrors.Is(err, ErrUnflushed), errors.Is(err, errors.KindBusy)
+	files := ""
+	if unsaved, ok := stderrors.AsType[*unsavedError](err); ok && unsaved.files() != "" {
+		files = "; " + unsaved.files()
+	}
 	switch {
 	case stderrors.Is(err, errForeignMount) && os.Geteuid() == 0:
 		// Root cannot flush the private mount of an older dfs. A shutdown must go on; the mount's process flushes at its end.
@@ -46,7 +50,7 @@ func (u SystemUnmount) Run(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.New(errors.KindIO, "%s is detached, but flushing it failed: its last changes may be lost; see `dfs status`", dir)
+	return errors.New(errors.KindIO, "%s is detached, but flushing it failed: its last changes may be lost%s; see `dfs status`", dir, files)
 }
 
 // remountReadOnly is Remount that keeps the other flags.

@@ -14,7 +14,7 @@ import (
 
 // UnmountOptions says how to unmount.
 type UnmountOptions struct {
-	Wait  time.Duration // for the flush
+	Wait  time.Duration // for the flush and the rescue
 	Lazy  bool          // detach a mount that is in use
 	Force bool          // detach lazily, even if the flush has failed
 }
@@ -24,7 +24,7 @@ var ErrUnflushed = stderrors.New("flushing it failed")
 
 var errForeignMount = stderrors.New("the mount of another user, who keeps others out, root too")
 
-// Unmount flushes and detaches the dfs mount at dir.
+// Unmount flushes the dfs mount at dir, lets a running rescue finish, and detaches the mount.
 func Unmount(ctx context.Context, dir string, opt UnmountOptions) error {
 	dir, err := ResolvePoint(dir)
 	if err != nil {
@@ -33,14 +33,14 @@ func Unmount(ctx context.Context, dir string, opt UnmountOptions) error {
 	if !fuse.Mounted(dir) {
 		return errors.New(errors.KindInvalid, "%s is not a dfs mount point (see: findmnt -t fuse.dfs)", dir)
 	}
-	switch err := flush(ctx, dir, opt.Wait); {
+	switch err := settle(ctx, dir, opt.Wait); {
 	case opt.Force, isDead(err):
 		return fuse.Unmount(dir, true)
 	case stderrors.Is(err, unix.EACCES):
 		return errors.New(errors.KindPermission, "%s is %w: unmount it as that user, or with --force as root "+
 			"(what is not flushed yet may be lost)", dir, errForeignMount)
 	case err != nil:
-		return errors.New(errors.KindOf(err), "%s is still mounted: %w: %v", dir, ErrUnflushed, err)
+		return errors.New(errors.KindOf(err), "%s is still mounted: %w", dir, fmt.Errorf("%w: %w", ErrUnflushed, err))
 	case opt.Lazy:
 		return fuse.Unmount(dir, true)
 	}

@@ -1,0 +1,151 @@
+package mounting
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/activity"
+	"dfs/internal/base/away"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/retry"
+)
+
+const (
+	// unsavedWait bounds the question for a mount's unsaved files. A released mount passes it on to the cluster.
+	unsavedWait = 2 * time.Second
+	// unsavedBytesMax is the size of the largest extended attribute. A Rescuer's paths are short enough for it.
+	unsavedBytesMax = 64 << 10
+	// rescuePoll is the time between two looks at a running rescue.
+	rescuePoll = 50 * time.Millisecond
+)
+
+func (s localServer) unsaved() away.Unsaved {
+	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState()}
+}
+
+func (thinClient) unsaved() away.Unsaved { return away.Unsaved{} }
+
+// unsavedAt asks the mount at dir. The result is zero if that mount is thin, released, dead or another user's.
+func unsavedAt(dir string) away.Unsaved {
+	reply := make(chan away.Unsaved, 1)
+	go func() {
+		var unsaved away.Unsaved
+		value := make([]byte, unsavedBytesMax)
+		n, err := unix.Getxattr(dir, activity.UnsavedAttribute, value)
+		if err != nil || json.Unmarshal(value[:n], &unsaved) != nil {
+			unsaved = away.Unsaved{}
+		}
+		reply <- unsaved
+	}()
+	select {
+	case unsaved := <-reply:
+		return unsaved
+	case <-time.After(unsavedWait):
+		return away.Unsaved{}
+	}
+}
+
+// awaitRescue waits until no file waits for its rescue, or an attempt fails, or ctx ends. It returns the last state.
+func awaitRescue(ctx context.Context, look func() away.Unsaved) away.Unsaved {
+	unsaved := look()
+	failures := unsaved.Rescue.Failures
+	for unsaved.Rescue.Waiting.Count > 0 && unsaved.Rescue.Failures == failures && retry.Sleep(ctx, rescuePoll) == nil {
+		unsaved = look()
+	}
+	return unsaved
+}
+
+// unsavedError says why the end of a mount would lose changes, and which files have them.
+type unsavedError struct {
+	flush   error // nil if only the rescue is unfinished
+	unsaved away.Unsaved
+}
+
+func (e *unsavedError) Unwrap() error { return e.flush }
+
+func (e *unsavedError) Error() string {
+	var parts []string
+	if e.flush != nil {
+		parts = append(parts, e.flush.Error())
+	}
+	rescue := e.unsaved.Rescue
+	if files := e.files(); files != "" {
+		parts = append(parts, files)
+	}
+	switch {
+	case rescue.Waiting.Count > 0 && rescue.Cause != "":
+		parts = append(parts, "the rescue fails: "+escape.Line(rescue.Cause))
+	case rescue.Waiting.Count > 0:
+		parts = append(parts, "the rescue needs the cluster, and has not finished")
+	case rescue.Folder != "" && errors.Is(e.flush, errors.KindIO):
+		parts = append(parts, fmt.Sprintf(`changes from an ended session could not be applied, and their files were rescued to "%s"`,
+			escape.Name(rescue.Folder)))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// files names the files that exist only in the mount's memory, or is empty.
+func (e *unsavedError) files() string {
+	var parts []string
+	if dirty := e.unsaved.Dirty; dirty.Count > 0 {
+		parts = append(parts, "only this machine has the changes to "+listFiles(dirty))
+	}
+	if waiting := e.unsaved.Rescue.Waiting; waiting.Count > 0 {
+		parts = append(parts, "only this machine has the unrescued changes to "+listFiles(waiting))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// listFiles returns, for example: 7 files ("/a", "/b" and 5 more).
+func listFiles(files away.Files) string {
+	var quoted []string
+	for _, path := range files.First {
+		quoted = append(quoted, `"`+escape.Name(path)+`"`)
+	}
+	list := strings.Join(quoted, ", ")
+	if more := files.Count - len(files.First); more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	if files.Count == 1 {
+		return fmt.Sprintf("1 file (%s)", list)
+	}
+	return fmt.Sprintf("%d files (%s)", files.Count, list)
+}
+
+// settle flushes the mount at dir, and lets a running rescue finish. Both together take at most wait. A session that
+// ends during the flush starts a rescue, so the flush comes first.
+func settle(ctx context.Context, dir string, wait time.Duration) error {
+	rescuing, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	err := flush(ctx, dir, wait)
+	if isDead(err) {
+		return err
+	}
+	unsaved := awaitRescue(rescuing, func() away.Unsaved { return unsavedAt(dir) })
+	if err == nil && unsaved.Rescue.Waiting.Count == 0 {
+		return nil
+	}
+	kind := errors.KindIO
+	if err != nil {
+		kind = errors.KindOf(err)
+	}
+	return errors.New(kind, "%w", &unsavedError{err, unsaved})
+}
+
+// finishRescue lets a running rescue finish before the mount's process ends, until stopWait after the stop began.
+// The error names what is lost.
+func (m *Mount) finishRescue(began time.Time) error {
+	ctx, cancel := context.WithDeadline(context.Background(), began.Add(stopWait))
+	defer cancel()
+	waiting := awaitRescue(ctx, m.fs.unsaved).Rescue.Waiting
+	if waiting.Count == 0 {
+		return nil
+	}
+	return errors.New(errors.KindIO, "%s: the changes to %s could not be rescued, and are lost", m.kernel.Dir(), listFiles(waiting))
+}
