@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
@@ -58,10 +57,7 @@ func (w *worker) enter(ctx context.Context, parent folder, name string, o Owner,
 // home returns /dfs-rescued/<uid>. Its owner may have opened it to others: the folders in it are private too.
 func (w *worker) home(ctx context.Context, o Owner) (folder, error) {
 	for try := 1; ; try++ {
-		name := away.RescueFolder
-		if try > 1 {
-			name += "-" + strconv.Itoa(try)
-		}
+		name := away.RescueFolderName(try)
 		dir, ok, err := w.enter(ctx, folder{ino: layout.RootIno}, name, Owner{Mode: 0o755}, 0o022)
 		if ok {
 			dir, ok, err = w.enter(ctx, dir, fmt.Sprint(o.UID), o, 0)

@@ -1,5 +1,15 @@
 package away
 
+import "strconv"
+
+// RescueFolderName returns the nth name that is tried for the rescue folder, from 1: dfs-rescued, dfs-rescued-2, …
+func RescueFolderName(n int) string {
+	if n == 1 {
+		return RescueFolder
+	}
+	return RescueFolder + "-" + strconv.Itoa(n)
+}
+
 // The marks in the name of a rescued file that may differ from what its writer last saw. A mark stands in parentheses
 // before the extension: "report (incomplete).odt".
 const (

@@ -2,7 +2,6 @@ package sessions
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"dfs/fs/layout"
@@ -29,7 +28,7 @@ func (s *service) Rescued(ctx context.Context, _ *sessionpb.RescuedRequest) (*se
 	reply := &sessionpb.RescuedResponse{}
 	root := f.openDir(layout.RootIno)
 	for n, unused := 1, 0; root != nil && unused < unusedNamesMax; n++ {
-		name := rescueFolderName(n)
+		name := away.RescueFolderName(n)
 		entry, err := root.Lookup(name)
 		if err != nil {
 			unused++
@@ -44,13 +43,6 @@ func (s *service) Rescued(ctx context.Context, _ *sessionpb.RescuedRequest) (*se
 		return nil, f.readErr
 	}
 	return reply, nil
-}
-
-func rescueFolderName(n int) string {
-	if n == 1 {
-		return away.RescueFolder
-	}
-	return fmt.Sprintf("%s-%d", away.RescueFolder, n)
 }
 
 // isRescueFolder reports whether a mount would rescue files into this directory: only root may write to it.
