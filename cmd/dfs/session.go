@@ -77,11 +77,11 @@ func newSessionEvictCommand(wait *time.Duration) *cobra.Command {
 		Use: "evict [CLUSTER] SESSION", Short: "end a session and free its locks",
 		Long: `End a session. The leader stops renewing its lease, waits until the lease has expired, and then
 fences the session and frees its locks. The wait cannot be skipped: until the lease expires, the
-mount may still serve reads from its caches.
+mount may still serve reads from its caches. An absent session ends at once.
 
 The mount loses its flock and fcntl locks, and the changes that it has not flushed by then. Programs
-with such changes get EIO. A mount that still runs opens a new session; to keep it out, unmount it or
-revoke its certificate.`,
+with such changes get EIO. A mount that still runs opens a new session, and a full mount saves those
+files in /dfs-rescued. To keep a mount out, unmount it or revoke its certificate.`,
 		Example: "  dfs session evict 7",
 	}
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
@@ -98,14 +98,15 @@ revoke its certificate.`,
 		}
 		err = o.client.EvictSession(ctx, id)
 		return o.printSuccess(err,
-			"session %d is evicted and its locks are free; it has lost its file locks and any unflushed changes\n", id)
+			"session %d is evicted and its locks are free; it has lost its file locks and any unflushed changes, "+
+				"which a full mount rescues if it still runs\n", id)
 	})
 }
 
 // evictionWait says what the eviction of s waits for.
 func evictionWait(s admin.Session) string {
 	if s.State == lockstate.Absent {
-		return "it is " + lockstate.StateText(s.Client)
+		return "it has been " + lockstate.StateText(s.Client)
 	}
 	return fmt.Sprintf("its lease expires in %v", s.LeaseLeft.Round(time.Second))
 }
