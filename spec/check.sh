@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks a model exhaustively: every run of the full model must hold, every guard taken out must be missed, and every
-# goal must be reached. MODEL is lease (the default) or pool. MODEL.sh lists what to check of MODEL.pml.
+# goal must be reached. MODEL is lease (the default), absence, reclaim or pool. MODEL.sh lists what to check of MODEL.pml.
 #
 #   spec/check.sh [MODEL]         everything; prints the tables that README.md and pool.md explain
 #   spec/check.sh [MODEL] NAME    one run, guard or goal; prints the counter-example, if any
@@ -20,7 +20,8 @@ limit=${LIMIT:-240}
 processorMax=1200
 
 # MODEL.sh sets optimise, hashBits and stepLines (how the lines of a counter-example begin). It defines runs and guards,
-# and may replace these three.
+# and may replace these four.
+depthMax=100000
 losses() { :; }
 goals() { :; }
 assertion() { :; }
@@ -47,7 +48,7 @@ job() {
 	mkdir -p "$dir"
 	if [ "$kind" = run ]; then
 		build "$dir" "$flags" "" || { echo "$name: does not compile" >>"$work/FAILED"; return 0; }
-		(cd "$dir" && ulimit -t "$limit" && exec ./pan -E -m100000 -w"$hashBits" >out 2>&1) || status=$?
+		(cd "$dir" && ulimit -t "$limit" && exec ./pan -E -m"$depthMax" -w"$hashBits" >out 2>&1) || status=$?
 	else
 		build "$dir" "$flags" -DBFS || { echo "$name: does not compile" >>"$work/FAILED"; return 0; }
 		(cd "$dir" && ulimit -t "$limit" && exec ./pan -E -w"$hashBits" >out 2>&1) || status=$?

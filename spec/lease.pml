@@ -4,6 +4,7 @@
  *
  * One lock, one block; NC file servers (clients), NR reigns (leaders). Names are those of the code. Every step is one
  * atomic option of a loop, so that the state holds no program counters. A guard is taken out by -DNO_….
+ * ABSENCE, which absence.pml sets, lets client 0 be absent (table_absence.go, server_absence.go, clerk_away.go).
  */
 
 #ifndef NC
@@ -48,12 +49,15 @@
 #ifndef MODES
 #define MODES 2         /* 1: exclusive only, 2: shared too */
 #endif
+#ifndef RELEASED
+#define RELEASED 0      /* the reign of a released binary, which knows nothing of absence */
+#endif
 
 #define None 0
 #define Shared 1
 #define Exclusive 2
 
-mtype = { Hello, Claims, Release, Acquire, Welcome, Claimed, Grant, Revoke };
+mtype = { Hello, Claims, Release, Acquire, Welcome, Claimed, Grant, Revoke, End };
 
 /* kind, epoch of the server's end, stream, number, mode, index */
 chan up[NC] = [CAP] of { mtype, byte, byte, byte, byte, byte };
@@ -66,6 +70,10 @@ typedef writer {
 	unsigned epoch : 2;
 	unsigned seq : 3;
 	byte lastWrite;
+#ifdef ABSENCE
+	unsigned marked : 2;    /* the catalog's mark of a lapse: the epoch that proposed it, 0 none */
+	unsigned marks : 3;     /* proposed and not committed: a bit for each reign */
+#endif
 	unsigned applied : 3    /* ghost: records applied, in truth */
 }
 writer W[NC];
@@ -92,6 +100,8 @@ copy wire[NC * COPIES];
 #define WIRE(c, w) wire[(c) * COPIES + (w)]
 
 /* ---- the lock service (table.go, server_reign.go) ---- */
+#define Marking 1               /* the mark is proposed */
+#define Lapsed 2                /* it is committed, and the shared hold is dropped */
 typedef session {
 	bit known;
 	unsigned gen : 1;
@@ -108,6 +118,10 @@ typedef session {
 	byte number;
 	unsigned revoking : 2;  /* 1: to None, 2: to Shared */
 	unsigned queue : 2;     /* mode waited for */
+#ifdef ABSENCE
+	bit absent;
+	unsigned lapse : 2;     /* 0, Marking or Lapsed */
+#endif
 	bit given               /* IMPLICIT: given up out of the session's range */
 }
 typedef reign {
@@ -146,6 +160,10 @@ typedef clerk {
 	byte floor;
 	unsigned writes : 3;
 	bit untold;             /* IMPLICIT: given up while not attached */
+#ifdef ABSENCE
+	bit absence;            /* a Welcome of this session had absence */
+	bit lapsed;
+#endif
 	bit stale;              /* ghost: the cached block is not the newest */
 	byte seen;              /* ghost: the other's writes in it */
 	byte made;              /* ghost: own writes in no record yet */
@@ -161,6 +179,14 @@ bit anyAsked = 0;
 byte ticks = 0;         /* bounded in the largest run alone */
 #endif
 byte faults = FAULTS;
+#ifdef PATIENT
+bit contested = 0;      /* ghost: client 1 has waited for the exclusive lock of the absent client 0 */
+#endif
+#ifdef GOAL
+bit leftDirty = 0;      /* ghost: client 0 became absent with a write that was in no record */
+bit hurried = 0;        /* ghost: a new leader has found it marked */
+bit closed = 0;         /* ghost: it has ended its lapsed session itself */
+#endif
 
 mtype k;
 byte e, st, n, m, x, i, g, ep, sq, h;
@@ -190,8 +216,17 @@ byte e, st, n, m, x, i, g, ep, sq, h;
 /* ---- the replicated state machine (state_apply.go) ---- */
 
 inline applyFence(c) {
+#ifdef PATIENT
+	if
+	:: c == 0 && unapplied(0) && !contested -> printf("VIOLATED: no write lost without a rival\n"); assert(false)
+	:: else
+	fi;
+#endif
 	applied++;
 	W[c].live = 0;
+#ifdef ABSENCE
+	W[c].marked = 0; W[c].marks = 0;
+#endif
 #ifndef NO_FENCE_CHECK
 	W[c].epoch = 0; W[c].seq = 0; W[c].lastWrite = 0; W[c].applied = 0
 #endif
@@ -258,7 +293,12 @@ inline applyRecord(c) {
 #define grants (!R[r].s[0].awaited && !R[r].s[1].awaited)
 #endif
 #define fits(a, b) ((a) == None || (b) == None || ((a) == Shared && (b) == Shared))
-#define stopped(c) (sess.doomed || sess.over || fencingStops(c))
+#define stopped(c) (sess.doomed || sess.over || fencingStops(c) || markingStops(c))
+#if defined(ABSENCE) && !defined(NO_MARKING_FLAG)
+#define markingStops(c) (sess.lapse == Marking)
+#else
+#define markingStops(c) false
+#endif
 #ifdef NO_FENCING_FLAG
 #define fencingStops(c) false
 #else
@@ -266,6 +306,9 @@ inline applyRecord(c) {
 #endif
 
 inline forgetSession(c) {
+#ifdef ABSENCE
+	sess.absent = 0; sess.lapse = 0;
+#endif
 	sess.known = 0; sess.stream = 0; sess.awaited = 0; sess.ready = 0; sess.claiming = 0; sess.expires = 0; sess.doomed = 0;
 	sess.fencing = 0; sess.over = 0; sess.end = 0; sess.hold = None; sess.number = 0; sess.revoking = 0; sess.queue = None;
 	sess.gen = 0; sess.given = 0
@@ -380,9 +423,28 @@ inline serve(c) {
 		fi;
 		if
 		:: stopped(c) -> printf("   refused\n")
+#ifdef ABSENCE
+		/* Welcome: its number says lapsed, its mode absence. A lapsed session stays absent, and may be fenced at once. */
+		:: !stopped(c) && sess.lapse == Lapsed -> sess.stream = st; down[c]!Welcome, r, st, 1, 1, 0
+#endif
 		:: else -> sess.stream = st; sess.claiming = 1; sess.queue = None; sess.expires = TTL;
+#ifdef ABSENCE
+#ifndef NO_RETURN
+			sess.absent = 0;
+#endif
+			down[c]!Welcome, r, st, 0, r != RELEASED, 0
+#else
 			down[c]!Welcome, r, st, 0, 0, 0
+#endif
 		fi
+#ifdef ABSENCE
+	:: k == End && liveStream(c) && r == leader && stateEpoch == r && W[c].live && W[c].gen == sess.gen ->
+		applyFence(c);                                          /* CloseWriter */
+#ifdef GOAL
+		closed = 1;
+#endif
+		sess.end = applied; free(c)
+#endif
 	:: k == Claims && liveStream(c) && sess.claiming -> settleClaims(c)
 	:: k == Release && liveStream(c) && sess.ready ->
 		entry();
@@ -455,10 +517,15 @@ inline revokeFor(c) {
 #else
 #define proven(r) (r == leader)
 #endif
+#if defined(ABSENCE) && !defined(RENEW_LAPSED)
+#define renewable(c) (sess.lapse != Lapsed)
+#else
+#define renewable(c) true
+#endif
 /* Received, ProveLeadership, Renew. The answer may stay on its way as long as it likes. */
 inline renew(c) {
 	d_step {
-		C[c].sent == 1 && C[c].at == r && C[c].stream == sess.stream && sess.known && sess.ready && !stopped(c) && proven(r) ->
+		C[c].sent == 1 && C[c].at == r && C[c].stream == sess.stream && sess.known && sess.ready && !stopped(c) && renewable(c) && proven(r) ->
 		printf("server %d renews %d\n", r, c);
 		sess.expires = TTL; C[c].sent = 2
 	}
@@ -472,9 +539,16 @@ inline doom(c) {
 	/* doom: a revoke was not answered in time */
 	d_step { sess.revoking != 0 && !sess.doomed && !sess.over -> printf("server %d dooms %d\n", r, c); sess.doomed = 1; sess.queue = None; }
 }
+#if !defined(ABSENCE) || defined(NO_ABSENCE)
+#define mayBeAbsent(c) false
+#elif defined(NO_READY)
+#define mayBeAbsent(c) (c == 0 && r != RELEASED && !sess.doomed)
+#else
+#define mayBeAbsent(c) (c == 0 && r != RELEASED && !sess.doomed && sess.ready)
+#endif
 inline expire(c) {
 	/* Tick: the lease ran out. -DNO_LEASE_OVER: a doomed session is fenced at once */
-	d_step { sess.known && !sess.over && !sess.fencing && (sess.expires == 0 || (sess.doomed && leaseOver(c))) ->
+	d_step { sess.known && !sess.over && !sess.fencing && !mayBeAbsent(c) && (sess.expires == 0 || (sess.doomed && leaseOver(c))) ->
 		printf("server %d proposes the fence of %d\n", r, c); sess.fencing = 1 }
 }
 inline fence(c) {
@@ -493,6 +567,72 @@ inline fence(c) {
 inline freed(c) {
 	d_step { sess.over && leaseOver(c) -> printf("server %d frees what %d held\n", r, c); free(c) }
 }
+
+#ifdef ABSENCE
+#ifdef ABSENT_EARLY
+#define gone(c) (sess.expires == 0 || C[c].conn == 0)
+#else
+#define gone(c) (sess.expires == 0)
+#endif
+#define stillAbsent(c) (sess.absent && !sess.fencing && !sess.over)
+/* beginAbsence: the lease ran out. The stream is closed, and nothing is proposed. */
+inline absents(c) {
+	d_step { sess.known && !sess.over && !sess.fencing && !sess.absent && mayBeAbsent(c) && gone(c) ->
+		printf("server %d finds %d absent\n", r, c);
+#ifdef GOAL
+		leftDirty = leftDirty || C[c].dirty;
+#endif
+#ifdef NO_READY
+		sess.awaited = 0;
+#endif
+		sess.absent = 1; sess.stream = 0; sess.claiming = 0; sess.queue = None }
+}
+#define needed(c) (sess.hold == Exclusive && peer.queue != None)
+#ifdef PATIENT
+#define mayFence(c) needed(c)
+#else
+#define mayFence(c) true        /* also at the limits of absence, for a file lock or a successor, or if the catalog refuses */
+#endif
+inline fenceAbsent(c) {
+	d_step { stillAbsent(c) && mayFence(c) ->
+		printf("server %d proposes the fence of the absent %d\n", r, c);
+#ifdef PATIENT
+		contested = needed(c);
+#endif
+		sess.fencing = 1 }
+}
+#ifdef NO_ABSENT_FENCE
+/* the exclusive lock lapses like a shared one */
+#define lapses(mode) true
+#else
+#define lapses(mode) ((mode) == Shared)
+#endif
+inline dropShared(c) {
+	if
+	:: lapses(sess.hold) -> sess.hold = None; sess.number = 0; sess.revoking = 0
+	:: else
+	fi
+}
+#define markBit(epoch) (1 << ((epoch) - 1))
+/* beginLapse. At any time: the cause may be this lock, another one, or the length of the absence. */
+inline proposeMark(c) {
+	d_step { stillAbsent(c) && sess.lapse == 0 ->
+		printf("server %d proposes the mark of %d\n", r, c);
+#ifdef DROP_EARLY
+		dropShared(c);
+#endif
+		W[c].marks = W[c].marks | (W[c].live && W[c].gen == sess.gen -> markBit(r) : 0);
+		sess.lapse = Marking }
+}
+/* mark, finishLapse */
+inline mark(c) {
+	d_step { sess.lapse == Marking && !sess.over && r == leader && stateEpoch == r ->
+		printf("server %d commits the mark of %d, and drops its shared hold\n", r, c);
+		W[c].marked = r; W[c].marks = W[c].marks & ~markBit(r);
+		sess.lapse = Lapsed; dropShared(c) }
+}
+#endif
+
 #ifdef FORGET
 inline forget() {
 	d_step { !R[r].absent && R[r].s[0].hold == None && R[r].s[1].hold == None && R[r].s[0].queue == None && R[r].s[1].queue == None ->
@@ -545,6 +685,12 @@ proctype Server(byte r) {
 	:: fence(1)
 	:: freed(0)
 	:: freed(1)
+#ifdef ABSENCE
+	:: absents(0)
+	:: fenceAbsent(0)
+	:: proposeMark(0)
+	:: mark(0)
+#endif
 #ifdef FORGET
 	:: forget()
 #endif
@@ -603,6 +749,26 @@ inline tellRelease(c) {
 	up[c]!Release, C[c].at, C[c].stream, C[c].number, C[c].mode, C[c].floor
 }
 
+#ifdef ABSENCE
+#ifdef TRUST_RELEASED
+#define mayHaveLapsed(c) false
+#else
+#define mayHaveLapsed(c) (!m && C[c].absence && C[c].lease == 0)        /* a released leader ignores the mark */
+#endif
+/* welcomedLocked: a lapsed client sends no claims, not even empty ones */
+inline claimUnlessLapsed(c) {
+	C[c].lapsed = C[c].lapsed || n || mayHaveLapsed(c);
+	C[c].absence = C[c].absence || m;
+	if
+	:: C[c].lapsed -> printf("client %d has lapsed\n", c); C[c].claimed = None;
+#ifdef EMPTY_CLAIMS
+		up[c]!Claims, e, st, 0, None, C[c].floor
+#endif
+	:: else -> up[c]!Claims, e, st, C[c].given, C[c].claimed, C[c].floor
+	fi
+}
+#endif
+
 /* attach, claim, take: one message to the client */
 inline take(c) {
 	d_step { len(up[c]) < CAP && len(down[c]) > 0 ->
@@ -623,7 +789,11 @@ inline take(c) {
 #else
 			C[c].claimed = C[c].mode;
 #endif
+#ifdef ABSENCE
+			claimUnlessLapsed(c)
+#else
 			up[c]!Claims, e, st, C[c].given, C[c].claimed, C[c].floor
+#endif
 		:: k == Claimed && C[c].conn == 2 && e == C[c].at && st == C[c].stream ->
 			C[c].conn = 3;
 			if
@@ -677,8 +847,13 @@ inline take(c) {
 	}
 }
 
+#ifdef ABSENCE
+#define flushing(c) (C[c].lapsed && C[c].conn == 2)     /* it sends keep-alives, and would believe an answer */
+#else
+#define flushing(c) false
+#endif
 inline keepAlive(c) {
-	d_step { !C[c].ended && C[c].conn == 3 && C[c].sent == 0 && C[c].lease < TTL - MARGIN ->
+	d_step { !C[c].ended && (C[c].conn == 3 || flushing(c)) && C[c].sent == 0 && C[c].lease < TTL - MARGIN ->
 		C[c].sent = 1; C[c].age = 0;
 		printf("client %d sends a keep-alive\n", c) }
 }
@@ -692,7 +867,9 @@ inline renewed(c) {
 #endif
 		C[c].sent = 0; C[c].age = 0 }
 }
-#if defined(IMPLICIT) || defined(HELD)
+#ifdef IDLE0
+#define mayAsk(c) (c == 1)              /* client 0 makes do with the lock that it starts with */
+#elif defined(IMPLICIT) || defined(HELD)
 #define mayAsk(c) true
 #else
 #define mayAsk(c) (c == 0 || anyAsked)  /* the two are alike: let 0 be the first */
@@ -771,7 +948,9 @@ inline giveBack(c) {
 		printf("client %d gives its lock back\n", c);
 		C[c].revoke = 1 }
 }
-#ifdef STEADY
+#if defined(STEADY) && defined(ABSENCE)
+#define mayBreak(c) (C[c].at != leader || R[leader].s[c].absent)
+#elif defined(STEADY)
 #define mayBreak(c) (C[c].at != leader)         /* streams break with their leader's reign alone */
 #else
 #define mayBreak(c) true
@@ -791,6 +970,20 @@ inline connect(c) {
 		printf("client %d says hello to %d (stream %d)\n", c, leader, C[c].stream);
 		up[c]!Hello, leader, C[c].stream, 0, C[c].gen, 0 }
 }
+#ifdef ABSENCE
+#ifdef NO_LAPSE_FLUSH
+#define mayEnd(c) true
+#else
+#define mayEnd(c) (!C[c].dirty && C[c].inflight == 0)
+#endif
+/* endLapsed: it has flushed. From its End on, it answers nothing from its caches. */
+inline sendEnd(c) {
+	d_step { flushing(c) && mayEnd(c) && len(up[c]) < CAP ->
+		printf("client %d sends End\n", c);
+		up[c]!End, C[c].at, C[c].stream, 0, 0, 0;
+		C[c].conn = 0; C[c].at = 0; C[c].lease = 0; C[c].sent = 0; C[c].age = 0 }
+}
+#endif
 /* end: it is told that its writer is not live any more */
 inline ends(c) {
 	d_step { !C[c].ended && !(W[c].live && W[c].gen == C[c].gen) ->
@@ -798,6 +991,9 @@ inline ends(c) {
 		C[c].ended = 1; C[c].epoch = 0; C[c].newest = 0; C[c].mode = None; C[c].number = 0; C[c].minIndex = 0; C[c].revoke = 0;
 		C[c].asked = None; C[c].claimed = None; C[c].conn = 0; C[c].at = 0; C[c].lease = 0; C[c].sent = 0; C[c].age = 0;
 		C[c].given = 0; C[c].stale = 0; C[c].untold = 0;
+#ifdef ABSENCE
+		C[c].absence = 0; C[c].lapsed = 0;
+#endif
 #ifdef REPLAY
 		C[c].dirty = C[c].dirty || C[c].inflight > 0;
 		C[c].made = C[c].made | (C[c].rec[0] & own(c));
@@ -856,6 +1052,9 @@ proctype Client(byte c) {
 	:: breaks(c)
 	:: connect(c)
 #endif
+#ifdef ABSENCE
+	:: sendEnd(c)
+#endif
 	:: ends(c)
 #if SESSIONS > 1
 	:: reopen(c)
@@ -909,6 +1108,32 @@ inline inherit(c) {
 		printf("the fence of %d that %d proposed is committed at %d\n", c, stateEpoch, applied + 1);
 		applyFence(c) }
 }
+#ifdef ABSENCE
+/* The mark of a deposed leader may reach the log in any later term, for example when the same node leads again. */
+inline lateMark(c, old) {
+	d_step { old < leader && (W[c].marks & markBit(old)) ->
+		printf("the mark of %d that %d proposed is committed\n", c, old);
+		W[c].marked = old; W[c].marks = W[c].marks & ~markBit(old) }
+}
+#ifdef NO_MARK_EPOCH
+#define hasExpired(c) true
+#else
+#define hasExpired(c) (W[c].marked == W[c].epoch)       /* it has attached to no leader that could have renewed it */
+#endif
+inline endMarked(c) {
+	if
+	:: W[c].marked && leader != RELEASED ->
+#ifdef GOAL
+		hurried = 1;
+#endif
+#ifndef NO_MARK_REFUSAL
+		R[leader].s[c].doomed = 1;
+#endif
+		R[leader].s[c].expires = (hasExpired(c) -> 0 : TTL)
+	:: else
+	fi
+}
+#endif
 inline expect(c) {
 	if
 	:: W[c].live ->
@@ -921,15 +1146,30 @@ inline expect(c) {
 	:: else
 	fi
 }
+#ifdef HALT
+/* the deposed leader does not go on */
+inline halt() {
+	r = stateEpoch;
+	forgetSession(0); forgetSession(1);
+	R[r].number = 0; R[r].index = 0; R[r].common = 0; r = 0
+}
+#endif
 /* rule: BeginEpoch is committed, the writers are taken from the state */
 inline begin() {
 	d_step { stateEpoch < leader ->
+#ifdef HALT
+		halt();
+#endif
 		applied++; stateEpoch = leader;
 		printf("epoch %d begins at %d\n", leader, applied);
 #ifndef NO_BEGIN_FLOOR
 		R[leader].common = applied; R[leader].index = applied;
 #endif
-		expect(0); expect(1) }
+		expect(0); expect(1);
+#if defined(ABSENCE) && !defined(NO_MARK_CHECK)
+		endMarked(0)
+#endif
+	}
 }
 
 inline less(v) { v = (v > 0 -> v - 1 : 0) }
@@ -954,11 +1194,19 @@ inline tick(slow0, slow1) {
 		fi;
 		if
 		:: slow1 -> C[1].drift++
+#ifdef STAYS
+		:: else
+#else
 		:: else -> older(1)
+#endif
 		fi;
 		i = 1;
 		do
+#ifdef STAYS
+		:: i <= NR -> less(R[i].s[0].expires); i++
+#else
 		:: i <= NR -> less(R[i].s[0].expires); less(R[i].s[1].expires); i++
+#endif
 		:: else -> break
 		od;
 		i = 0 }
@@ -979,6 +1227,9 @@ inline delayed(q) {
 }
 
 proctype World() {
+#ifdef HALT
+	byte r;
+#endif
 	do
 	:: deliver(0, 0, true, false)
 	:: deliver(0, 0, false, false)
@@ -1001,6 +1252,10 @@ proctype World() {
 	:: elect()
 	:: inherit(0)
 	:: inherit(1)
+#ifdef ABSENCE
+	:: lateMark(0, 1)
+	:: lateMark(0, 2)
+#endif
 	:: begin()
 #endif
 #if FAULTS > 0
@@ -1035,6 +1290,9 @@ proctype World() {
 
 proctype Monitor() {
 	do
+#ifdef GOAL
+	:: d_step { GOAL -> printf("REACHED\n"); assert(false) }
+#endif
 	:: d_step { !NONE_LOST -> printf("VIOLATED: no acknowledged write lost\n"); assert(false) }
 #ifndef LOST_ONLY
 	:: d_step { !ONE_WRITER -> printf("VIOLATED: one writer\n"); assert(false) }
@@ -1064,6 +1322,14 @@ init {
 #ifdef HELD
 		C[0].mode = Exclusive; C[0].number = 1; C[0].newest = 1; C[0].minIndex = 1;
 		R[1].s[0].hold = Exclusive; R[1].s[0].number = 1; R[1].number = 1;
+#endif
+#ifdef ABSENCE
+		C[0].absence = 1;
+		anyAsked = 1;           /* the two are not alike, so it need not be known who was first */
+#endif
+#ifdef READING
+		C[0].mode = Shared; C[0].number = 1; C[0].newest = 1; C[0].minIndex = 1;
+		R[1].s[0].hold = Shared; R[1].s[0].number = 1; R[1].number = 1;
 #endif
 		R[1].index = 1; R[1].common = 1
 	}
