@@ -90,13 +90,6 @@ func (t *Locks) NewClerk(store *Store, holder Holder) *Clerk {
 	return &Clerk{t: t, store: store, holder: holder, given: map[lockserver.LockID]bool{}}
 }
 
-// SetLease replaces LeaseLeft (nil: always an hour).
-func (c *Clerk) SetLease(f func() time.Duration) {
-	c.t.mu.Lock()
-	defer c.t.mu.Unlock()
-	c.lease = f
-}
-
 // End ends the session: its writer is fenced, its locks are free, the holder is told.
 func (c *Clerk) End(cause error) {
 	c.store.Fence()
@@ -419,37 +412,6 @@ func (c *Clerk) MinIndex(id lockserver.LockID) uint64 {
 		return st.index
 	}
 	return 0
-}
-
-// LeaseLeft is an hour, or what SetLease says.
-func (c *Clerk) LeaseLeft() time.Duration {
-	c.t.mu.Lock()
-	defer c.t.mu.Unlock()
-	if c.ended {
-		return 0
-	}
-	if c.lease != nil {
-		return c.lease()
-	}
-	return time.Hour
-}
-
-// WaitLease polls the lease.
-func (c *Clerk) WaitLease(ctx context.Context) error {
-	for {
-		if c.LeaseLeft() > 0 {
-			return nil
-		}
-		c.t.mu.Lock()
-		ended := c.ended
-		c.t.mu.Unlock()
-		if ended {
-			return errors.Of(errors.KindSessionEnded)
-		}
-		if retry.Sleep(ctx, time.Millisecond) != nil {
-			return ctx.Err()
-		}
-	}
 }
 
 // OwnInodes notes a fresh range.
