@@ -40,7 +40,7 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool) (
 			continue
 		}
 		in := n.in.Load()
-		isVoid := s.kernel.RefusesWriteBack(ino) && s.oldStores.check(ss, ino) != nil
+		isVoid := s.kernel.RefusesWriteBack(ino) && !s.oldStores.isKept(ss, ino)
 		intact[ino] = in != nil && !isVoid && !hasLostNeighbour(n)
 		if intact[ino] {
 			stores[ino] = storedFile{ctime: in.Ctime}

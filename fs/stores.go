@@ -76,9 +76,14 @@ func (o *oldStores) verify(ctx context.Context, ss *session) {
 	}
 }
 
-// check refuses a write-back of old pages, unless ss is their keeper.
-func (o *oldStores) check(ss *session, ino uint64) error {
-	if _, isKept := o.state(ss, ino); !isKept {
+func (o *oldStores) isKept(ss *session, ino uint64) bool {
+	_, isKept := o.state(ss, ino)
+	return isKept
+}
+
+// checkOld refuses a write-back of old pages, unless ss is their keeper. Only a check under the file's lock is final.
+func (w *writing) checkOld(ss *session, ino uint64) error {
+	if w.isOld && !ss.s.oldStores.isKept(ss, ino) {
 		return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
 	}
 	return nil
@@ -99,10 +104,8 @@ func (s *Server) oldStoresFailed(ino uint64) {
 // writeBackPiece is writePiece for the kernel's dirty pages. In a gap it waits like any change, so that a fence finds
 // them in the kernel. But the kernel never repeats a failed write-back, so the log takes them when that wait has run out.
 func (ss *session) writeBackPiece(ctx context.Context, h *handle, data []byte, off uint64, w writing) (uint64, error) {
-	if w.isOld {
-		if err := ss.s.oldStores.check(ss, h.ino); err != nil {
-			return 0, err
-		}
+	if err := w.checkOld(ss, h.ino); err != nil {
+		return 0, err
 	}
 	// Before Linux 6.16, an invalidation does not wait for a write-back in flight. The pin makes the revoke wait.
 	id := lockserver.LockID(h.ino)

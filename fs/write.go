@@ -2,6 +2,7 @@ package fs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	stderrors "errors"
 	"syscall"
@@ -190,11 +191,6 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 		return 0, err
 	}
 	defer ss.unlockSingle(l)
-	if w.isOld { // the lock may have been elsewhere since the first check
-		if err := ss.s.oldStores.check(ss, h.ino); err != nil {
-			return 0, err
-		}
-	}
 	sentFor := off
 	n := l.n
 	if w.kind == IOPages {
@@ -207,7 +203,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	if !in.IsRegular() {
 		return 0, errors.Of(errors.KindInvalid)
 	}
-	if err := w.checkBefore(ctx, n, in, off); err != nil {
+	if err := cmp.Or(w.checkOld(ss, n.ino), w.checkBefore(ctx, n, in, off)); err != nil {
 		return 0, err
 	}
 	resumed := uint64(0) // bytes of an append that are there already
