@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"dfs/blockstore"
+	"dfs/internal/base/away"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -33,6 +34,23 @@ func (b *blockServer) recall(ctx context.Context) {
 		if err := sessions.Recall(ctx); err != nil {
 			b.s.opts.Log.Debug("cannot recall reservations", "err", err)
 		}
+	}
+}
+
+// For dfs's own packages: SetReservations names who frees the reservations of absent sessions.
+func (o *ServerOptions) SetReservations(r away.Reservations) { o.absent = r }
+
+func (b *blockServer) freeAbsentBefore(ctx context.Context, asking blockstore.Session, n uint64) {
+	var refusal error
+	b.s.replica.View(func(st *blockstore.State, _ uint64) { refusal = st.Authenticate(asking) })
+	if absent := b.s.opts.absent; absent != nil && refusal == nil {
+		absent.BeforeReserve(ctx, uint64(asking.Writer), n)
+	}
+}
+
+func (b *blockServer) freeAbsentAfterRecall(ctx context.Context) {
+	if absent := b.s.opts.absent; absent != nil {
+		absent.AfterRecall(ctx)
 	}
 }
 

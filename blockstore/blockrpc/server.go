@@ -11,6 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
@@ -46,6 +47,8 @@ type ServerOptions struct {
 	Sessions interface {
 		Recall(ctx context.Context) error
 	}
+
+	absent away.Reservations // may be nil
 }
 
 // Validate refuses what is incomplete with KindInvalid.
@@ -257,6 +260,7 @@ func (b *blockServer) Command(ctx context.Context, in *blockpb.CommandRequest) (
 	}
 	if kind == blockstore.CmdReserve {
 		b.settleBefore(ctx, in.Count)
+		b.freeAbsentBefore(ctx, ses, in.Count)
 	}
 	res, err := b.s.replica.Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
 	err = cmp.Or(err, res.Err)
@@ -283,6 +287,7 @@ func (b *blockServer) Space(ctx context.Context, in *blockpb.SpaceRequest) (out 
 	if in.Settle {
 		b.recall(ctx)
 		b.settle(ctx)
+		b.freeAbsentAfterRecall(ctx)
 	}
 	b.s.replica.View(func(st *blockstore.State, _ uint64) {
 		sp := st.Space()

@@ -22,6 +22,7 @@ import (
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/node/quotas"
+	"dfs/internal/node/reservations"
 	"dfs/internal/node/sessions"
 	"dfs/internal/node/snapshots"
 	"dfs/internal/node/upgrade"
@@ -106,18 +107,19 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 	return err
 }
 
-func (g *group) register(opt *Options, server *host) error {
+func (g *group) register(opt *Options, server *host) (err error) {
 	g.openEncryption(opt, server)
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
 	options.ReadConns = server.reads
 	options.Sessions = g
-	blocks, err := blockrpc.NewServer(options)
-	if err != nil {
-		return err
-	}
 	locks := opt.Locks
 	locks.Logger, locks.Read = g.log, g.replica.ReadLocal
 	if g.locks, err = lockserver.NewServer(g.replica, locks); err != nil {
+		return err
+	}
+	options.SetReservations(reservations.New(g.replica, g.locks, g.log))
+	blocks, err := blockrpc.NewServer(options)
+	if err != nil {
 		return err
 	}
 	blocks.Register(server)

@@ -102,7 +102,7 @@ func (c Cluster) roomFor(d Demand, moving bool) (room, credit uint64) {
 	case d.Kind == AllocationStep:
 		return c.DF().Free, available / creditDivisor
 	case d.Kind == FirstWrite && passes && c.Pool.Writable: // its promise holds in a full store too
-		return less(c.Store.Capacity+writeBlocks, c.Store.Used), credit
+		return less(c.Store.Capacity+WriteBlocksMax, c.Store.Used), credit
 	case d.Kind == FirstWrite:
 		return belowLimit, credit
 	case passes: // a quarter leaves room for other sessions' portions

@@ -6,8 +6,8 @@ const (
 	// limitPercent leaves a fifth of the store to names and small files. Otherwise one large copy during an outage of the
 	// pool would stop every create.
 	limitPercent = 80
-	// writeBlocks is the most that one write adds: 4 MiB, not aligned.
-	writeBlocks = 1025
+	// WriteBlocksMax is the most that one write adds: 4 MiB, not aligned.
+	WriteBlocksMax = 1025
 )
 
 // Store is the space of the block store. Used includes what snapshots hold, and may exceed Capacity.
@@ -23,7 +23,7 @@ func (s Store) limit() uint64 { return s.Capacity * limitPercent / 100 }
 func (s Store) LargeFileRoom() uint64 { return less(s.limit(), s.Used) }
 
 // passage returns the free blocks beyond those that one write needs on its way to the pool. A tiny store keeps less.
-func (s Store) passage() uint64 { return less(s.Free(), min(writeBlocks, s.Capacity/32)) }
+func (s Store) passage() uint64 { return less(s.Free(), min(WriteBlocksMax, s.Capacity/32)) }
 
 // Pool is the space of the pool, without copies and slot heads. A leader of release 0.3 leaves the last three fields 0.
 type Pool struct {
@@ -122,7 +122,7 @@ const (
 )
 
 // scarce returns the room below which a cluster counts as full: one write, or less in a tiny cluster.
-func (c Cluster) scarce() uint64 { return max(1, min(writeBlocks, c.DF().Size/16)) }
+func (c Cluster) scarce() uint64 { return max(1, min(WriteBlocksMax, c.DF().Size/16)) }
 
 // Full returns the part for whose lack of room writes fail.
 func (c Cluster) Full() Part {

@@ -32,7 +32,7 @@ func TestDFAdmissionAndFullAgree(t *testing.T) {
 	decisions, parts := map[Decision]bool{}, map[Part]bool{}
 	for range 300_000 {
 		a, moving := randomCluster(r), r.IntN(2) == 0
-		d := Demand{Kind: Kind(r.IntN(int(Kinds))), Blocks: 1 + some(r, writeBlocks-1)}
+		d := Demand{Kind: Kind(r.IntN(int(Kinds))), Blocks: 1 + some(r, WriteBlocksMax-1)}
 		df := a.DF()
 		if d.Kind == Allocation {
 			d.Blocks = max(1, df.Available+r.Uint64N(2))
@@ -50,7 +50,7 @@ func TestDFAdmissionAndFullAgree(t *testing.T) {
 		never(ordinary && decision == Admit && d.Blocks+credit > df.Available, "admitted beyond df")
 		never(d.Kind != Keep && fails && d.Blocks <= df.Available, "refused within df")
 		never(ordinary && fails && d.Blocks <= a.scarce() && a.Full() == None, "refused, but nothing is full")
-		never(a.Full() != None && df.Available >= writeBlocks, "full, but df shows room")
+		never(a.Full() != None && df.Available >= WriteBlocksMax, "full, but df shows room")
 		never(d.Kind == FirstWrite && fails && a.Pool.TakesFirstWrites(), "a first write is refused")
 		never(decision == Wait && !moving && a.Pool.Freeing == 0, "waits for nothing")
 		never(d.Kind == Keep && a.Pool.Enabled && decision == Admit && d.Blocks > a.Store.LargeFileRoom(), "kept above the limit")

@@ -50,6 +50,16 @@ func (t *Table) Offer(writer uint64, c Claim) (Amount, error) {
 	return t.offer(writer, c, t.mayCharge)
 }
 
+// FitsBeside reports whether a claim would be granted if only these writers had allowances.
+func (t *Table) FitsBeside(c Claim, writers []uint64) bool {
+	rest := Table{Ledger: t.Ledger, allowances: map[uint64]map[Account]Amount{}}
+	for _, writer := range writers {
+		rest.allowances[writer] = t.allowances[writer]
+	}
+	_, err := rest.Offer(0, c)
+	return err == nil
+}
+
 // mayCharge lists the trees that an allowance may still be charged to. An allowance outlives its tree, and can be spent
 // again when that directory gets a new quota. Meanwhile the outer trees are unknown, so every tree counts.
 func (t *Table) mayCharge(a Account) []uint64 {

@@ -129,8 +129,7 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 	forecast(tab, disks, next, out)
 	out.Notes = append(t.settingsNotes(next, enabling), layoutNotes(tab, disks, next)...)
 	if in.DryRun {
-		_, err := t.checkSessions(features)
-		return err
+		return t.checkSessions(ctx, features)
 	}
 	if err := t.activate(ctx, features); err != nil {
 		return err

@@ -85,7 +85,7 @@ func checkNode(id, version string, has, wanted blockstore.Features) error {
 // activate activates features, if every member and session supports them.
 func (t *term) activate(ctx context.Context, features blockstore.Features) error {
 	for began := time.Now(); features != 0; {
-		last, err := t.checkSessions(features)
+		last, err := upgrade.ClearSessions(ctx, t.Sessions, features, false)
 		if err == nil {
 			err = t.Replica.ActivateFeatures(ctx, features, last)
 		}
@@ -96,15 +96,13 @@ func (t *term) activate(ctx context.Context, features blockstore.Features) error
 	return nil
 }
 
-func (t *term) checkSessions(features blockstore.Features) (last blockstore.WriterID, _ error) {
+// checkSessions is the dry run of activate.
+func (t *term) checkSessions(ctx context.Context, features blockstore.Features) error {
 	if features == 0 {
-		return 0, nil
+		return nil
 	}
-	sessions, err := t.Sessions.Sessions()
-	if err != nil {
-		return 0, err
-	}
-	return upgrade.CheckSessions(sessions, features)
+	_, err := upgrade.ClearSessions(ctx, t.Sessions, features, true)
+	return err
 }
 
 // holdBackShards keeps shards out of a table without parity. Disks have such shards if dfs node recover has taken the

@@ -101,6 +101,9 @@ func (t *term) grant(ctx context.Context, session blockstore.Session, in *poolpb
 	if !ok && len(in.FailedDisks) > 0 {
 		return errors.New(errors.KindBusy, "the pool disks that this writer reaches are full")
 	} else if !ok {
+		if hasFenced, err := t.fenceForGrant(ctx, in); hasFenced || err != nil {
+			return err // without one, the caller tries again
+		}
 		t.recall(func(g table.Grant) bool { // idle writers may hold the last slots
 			return g.Writer != in.Writer &&
 				!slices.ContainsFunc(t.writes, func(w write) bool { return uint64(w.writer) == g.Writer })
@@ -192,7 +195,13 @@ func errNotEnabled() error {
 
 // recall asks the writers of the wanted grants to end all their grants.
 func (t *term) recall(wanted func(table.Grant) bool) {
-	var writers []blockstore.WriterID
+	if writers := t.holders(wanted); len(writers) > 0 {
+		_ = t.Sessions.RecallGrants(writers) // fails only between terms, and each leader repeats open recalls
+	}
+}
+
+// holders returns the writers of those wanted grants that have unused slots.
+func (t *term) holders(wanted func(table.Grant) bool) (writers []blockstore.WriterID) {
 	t.view(func(tab *table.Table, _ uint64) {
 		for _, g := range tab.Grants {
 			if wanted(g) && tab.Segment(g.Segment).Granted.Intersect(slot.Range(g.First, g.First+g.Count)) != "" {
@@ -200,7 +209,5 @@ func (t *term) recall(wanted func(table.Grant) bool) {
 			}
 		}
 	})
-	if len(writers) > 0 {
-		_ = t.Sessions.RecallGrants(writers) // fails only between terms, and each leader repeats open recalls
-	}
+	return writers
 }

@@ -20,6 +20,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver/backlog"
@@ -38,6 +39,7 @@ const changesPerEntry = 64
 
 // Sessions is the part of lockserver.Server that the pool uses.
 type Sessions interface {
+	away.Fencer
 	Sessions() ([]lockserver.SessionInfo, error)
 	RecallGrants(writers []blockstore.WriterID) error
 	Barrier(ctx context.Context) error

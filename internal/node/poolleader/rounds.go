@@ -44,6 +44,7 @@ func (t *term) runHealing(ctx context.Context) {
 			t.Log.Debug("a step of the pool's healing failed; will retry", "error", err)
 		}
 		t.recall(func(g table.Grant) bool { return plan.Recall[g.Segment] })
+		t.fenceForHealing(ctx, plan)
 	}
 }
 

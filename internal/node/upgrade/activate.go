@@ -40,11 +40,7 @@ func tryActivate(ctx context.Context, replica Replica, locks *lockserver.Server,
 			return err
 		}
 	}
-	sessions, err := locks.Sessions()
-	if err != nil {
-		return err
-	}
-	last, err := CheckSessions(sessions, feature)
+	last, err := ClearSessions(ctx, locks, feature, false)
 	if err != nil {
 		return err
 	}

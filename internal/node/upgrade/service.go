@@ -48,8 +48,15 @@ func (s *service) Finish(ctx context.Context, _ *upgradepb.FinishRequest) (*upgr
 		return status, err
 	}
 	lacks := func(p *upgradepb.Participant) bool { return !blockstore.Features(p.Features).Has(features) }
-	if slices.ContainsFunc(status.Nodes, lacks) || slices.ContainsFunc(status.Sessions, lacks) {
+	if slices.ContainsFunc(status.Nodes, lacks) {
 		return status, nil
+	}
+	if slices.ContainsFunc(status.Sessions, lacks) {
+		_, _ = ClearSessions(ctx, s.locks, features, false) // the status names the sessions that stay
+		status, lastWriter, err = s.survey(ctx)
+		if err != nil || slices.ContainsFunc(slices.Concat(status.Nodes, status.Sessions), lacks) {
+			return status, err
+		}
 	}
 	if err := s.replica.ActivateFeatures(ctx, features, lastWriter); err != nil {
 		return nil, err

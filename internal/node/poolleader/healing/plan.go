@@ -1,6 +1,8 @@
 package healing
 
 import (
+	"slices"
+
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
@@ -9,6 +11,7 @@ import (
 type Plan struct {
 	Changes []table.Change
 	Recall  map[slot.SegmentID]bool // segments whose grants are in the way
+	Urgent  map[slot.SegmentID]bool // segments with grants that lack a copy, or have one on a disk that leaves
 	Owed    map[slot.DiskID]uint64  // blocks for copies that later plans will add
 
 	HealBlocks      uint64 // of segments with too few good copies
@@ -100,6 +103,9 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 	}
 	good, staying := p.table.SpareShards(s, p.isGood), p.spare(l, p.stays)
 	p.countUnfinished(l, good)
+	if s.Granted != "" && (staying < p.Spare || slices.ContainsFunc(s.Copies, p.leaves)) {
+		p.Urgent[s.ID] = true
+	}
 	if s.Lacking(table.AnyCopy) != "" {
 		p.LostBlocks += dataBlocks(s)
 		if l.width != p.Widest(p.WorkingNodes) || !l.isOnly() {

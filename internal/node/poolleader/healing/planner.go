@@ -36,7 +36,8 @@ type planner struct {
 }
 
 func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
-	p := &planner{Plan: Plan{Recall: map[slot.SegmentID]bool{}}, Scheme: SchemeOf(t.Settings), table: t,
+	plan := Plan{Recall: map[slot.SegmentID]bool{}, Urgent: map[slot.SegmentID]bool{}}
+	p := &planner{Plan: plan, Scheme: SchemeOf(t.Settings), table: t,
 		disks: map[slot.DiskID]*disk{}, staying: make([]table.Copy, 0, 2*table.CopiesMax)}
 	firstDisks := map[string]int{} // by domain
 	for i, listed := range t.Disks {
@@ -113,6 +114,9 @@ func (p *planner) stays(c table.Copy) bool {
 	isWanted := c.Shard.Index() < c.Shard.Width()+p.Spare // less parity drops the last shard, so reads need no decoding
 	return d.stays() && isWanted && (c.Complete() || canComplete)
 }
+
+// leaves reports whether a copy's disk is gone or draining.
+func (p *planner) leaves(c table.Copy) bool { return !p.diskOf(c).stays() }
 
 // propose adds a change that needs a sealed segment. While writers have grants in the segment, it adds only the steps
 // that seal the segment, and a later plan arrives at the change again.

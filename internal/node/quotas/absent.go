@@ -1,0 +1,23 @@
+package quotas
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/base/away"
+	"dfs/internal/base/quota"
+)
+
+// fenceHolders fences the absent sessions whose allowances keep a claim from being granted, and reports whether there
+// were any. The allowances of the other sessions do not count, because a recall frees them.
+func (s *Service) fenceHolders(ctx context.Context, asking blockstore.Session, claim quota.Claim) (bool, error) {
+	choose := func(absent []uint64) (fenced []uint64) {
+		s.replica.View(func(state *blockstore.State, _ uint64) {
+			if state.Authenticate(asking) == nil {
+				fenced = away.Fewest(absent, func(staying []uint64) bool { return state.Quotas().FitsBeside(claim, staying) })
+			}
+		})
+		return fenced
+	}
+	return s.locks.FenceAbsent(ctx, away.Need{Of: "quota allowance", Choose: choose})
+}
