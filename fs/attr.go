@@ -255,7 +255,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		changed := n.in.Load()
 		n.kernel.ChangedPermissions(permissionsOf(in), permissionsOf(changed))
 		e = ss.entryOf(&p, n, n.replyResized(ctx, changed, pagecoherence.Forced, in.Size))
-		return ss.answer(ctx, true)
+		return ss.answerEntry(ctx, &e)
 	})
 	return e, err
 }

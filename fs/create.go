@@ -177,7 +177,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		if k.open {
 			m.id, m.in = s.openMade(ss, n, k)
 		}
-		return ss.answer(ctx, true)
+		return ss.answerEntry(ctx, &m.e)
 	})
 	if err != nil && m.id != 0 {
 		s.abandon(ctx, m.id)
@@ -344,7 +344,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		n.linked(entryAt{dn.ino, name})
 		ss.announceName(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
 		e.NameCacheable = ss.nameCacheable(&p, dn)
-		return ss.answer(ctx, true)
+		return ss.answerEntry(ctx, &e)
 	})
 	return e, err
 }

@@ -289,7 +289,7 @@ func (ss *session) waited(ctx context.Context, err error, what string) error {
 }
 
 // answer looks at the lease when an answer is made; the locks are still held. An
-// operation that has committed passes that, and gets EIO if the session is over.
+// operation that has committed passes that, and gets EIO if the session is over, unless a lapse has saved the change.
 func (ss *session) answer(ctx context.Context, committed bool) error {
 	if committed {
 		if err := ss.flushIfUnrescuable(ctx); err != nil {
@@ -310,6 +310,9 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 			continue
 		}
 		if err = ss.waited(ctx, err, "waiting for the lease"); committed && isSessionEnd(err) {
+			if ss.hasSavedAll.Load() {
+				return nil
+			}
 			return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: it may be lost: %w", err)
 		}
 		return err
@@ -344,6 +347,9 @@ func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
 	err := ss.waited(ctx, ss.drain(bctx, gen), "flushing")
+	if isSessionEnd(err) && ss.hasSavedAll.Load() {
+		return nil
+	}
 	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended: data written before may be lost: %w", err)
 	}

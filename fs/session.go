@@ -57,6 +57,8 @@ type session struct {
 	commitMu   sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
 	hasLapsed  bool       // guarded by commitMu: nothing is committed any more
 	hasResumed bool       // guarded by Server.resuming: it has taken calls
+
+	hasSavedAll atomic.Bool // flushLapsed has succeeded
 }
 
 func newSession(s *Server, be Backend) *session {

@@ -276,6 +276,8 @@ func (n *node) restoreTails(ctx context.Context, in *layout.Inode, data []byte, 
 // they stay.
 func (ss *session) afterSteps(ctx context.Context, off, resumed, written uint64, err error) error {
 	switch {
+	case isSessionEnd(err) && written > 0 && ss.endsLosslessly(ctx):
+		err = errors.New(errors.KindIO, "the session with the cluster was replaced during a write")
 	case isSessionEnd(err) && written > 0:
 		return errors.New(errors.KindIO, "the session with the cluster ended during a write: %w", err)
 	case written+resumed == 0, isSessionEnd(err), errors.Is(err, errors.KindUnavailable): // the last: a thin client asks again what became of it
