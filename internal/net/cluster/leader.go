@@ -239,6 +239,7 @@ func (a *asking) askAll() {
 
 func (a *asking) ask(n *node) {
 	a.search.Ask(n, func() answer {
+		n.redialIfUnreachable()
 		start := time.Now()
 		info, err := Ask(a.ctx, n.conn)
 		return answer{n, info, time.Since(start), err}
