@@ -66,7 +66,7 @@ func (d *dev) withSessions() (r []result, err error) {
 			return nil, fmt.Errorf("%s: %w", q.name, err)
 		}
 	}
-	stop, err := d.openSessions()
+	stop, err := openSessions(d.c, "-n", fmt.Sprint(consoleSessions), d.state.Nodes[0].Address)
 	if err != nil {
 		return nil, err
 	}
@@ -114,12 +114,13 @@ func (d *dev) overview(sessions int) error {
 	return nil
 }
 
-func (d *dev) openSessions() (stop func(), err error) {
-	tool := filepath.Join(d.c.dir, "idlesessions")
+// openSessions runs the tool idlesessions, and returns when the sessions are open.
+func openSessions(c config, args ...string) (stop func(), err error) {
+	tool := filepath.Join(c.dir, "idlesessions")
 	if err := execute("go", "-C", "..", "build", "-o", tool, "./internal/tools/idlesessions"); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(tool, "-n", fmt.Sprint(consoleSessions), d.state.Nodes[0].Address)
+	cmd := exec.Command(tool, args...)
 	cmd.Stderr = os.Stderr
 	stdin, inErr := cmd.StdinPipe()
 	stdout, outErr := cmd.StdoutPipe()

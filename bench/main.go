@@ -78,6 +78,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"encryption", benchEncryption},
 	{"watchdelay", benchWatchDelay}, {"watchtree", benchWatchTree}, {"watchcost", benchWatchCost},
 	{"watchmemory", benchWatchMemory},
+	{"awaygaps", benchAwayGaps}, {"awaymemory", benchAwayMemory},
 }
 
 func main() {
@@ -86,7 +87,8 @@ func main() {
 	flag.StringVar(&c.dir, "dir", "", "directory for the clusters' data (default: the system's temporary one)")
 	flag.StringVar(&c.only, "run", "", "only these measurements or sets, joined by commas:\n"+describeSets())
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
-	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial")
+	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial;\n"+
+		"awaygaps leaves out the gaps above 5 minutes divided by it")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
 		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
 		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+

@@ -24,6 +24,7 @@ const (
 	setScale     = "scale"     // rows of dfs with many files; they take minutes and run once
 	setScenarios = "scenarios" // not rows; see scenario
 	setWatch     = "watch"     // the scenarios whose names begin with it
+	setAway      = "away"      // likewise
 )
 
 // The units that only the benchmark's own rows have.
@@ -124,14 +125,14 @@ func setMembers(set string) (names []string) {
 		}
 	}
 	for _, s := range scenarios {
-		if set == setScenarios || set == setWatch && strings.HasPrefix(s.name, setWatch) {
+		if set == setScenarios || (set == setWatch || set == setAway) && strings.HasPrefix(s.name, set) {
 			names = append(names, s.name)
 		}
 	}
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway}
 
 func describeSets() string {
 	var lines []string

@@ -1,5 +1,5 @@
 // Command idlesessions keeps many sessions open on a plain cluster, for benchmarks. It prints "ready" once all are
-// open, and abandons them when its standard input ends.
+// open, and abandons them when its standard input ends. With -absent they then become absent, as those of full mounts do.
 //
 //	idlesessions -n 1000 127.0.0.1:7470
 package main
@@ -12,6 +12,7 @@ import (
 	"os"
 	"time"
 
+	"dfs/internal/base/away"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
 	"dfs/lockserver"
@@ -21,25 +22,36 @@ import (
 const (
 	openTimeout           = 5 * time.Minute
 	sessionsPerConnection = 20
+	// firstLock is far above the inodes of a benchmark's cluster.
+	firstLock = 1 << 32
 )
 
-// idle is the holder of a session that takes no locks.
+// idle is the holder of a session whose locks nobody else wants.
 type idle struct{}
 
 func (idle) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool, error) { return 0, false, nil }
 func (idle) LeaseExpired()                                                   {}
 func (idle) SessionEnded(error)                                              {}
 
+// kind is what all sessions have in common.
+type kind struct {
+	mayBeAbsent bool
+	locks       int
+}
+
 func main() {
+	var k kind
+	flag.BoolVar(&k.mayBeAbsent, "absent", false, "let the sessions outlast their leases")
+	flag.IntVar(&k.locks, "locks", 0, "number of exclusive locks that each session takes")
 	n := flag.Int("n", 1000, "number of sessions")
 	flag.Parse()
-	if err := run(flag.Args(), *n); err != nil {
+	if err := run(flag.Args(), *n, k); err != nil {
 		fmt.Fprintln(os.Stderr, "idlesessions:", err)
 		os.Exit(1)
 	}
 }
 
-func run(addrs []string, n int) (err error) {
+func run(addrs []string, n int, k kind) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
 	defer cancel()
 	var nodes *cluster.Cluster
@@ -50,11 +62,7 @@ func run(addrs []string, n int) (err error) {
 				return err
 			}
 		}
-		name := lockstate.MountName(fmt.Sprintf("host-%04d", i), "/mnt/dfs", os.Getpid())
-		go func(nodes *cluster.Cluster) {
-			_, err := lockrpc.Open(ctx, nodes, lockrpc.Options{Name: name, Holder: idle{}})
-			opened <- err
-		}(nodes)
+		go func(nodes *cluster.Cluster) { opened <- k.open(ctx, nodes, i) }(nodes)
 	}
 	for i := range n {
 		if err := <-opened; err != nil {
@@ -64,4 +72,24 @@ func run(addrs []string, n int) (err error) {
 	fmt.Println("ready")
 	_, err = io.Copy(io.Discard, os.Stdin)
 	return err
+}
+
+// open opens the i-th session.
+func (k kind) open(ctx context.Context, nodes *cluster.Cluster, i int) error {
+	name := lockstate.MountName(fmt.Sprintf("host-%04d", i), "/mnt/dfs", os.Getpid())
+	clerk, err := lockrpc.New(nodes, lockrpc.Options{Name: name, Holder: idle{}})
+	if err != nil {
+		return err
+	}
+	if k.mayBeAbsent {
+		clerk.AllowAbsence(away.Options{})
+	}
+	if err := clerk.Start(ctx); err != nil || k.locks == 0 {
+		return err
+	}
+	requests := make([]lockserver.Request, k.locks)
+	for j := range requests {
+		requests[j] = lockserver.Request{ID: lockserver.LockID(firstLock + i*k.locks + j), Mode: lockserver.Exclusive}
+	}
+	return clerk.Acquire(ctx, requests...)
 }
