@@ -73,7 +73,7 @@ func (w *world) noteLeaseless() {
 // absentSince returns the mounts that may have been absent since then. A lease expires first at its mount.
 func (w *world) absentSince(then time.Duration) (absent mountSet) {
 	for i, m := range w.mounts {
-		if m.mayBeAbsent && time.Duration(m.leaseless.Load()) >= then {
+		if m.mayBeAbsent && time.Duration(m.leaseless.Load()) >= then-watchEvery {
 			absent |= 1 << i
 		}
 	}

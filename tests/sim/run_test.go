@@ -50,11 +50,8 @@ func (w *world) startMount(m *mount) {
 // run is one seed from beginning to end, in virtual time.
 func (w *world) run() {
 	defer w.shutDown()
-	for _, n := range w.nodes {
-		if err := n.start(); err != nil {
-			w.fail("%v", err)
-			return
-		}
+	if !w.startNodes() {
+		return
 	}
 	for i := range 2 + w.rng.IntN(2) {
 		w.startMount(w.newMount(fmt.Sprint("m", i)))
@@ -63,7 +60,7 @@ func (w *world) run() {
 		return
 	}
 	end := make(chan struct{})
-	var tasks, watchers sync.WaitGroup
+	var tasks sync.WaitGroup
 	for _, t := range w.tasks {
 		tasks.Go(func() { t.run(end) })
 	}
@@ -74,9 +71,8 @@ func (w *world) run() {
 		tasks.Go(func() { w.locks.run(i, end) })
 	}
 	tasks.Go(func() { w.operator.run(end) })
-	stop := make(chan struct{})
-	watchers.Go(func() { w.watch(stop) })
-	watchers.Go(func() { w.watchLosses(stop) })
+	folders := w.saveDocuments(&tasks, end)
+	stopWatching := w.startWatching()
 
 	if w.pool != nil {
 		w.pool.work(&tasks, end)
@@ -93,9 +89,35 @@ func (w *world) run() {
 	close(end)
 	w.join(&tasks)
 	w.locks.checkAllFree()
+	w.checkPromises(folders)
 	w.lastLook()
-	close(stop)
-	watchers.Wait()
+	stopWatching()
+	w.comeToRest()
+}
+
+func (w *world) startNodes() bool {
+	for _, n := range w.nodes {
+		if err := n.start(); err != nil {
+			w.fail("%v", err)
+			return false
+		}
+	}
+	return true
+}
+
+func (w *world) startWatching() (stop func()) {
+	end := make(chan struct{})
+	var watchers sync.WaitGroup
+	watchers.Go(func() { w.watch(end) })
+	watchers.Go(func() { w.watchLosses(end) })
+	return func() {
+		close(end)
+		watchers.Wait()
+	}
+}
+
+// comeToRest stops the file servers, and checks the cluster.
+func (w *world) comeToRest() {
 	for _, m := range w.mounts {
 		if err := m.stop(); err != nil {
 			w.note("%s: %v", m.name, err)

@@ -20,9 +20,10 @@ type outcome struct {
 	Snaps    snapshotCounts
 	Locks    fileLockCounts
 	Pool     map[poolEvent]int `json:",omitempty"`
-	Lost     uint64            // ledger steps lost with sessions
-	Failed   []string          `json:",omitempty"`
-	Trace    []string          `json:",omitempty"`
+	Events   map[event]int
+	Lost     uint64   // ledger steps lost with sessions
+	Failed   []string `json:",omitempty"`
+	Trace    []string `json:",omitempty"`
 
 	Unfinished string `json:",omitempty"` // why it has no verdict: it hung, or a history was not decided
 	Exited     bool   `json:",omitempty"` // its process has ended with it
@@ -55,10 +56,15 @@ func (f form) runSeed(t *testing.T, seed uint64) (out outcome) {
 		begin := cpu()
 		f.inVirtualTime(t, seed, func(_ *testing.T, fresh *world) {
 			w = fresh
-			w.run()
+			if f.trips != nil {
+				w.travel(f.trips(w))
+			} else {
+				w.run()
+			}
 		})
 		out = outcome{Seed: seed, Virtual: w.lasted, Ran: cpu() - begin, Ops: len(w.history), Errors: w.errors, Faults: w.faults, Compared: w.compared,
 			Snaps: w.operator.counts, Locks: w.locks.counts, Failed: w.failed, trace: w.trace}
+		out.Events = w.events
 		if f.pooled() {
 			out.Pool = w.pool.counts
 		}

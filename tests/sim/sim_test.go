@@ -42,9 +42,10 @@ type form struct {
 	test         string   // the test that calls run; workers and replays use it
 	outsets      []outset // of the pool, for one seed after another; none without a pool
 	parity       bool
-	variable     string // of the environment, which overrides seeds
-	seeds        int    // of make test
-	furtherSeeds int    // of make test-long; so many are enough to reach every event
+	trips        func(*world) []trip // replace the usual work and faults
+	variable     string              // of the environment, which overrides seeds
+	seeds        int                 // of make test
+	furtherSeeds int                 // of make test-long; so many are enough to reach every event
 }
 
 func (f form) pooled() bool { return len(f.outsets) > 0 }
@@ -179,6 +180,7 @@ func (s *totals) supervise(t *testing.T, from, seeds int) {
 	workers := min(runtime.NumCPU(), seeds)
 	s.runSeeds(t, from, from+seeds, workers)
 	s.print(t, from, workers, time.Since(begin))
+	s.printEvents(t)
 	if s.pooled() {
 		s.printPool(t)
 	}
@@ -198,6 +200,8 @@ func (s *totals) checkCoverage(t *testing.T) {
 		recalls += o.Locks.Recalls
 	}
 	switch {
+	case s.trips != nil:
+		s.checkTripCoverage(t)
 	case snapshots < seeds:
 		tier.MissedEvent(t, "only %d snapshots were checked in %d seeds", snapshots, seeds)
 	case !s.pooled() && recalls < seeds/2:

@@ -17,13 +17,15 @@ import (
 	"dfs/wal"
 )
 
+const watchEvery = 10 * time.Millisecond
+
 // watch looks at what must hold at every moment, until end is closed.
 func (w *world) watch(end <-chan struct{}) {
 	for {
 		select {
 		case <-end:
 			return
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(watchEvery):
 		}
 		w.oneHolder()
 		w.locks.checkExclusion()

@@ -22,7 +22,7 @@ const (
 	idleLooksMax = 60                   // looks in a row, a second apart, between which the process was idle
 	idleCPU      = 5 * time.Millisecond // a process that uses less between two looks is idle
 
-	virtualSecondsMax = 3600 // the clock of a longer run counts as standing still
+	virtualSecondsMax = 2 * 3600 // the clock of a longer run counts as standing still
 )
 
 func cpu() time.Duration {

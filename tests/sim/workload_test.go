@@ -242,6 +242,10 @@ func (t *task) read(ctx context.Context, s *fileserver.FileServer, owner int, r 
 	if t.rng.IntN(3) > 0 {
 		flags = syscall.O_RDONLY
 	}
+	t.readWith(ctx, s, owner, r, flags)
+}
+
+func (t *task) readWith(ctx context.Context, s *fileserver.FileServer, owner int, r register, flags uint32) {
 	h, ok := t.open(ctx, s, r.ino, flags)
 	if !ok {
 		return

@@ -36,6 +36,7 @@ type world struct {
 	failed  []string
 	lasted  time.Duration
 	faults  map[string]int
+	events  map[event]int
 	history []op
 	killed  []kill // processes, since the watcher of losses looked last
 	numbers uint64
@@ -55,6 +56,7 @@ type world struct {
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), begun: time.Now(),
 		boot: map[blockstore.NodeID]string{}, faults: map[string]int{}, leaders: map[uint64]string{}}
+	w.events = map[event]int{}
 	w.net = newNetwork(rand.New(rand.NewPCG(seed, 2)))
 	w.operator = w.newOperator()
 	w.locks = &fileLocks{w: w}
