@@ -13,6 +13,7 @@ tests/partition TestPool 2
 tests/partition TestEncryptedPowerLoss 2
 tests/partition TestEncryptedDisks 2
 tests/sim TestSimulation 4
+tests/sim TestTripSimulation 1
 tests/sim TestPoolSimulation 2
 tests/sim TestParitySimulation 2
 tests/coherence TestPool 1

@@ -40,3 +40,13 @@ edit fs/away.go 'return ss.be.Away == nil' '@ || PLANTED'
 
 plant changes-after-a-lapse fs TestLapseLosesNothing
 edit fs/away.go 'ss.hasLapsed = true' 'ss.hasLapsed = !PLANTED'
+
+# The simulation sees what a user would: a lock that two programs have had, a stale read, and a lost file.
+plant kept-lock-outlasts-a-rival tests/sim TestEachEndOfAGap
+edit lockserver/table_kept.go 'kept.isAny || kept.conflicts(l)' '!PLANTED && (@)'
+
+plant lapsed-session-is-renewed tests/sim TestEachEndOfAGap
+edit lockserver/table_absence.go 's.absence.lapse = lapsed' '@; if PLANTED { s.absence.lapse = notLapsed }'
+
+plant lost-files-are-dropped tests/sim TestEachEndOfAGap
+edit fs/internal/rescue/rescuer.go 'r.waiting = append(r.waiting, f)' 'if !PLANTED { @ }'
