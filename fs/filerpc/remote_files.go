@@ -221,11 +221,7 @@ const dirPage = 512
 // ReadDir implements fs.FileSystem.
 func (r *Remote) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, plus bool, yield func(fs.DirEntry) bool) error {
 	for {
-		var out *filepb.ReadDirResponse
-		err := r.through(ctx, h, "readdir", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) (err error) {
-			out, err = a.Files.ReadDir(ctx, &filepb.ReadDirRequest{Handle: h, Cookie: cookie, Plus: plus, Max: dirPage})
-			return err
-		})
+		out, err := r.listPage(ctx, h, cookie, plus)
 		if err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func validateAfter(outer grpc.UnaryServerInterceptor) grpc.UnaryServerIntercepto
 			if err := validate(request); err != nil {
 				return nil, err
 			}
-			return method(ctx, request)
+			return method(optionalIfMarked(ctx), request)
 		}
 		if outer == nil {
 			return checked(ctx, request)

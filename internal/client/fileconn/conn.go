@@ -268,7 +268,7 @@ func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWa
 	}
 	a.Incarnation = got.incarnation
 	a.ordersLocks = got.ordersLocks
-	var calls grpc.ClientConnInterface = cc
+	var calls grpc.ClientConnInterface = optionalConn{cc}
 	if got.confined {
 		calls = provingConn{calls, &c.proofs}
 	}

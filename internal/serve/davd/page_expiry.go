@@ -3,8 +3,10 @@ package davd
 import (
 	"context"
 	"sync"
+	"syscall"
 	"time"
 
+	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/serve"
 )
@@ -39,14 +41,18 @@ func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 	}
 }
 
-// expire removes what has outlived its time in an account's hidden directories.
-func (s *Server) expire(ctx context.Context, user *serve.User, now time.Time) {
+// expire removes what has outlived its time in an account's hidden directories. What an absent mount has locked waits for
+// the next expiry.
+func (s *Server) expire(ctx context.Context, account *serve.User, now time.Time) {
+	ctx = away.Optional(ctx)
+	user := new(*account)
+	user.Files = account.Files.WithContext(away.Optional(account.WhileLoggedIn()))
 	failures := map[string]error{
 		"the trash":          expireTrash(ctx, user, now),
 		"unfinished uploads": expireUnfinished(ctx, user, s.expiry.unfinishedLife),
 	}
 	for what, err := range failures {
-		if err != nil && ctx.Err() == nil {
+		if unless(syscall.EBUSY, err) != nil && ctx.Err() == nil {
 			s.Log.Warn("expired files remain", "of", what, "account", user.Account, "error", err)
 		}
 	}

@@ -31,19 +31,21 @@ import (
 // world is a share of a file service in memory, with the files from/new and to/old.
 type world struct {
 	*testing.T
+	disk    *fstest.Disk
+	locks   *fstest.Locks
 	service *filerpc.Server
 	other   *posixclient.Client
 	log     strings.Builder
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{T: t}
+	w := &world{T: t, disk: fstest.NewDisk(1 << 20), locks: fstest.NewLocks()}
 	files, err := fs.New(fs.Options{OrphanInterval: -1, RootMode: 0o777})
 	w.must(err)
-	store := fstest.NewDisk(1 << 20).Open()
+	store := w.disk.Open()
 	log, err := wal.NewWriter(store, wal.Options{})
 	w.must(err)
-	w.must(files.Attach(t.Context(), fs.Backend{Store: store, Clerk: fstest.NewLocks().NewClerk(store, files), Log: log}))
+	w.must(files.Attach(t.Context(), fs.Backend{Store: store, Clerk: w.locks.NewClerk(store, files), Log: log}))
 	t.Cleanup(func() { _ = errors.Join(files.Close(context.Background()), log.Close()) })
 	w.service = filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return files, nil }})
 	w.other = w.dial(func(string) error { return nil })

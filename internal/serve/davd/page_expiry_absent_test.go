@@ -1,0 +1,32 @@
+package davd
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"dfs/fs"
+	"dfs/internal/serve"
+	"dfs/wal"
+)
+
+func TestAnExpiryEndsNoAbsence(t *testing.T) {
+	w := newWorld(t)
+	laptop, err := fs.New(fs.Options{OrphanInterval: -1})
+	w.must(err)
+	store := w.disk.Open()
+	clerk := w.locks.NewClerk(store, laptop)
+	log, err := wal.NewWriter(store, wal.Options{})
+	w.must(err)
+	w.must(laptop.Attach(t.Context(), fs.Backend{Store: store, Clerk: clerk, Log: log}))
+	_, err = laptop.Symlink(t.Context(), nil, fs.RootIno, "link", "from")
+	w.must(err)
+	clerk.Leave()
+	share := &Server{Options: Options{Log: slog.New(slog.NewTextHandler(&w.log, nil))}}
+	share.expire(t.Context(), serve.OneIdentity(w.other), time.Now())
+	if !clerk.Return() || w.log.Len() > 0 {
+		t.Fatalf("the expiry has ended the absence, or has warned: %s", w.log.String())
+	}
+	w.must(laptop.Close(t.Context()))
+	w.must(log.Close())
+}
