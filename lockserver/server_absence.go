@@ -15,6 +15,8 @@ import (
 // that proposed the mark, also in decimal.
 const markPrefix = "lapsed/"
 
+const neededMessage = "something that an absent session holds is needed"
+
 // absenceChange is an Output that concerns the reign, whether or not the session has a stream.
 type absenceChange uint8
 
@@ -39,6 +41,13 @@ func (r *reign) absenceChanged(o Output) {
 	}
 	if r.feed.demand.IsOn() {
 		r.publishGap(s, "is absent")
+	}
+}
+
+// logNeed says which lock an absent session is fenced for, if it is one.
+func (r *reign) logNeed(id blockstore.WriterID) {
+	if s := r.table.sessions[id]; s != nil && s.absence.needed != 0 {
+		r.log.Info(neededMessage, "session", id, "need", describe(s.absence.needed))
 	}
 }
 

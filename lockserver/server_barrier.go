@@ -16,6 +16,7 @@ import (
 //  1. The leader sends a numbered Sync to each session, and again to a session that reconnects.
 //  2. The session flushes what it has, and replies Synced with that number.
 //  3. The leader waits until each session has replied, is absent or has ended in the log. A dead mount takes one lease.
+//     A lapsed session that has returned gets no Sync: it flushes and ends by itself.
 //  4. The leader proves that it still leads, so no other leader has admitted a session that it missed.
 //
 // Every session must support blockstore.FeatureSnapshots. If ctx ends first, the error names a session that has not

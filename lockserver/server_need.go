@@ -33,7 +33,7 @@ func (s *Server) FenceAbsent(ctx context.Context, need away.Need) (bool, error) 
 				continue
 			}
 			if !session.fencing {
-				r.log.Info("something that an absent session holds is needed", "session", writer, "need", need.Of)
+				r.log.Info(neededMessage, "session", writer, "need", need.Of)
 				r.table.fenceAbsent(session)
 			}
 			fences.pending = append(fences.pending, session)

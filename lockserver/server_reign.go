@@ -78,6 +78,7 @@ func (r *reign) flush() {
 	for _, o := range r.table.Drain() {
 		if o.Fence {
 			name := r.table.name(o.Session)
+			r.logNeed(o.Session)
 			r.proposals.Go(func() { r.fence(o.Session, name) })
 			continue
 		}

@@ -24,7 +24,8 @@ type absence struct {
 	predecessor blockstore.Session
 	since       time.Time // zero while it is present
 	lapse       lapseState
-	keepsFiles  bool // it ends because of its absence, so its file locks are kept for a successor
+	needed      LockID // the lock, or the file with locks, for which it is fenced; 0: none
+	keepsFiles  bool   // it ends because of its absence, so its file locks are kept for a successor
 }
 
 type lapseState uint8
@@ -127,8 +128,9 @@ func (t *Table) endAbsence(now time.Time, s *session) {
 }
 
 // need takes the place of a revoke, which an absent session cannot answer.
-func (t *Table) need(h *hold) {
+func (t *Table) need(id LockID, h *hold) {
 	if h.mode == Exclusive {
+		h.s.absence.needed = id
 		t.fenceAbsent(h.s)
 	} else {
 		t.beginLapse(h.s)
@@ -191,6 +193,7 @@ func (t *Table) fenceBlockers(f *fileLocks, w *fileWait) bool {
 		absent = append(absent, h.s)
 	}
 	for _, s := range absent {
+		s.absence.needed = f.id
 		t.fenceAbsent(s)
 	}
 	return len(absent) > 0

@@ -123,7 +123,7 @@ func (t *Table) revokeFor(now time.Time, l *lock, w waiter) {
 
 func (t *Table) revoke(now time.Time, l *lock, h *hold, to Mode) {
 	if h.s.isAbsent() {
-		t.need(h)
+		t.need(l.id, h)
 		return
 	}
 	if now.Sub(h.granted) < t.o.MinHold {
