@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
+	"dfs/internal/base/away"
 )
 
 const (
@@ -48,6 +49,10 @@ func benchAwayGaps(c config) (_ []result, err error) {
 		return nil, err
 	}
 	gaps, other := planGaps(c.shrink), s.desks[0].mnt
+	// The first rescue would change the root, and so make the laptops without a rival lapse.
+	if err := os.Mkdir(filepath.Join(other, away.RescueFolder), 0o755); err != nil {
+		return nil, err
+	}
 	for i, g := range gaps {
 		if g.laptop, err = s.addLaptop(fmt.Sprint("laptop", i)); err != nil {
 			return nil, err
