@@ -22,6 +22,8 @@ import (
 const (
 	openTimeout           = 5 * time.Minute
 	sessionsPerConnection = 20
+	// openingMax bounds the sessions that open at once, so that their requests do not delay the others' renewals.
+	openingMax = 32
 	// firstLock is far above the inodes of a benchmark's cluster.
 	firstLock = 1 << 32
 )
@@ -56,13 +58,18 @@ func run(addrs []string, n int, k kind) (err error) {
 	defer cancel()
 	var nodes *cluster.Cluster
 	opened := make(chan error, n)
+	opening := make(chan struct{}, openingMax)
 	for i := range n {
 		if i%sessionsPerConnection == 0 {
 			if nodes, err = cluster.Dial(addrs, cluster.Options{}); err != nil {
 				return err
 			}
 		}
-		go func(nodes *cluster.Cluster) { opened <- k.open(ctx, nodes, i) }(nodes)
+		opening <- struct{}{}
+		go func(nodes *cluster.Cluster) {
+			opened <- k.open(ctx, nodes, i)
+			<-opening
+		}(nodes)
 	}
 	for i := range n {
 		if err := <-opened; err != nil {
