@@ -52,6 +52,10 @@ func TestDirectWritesWhileDisksHang(t *testing.T) {
 		for _, d := range p.allDisks() {
 			d.Resume()
 		}
+		w.startMount(m) // the mover skips the killed mount's files until a successor has ended its absence
+		if err := m.stop(); err != nil {
+			t.Error(err)
+		}
 		p.checkAtRest()
 		if live := p.audit.observe().LiveBlocks * wal.BlockSize; live < 3*streamBytesMax {
 			t.Errorf("only %d bytes have reached the pool", live)
