@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	stderrors "errors"
 
 	"dfs/fs/internal/rescue"
 	"dfs/internal/base/away"
@@ -107,6 +108,16 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 	err := ss.waited(ctx, ss.be.Log.Flush(bctx, 0), "flushing")
 	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: %w", err)
+	}
+	return err
+}
+
+// flushOrAwaitEnd makes all changes durable. If it meets a fence, it returns only when RescueState counts the lost files.
+// The store may refuse a record before the clerk learns of that fence, and a process that stops would not wait for them.
+func (ss *session) flushOrAwaitEnd(ctx context.Context) error {
+	err := ss.flush(ctx, 0)
+	if ss.journal != nil && isSessionEnd(stderrors.Unwrap(err)) {
+		_ = ss.s.awaitEnd(ctx, ss) // err says more
 	}
 	return err
 }

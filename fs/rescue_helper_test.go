@@ -59,6 +59,17 @@ func (s *cutSink) catchUp() {
 	s.held = nil
 }
 
+// refuse fails the held records, as the store does after a fence.
+func (s *cutSink) refuse() {
+	s.mu.Lock()
+	held := s.held
+	s.held = nil
+	s.mu.Unlock()
+	for _, r := range held {
+		r.done(0, errors.Of(errors.KindDeadWriter))
+	}
+}
+
 // laptop is a mount that rescues.
 type laptop struct {
 	*mount

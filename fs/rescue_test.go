@@ -116,6 +116,26 @@ func TestRescueSkipsThinClients(t *testing.T) {
 	})
 }
 
+// The store refuses the records before the clerk learns of the fence. A process that stops must still find the files.
+func TestRescueBeginsBeforeSyncAllFails(t *testing.T) {
+	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
+		l.leave()
+		l.saveAs(root, RootIno, "f", "text")
+		waiting := make(chan int, 1)
+		go func() {
+			want(t, "the flush", l.SyncAll(ctx), syscall.EIO)
+			waiting <- l.RescueState().Waiting.Count
+		}()
+		synctest.Wait()
+		l.link.refuse()
+		l.fence()
+		if n := <-waiting; n != 1 {
+			t.Errorf("%d files wait for their rescue after the failed flush", n)
+		}
+		wantFiles(t, l.comeBack(), map[string]string{"f": "text"})
+	})
+}
+
 func TestRescueSkipsFilesInPlace(t *testing.T) {
 	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
 		l.leave()

@@ -358,7 +358,7 @@ func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 
 // SyncAll makes everything before it durable.
 func (s *Server) SyncAll(ctx context.Context) error {
-	return s.do(ctx, func(ss *session) error { return ss.flush(ctx, 0) })
+	return s.do(ctx, func(ss *session) error { return ss.flushOrAwaitEnd(ctx) })
 }
 
 // LeaseLeft is how long kernel caches stay right by themselves.
