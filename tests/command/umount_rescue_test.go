@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
@@ -54,4 +55,35 @@ func TestUmountNamesUnsavedFiles(t *testing.T) {
 	}
 	expect.Content(t, copies[0], "unsaved")
 	want(t, "after the rescue", umount("1m"), 0, "^$")
+}
+
+// TestDetachedMountRescues detaches a mount in a gap. Its process learns of the fence only when it flushes for the last time.
+func TestDetachedMountRescues(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	m, node := c.Mount(), c.Nodes[0]
+	expect.WriteFile(t, m.Path("old"), "durable") // the mount now has inode numbers and space
+	m.Sync()
+	session := fmt.Sprint(sessionOf(t, c, m).ID)
+
+	node.Process().Signal(syscall.SIGSTOP)
+	expect.WriteFile(t, m.Path("new"), "unsaved")
+	want(t, "in a gap", dfs(t, "", nil, "umount", "--force", "--wait", "200ms", m.Dir), 0, "^$")
+	node.Kill()
+	m.Process().Signal(syscall.SIGSTOP)
+	node.Start()
+	c.WaitReady()
+	c.Run("session", "evict", c.Addresses(), session)
+	m.Process().Signal(syscall.SIGCONT)
+	if !m.Process().Wait(2*time.Minute) || m.Process().ExitCode() == 0 {
+		t.Error("the mount's process has not ended with the report of the loss")
+	}
+
+	other := c.Mount()
+	copies := expect.Value(filepath.Glob(other.Path("dfs-rescued", "*", "*", "new")))
+	if len(copies) != 1 {
+		t.Fatalf("the copies are %q", copies)
+	}
+	expect.Content(t, copies[0], "unsaved")
 }

@@ -210,14 +210,19 @@ func (m *Mount) Wait(ctx context.Context) error {
 			return stderrors.Join(unflushed, m.finishRescue(began))
 		}
 	}
-	unrescued := m.finishRescue(began)
+	unflushed := m.flushDirtyFiles()
+	unsaved := stderrors.Join(unflushed, m.finishRescue(began))
 	m.notify.close() // before its connection, whose end it would report
-	closing, cancel := context.WithTimeout(context.Background(), stopWait)
+	deadline := time.Now().Add(stopWait)
+	if unflushed != nil { // Close would only wait for the same data again
+		deadline = began.Add(stopWait)
+	}
+	closing, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
 	if err := m.fs.Close(closing); err != nil {
-		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), stderrors.Join(err, unrescued))
+		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), stderrors.Join(err, unsaved))
 	}
-	return unrescued
+	return unsaved
 }
 
 func (m *Mount) flush() error {

@@ -138,6 +138,14 @@ func settle(ctx context.Context, dir string, wait time.Duration) error {
 	return errors.New(kind, "%w", &unsavedError{err, unsaved})
 }
 
+// flushDirtyFiles precedes Close, which flushes too, but opens no session for a rescue if it meets a fence.
+func (m *Mount) flushDirtyFiles() error {
+	if m.fs.unsaved().Dirty.Count == 0 {
+		return nil
+	}
+	return m.flush()
+}
+
 // finishRescue lets a running rescue finish before the mount's process ends, until stopWait after the stop began.
 // The error names what is lost.
 func (m *Mount) finishRescue(began time.Time) error {
