@@ -239,12 +239,14 @@ func (c *SessionClerk) signalLeaseLocked() {
 
 // end is the end of the session by the server: final.
 func (c *SessionClerk) end(cause error) {
-	cause = errors.New(errors.KindSessionEnded, "session %d has ended: %w", c.Session().Writer, cause)
+	if !errors.Is(cause, errors.KindSessionEnded) {
+		cause = errors.New(errors.KindSessionEnded, "session %d has ended: %w", c.Session().Writer, cause)
+	}
 	c.mu.Lock()
 	first := c.finishLocked(cause)
 	tell := first && !c.closing
 	h, level := c.holder, slog.LevelError
-	if c.away.hasLapsed {
+	if c.away.isAllowed { // the holder knows whether anything is lost
 		level = slog.LevelInfo
 	}
 	c.mu.Unlock()

@@ -2,6 +2,7 @@ package lockserver
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/loglimit"
 	"dfs/internal/base/retry"
 )
 
@@ -75,7 +77,7 @@ func (c *SessionClerk) run() {
 			wait = latest
 		}
 		wait += rand.N(wait / 4)
-		c.o.Logger.Info("not connected to the lock service; retrying", "session", c.Session().Writer, "in", wait, "error", err)
+		c.o.Logger.Log(c.ctx, loglimit.Thinned(slog.LevelInfo, fails), "not connected to the lock service; retrying", "session", c.Session().Writer, "in", wait, "error", err)
 		if retry.Sleep(c.ctx, wait) != nil {
 			return
 		}
@@ -232,34 +234,6 @@ func (c *SessionClerk) claims(k *connection) []Claims {
 	last := &pieces[len(pieces)-1]
 	last.Floor, last.Done = c.table.floor, true
 	return pieces
-}
-
-// runs calls f for each run of members.
-func (b *bitmap) runs(f func(first, count uint64)) {
-	var first, count uint64
-	for w, word := range b.words {
-		if word == 0 {
-			if count > 0 {
-				f(first, count)
-				count = 0
-			}
-			continue
-		}
-		for i := range uint64(64) {
-			switch set := word&(1<<i) != 0; {
-			case set && count == 0:
-				first, count = uint64(w)*64+i, 1
-			case set:
-				count++
-			case count > 0:
-				f(first, count)
-				count = 0
-			}
-		}
-	}
-	if count > 0 {
-		f(first, count)
-	}
 }
 
 // claimed takes the new numbers of what was claimed, tells what was released since

@@ -395,6 +395,34 @@ func (b *bitmap) set(i, size uint64) {
 	b.words[i/64] |= 1 << (i % 64)
 }
 
+// runs calls f for each run of members.
+func (b *bitmap) runs(f func(first, count uint64)) {
+	var first, count uint64
+	for w, word := range b.words {
+		if word == 0 {
+			if count > 0 {
+				f(first, count)
+				count = 0
+			}
+			continue
+		}
+		for i := range uint64(64) {
+			switch set := word&(1<<i) != 0; {
+			case set && count == 0:
+				first, count = uint64(w)*64+i, 1
+			case set:
+				count++
+			case count > 0:
+				f(first, count)
+				count = 0
+			}
+		}
+	}
+	if count > 0 {
+		f(first, count)
+	}
+}
+
 // without removes the first v from s, in place.
 func without[T comparable](s []T, v T) []T {
 	if i := slices.Index(s, v); i >= 0 {

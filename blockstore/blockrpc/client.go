@@ -57,8 +57,10 @@ type Client struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 
-	w        writeQueue
-	headroom headroomReport
+	w writeQueue
+
+	leaderless int // runWrites' searches for a leader that have failed in a row
+	headroom   headroomReport
 
 	commands chan struct{} // holds one token: who has it may send a command
 	op       uint64        // number of the newest command; belongs to who has the token

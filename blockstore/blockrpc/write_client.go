@@ -3,11 +3,13 @@ package blockrpc
 import (
 	"context"
 	"io"
+	"log/slog"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/loglimit"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -77,9 +79,11 @@ func (c *Client) writeOnce() (acked bool, err error) {
 	conn, l, err := c.cluster.Leader(lctx)
 	lcancel()
 	if err != nil {
-		c.opts.Log.Warn("write-back is waiting for a leader; dirty data is kept", "writer", c.session.Writer, "err", err)
+		c.leaderless++
+		c.opts.Log.Log(ctx, loglimit.Thinned(slog.LevelWarn, c.leaderless), "write-back is waiting for a leader; dirty data is kept", "writer", c.session.Writer, "err", err)
 		return false, errors.New(errors.KindUnavailable, "%w", err)
 	}
+	c.leaderless = 0
 	st := &clientStream{addr: l.Address, cancel: cancel}
 	c.w.begin(st)
 	defer c.w.end(st)

@@ -307,7 +307,7 @@ func (h *healer) run(ctx context.Context) {
 			if h.live() { // said of a session that was lost while it was being opened: another has come since
 				continue
 			}
-			h.log.Warn("the session was lost; opening a new one", "cause", cause)
+			h.log.Info("the session has ended; opening a new one", "cause", cause)
 		}
 		h.leave()
 		if !h.reopen(ctx) {
