@@ -44,6 +44,12 @@ func (u *untold) add(lost map[uint64]bool) {
 	}
 }
 
+func (u *untold) has(ino uint64) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.inos[ino]
+}
+
 // take reports whether ino lost changes of which nobody was told, as somebody is now; of the root, whether any file did.
 func (u *untold) take(ino uint64) (lost bool) {
 	u.mu.Lock()

@@ -29,6 +29,7 @@ type renaming struct {
 	treeLock        bool      // LockRename is held
 	checked         [2]uint64 // child and victim for which the walk found no loop
 	crossing        crossing
+	hasWaited       bool // for the next session of a mount that may be absent
 }
 
 // Rename moves a name, replacing another atomically.
@@ -47,9 +48,11 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 			return err
 		}
 	}
+	live := s.cur.Load()
 	return s.do(ctx, func(ss *session) (err error) {
 		r := renaming{c: c, dir: uint64(dir), name: name, newDir: uint64(newDir), newName: newName,
 			noReplace: flags&renameNoReplace != 0, exch: flags&renameExchange != 0}
+		r.hasWaited = ss != live && ss.be.Away != nil
 		if flags&renameWhiteout != 0 {
 			if r.whiteout, err = ss.newInode(ctx); err != nil {
 				return err
@@ -238,6 +241,9 @@ func (ss *session) renameRecheck(ctx context.Context, p *pins, r *renaming) (aga
 func (ss *session) renameCheck(ctx context.Context, r *renaming) error {
 	if r.child == r.victim && !r.noReplace {
 		return nil // nothing will change, so vfs_rename checks no permission
+	}
+	if r.hasWaited && ss.s.untold.has(r.child) { // the rest of a temporary file must not replace the whole old one
+		return errLost()
 	}
 	din, ndin, in := r.dn.in.Load(), r.ndn.in.Load(), r.cn.in.Load()
 	if err := ss.checkDirWrite(ctx, r.c, r.dn, din); err != nil {

@@ -274,3 +274,23 @@ func TestLapseLosesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestRenameThatWaitedPublishesNoCutFile(t *testing.T) {
+	for isSynced, wanted := range map[bool]syscall.Errno{false: syscall.EIO, true: 0} {
+		playAway(t, func(t *testing.T, s *awayScene) {
+			_, h := s.create(RootIno, "new")
+			s.must(s.SyncAll(ctx))
+			s.write(h, "contents", 0)
+			s.must(s.Release(ctx, h))
+			if isSynced {
+				s.must(s.SyncAll(ctx))
+			}
+			s.fence()
+			done := make(chan error)
+			go func() { done <- s.Rename(ctx, kernelCaller, RootIno, "new", RootIno, "document", 0) }()
+			synctest.Wait()
+			s.w.attach(s.mount)
+			want(t, "rename", <-done, wanted)
+		})
+	}
+}

@@ -233,7 +233,7 @@ func TestKeptLocksAreBounded(t *testing.T) {
 	}
 }
 
-// A refused record can tell a mount of its fence before the clerk has reconnected.
+// A mount may give its session up before the clerk has reconnected.
 func TestReclaimBeforeTheClerkKnowsOfItsEnd(t *testing.T) {
 	simAway(t, 1, func(t *testing.T, c *fakeCluster) {
 		a := c.lockingLaptop()

@@ -50,3 +50,7 @@ edit lockserver/table_absence.go 's.absence.lapse = lapsed' '@; if PLANTED { s.a
 
 plant lost-files-are-dropped tests/sim TestEachEndOfAGap
 edit fs/internal/rescue/rescuer.go 'r.waiting = append(r.waiting, f)' 'if !PLANTED { @ }'
+
+# A rename that waited through a fence does not publish a file that has lost changes.
+plant cut-file-is-published fs TestRenameThatWaitedPublishesNoCutFile
+edit fs/rename.go 'if r.hasWaited' '@ && !PLANTED'

@@ -6,8 +6,8 @@
 //
 //	/dfs-rescued/<uid>/<date time host>/<old path>
 //
-// The copy is the file as its writer last saw it, with its holes, owner, mode without set-id bits, times and extended
-// attributes. Only its owner can reach it (folder.go). Nothing is merged or overwritten. If the copy may differ from
+// The copy is the file as its writer last saw it, with its holes, owner, mode without set-id bits, times and cached
+// extended attributes. Only its owner can reach it (folder.go). Nothing is merged or overwritten. If the copy may differ from
 // what the writer saw, its name has one of the marks of package away.
 //
 // These get no copy: a file without a name, a file that has lost only attributes, and the changes of thin clients, which
