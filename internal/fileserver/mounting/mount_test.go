@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/machine"
 )
@@ -18,6 +19,7 @@ type unflushable struct{ fileSystem }
 
 func (unflushable) SyncAll(context.Context) error { return errors.Of(errors.KindTimeout) }
 func (unflushable) LeaseLeft() time.Duration      { return 0 }
+func (unflushable) unsaved() away.Unsaved         { return away.Unsaved{} }
 
 // TestStopWithoutFlush: a mount that is told to end and cannot flush says so, and leaves no dead mount point behind.
 func TestStopWithoutFlush(t *testing.T) {

@@ -69,7 +69,7 @@ var directions = []direction{
 		allow: internal("net/cluster", "client/config", "base/compat", "base/errors", "base/bytime",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},
 	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
-		allow: internal("net/cluster", "base/chans", "base/compat", "base/errors", "base/lockstate", "base/oflag",
+		allow: internal("net/cluster", "base/away", "base/chans", "base/compat", "base/errors", "base/lockstate", "base/oflag",
 			"base/retry", "base/version", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/internal/tools/testrun", "dfs/tests", "dfs/bench"},
 		deny: []string{"dfs/internal/testing"}, why: "test support is for tests and benchmarks"},
