@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/base/away"
 	"dfs/posixclient"
 )
 
@@ -52,6 +53,13 @@ func (u *User) Owns(info os.FileInfo) bool {
 
 // WhileLoggedIn returns a context that ends when the account is changed or removed. Files fails from then on.
 func (u *User) WhileLoggedIn() context.Context { return u.life }
+
+// ForOptionalWork returns the same user for background work that ends no mount's absence. It must move nothing across a
+// quota's border, because it has a Mover of its own.
+func (u *User) ForOptionalWork() *User {
+	files := u.Files.WithContext(away.Optional(u.life))
+	return &User{Account: u.Account, Files: files, Sessions: u.Sessions, Walks: u.Walks, uid: u.uid, life: u.life}
+}
 
 // StartDir is where relative paths begin. That is an account's home if it can enter that, and else the root.
 func (u *User) StartDir() string {

@@ -45,8 +45,7 @@ func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 // the next expiry.
 func (s *Server) expire(ctx context.Context, account *serve.User, now time.Time) {
 	ctx = away.Optional(ctx)
-	user := new(*account)
-	user.Files = account.Files.WithContext(away.Optional(account.WhileLoggedIn()))
+	user := account.ForOptionalWork()
 	failures := map[string]error{
 		"the trash":          expireTrash(ctx, user, now),
 		"unfinished uploads": expireUnfinished(ctx, user, s.expiry.unfinishedLife),
