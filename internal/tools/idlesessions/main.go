@@ -24,8 +24,8 @@ const (
 	sessionsPerConnection = 20
 	// openingMax bounds the sessions that open at once, so that their requests do not delay the others' renewals.
 	openingMax = 32
-	// firstLock is far above the inodes of a benchmark's cluster.
-	firstLock = 1 << 32
+	// firstLock is a fixed name that nobody uses. The leader ends a session that asks for an inode that was never allocated.
+	firstLock = lockserver.LockRename + 1
 )
 
 // idle is the holder of a session whose locks nobody else wants.
@@ -96,7 +96,7 @@ func (k kind) open(ctx context.Context, nodes *cluster.Cluster, i int) error {
 	}
 	requests := make([]lockserver.Request, k.locks)
 	for j := range requests {
-		requests[j] = lockserver.Request{ID: lockserver.LockID(firstLock + i*k.locks + j), Mode: lockserver.Exclusive}
+		requests[j] = lockserver.Request{ID: firstLock + lockserver.LockID(i*k.locks+j), Mode: lockserver.Exclusive}
 	}
 	return clerk.Acquire(ctx, requests...)
 }
