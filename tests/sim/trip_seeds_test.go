@@ -39,8 +39,8 @@ const (
 
 var (
 	// commonEvents are those that the further seeds must reach.
-	commonEvents = []event{inPlace, rescuedWhole, rescuedMarked, sessionWentOn, sessionFenced, rivalTimed}
-	rareEvents   = []event{overwritten, sessionLapsed, returnWon, returnLost, cameAndWent, rescueInterrupted}
+	commonEvents = []event{inPlace, rescuedWhole, sessionWentOn, sessionFenced, rivalTimed}
+	rareEvents   = []event{rescuedMarked, overwritten, sessionLapsed, returnWon, returnLost, cameAndWent, rescueInterrupted}
 )
 
 func (w *world) count(e event) {

@@ -182,9 +182,10 @@ func (j *journey) prepare(c client, s *tripState) error {
 	if err := f.settle(c); err != nil {
 		return err
 	}
-	s.term, s.errors = j.w.term(), j.w.errorCount()
 	j.laptop.on(func(c client, owner int) { j.laptop.write(c.process, c.FileServer, owner, j.dirtyRegister()) })
 	j.laptop.closeKept() // an open file that loses a change fails the locked descriptors of its directory
+	// The fsync of that write may still have reported a loss of the trip before.
+	s.term, s.errors = j.w.term(), j.w.errorCount()
 	for range 4 {
 		if err := f.save(c, j.rng); err != nil {
 			return err
