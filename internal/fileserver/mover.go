@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/net/cluster"
@@ -284,10 +285,18 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 		return nil
 	}
 	repairs, rewrites := m.takeRewrites()
-	return m.session(ctx, func(files *fs.Server) error {
+	opening := ctx
+	if !isNeeded && len(repairs) == 0 { // each session begins under the root directory's lock
+		opening = away.Optional(ctx)
+	}
+	err = m.session(opening, func(files *fs.Server) error {
 		return cmp.Or(m.moveDue(ctx, files, policy, isNeeded), files.MovePieces(ctx, repairs, true),
 			m.moveOptionally(ctx, files, rewrites, true))
 	})
+	if away.IsDeclined(err) {
+		return m.skipRound(ctx, policy, rewrites)
+	}
+	return err
 }
 
 // takeRewrites empties the queue. repairs are the pieces that came from Repair.

@@ -68,6 +68,28 @@ func (m *Mover) moveOptionally(ctx context.Context, files *fs.Server, pieces []s
 	pieces = slices.DeleteFunc(slices.Clone(pieces), m.skips.has)
 	m.mu.Unlock()
 	skipped, err := files.MoveOptionally(ctx, pieces, rewrite)
+	m.skip(skipped)
+	return err
+}
+
+// skipRound skips all files of a round that got no session, because an absent mount holds the root directory's lock.
+func (m *Mover) skipRound(ctx context.Context, policy backlog.Policy, rewrites []slot.Owner) error {
+	var files []uint64
+	add := func(o slot.Owner) error {
+		if len(files) == 0 || files[len(files)-1] != o.Ino {
+			files = append(files, o.Ino)
+		}
+		return nil
+	}
+	_, err := backlog.Scan(ctx, m.device, policy, add)
+	for _, o := range rewrites {
+		files = append(files, o.Ino)
+	}
+	m.skip(files)
+	return err
+}
+
+func (m *Mover) skip(skipped []uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.skips.files) == 0 {
@@ -77,5 +99,4 @@ func (m *Mover) moveOptionally(ctx context.Context, files *fs.Server, pieces []s
 	for _, ino := range skipped {
 		m.skips.files[ino] = true
 	}
-	return err
 }

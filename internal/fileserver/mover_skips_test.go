@@ -34,8 +34,26 @@ func TestLeaderSkipsTheFilesOfAnAbsentMount(t *testing.T) {
 	})
 }
 
+func TestLeaderLeavesTheRootToAnAbsentMount(t *testing.T) {
+	withMover(t, func(t *testing.T, c *movingCluster) {
+		c.locksRoot.Store(true)
+		laptop := c.clerks[c.files]
+		c.write("locked", 0, 128)
+		laptop.Leave()
+		c.after(10*time.Minute, 0, 0)
+		if wait, sessions := c.mover.Status().Wait, c.sessions.Load(); wait != backlog.WaitAbsent || sessions > 12 {
+			t.Errorf("the moves wait because %q, after %d sessions", wait, sessions)
+		}
+		if !laptop.Return() {
+			t.Fatal("the mover's session has ended the absence")
+		}
+		c.after(2*skipFor, 128, 0)
+	})
+}
+
 func TestLeaderMovesAnAbsentMountsFilesOutOfAFullStore(t *testing.T) {
 	withMover(t, func(t *testing.T, c *movingCluster) {
+		c.locksRoot.Store(true)
 		c.write("locked", 0, 256)
 		c.clerks[c.files].Leave()
 		c.held.Store(650)

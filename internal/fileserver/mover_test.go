@@ -35,6 +35,8 @@ type movingCluster struct {
 
 	mu      sync.Mutex
 	changed map[blockstore.ChunkID]uint64 // by write
+
+	locksRoot atomic.Bool // at the start of each session, as Attach does
 }
 
 func withMover(t *testing.T, test func(*testing.T, *movingCluster)) {
@@ -60,6 +62,11 @@ func withMover(t *testing.T, test func(*testing.T, *movingCluster)) {
 		}
 		c.mover.session = func(ctx context.Context, work func(*fs.Server) error) error {
 			c.sessions.Add(1)
+			if c.locksRoot.Load() {
+				if _, err := c.leader.GetAttr(ctx, nil, fs.RootIno); err != nil {
+					return err
+				}
+			}
 			defer func() { _ = c.leader.SyncAll(ctx) }()
 			return work(c.leader)
 		}
