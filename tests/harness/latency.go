@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/hop"
 )
 
 // NewSwitch makes an empty network for a program that is not a test. The network ends with the process. Its hosts come
@@ -38,7 +40,7 @@ func (h *Host) deliverAfter(packet []byte, latency time.Duration) {
 	q := &h.delayed
 	q.start.Do(func() {
 		q.packets, q.closed = make(chan delayedPacket, delayedPacketsMax), make(chan struct{})
-		go q.run(h.device)
+		go q.run(h.down)
 	})
 	select {
 	case q.packets <- delayedPacket{bytes.Clone(packet), time.Now().Add(latency)}:
@@ -46,9 +48,9 @@ func (h *Host) deliverAfter(packet []byte, latency time.Duration) {
 	}
 }
 
-// run writes each packet to the device when it is due. It waits on a timerfd, because an idle Go process rounds its
+// run sends each packet over the link when it is due. It waits on a timerfd, because an idle Go process rounds its
 // own timers up to a millisecond.
-func (q *delayQueue) run(device *os.File) {
+func (q *delayQueue) run(link *hop.Hop) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
 		panic(os.NewSyscallError("timerfd_create", err))
@@ -64,7 +66,7 @@ func (q *delayQueue) run(device *os.File) {
 					_, _ = timer.Read(expirations[:])
 				}
 			}
-			_, _ = device.Write(p.data) // a packet that the host cannot take is lost
+			link.Send(p.data)
 		case <-q.closed:
 			return
 		}

@@ -7,12 +7,14 @@ import (
 	"os/exec"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/testing/hop"
 	"dfs/internal/testing/machine"
 )
 
@@ -39,6 +41,8 @@ type Host struct {
 	namespace *os.File
 	device    *os.File
 	delayed   delayQueue
+	up, down  *hop.Hop
+	mtu       atomic.Int64 // 0 until SetLink
 }
 
 // Line is what one direction between two hosts does to packets. The zero Line does nothing to them.
@@ -80,10 +84,11 @@ func (n *Network) AddHost(name string) (*Host, error) {
 	if err := h.make(); err != nil {
 		return nil, fmt.Errorf("making the network namespace of host %s (this takes root and /dev/net/tun): %w", name, err)
 	}
+	h.connect()
 	n.mu.Lock()
 	n.hosts = append(n.hosts, h)
 	n.mu.Unlock()
-	go h.forward(rand.New(rand.NewPCG(n.seed, uint64(h.index))))
+	go h.forward()
 	return h, nil
 }
 
@@ -101,7 +106,8 @@ func (h *Host) make() error {
 			return err
 		}
 		for _, args := range [][]string{{"link", "set", "lo", "up"}, {"addr", "add", h.Address + "/24", "dev", "dfs0"},
-			{"link", "set", "dfs0", "mtu", fmt.Sprint(hostMTU), "txqueuelen", "2000", "up"}} {
+			{"link", "set", "dfs0", "mtu", fmt.Sprint(hostMTU), "txqueuelen", "2000", "up"},
+			{"route", "replace", "10.77.0.0/24", "dev", "dfs0", "congctl", congestionControl}} {
 			if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
 				return fmt.Errorf("ip %v: %w\n%s", args, err, out)
 			}
@@ -131,7 +137,7 @@ func openTUN(name string) (*os.File, error) {
 }
 
 // forward passes on what the host sends, until its device is closed.
-func (h *Host) forward(r *rand.Rand) {
+func (h *Host) forward() {
 	buf := make([]byte, hostMTU+128)
 	for {
 		size, err := h.device.Read(buf)
@@ -141,19 +147,24 @@ func (h *Host) forward(r *rand.Rand) {
 		if size < 20 || buf[0]>>4 != 4 {
 			continue // no IPv4
 		}
-		to, line := h.net.line(h.index, int(buf[19]))
-		if to == nil || line.Cut || r.Float64() < line.Loss {
-			continue
-		}
-		if line.Latency > 0 {
-			to.deliverAfter(buf[:size], line.Latency)
-			continue
-		}
-		if r.Float64() < line.Double {
-			to.deliver(buf[:size], delay(r, line.Delay))
-		}
-		to.deliver(buf[:size], delay(r, line.Delay))
+		h.up.Send(buf[:size])
 	}
+}
+
+// route passes a packet of the host over the line to its destination.
+func (h *Host) route(packet []byte, r *rand.Rand) {
+	to, line := h.net.line(h.index, int(packet[19]))
+	if to == nil || line.Cut || r.Float64() < line.Loss {
+		return
+	}
+	if line.Latency > 0 {
+		to.deliverAfter(packet, line.Latency)
+		return
+	}
+	if r.Float64() < line.Double {
+		to.deliver(packet, delay(r, line.Delay))
+	}
+	to.deliver(packet, delay(r, line.Delay))
 }
 
 func delay(r *rand.Rand, most time.Duration) time.Duration {
@@ -172,14 +183,14 @@ func (n *Network) line(from, to int) (*Host, Line) {
 	return n.hosts[to-1], n.lines[[2]int{from, to}]
 }
 
-// deliver gives the host a packet. One that it cannot take is lost, as in any network.
+// deliver gives the host a packet.
 func (h *Host) deliver(packet []byte, late time.Duration) {
 	if late == 0 {
-		_, _ = h.device.Write(packet)
+		h.down.Send(packet)
 		return
 	}
 	own := append([]byte(nil), packet...)
-	time.AfterFunc(late, func() { _, _ = h.device.Write(own) })
+	time.AfterFunc(late, func() { h.down.Send(own) })
 }
 
 // Set sets what the direction from one host to another does.
@@ -199,11 +210,16 @@ func (n *Network) Cut(some, others []*Host) {
 	}
 }
 
-// Heal makes every line perfect.
+// Heal makes every line and link perfect.
 func (n *Network) Heal() {
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	clear(n.lines)
+	hosts := n.hosts
+	n.mu.Unlock()
+	for _, h := range hosts {
+		h.up.Set(hop.Shape{})
+		h.down.Set(hop.Shape{})
+	}
 }
 
 func (n *Network) close() {

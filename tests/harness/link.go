@@ -1,0 +1,74 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+
+	"dfs/internal/testing/hop"
+)
+
+const (
+	ethernetMTU = 1500
+	// congestionControl is the default of Debian and Ubuntu. The hosts use it, whichever the machine has.
+	congestionControl = "cubic"
+)
+
+// connect makes the host's link to the switch.
+func (h *Host) connect() {
+	random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(h.net.seed, stream<<32|uint64(h.index))) }
+	ofLines := random(0)
+	h.up = hop.New(random(1), func(packet []byte) { h.route(packet, ofLines) })
+	// A packet that the host cannot take is lost, as in any network.
+	h.down = hop.New(random(2), func(packet []byte) { _, _ = h.device.Write(packet) })
+}
+
+// For dfs's own packages: SetLink shapes the host's link, until the next call or Network.Heal. The MTU outlasts
+// Heal. The routes to the host get that MTU too, so that open connections adopt it.
+func (h *Host) SetLink(link hop.Link) error {
+	if mtu := cmp.Or(link.MTU, ethernetMTU); h.mtu.Swap(int64(mtu)) != int64(mtu) {
+		if err := h.setRoutes(mtu); err != nil {
+			return err
+		}
+	}
+	h.up.Set(link.Up)
+	h.down.Set(link.Down)
+	return nil
+}
+
+// For dfs's own packages: Traffic returns what has crossed the host's link.
+func (h *Host) Traffic() hop.Traffic { return hop.Traffic{Up: h.up.Passed(), Down: h.down.Passed()} }
+
+func (h *Host) setRoutes(mtu int) error {
+	h.net.mu.RLock()
+	hosts := h.net.hosts
+	h.net.mu.RUnlock()
+	script := fmt.Sprintf("link set dfs0 mtu %d\n", mtu)
+	for _, peer := range hosts {
+		if peer == h {
+			continue
+		}
+		pathMTU := min(mtu, cmp.Or(int(peer.mtu.Load()), hostMTU))
+		script += routeTo(peer, pathMTU)
+		if err := peer.runIP(routeTo(h, pathMTU)); err != nil {
+			return err
+		}
+	}
+	return h.runIP(script)
+}
+
+func routeTo(h *Host, mtu int) string {
+	return fmt.Sprintf("route replace %s/32 dev dfs0 mtu %d congctl %s\n", h.Address, mtu, congestionControl)
+}
+
+// runIP runs lines of ip(8) on the host.
+func (h *Host) runIP(script string) error {
+	cmd := exec.Command("nsenter", "--net="+h.Namespace(), "ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(script)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("on host %s: %s: %w\n%s", h.Name, script, err, out)
+	}
+	return nil
+}
