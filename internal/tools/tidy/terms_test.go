@@ -56,7 +56,7 @@ var homes = map[string][]string{
 	"manifest":  {"internal/ops/backup/repo/format", "blockstore/raftstore/internal/replsync"}, // and Raft manifest
 	"roster":    {"internal/auth/roster"},
 	"share":     {"cmd/dfs", "internal/cli/devcluster", "internal/ops/systemd"},
-	"window":    {"blockstore/device/internal/window"},
+	"window":    {"blockstore/device/internal/window", "internal/base/progress"},
 }
 
 func TestTermsNameOneThing(t *testing.T) {

@@ -1,0 +1,35 @@
+package progress
+
+import "time"
+
+// Link is what a client's sockets show of its way to the nodes. The methods are quick, and safe for concurrent use.
+type Link interface {
+	// Slack is how long a small request may now be held up by queues and lost packets. It is 0 on a local network.
+	Slack() time.Duration
+	// Sending reports whether an upload is moving.
+	Sending() bool
+	// Busy reports whether data is moving in either direction.
+	Busy() bool
+	// Slow reports whether the link has taken the last upload slowly, or has had none yet. A slow disk does not count.
+	Slow() bool
+}
+
+// FixedLink is a Link that never changes. The zero value is a fast and idle one.
+type FixedLink struct {
+	Delay             time.Duration // the Slack
+	IsSending, IsSlow bool
+}
+
+var _ Link = FixedLink{}
+
+// Slack implements Link.
+func (l FixedLink) Slack() time.Duration { return l.Delay }
+
+// Sending implements Link.
+func (l FixedLink) Sending() bool { return l.IsSending }
+
+// Busy implements Link.
+func (l FixedLink) Busy() bool { return l.IsSending }
+
+// Slow implements Link.
+func (l FixedLink) Slow() bool { return l.IsSlow }
