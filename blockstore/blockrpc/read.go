@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/readconn"
 	"dfs/internal/wire/blockpb"
@@ -258,8 +259,10 @@ type outcome[T any] struct {
 
 // askRound asks each candidate at most once.
 func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route, ask question[T]) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
+	var meter progress.Meter
+	ctx = meter.Attach(ctx)
 	cand := c.candidates(minIndex, via)
 	results := make(chan outcome[T], len(cand))
 	answered := make([]bool, len(cand))
@@ -296,7 +299,11 @@ func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route,
 			}
 			next()
 		case <-timer.C:
-			next()
+			if meter.Moving() {
+				timer.Reset(hedge)
+			} else {
+				next()
+			}
 		case <-ctx.Done():
 			if failed == nil || finalForReader(errors.KindOf(failed)) { // one that refuses does not speak for the silent
 				failed = errors.New(errors.KindTimeout, "no node answered: %w", ctx.Err())
@@ -361,7 +368,7 @@ func askOne[T any](ctx context.Context, c *caller, t candidate, minIndex uint64,
 func askNode[T any](ctx context.Context, c *caller, conn *grpc.ClientConn, addr string, wait uint32, minIndex uint64, ask question[T]) (val T, err error) {
 	if asLeader := wait > 0; asLeader {
 		var cancel context.CancelFunc
-		ctx, cancel = c.cluster.Attempt(ctx, c.opts.AttemptTimeout)
+		ctx, cancel = c.cluster.DuringTerm(ctx)
 		defer cancel()
 	}
 	start := time.Now()

@@ -4,11 +4,12 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 )
 
 // damagedEverywhere asks each member once more. One that is silent or behind may have a good copy.
 func damagedEverywhere[T any](ctx context.Context, c *caller, ask question[T]) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, c.opts.AttemptTimeout)
 	defer cancel()
 	replicas := c.cluster.ByNearness()
 	for _, replica := range replicas {

@@ -23,15 +23,23 @@ func (t *leaderTerm) end() {
 	*t = leaderTerm{}
 }
 
-// Attempt returns the context of one call to the leader. It is also cancelled when the leader of a later term is found,
-// because a leader that has lost power does not close its connections.
+// Attempt returns the context of one small call to the leader: DuringTerm, for timeout plus the link's slack.
 func (c *Cluster) Attempt(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return c.endWithTerm(context.WithTimeout(ctx, timeout+c.link.Slack()))
+}
+
+// DuringTerm returns a context that is cancelled when the leader of a later term is found, because a leader that has
+// lost power does not close its connections.
+func (c *Cluster) DuringTerm(ctx context.Context) (context.Context, context.CancelFunc) {
+	return c.endWithTerm(context.WithCancel(ctx))
+}
+
+func (c *Cluster) endWithTerm(ctx context.Context, cancel context.CancelFunc) (context.Context, context.CancelFunc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.term.ctx == nil {
 		c.term.ctx, c.term.cancel = context.WithCancel(context.Background())
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
 	detach := context.AfterFunc(c.term.ctx, cancel)
 	return ctx, func() {
 		detach()

@@ -33,6 +33,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/membership"
 	"dfs/internal/base/retry"
+	"dfs/internal/net/link"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/rpcerr"
 )
@@ -46,7 +47,7 @@ type Options struct {
 	Dialer Dialer
 	// Log gets warnings; nil discards them.
 	Log *slog.Logger
-	// AskTimeout bounds one question to one node; 0 is 1 s.
+	// AskTimeout bounds one question to one node, beyond the link's slack; 0 is 1 s.
 	AskTimeout time.Duration
 	// RefreshEvery is the age at which, on use, members and latencies are
 	// asked for anew; 0 is 30 s.
@@ -67,7 +68,7 @@ func (o *Options) Validate() error {
 // node is one address and what is known of who answers there.
 type node struct {
 	addr     string
-	conn     *grpc.ClientConn
+	conn     *Conn
 	reads    *readconn.Pool
 	sameHost bool
 	static   bool // given to Dial: never forgotten
@@ -92,6 +93,7 @@ type Cluster struct {
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 	wg   sync.WaitGroup
+	link link.Link
 
 	mu           sync.Mutex
 	closed       bool
@@ -153,7 +155,7 @@ func (c *Cluster) addLocked(addr string) (*node, error) {
 	}
 	n := &node{addr: addr, sameHost: SameHost(addr), last: "not asked yet"}
 	n.backoff = retry.Backoff{Min: 250 * time.Millisecond, Max: 10 * time.Second}
-	conn, err := grpc.NewClient(DialTarget(addr), c.dialOptions(n)...)
+	conn, err := NewConn(addr, c.connOptions(n))
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "cannot make a connection to node address %q: %w", addr, err)
 	}
@@ -207,7 +209,7 @@ func (c *Cluster) Conn(addr string) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.conn, nil
+	return n.conn.ClientConn, nil
 }
 
 // ByNearness lists every node once, the best to read from first: those that
@@ -238,7 +240,7 @@ func (c *Cluster) ByNearness() []Target {
 	for _, n := range list {
 		if n.id == "" || !seen[n.id] { // the nearest of a node's addresses
 			seen[n.id] = true
-			out = append(out, Target{n.addr, n.conn, n.sameHost, n.fails > 0})
+			out = append(out, Target{n.addr, n.conn.ClientConn, n.sameHost, n.fails > 0})
 		}
 	}
 	return out

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
+	"dfs/internal/base/progress"
+	"dfs/internal/net/link"
 	"dfs/internal/net/rpcerr"
 	"dfs/internal/net/transport"
 	"dfs/internal/wire/codec"
@@ -25,6 +27,9 @@ const (
 	// SilenceMax is how long a peer may send nothing before a client's calls to it fail.
 	SilenceMax = pingAfter + pingWait
 )
+
+// connectWait bounds a dial on a local network. It is short, because TCP repeats a lost SYN ever more rarely.
+const connectWait = 2 * time.Second
 
 // The limits and sizes of every gRPC connection of dfs, in bytes.
 const (
@@ -60,7 +65,9 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 		dial = transport.Dial
 	}
 	return []grpc.DialOption{
-		grpc.WithContextDialer(withUserTimeout(dial)),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return dialOver(ctx, new(link.Link), dial, addr)
+		}),
 		grpc.WithTransportCredentials(TransportCredentials(creds)),
 		grpc.WithDefaultCallOptions(
 			grpc.ForceCodecV2(codec.Codec{}),
@@ -78,10 +85,21 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 		grpc.WithNoProxy(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: 2 * time.Second,
+			MinConnectTimeout: connectWait + transport.SlackMax,
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingWait}),
 	}
+}
+
+// dialOver opens a TCP connection for gRPC. By itself, gRPC would set a user time-out only on one without TLS.
+func dialOver(ctx context.Context, over *link.Link, dial Dialer, addr string) (net.Conn, error) {
+	ctx, cancel := progress.WithTimeout(ctx, connectWait+over.Slack())
+	defer cancel()
+	conn, err := dial(ctx, addr)
+	if err == nil {
+		over.CloseWhenStuck(conn, pingWait)
+	}
+	return conn, err
 }
 
 // DialTarget is the gRPC target of the node at addr. It passes addr to the dialer unresolved, and escapes an IPv6 zone.

@@ -61,7 +61,7 @@ func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, membership.Lead
 		}
 		if c.leader != nil {
 			defer c.mu.Unlock()
-			return c.leader.conn, c.leadership, nil
+			return c.leader.conn.ClientConn, c.leadership, nil
 		}
 		r := c.startRoundLocked()
 		c.mu.Unlock()
@@ -163,7 +163,7 @@ func (c *Cluster) runRound() error {
 	learning := c.id == ""
 	hint := c.hint
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.AskTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, c.opts.AskTimeout+c.link.Slack())
 	a := &asking{c: c, ctx: ctx}
 	defer a.drain(cancel)
 	grace := selfGrace

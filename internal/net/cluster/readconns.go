@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/internal/net/link"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
 )
@@ -25,21 +26,19 @@ func (c *Cluster) OfferReadConns(conn *grpc.ClientConn, instance uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.nodes {
-		if n.conn == conn {
+		if n.conn.ClientConn == conn {
 			n.reads.Offer(instance)
 		}
 	}
 }
 
 // Dialer returns the function that opens the cluster's connections.
-func (c *Cluster) Dialer() transport.DialFunc {
-	if c.opts.Dialer == nil {
-		return transport.Dial
-	}
-	return c.opts.Dialer
-}
+func (c *Cluster) Dialer() transport.DialFunc { return c.link.Dialer(c.opts.Dialer) }
+
+// Link returns the link that has the connections of Dialer.
+func (c *Cluster) Link() *link.Link { return &c.link }
 
 func (c *Cluster) newReadConns(addr string) *readconn.Pool {
 	dial := c.Dialer()
-	return readconn.NewPool(func(ctx context.Context) (net.Conn, error) { return dial(ctx, addr) })
+	return readconn.NewPool(&c.link, func(ctx context.Context) (net.Conn, error) { return dial(ctx, addr) })
 }

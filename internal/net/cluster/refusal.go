@@ -92,22 +92,3 @@ func (c *Cluster) refusedByMajorityLocked() *errors.Refusal {
 	}
 	return nil
 }
-
-// withUserTimeout makes the kernel close a TLS connection whose data stays unacknowledged for pingWait. gRPC does
-// that by itself only for a bare TCP connection.
-func withUserTimeout(dial Dialer) Dialer {
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, addr)
-		secure, ok := conn.(*transport.Conn)
-		if !ok {
-			return conn, err
-		}
-		if tcp, ok := secure.Conn.(*net.TCPConn); ok {
-			if raw, err := tcp.SyscallConn(); err == nil {
-				// Without the option, the keepalive pings find a dead peer a little later.
-				_ = raw.Control(setUserTimeout)
-			}
-		}
-		return conn, nil
-	}
-}

@@ -14,21 +14,21 @@ import (
 // Where a node has died, one of another cluster may listen by now, whose blocks are not to be read, nor put in the place of damaged ones. So the first answer
 // over each connection counts only when the node has said that it is of this cluster. It does not change its cluster while it runs.
 
-// dialOptions are DialOptions for n, with that look.
-func (c *Cluster) dialOptions(n *node) []grpc.DialOption {
-	dial := n.watch.Dialer(c.opts.Dialer)
+// connOptions are the options of n's connection, with that look.
+func (c *Cluster) connOptions(n *node) ConnOptions {
+	dial := n.watch.Dialer(c.Dialer())
 	counted := func(ctx context.Context, addr string) (net.Conn, error) {
 		n.dials.Add(1)
 		return dial(ctx, addr)
 	}
-	return append(DialOptions(nil, counted),
+	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: carriesBlocks, GRPC: []grpc.DialOption{
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
 			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
 				err = c.checkSame(ctx, n)
 			}
 			return err
-		}))
+		})}}
 }
 
 // checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.

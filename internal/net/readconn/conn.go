@@ -5,10 +5,13 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/net/link"
 )
 
 // conn is a client's connection. One goroutine uses it at a time.
@@ -17,6 +20,7 @@ type conn struct {
 	socket syscall.RawConn // nil unless the connection is a bare socket
 	expiry *time.Timer     // closes the connection when it has been idle for idleMax
 	linger lingerer
+	link   *link.Link
 
 	// Scratch space, kept between reads.
 	request []byte
@@ -59,9 +63,10 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 	defer clear(c.buffers)
 	c.linger.wait(r.Blocks())
 	defer c.linger.arrived()
+	transfer, reported := c.link.Begin(), time.Now()
 	for rest, received := c.buffers, 0; ; {
 		n, err := c.readVector(rest)
-		if err != nil {
+		if isSlow := os.IsTimeout(err) && transfer.Moving(c.Conn); err != nil && !isSlow {
 			return Reply{}, 0, err
 		}
 		rest, received = advance(rest, n), received+n
@@ -72,7 +77,12 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 		if err := ctx.Err(); err != nil {
 			return Reply{}, 0, err
 		}
-		if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		now := time.Now()
+		if now.Sub(reported) >= progress.Tick {
+			reported = now
+			progress.Excuse(ctx, progress.Tick+patience)
+		}
+		if err := c.SetReadDeadline(now.Add(patience)); err != nil {
 			return Reply{}, 0, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/net/link"
 )
 
 const (
@@ -37,6 +38,7 @@ type Reply struct {
 
 // Pool is a client's read connections to one node. It is safe for concurrent use.
 type Pool struct {
+	link    *link.Link
 	dial    func(context.Context) (net.Conn, error)
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -51,8 +53,8 @@ type Pool struct {
 }
 
 // NewPool returns an empty pool. It dials only after an Offer.
-func NewPool(dial func(context.Context) (net.Conn, error)) *Pool {
-	p := &Pool{dial: dial, pause: retry.Backoff{Min: pauseMin, Max: pauseMax}}
+func NewPool(over *link.Link, dial func(context.Context) (net.Conn, error)) *Pool {
+	p := &Pool{link: over, dial: dial, pause: retry.Backoff{Min: pauseMin, Max: pauseMax}}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -115,7 +117,7 @@ func (p *Pool) take() *conn {
 }
 
 func (p *Pool) connect(instance uint64) {
-	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout+p.link.Slack())
 	defer cancel()
 	raw, err := p.dial(ctx)
 	var c *conn
@@ -126,6 +128,7 @@ func (p *Pool) connect(instance uint64) {
 		p.lost()
 		return
 	}
+	c.link = p.link
 	p.put(c, false)
 }
 

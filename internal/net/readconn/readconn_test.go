@@ -17,6 +17,7 @@ import (
 	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
+	"dfs/internal/net/link"
 	"dfs/internal/testing/golden"
 )
 
@@ -58,7 +59,7 @@ type pair struct {
 func newPair(t *testing.T, pipe func() (client, server net.Conn)) *pair {
 	p := &pair{server: NewServer()}
 	p.server.Handle(readPattern, answers.NewMemory())
-	p.pool = NewPool(func(context.Context) (net.Conn, error) {
+	p.pool = NewPool(new(link.Link), func(context.Context) (net.Conn, error) {
 		p.dials.Add(1)
 		client, server := pipe()
 		go func() {

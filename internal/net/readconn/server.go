@@ -13,12 +13,13 @@ import (
 	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/net/link"
 )
 
 const (
 	// ServedMax bounds the read connections of one node.
 	ServedMax = 256
-	// silenceMax is the longest time from one request of a connection to the next. It frees the memory of a reply
+	// silenceMax is how long a connection may carry neither a request nor a byte of a reply. It frees the memory of a reply
 	// that a suspended client does not receive.
 	silenceMax = idleMax + 5*time.Second
 )
@@ -95,8 +96,9 @@ func (s *Server) serve(conn net.Conn) {
 	ctx, cancel := context.WithCancel(s.memory.WithPeer(s.ctx, conn))
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	watchdog := time.AfterFunc(silenceMax, cancel)
-	defer watchdog.Stop()
+	watchdog := link.Watchdog{Conn: conn, Direction: link.Outbound, Patience: silenceMax, Expire: cancel}
+	watchdog.Arm()
+	defer watchdog.Disarm()
 	in := bufio.NewReader(conn)
 	if conn.SetDeadline(time.Time{}) != nil || !s.greet(in, conn) {
 		return
@@ -108,7 +110,7 @@ func (s *Server) serve(conn net.Conn) {
 			return
 		}
 		linger.arrived()
-		watchdog.Reset(silenceMax)
+		watchdog.Arm()
 		if s.reply(ctx, conn, r) != nil {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 )
 
@@ -24,7 +25,7 @@ const (
 )
 
 const (
-	// HandshakeTimeout bounds the time from connecting to the ruling, on both sides.
+	// HandshakeTimeout bounds the time from connecting to the ruling, on both sides. The connection's slack adds to it.
 	HandshakeTimeout = 5 * time.Second
 	// PlainNodeMagic begins the reply of a node without TLS to a TLS handshake.
 	PlainNodeMagic = "DFSA"
@@ -97,7 +98,9 @@ const plainCure = "to reach a plain cluster, give its addresses and --config non
 var errHungUp = stderrors.New("the peer hung up")
 
 func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	slack := slackOf(raw)
+	progress.Excuse(ctx, slack)
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout+slack)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	defer stop()

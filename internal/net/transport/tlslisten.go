@@ -54,7 +54,7 @@ type listener struct {
 // handshake returns the connection of an admitted peer, or nil.
 func (l *listener) handshake(ctx context.Context, raw net.Conn) net.Conn {
 	var first [1]byte
-	if err := raw.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+	if err := raw.SetDeadline(time.Now().Add(HandshakeTimeout + slackOf(raw))); err != nil {
 		return nil
 	}
 	if _, err := io.ReadFull(raw, first[:]); err != nil {

@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"context"
+	stderrors "errors"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"dfs/internal/base/progress"
+	"dfs/internal/net/link"
+	"dfs/internal/net/transport"
+	"dfs/internal/wire/blockpb"
+)
+
+const (
+	// nudgeEvery is shorter than the silence after which a node sends a ping. That ping would wait behind a long reply.
+	nudgeEvery = 10 * time.Second
+	// neverPing keeps gRPC from pinging.
+	neverPing = 100 * 365 * 24 * time.Hour
+)
+
+// Conn is a client's gRPC connection to one node. It has two TCP connections, so that keep-alives, lock messages and
+// other small calls never wait behind file data. Callers use the control connection, which diverts their bulk calls.
+//
+// The bulk connection opens with its first call. It has no pings, because they would wait behind the data too. It is
+// replaced whenever the control connection is, and its unary calls report their progress (package progress).
+type Conn struct {
+	*grpc.ClientConn // the control connection
+
+	opt        ConnOptions
+	bulk       *grpc.ClientConn
+	bulkSocket atomic.Pointer[net.Conn] // the latest
+}
+
+// ConnOptions of NewConn.
+type ConnOptions struct {
+	Link   *link.Link
+	Dialer Dialer // from Link.Dialer
+	// IsBulk chooses the bulk calls. A stream has no request.
+	IsBulk func(method string, request any) bool
+	// GRPC adds to DialOptions, and BulkGRPC adds to that for the bulk connection.
+	GRPC, BulkGRPC []grpc.DialOption
+}
+
+// NewConn connects to nothing yet.
+func NewConn(addr string, opt ConnOptions) (_ *Conn, err error) {
+	c := &Conn{opt: opt}
+	c.bulkSocket.Store(new(net.Conn))
+	common := append(DialOptions(nil, nil), opt.GRPC...)
+	c.bulk, err = grpc.NewClient(DialTarget(addr), slices.Concat(common, opt.BulkGRPC, []grpc.DialOption{
+		grpc.WithContextDialer(c.dialBulk),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: neverPing, Timeout: pingWait}),
+	})...)
+	if err != nil {
+		return nil, err
+	}
+	c.ClientConn, err = grpc.NewClient(DialTarget(addr), append(common, grpc.WithContextDialer(c.dialControl),
+		grpc.WithChainUnaryInterceptor(c.divertCall), grpc.WithChainStreamInterceptor(c.divertStream))...)
+	if err != nil {
+		return nil, stderrors.Join(err, c.bulk.Close())
+	}
+	return c, nil
+}
+
+// Close closes both connections.
+func (c *Conn) Close() error { return stderrors.Join(c.ClientConn.Close(), c.bulk.Close()) }
+
+// ResetConnectBackoff ends the pause between two dials of either connection.
+func (c *Conn) ResetConnectBackoff() {
+	c.ClientConn.ResetConnectBackoff()
+	c.bulk.ResetConnectBackoff()
+}
+
+// dialControl also closes the bulk connection, unless that has just heard from the node. What has broken the one, such as
+// a new address, has probably broken the other.
+func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
+	bulk := *c.bulkSocket.Load()
+	if state, open := transport.TCPStateOf(bulk); open && min(state.SinceAcked, state.SinceReceived) >= connectWait {
+		_ = bulk.Close()
+	}
+	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
+	if err == nil {
+		c.bulk.ResetConnectBackoff()
+	}
+	return conn, err
+}
+
+func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
+	if err == nil {
+		c.bulkSocket.Store(&conn)
+	}
+	return conn, err
+}
+
+func (c *Conn) divertCall(ctx context.Context, method string, request, reply any, control *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if !c.opt.IsBulk(method, request) {
+		return invoke(ctx, method, request, reply, control, opts...)
+	}
+	transfer, nudged := c.opt.Link.Begin(), time.Now()
+	stop := progress.Follow(ctx, func() bool {
+		if time.Since(nudged) >= nudgeEvery {
+			nudged = time.Now()
+			go c.nudge()
+		}
+		return transfer.Moving(*c.bulkSocket.Load())
+	})
+	defer stop()
+	return invoke(ctx, method, request, reply, c.bulk, opts...)
+}
+
+// nudge shows the node that the client of a long call is alive. Only the request matters.
+func (c *Conn) nudge() {
+	ctx, cancel := context.WithTimeout(context.Background(), nudgeEvery)
+	defer cancel()
+	_, _ = Ask(ctx, c.bulk)
+}
+
+func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *grpc.ClientConn, method string,
+	open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	if c.opt.IsBulk(method, nil) {
+		over = c.bulk
+	}
+	return open(ctx, desc, over, method, opts...)
+}
+
+// carriesBlocks chooses the bulk calls of a Cluster.
+func carriesBlocks(method string, _ any) bool {
+	switch method {
+	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
+		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,
+		blockpb.Peer_FetchChunk_FullMethodName:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,36 @@
+package transport
+
+import (
+	"net"
+	"time"
+)
+
+// TCPState is what the kernel knows of a connection. Unlike reads and writes, it shows single packets, below the
+// records of TLS and behind the socket's buffer.
+type TCPState struct {
+	Acked, Received           uint64        // bytes so far
+	SinceAcked, SinceReceived time.Duration // the age of the last acknowledgement, and of the last data
+	Backlog                   bool          // packets are on their way, and not just a single one
+	RoundTrip                 time.Duration // smoothed, plus its mean deviation
+	SendBytesPerSecond        uint64        // the last rate that the link has limited, or a higher one since
+}
+
+const (
+	// delayedAck is the time for which Linux may hold back an acknowledgement. A round trip up to it shows no queue.
+	delayedAck = 40 * time.Millisecond
+	// slackRoundTrips covers a packet that is lost three times, because TCP doubles its wait each time.
+	slackRoundTrips = 12
+	// SlackMax bounds Slack.
+	SlackMax = 10 * time.Second
+)
+
+// Slack returns how long the connection may stand still because of queues and lost packets.
+func (s TCPState) Slack() time.Duration {
+	return min(slackRoundTrips*max(s.RoundTrip-delayedAck, 0), SlackMax)
+}
+
+// slackOf is Slack for a connection that may have no TCPState.
+func slackOf(conn net.Conn) time.Duration {
+	state, _ := TCPStateOf(conn)
+	return state.Slack()
+}

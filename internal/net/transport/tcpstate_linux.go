@@ -1,0 +1,48 @@
+package transport
+
+import (
+	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// TCPStateOf reports false if conn is closed, or does not run over TCP.
+func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
+	control(conn, func(fd int) {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
+			return
+		}
+		ok = true
+		state = TCPState{
+			Acked:              info.Bytes_acked,
+			Received:           info.Bytes_received,
+			SinceAcked:         time.Duration(info.Last_ack_recv) * time.Millisecond,
+			SinceReceived:      time.Duration(info.Last_data_recv) * time.Millisecond,
+			Backlog:            info.Unacked > 1 || info.Unacked == 1 && info.Notsent_bytes > 0,
+			RoundTrip:          time.Duration(info.Rtt+info.Rttvar) * time.Microsecond,
+			SendBytesPerSecond: info.Delivery_rate,
+		}
+	})
+	return state, ok
+}
+
+// SetUserTimeout makes the kernel close conn when data stays unacknowledged for d. A failure is ignored, because the
+// time-outs above find a dead peer a little later.
+func SetUserTimeout(conn net.Conn, d time.Duration) {
+	control(conn, func(fd int) {
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+	})
+}
+
+// control calls f with the socket of conn, if that is an open TCP socket.
+func control(conn net.Conn, f func(fd int)) {
+	tcp, ok := SocketOf(conn).(*net.TCPConn)
+	if !ok {
+		return
+	}
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // it fails only for a closed socket
+	}
+}

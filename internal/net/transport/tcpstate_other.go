@@ -1,0 +1,14 @@
+//go:build !linux
+
+package transport
+
+import (
+	"net"
+	"time"
+)
+
+// TCPStateOf reports false on this system, so time-outs are fixed.
+func TCPStateOf(net.Conn) (TCPState, bool) { return TCPState{}, false }
+
+// SetUserTimeout does nothing on this system.
+func SetUserTimeout(net.Conn, time.Duration) {}
