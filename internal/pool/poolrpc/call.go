@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/net/link"
 	"dfs/internal/net/mux"
 )
 
@@ -20,6 +22,11 @@ type call struct {
 	started  atomic.Bool // it no longer waits for a permit
 	received atomic.Uint64
 	detach   func() bool // keeps the end of the call's context from closing the connection
+
+	// Only progress uses these, apart from a store to carrier.
+	carrier     atomic.Pointer[conn]
+	transfer    link.Transfer
+	movingTicks uint64
 }
 
 // call runs ps.exchange, and returns each error as a *CopyError. An error that names no disk is blamed on q's.
@@ -33,8 +40,9 @@ func (ps *peers) call(ctx context.Context, p *peer, limit permits, q request, ex
 // exchange sends q, and runs the given function once the node has begun to reply. It first takes a permit, unless limit
 // is nil.
 func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request, exchange func(*call) error) error {
-	c := &call{peers: ps, peer: p}
-	ctx, stop := watch(ctx, ps.patience(q), c.progress)
+	c := &call{peers: ps, peer: p, transfer: ps.link.Begin()}
+	caller := ctx
+	ctx, stop := watch(ctx, ps.patience(q), func() (own, shared uint64) { return c.progress(caller) })
 	defer stop()
 	var err error
 	if limit != nil {
@@ -77,6 +85,7 @@ func (c *call) start(ctx context.Context, q request) error {
 			c.conn, hello = &conn{socket: socket, in: buffered(socket)}, append([]byte(mux.PoolMagic), version)
 		}
 		socket := c.socket
+		c.carrier.Store(c.conn)
 		c.detach = context.AfterFunc(ctx, func() { _ = socket.Close() })
 		_, err := socket.Write(slices.Concat(hello, q.encode()))
 		if err == nil {
@@ -97,12 +106,29 @@ func (c *call) start(ctx context.Context, q request) error {
 	return ctx.Err()
 }
 
-func (c *call) progress() (own, shared uint64) {
-	shared = c.peer.received.Load()
+// progress counts the bytes of replies, and the ticks at which the call has only waited for the link. It reports those
+// ticks to the caller's time-outs. A heartbeat is no such progress.
+func (c *call) progress(caller context.Context) (own, shared uint64) {
+	if c.waitsForLink() {
+		c.movingTicks++
+		progress.Moved(caller)
+	}
+	shared = c.peer.received.Load() + c.movingTicks
 	if !c.started.Load() {
 		return shared, shared
 	}
-	return c.received.Load(), shared
+	return c.received.Load() + c.movingTicks, shared
+}
+
+func (c *call) waitsForLink() bool {
+	if carrier := c.carrier.Load(); carrier != nil {
+		return c.transfer.Moving(carrier.socket)
+	}
+	crowdedOut := c.transfer.Moving(nil)
+	if !c.started.Load() { // its slack begins with its permit
+		c.transfer = c.peers.link.Begin()
+	}
+	return crowdedOut
 }
 
 // Read reads the reply, and counts it as progress.

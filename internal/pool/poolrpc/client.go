@@ -54,7 +54,7 @@ var (
 // Dial returns a client of cl's pool. It does no I/O.
 func Dial(cl *cluster.Cluster, o Options) *Client {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Dialer()), coder: stripe.NewCoder(),
+	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Link(), cl.Dialer()), coder: stripe.NewCoder(),
 		rotation: rand.IntN(1 << 16), awaitInput: pollInput}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c

@@ -51,7 +51,7 @@ func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []sou
 		return sources
 	}
 	for _, member := range c.cluster.ByNearness() {
-		attempt, cancel := context.WithTimeout(ctx, locateTimeout)
+		attempt, cancel := context.WithTimeout(ctx, locateTimeout+c.cluster.Link().Slack())
 		reply, err := poolpb.NewPoolClient(member.Conn).Locate(attempt, &poolpb.LocateRequest{Segments: []uint64{uint64(segment)}})
 		cancel()
 		if err == nil {
@@ -67,7 +67,7 @@ func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []sou
 
 // locate asks the leader. It gives up in time for the caller to retry the copies that it knows.
 func (c *Client) locate(ctx context.Context, segment slot.SegmentID) (located, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout+c.cluster.Link().Slack())
 	defer cancel()
 	q := &poolpb.LocateRequest{Segments: []uint64{uint64(segment)}, Current: true}
 	reply, err := askLeader(ctx, c, poolpb.PoolClient.Locate, q)

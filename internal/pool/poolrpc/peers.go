@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 )
 
@@ -24,6 +25,7 @@ const (
 // peers has the connections to other nodes.
 type peers struct {
 	dial  transport.DialFunc
+	link  *link.Link
 	delay atomic.Int64 // a decaying maximum of the time from a request to its first reply
 
 	mu        sync.Mutex
@@ -59,8 +61,9 @@ func buffered(socket net.Conn) *bufio.Reader {
 	return bufio.NewReaderSize(transport.Reader(socket), 32<<10)
 }
 
-func newPeers(dial transport.DialFunc) *peers {
-	return &peers{dial: transport.ForDisks(dial), byAddress: map[string]*peer{}}
+// newPeers takes a dialer that adds its connections to the link.
+func newPeers(over *link.Link, dial transport.DialFunc) *peers {
+	return &peers{dial: transport.ForDisks(dial), link: over, byAddress: map[string]*peer{}}
 }
 
 func (ps *peers) at(address string) *peer {

@@ -11,7 +11,6 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/net/transport"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
@@ -182,14 +181,9 @@ func (p *pipe) write(ctx context.Context, produce func(sendFunc) error) error {
 	}
 	// A deadline ends a blocked write, and leaves the replies to earlier Puts readable.
 	detach := context.AfterFunc(ctx, func() { _ = p.socket.SetWriteDeadline(time.Now()) })
-	broken := false
-	err := produce(func(buffers net.Buffers) error {
-		if _, err := transport.WriteBuffers(p.socket, buffers); err != nil {
-			broken = true
-			return errNotSent
-		}
-		return nil
-	})
+	out := newSlotSender(p.socket)
+	err := produce(out.send)
+	broken := out.close()
 	switch {
 	case !detach():
 		return context.Cause(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/net/link"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
@@ -197,7 +198,7 @@ func TestPipeForgetsAnOldDelay(t *testing.T) {
 func TestEarlyReplyDoesNotEndAPut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		ps := newPeers(func(context.Context, string) (net.Conn, error) { return near, nil })
+		ps := newPeers(new(link.Link), func(context.Context, string) (net.Conn, error) { return near, nil })
 		defer ps.close()
 		go func() { _, _ = io.Copy(io.Discard, far) }()
 		go func() { _, _ = far.Write(frame{typ: frameDone}.encode()) }()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
 )
@@ -33,6 +34,8 @@ type served struct {
 	cancel  func()       // closes the socket, and ends the heartbeats
 	leave   func()       // frees the connection's place in the server; further calls do nothing
 
+	sending, receiving link.Watchdog // of a reply, and of a slot
+
 	onward       *pipes        // to the next copies
 	unanswered   permits       // one for each Put
 	answered     chan struct{} // closed when all received Puts have their replies; belongs to serve
@@ -50,6 +53,10 @@ func newServed(s *Server, socket net.Conn) *served {
 	c := &served{server: s, socket: socket, in: buffered(socket), writing: make(permits, 1),
 		unanswered: make(permits, unansweredMax), answered: make(chan struct{})}
 	close(c.answered)
+	c.sending = link.Watchdog{Conn: socket, Direction: link.Outbound, Patience: stallMax,
+		Expire: func() { _ = socket.SetWriteDeadline(time.Now()) }}
+	c.receiving = link.Watchdog{Conn: socket, Direction: link.Inbound, Patience: stallMax,
+		Expire: func() { _ = socket.SetReadDeadline(time.Now()) }}
 	return c
 }
 
@@ -167,7 +174,8 @@ func (c *served) reply(buffers ...[]byte) error {
 }
 
 func (c *served) write(buffers net.Buffers) error {
-	_ = c.socket.SetWriteDeadline(time.Now().Add(stallMax)) // the write reports a closed socket
+	c.sending.Arm()
+	defer c.sending.Disarm()
 	_, err := transport.WriteBuffers(c.socket, buffers)
 	if err != nil {
 		_ = c.socket.Close() // nothing may follow a partial write

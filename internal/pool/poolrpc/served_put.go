@@ -16,6 +16,7 @@ const unansweredMax = 16
 
 // put receives a Put. Its sync and its reply follow in the background, while the connection's next Put arrives.
 func (c *served) put(ctx context.Context, q request) error {
+	_ = c.socket.SetReadDeadline(time.Time{}) // end sets the next one
 	c.owed.Add(1)
 	if err := c.heartbeat(); err != nil { // a caller may send no slot before this
 		return err
@@ -27,7 +28,6 @@ func (c *served) put(ctx context.Context, q request) error {
 	if err != nil {
 		return err
 	}
-	_ = c.socket.SetReadDeadline(time.Time{}) // end sets the next one
 	previous, answered := c.answered, make(chan struct{})
 	c.answered = answered
 	c.server.serving.Go(func() {
@@ -174,7 +174,8 @@ func (c *served) receive(segment slot.SegmentID, s *Slot) error {
 	if c.limitsWindow {
 		c.window.limitAsNode(c.socket, c.server.receivingPuts())
 	}
-	_ = c.socket.SetReadDeadline(time.Now().Add(stallMax)) // the read reports a closed socket
+	c.receiving.Arm()
+	defer c.receiving.Disarm()
 	if err := s.receive(c.in, segment); err != nil {
 		return errors.New(errors.KindUnavailable, "receiving a slot: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/pagemem"
+	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/stripe"
@@ -60,7 +61,9 @@ type diskWork struct {
 
 // NewServer returns a server that forwards through dial. It closes each connection until Handle is called.
 func NewServer(dial transport.DialFunc) *Server {
-	s := &Server{peers: newPeers(dial), gets: make(permits, servedGetsMax), others: make(permits, servedOtherMax),
+	onward := new(link.Link)
+	s := &Server{peers: newPeers(onward, onward.Dialer(dial)),
+		gets: make(permits, servedGetsMax), others: make(permits, servedOtherMax),
 		runs: pagemem.NewMappings(servedRunsMax), conns: map[*served]struct{}{}, completed: map[diskWork]uint64{},
 		coder: stripe.NewCoder(), cuts: make(permits, servedCutsMax)}
 	for i := range s.puts {

@@ -48,14 +48,14 @@ type world struct {
 
 	mu     sync.Mutex // also guards the links and the nodes
 	rate   float64
-	links  map[string]*link
+	links  map[string]*cable
 	copies []pool.Location
 	free   slot.Set
 	failed []uint64 // in the last request for a grant
 }
 
 // link is one host's connection to the switch.
-type link struct {
+type cable struct {
 	inFree, outFree time.Time
 	received, sent  int
 	dead            bool
@@ -64,7 +64,7 @@ type link struct {
 type shapedConn struct {
 	net.Conn
 	w        *world
-	from, to *link
+	from, to *cable
 }
 
 func later(a, b time.Time) time.Time { return a.Add(max(0, b.Sub(a))) }
@@ -90,7 +90,7 @@ func (c shapedConn) Write(p []byte) (int, error) {
 
 func inWorld(t *testing.T, f func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, rate: linkRate, packetBytes: 16 << 10, socketBytes: 64 << 10, links: map[string]*link{},
+		w := &world{t: t, rate: linkRate, packetBytes: 16 << 10, socketBytes: 64 << 10, links: map[string]*cable{},
 			leader: bufconn.Listen(4096)}
 		leader := grpc.NewServer(cluster.ServerOptions(nil)...)
 		cluster.Register(leader, w)
@@ -125,10 +125,10 @@ func (w *world) locked(f func()) {
 	f()
 }
 
-func (w *world) link(host string) (l *link) {
+func (w *world) cable(host string) (l *cable) {
 	w.locked(func() {
 		if w.links[host] == nil {
-			w.links[host] = &link{}
+			w.links[host] = &cable{}
 		}
 		l = w.links[host]
 	})
@@ -136,8 +136,8 @@ func (w *world) link(host string) (l *link) {
 }
 
 // traffic returns the present state of a link.
-func (w *world) traffic(host string) (state link) {
-	l := w.link(host)
+func (w *world) traffic(host string) (state cable) {
+	l := w.cable(host)
 	w.locked(func() { state = *l })
 	return state
 }
@@ -148,7 +148,7 @@ func (w *world) dialer(host string) cluster.Dialer {
 			return w.leader.DialContext(ctx)
 		}
 		n := w.nodes[slices.IndexFunc(w.nodes, func(n *testNode) bool { return n.Address == address })]
-		l, near, far := bufconn.Listen(n.w.socketBytes), w.link(host), w.link(n.Node)
+		l, near, far := bufconn.Listen(n.w.socketBytes), w.cable(host), w.cable(n.Node)
 		go func() {
 			conn, _ := l.Accept()
 			_, _ = io.CopyN(io.Discard, conn, int64(len(mux.PoolMagic)))
@@ -241,7 +241,7 @@ func (n *testNode) start() {
 }
 
 func (n *testNode) setDead(dead bool) {
-	l := n.w.link(n.Node)
+	l := n.w.cable(n.Node)
 	n.w.locked(func() { l.dead = dead })
 }
 
