@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/progress"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with
@@ -96,6 +97,7 @@ func (o *ClerkOptions) Validate() error {
 type SessionClerk struct {
 	o    ClerkOptions
 	t    Transport
+	link progress.Link
 	stop context.CancelFunc
 	ctx  context.Context // ends with Close or the session
 	wg   sync.WaitGroup
@@ -158,7 +160,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 		return nil, err
 	}
 	c := &SessionClerk{o: o, t: t, holder: adaptHolder(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
-		done: make(chan struct{})}
+		link: progress.FixedLink{}, done: make(chan struct{})}
 	if _, err := rand.Read(c.ses.Token[:]); err != nil {
 		return nil, errors.New(errors.KindIO, "no random numbers for the session's token: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/loglimit"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 )
 
@@ -89,8 +90,9 @@ func (c *SessionClerk) run() {
 func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	impatient := time.AfterFunc(patience, cancel)
-	defer impatient.Stop()
+	patient, claimed := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), c.sendsSlowly)
+	defer claimed()
+	keep := context.AfterFunc(patient, cancel)
 	stream, err := c.t.Dial(ctx)
 	if err != nil {
 		return false, err
@@ -106,7 +108,8 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 			return false, err
 		}
 	}
-	impatient.Stop()
+	keep()
+	claimed()
 	sent := make(chan error, 1)
 	go func() {
 		err := c.sender(ctx, k)
@@ -353,7 +356,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 }
 
 // sender sends what collects, and keep-alives, until the stream breaks or
-// nothing has come on it for SilenceMax.
+// nothing has come on it for SilenceMax and the link's slack.
 func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 	every := min(c.o.KeepAliveEvery, c.leaseTTL()/3)
 	patience := c.leaseTTL() / 2
@@ -367,7 +370,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 			k.renewed.Store(k.heard.Load())
 		}
 		awake = now
-		if k.silence() > c.o.SilenceMax {
+		if silence := k.silence(); silence > c.o.SilenceMax && silence > c.o.SilenceMax+c.link.Slack() {
 			return errors.New(errors.KindUnavailable, "the lock service has not replied for %v", c.o.SilenceMax)
 		}
 		if err := c.stillLeads(ctx, k, patience); err != nil {

@@ -111,6 +111,8 @@ type session struct {
 	age     list.List        // of *lock held by an explicit grant, oldest first
 	fileCnt int
 
+	transferred time.Time // when it last reported that data was crossing its link
+
 	delegated map[LockID]struct{} // the files whose delegation it has
 	label     sessionLabel
 	feed      sessionFeed

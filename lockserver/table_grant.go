@@ -264,7 +264,7 @@ func (t *Table) giveBack(late time.Duration) {
 	}
 }
 
-// revokeTimeoutsMax is how many times RevokeTimeout a session may take at most that is held up by others.
+// revokeTimeoutsMax is how many times RevokeTimeout a session may take at most that is held up by others, or by its link.
 const revokeTimeoutsMax = 3
 
 // heldUp reports whether s waits for a lock that another session has not given up since a quarter of RevokeTimeout: an operation that waits for it
@@ -286,7 +286,8 @@ func (t *Table) overdue(now time.Time, h *hold) bool {
 	if h.since.IsZero() || now.Sub(h.since) < limit || now.Sub(h.excused) < limit {
 		return false
 	}
-	if now.Sub(h.since) < revokeTimeoutsMax*limit && t.heldUp(now, h.s) {
+	transfers := now.Sub(h.s.transferred) < limit/4
+	if now.Sub(h.since) < revokeTimeoutsMax*limit && (transfers || t.heldUp(now, h.s)) {
 		h.excused = now
 		return false
 	}

@@ -62,6 +62,9 @@ func (t *Table) report(now time.Time, id blockstore.WriterID, stream uint64, r *
 		return nil
 	}
 	s.label.usage, s.label.reported = r.Usage, now
+	if r.Transferring {
+		s.transferred = now
+	}
 	var blockers []lockstate.Blocker
 	var awaited []lockstate.Client
 	if len(r.Wants) > 0 {

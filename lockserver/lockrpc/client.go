@@ -31,9 +31,13 @@ type Options struct {
 // New makes a clerk of the cluster's lock service, without opening its session: its holder
 // and its OnEpoch can still be set, then Start.
 func New(c *cluster.Cluster, o Options) (*lockserver.SessionClerk, error) {
-	return lockserver.NewClerk(transport{c}, lockserver.ClerkOptions{
+	clerk, err := lockserver.NewClerk(transport{c}, lockserver.ClerkOptions{
 		Name: o.Name, TTL: o.TTL, Holder: o.Holder, OnEpoch: o.OnEpoch, LocksMax: o.LocksMax, Clock: o.Clock, Logger: o.Logger,
 	})
+	if err == nil {
+		clerk.SetLink(c.Link())
+	}
+	return clerk, err
 }
 
 // Open opens a session and returns when it is attached and its lease lives.

@@ -11,7 +11,7 @@ func reportToWire(r *lockstate.Report) *lockpb.Report {
 	if r == nil {
 		return nil
 	}
-	w := &lockpb.Report{Wants: each(r.Wants, func(w lockstate.Want) *lockpb.Want {
+	w := &lockpb.Report{Transferring: r.Transferring, Wants: each(r.Wants, func(w lockstate.Want) *lockpb.Want {
 		return &lockpb.Want{Id: w.Lock, Dir: w.Entry.Dir, Name: []byte(w.Entry.Name)}
 	})}
 	if u := r.Usage; u != nil {
@@ -31,6 +31,7 @@ func reportFromWire(w *lockpb.Report) *lockstate.Report {
 	r := &lockstate.Report{Wants: each(w.GetWants(), func(w *lockpb.Want) lockstate.Want {
 		return lockstate.Want{Lock: w.GetId(), Entry: lockstate.Entry{Dir: w.GetDir(), Name: string(w.GetName())}}
 	})}
+	r.Transferring = w.GetTransferring()
 	if u := w.GetUsage(); u != nil {
 		r.Usage = &lockstate.Usage{DirtyBytes: u.GetDirtyBytes(), Uptime: duration(u.GetUptimeMilli()),
 			UnrescuedFiles: u.GetUnrescuedFiles()}

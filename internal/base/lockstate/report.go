@@ -19,6 +19,8 @@ const (
 type Report struct {
 	Usage *Usage // nil without a Source
 	Wants []Want
+	// Transferring says that file data is crossing the link, so that a revoke may have to wait for it.
+	Transferring bool
 }
 
 // Valid reports whether r keeps to the limits of a report.

@@ -1,9 +1,11 @@
 package lockstate
 
-// The metadata of an Attach call in which a thin client describes itself. Both are optional.
+// The metadata of an Attach call in which a thin client describes itself. All are optional.
 const (
 	ThinNameKey    = "dfs-name-bin"
 	ThinVersionKey = "dfs-version-bin"
+	// ThinLabelKey has a random text, which the client repeats in the calls on its bulk connection.
+	ThinLabelKey = "dfs-label"
 )
 
 // ThinClient is a thin mount, a file command or a program that is attached to a node's file service.

@@ -387,6 +387,7 @@ type Report struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Usage         *Usage                 `protobuf:"bytes,1,opt,name=usage,proto3" json:"usage,omitempty"`
 	Wants         []*Want                `protobuf:"bytes,2,rep,name=wants,proto3" json:"wants,omitempty"`
+	Transferring  bool                   `protobuf:"varint,3,opt,name=transferring,proto3" json:"transferring,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +434,13 @@ func (x *Report) GetWants() []*Want {
 		return x.Wants
 	}
 	return nil
+}
+
+func (x *Report) GetTransferring() bool {
+	if x != nil {
+		return x.Transferring
+	}
+	return false
 }
 
 type Usage struct {
@@ -2127,10 +2135,11 @@ const file_lock_proto_rawDesc = "" +
 	"\bPrefetch\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x10\n" +
-	"\x03ids\x18\x03 \x03(\x04R\x03ids\"[\n" +
+	"\x03ids\x18\x03 \x03(\x04R\x03ids\"\x7f\n" +
 	"\x06Report\x12(\n" +
 	"\x05usage\x18\x01 \x01(\v2\x12.dfs.lock.v1.UsageR\x05usage\x12'\n" +
-	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\"\xa7\x01\n" +
+	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\x12\"\n" +
+	"\ftransferring\x18\x03 \x01(\bR\ftransferring\"\xa7\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vdirty_bytes\x18\x01 \x01(\x04R\n" +
 	"dirtyBytes\x12!\n" +
