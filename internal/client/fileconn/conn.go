@@ -25,8 +25,10 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/link"
 	"dfs/internal/wire/filepb"
 )
 
@@ -44,6 +46,7 @@ type Conn struct {
 	wait time.Duration
 	turn Gate // held by who searches a node
 
+	link    link.Link
 	members members
 	opt     Options
 
@@ -71,7 +74,7 @@ type Conn struct {
 // Attachment is a live Attach stream to one node.
 type Attachment struct {
 	Addr        string
-	CC          *grpc.ClientConn
+	CC          *cluster.Conn
 	Files       filepb.FilesClient
 	Incarnation string // of what the node keeps for this client: handles belong to it
 	stop        context.CancelFunc
@@ -237,21 +240,22 @@ func (c *Conn) unreachable(ctx context.Context, last error) error {
 
 // attach opens the client's session on the node at addr.
 func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWatch) (*Attachment, error) {
-	cc, err := grpc.NewClient(cluster.DialTarget(addr),
-		append(cluster.DialOptions(nil, watch.Dialer(c.dial)), c.opt.dialOptions()...)...)
+	label := rand.Text()
+	cc, err := c.connect(addr, label, watch)
 	if err != nil {
 		return nil, errors.New(errors.KindInvalid, "address %s: %w", addr, err)
 	}
 	life, stop := context.WithCancel(context.Background())
 	a := &Attachment{Addr: addr, CC: cc, Files: filepb.NewFilesClient(cc), stop: stop, dead: make(chan struct{}), tidy: make(chan struct{}), turn: NewGate()}
 	first := make(chan attached, 1)
-	go a.listen(c.opt.introduce(life), c.id, first)
-	timer := time.NewTimer(attachWait)
-	defer timer.Stop()
+	go a.listen(c.opt.introduce(life, label), c.id, first)
+	began := time.Now() // only the new connection may show the slack
+	patient, cancel := progress.WithTimeoutWhile(life, attachWait, func() bool { return time.Since(began) < c.link.Slack() })
+	defer cancel()
 	var got attached
 	select {
 	case got = <-first:
-	case <-timer.C:
+	case <-patient.Done():
 		got.err = errors.New(errors.KindTimeout, "%s did not answer within %s", addr, attachWait)
 	case <-ctx.Done():
 		got.err = errors.New(errors.KindOf(ctx.Err()), "%s did not answer in time: %w", addr, ctx.Err())

@@ -58,7 +58,7 @@ func (c *Conn) watchMembers(a *Attachment) {
 
 // learnMembers takes over the member list of an attached node, which is in touch with a majority. KindForeign.
 func (c *Conn) learnMembers(ctx context.Context, a *Attachment) error {
-	ctx, cancel := context.WithTimeout(ctx, attachWait)
+	ctx, cancel := context.WithTimeout(ctx, attachWait+c.link.Slack())
 	defer cancel()
 	info, err := cluster.Ask(ctx, a.CC)
 	if err != nil {

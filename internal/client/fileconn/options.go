@@ -36,20 +36,21 @@ func (o Options) dialOptions() []grpc.DialOption {
 	if o.Ticket == NoTicket {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithPerRPCCredentials(ticketMetadata{accountpb.TicketKey: o.Ticket})}
+	return []grpc.DialOption{grpc.WithPerRPCCredentials(callMetadata{accountpb.TicketKey: o.Ticket})}
 }
 
-// introduce adds the client's name and version to the context of an Attach call.
-func (o Options) introduce(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, lockstate.ThinNameKey, o.Name, lockstate.ThinVersionKey, version.Current())
+// introduce adds the client's name, version and label to the context of an Attach call.
+func (o Options) introduce(ctx context.Context, label string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, lockstate.ThinNameKey, o.Name, lockstate.ThinVersionKey, version.Current(),
+		lockstate.ThinLabelKey, label)
 }
 
-// ticketMetadata implements credentials.PerRPCCredentials.
-type ticketMetadata map[string]string
+// callMetadata implements credentials.PerRPCCredentials.
+type callMetadata map[string]string
 
-func (m ticketMetadata) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+func (m callMetadata) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	return m, nil
 }
 
 // RequireTransportSecurity is false, because TLS lies below gRPC.
-func (ticketMetadata) RequireTransportSecurity() bool { return false }
+func (callMetadata) RequireTransportSecurity() bool { return false }

@@ -15,6 +15,8 @@ const (
 	// A node replies to a write when the write is durable, so chunksMax writes must be in flight to fill a link.
 	chunksMax = 12
 	gapMax    = 100 * time.Millisecond
+	// After a write that took longer than chunkTimeMax, the link is full, and the number in flight starts low again.
+	chunkTimeMax = 3 * time.Second
 )
 
 // StreamTarget is a file as a Stream uses it. It is safe for concurrent use.
@@ -158,7 +160,8 @@ func (s *Stream) send() {
 	s.next += int64(len(c.data))
 	if !c.ordered {
 		s.drain()
-	} else if len(s.pending) >= s.pace.limit() {
+	}
+	for len(s.pending) >= s.pace.limit() {
 		s.finishOldest()
 	}
 	if s.err != nil {
@@ -239,6 +242,9 @@ func (p *pacer) start() {
 
 func (p *pacer) end(took time.Duration) {
 	p.ended++
+	if took > chunkTimeMax {
+		p.ended = 0
+	}
 	p.gap = min(took/chunksMax*7/8, gapMax)
 }
 

@@ -31,6 +31,7 @@ type ThinClients struct {
 	sessionpb.UnimplementedThinClientsServer
 	node     string
 	attached sync.Map // from the net.Addr of a connection to its *thinClient
+	labelled sync.Map // from the label that the calls on its bulk connection have
 }
 
 type thinClient struct {
@@ -59,6 +60,10 @@ func (t *ThinClients) track(server any, stream grpc.ServerStream, info *grpc.Str
 		c.description.Name = cmp.Or(c.description.Name, "thin client at "+p.Addr.String())
 		if _, known := t.attached.LoadOrStore(p.Addr, c); !known {
 			defer t.attached.Delete(p.Addr)
+			if label := announced(ctx, lockstate.ThinLabelKey); label != "" {
+				t.labelled.Store(label, c)
+				defer t.labelled.Delete(label)
+			}
 		}
 	}
 	return handle(server, stream)
@@ -75,6 +80,9 @@ func (t *ThinClients) callerOf(ctx context.Context) *thinClient {
 		if c, ok := t.attached.Load(p.Addr); ok {
 			return c.(*thinClient)
 		}
+	}
+	if c, ok := t.labelled.Load(announced(ctx, lockstate.ThinLabelKey)); ok {
+		return c.(*thinClient)
 	}
 	return nil
 }
