@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"dfs/internal/base/progress"
 )
 
 // bound limits a wait for the cluster to QuorumWait.
@@ -19,9 +21,20 @@ func (ss *session) bound(ctx context.Context) (context.Context, context.CancelFu
 	return ss.s.bound(ctx)
 }
 
+// boundTransfer is bound, but does not count the time in which data moves: the caller's own, or that for which moving
+// looks. moving may be nil.
+func (ss *session) boundTransfer(ctx context.Context, moving func(progress.Link) bool) (context.Context, context.CancelFunc) {
+	if ss.s.opts.QuorumWait < 0 {
+		return ctx, func() {}
+	}
+	b := &boundContext{Context: ctx, end: time.Now().Add(ss.s.opts.QuorumWait), link: ss.s.link, moving: moving}
+	return b, b.cancel
+}
+
 // clusterWaits is how the parts of a session wait for the cluster: they bound the wait, and pass its error through waited.
 type clusterWaits interface {
 	bound(ctx context.Context) (context.Context, context.CancelFunc)
+	boundTransfer(ctx context.Context, moving func(progress.Link) bool) (context.Context, context.CancelFunc)
 	waited(ctx context.Context, err error, what string) error
 }
 
@@ -30,6 +43,8 @@ type clusterWaits interface {
 type boundContext struct {
 	context.Context // the caller's, until made
 	end             time.Time
+	link            progress.Link // nil unless it is of a transfer
+	moving          func(progress.Link) bool
 
 	mu   sync.Mutex
 	made context.Context
@@ -41,12 +56,22 @@ func (b *boundContext) get() context.Context {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.made == nil {
-		b.made, b.stop = context.WithDeadline(b.Context, b.end)
+		b.made, b.stop = b.start()
 		if b.over {
 			b.stop()
 		}
 	}
 	return b.made
+}
+
+func (b *boundContext) start() (context.Context, context.CancelFunc) {
+	switch {
+	case b.link == nil:
+		return context.WithDeadline(b.Context, b.end)
+	case b.moving == nil:
+		return progress.WithTimeout(b.Context, time.Until(b.end))
+	}
+	return progress.WithTimeoutWhile(b.Context, time.Until(b.end), func() bool { return b.moving(b.link) })
 }
 
 func (b *boundContext) cancel() {

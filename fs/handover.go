@@ -2,14 +2,19 @@ package fs
 
 import (
 	"context"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
 // alongMax is the largest number of blocks that are read together with an inode.
 const alongMax = 64
+
+// bringSlackMax is the link's slack from which no data comes with a grant, because keep-alives would wait behind it.
+const bringSlackMax = time.Second
 
 // handOver loads a file whose lock comes from another server in as few round trips as handOverHints allow.
 // The inode and the likely blocks come with the grant if the clerk can do that, or else in one read.
@@ -22,7 +27,7 @@ func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Re
 		return h.ss.be.Clerk.Acquire(ctx, req)
 	}
 	first, count := uint64(0), uint64(0)
-	if n.hints.inBlocks.Load() {
+	if n.hints.inBlocks.Load() && h.ss.s.link.Slack() < bringSlackMax {
 		first, count = n.hints.likelyRead()
 	}
 	b, err := h.ss.be.Clerk.AcquireReading(ctx, req, alongSpans(n.ino, first, count)...)
@@ -80,7 +85,7 @@ func (h handOver) loadLikely(ctx context.Context, n *node) (*layout.Inode, error
 		return h.ss.load(ctx, n)
 	}
 	first, count := n.hints.likelyRead()
-	lctx, cancel := context.WithTimeout(ctx, joinPatience)
+	lctx, cancel := progress.WithTimeout(ctx, joinPatience)
 	defer cancel()
 	in, err := h.loadAlong(lctx, n, first, count)
 	if err != nil && lctx.Err() != nil {

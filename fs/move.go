@@ -8,6 +8,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -40,6 +41,7 @@ var _ mover.Host = moverHost{}
 
 func (h moverHost) Flush(ctx context.Context) error { return h.ss.drain(ctx, 0) }
 func (h moverHost) Go(f func(context.Context))      { h.ss.spawn(f) }
+func (h moverHost) Link() progress.Link             { return h.ss.s.link }
 
 func (h moverHost) StoreSpace(ctx context.Context) (space.Store, error) {
 	sp, err := h.ss.be.Store.Space(ctx)
@@ -88,7 +90,7 @@ func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in
 }
 
 func (f movingFiles) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (move *contents.Move, err error) {
-	ctx, cancel := context.WithTimeout(ctx, revokePatience) // writers wait behind a read of a damaged block
+	ctx, cancel := progress.WithTimeout(ctx, revokePatience) // writers wait behind a read of a damaged block
 	defer cancel()
 	err = f.ifMovable(ctx, shared(piece.Ino), func(n *node, in *layout.Inode) (err error) {
 		if data, giveBack := f.ss.queue.Lend(piece); data != nil {

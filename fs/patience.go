@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -69,11 +70,12 @@ func (w *wanted) long() bool {
 
 // ask puts a question to the store, bounded in time.
 func (r *blockReader) ask(ctx context.Context, what string, question func(context.Context) error) error {
-	bctx, cancel := r.waits.bound(ctx)
+	bctx, cancel := r.waits.boundTransfer(ctx, nil)
 	defer cancel()
-	qctx, end := context.WithCancelCause(bctx)
+	var meter progress.Meter
+	qctx, end := context.WithCancelCause(meter.Attach(bctx))
 	defer end(nil)
-	defer time.AfterFunc(askPatience, func() { r.giveWay(qctx, end) }).Stop()
+	defer meter.AfterFunc(askPatience, func() { go r.giveWay(qctx, end) })()
 	err := question(qctx)
 	if cause := context.Cause(qctx); err != nil && errors.Is(cause, errors.KindIO) {
 		return errors.New(errors.KindIO, "%s: %w", what, cause)

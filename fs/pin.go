@@ -9,6 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -164,7 +165,7 @@ func (ss *session) lockLocal(ctx context.Context, n *node, exclusive bool) error
 	if n.lk.tryLock(exclusive) {
 		return nil
 	}
-	bctx, cancel := ss.bound(ctx)
+	bctx, cancel := ss.boundTransfer(ctx, progress.Link.Busy)
 	defer cancel()
 	return ss.waited(ctx, n.lk.lock(bctx, exclusive), "waiting for another operation on the file")
 }

@@ -7,17 +7,15 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool/slot"
 	"dfs/lockserver"
 )
 
-// prefetchesMax bounds the background reads of one session.
-const prefetchesMax = 8
-
 // prefetcher schedules reads ahead of a sequential reader. It only fills the cache, so correctness never depends on it.
 type prefetcher struct {
-	ss    *session
-	slots chan struct{} // one token for each background read
+	ss     *session
+	budget readBudget
 }
 
 const (
@@ -72,7 +70,7 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	h.mu.Lock()
 	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
 	h.window.byPieces = byPieces
-	from, to := h.window.advance(off, end, in.Size, uint64(limit))
+	from, to := h.window.advance(off, end, in.Size, uint64(min(limit, p.budget.bytes())))
 	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
 	h.mu.Unlock()
 	splitsPiece := byPieces && from == end && end < min(pieceEnd(end), to)
@@ -99,7 +97,7 @@ func (p *prefetcher) bytes(ino, from, to uint64) {
 // readPiece reads the bytes [from, to) of one piece into the cache. Some of them may be damaged although the reader's
 // own are not, so it waits at most joinPatience.
 func readPiece(ctx context.Context, n *node, from, to uint64) {
-	ctx, cancel := context.WithTimeout(ctx, joinPatience)
+	ctx, cancel := progress.WithTimeout(ctx, joinPatience)
 	defer cancel()
 	n.data.Prefetch(ctx, from/blockSize, (to+blockSize-1)/blockSize)
 }
@@ -111,17 +109,15 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 	if ss.cache.Limit() < 4*contents.ReadRun {
 		return // so small a cache would evict them before they are read
 	}
-	select {
-	case p.slots <- struct{}{}:
-	default:
+	end := p.budget.begin(int64(count) * blockSize)
+	if end == nil {
 		return
 	}
 	ss.spawn(func(ctx context.Context) {
-		defer func() { <-p.slots }()
 		growStack()
 		n := ss.node(ino)
 		defer ss.put(n)
-		p.read(ctx, n, first, count)
+		end(int64(p.read(ctx, n, first, count)) * blockSize)
 	})
 }
 
@@ -134,13 +130,14 @@ func growStack() {
 	runtime.KeepAlive(&frame)
 }
 
-// read is blocks in the foreground.
-func (p *prefetcher) read(ctx context.Context, n *node, first, count uint64) {
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
+// read is blocks in the foreground. It returns the number of blocks that it has fetched.
+func (p *prefetcher) read(ctx context.Context, n *node, first, count uint64) (fetched int) {
+	ctx, cancel := progress.WithTimeout(ctx, askPatience)
 	defer cancel()
 	p.ss.ifIdle(n, lockserver.Shared, func() {
 		if in := n.in.Load(); in != nil && in != freedInode { // only the inode says where the blocks are
-			n.data.Prefetch(ctx, first, first+count)
+			fetched = n.data.Prefetch(ctx, first, first+count)
 		}
 	})
+	return fetched
 }

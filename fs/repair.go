@@ -10,6 +10,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -135,7 +136,7 @@ func (r *repair) isLost(ctx context.Context) (bool, error) {
 	reading := ctx
 	if r.Unreadable {
 		var cancel context.CancelFunc
-		reading, cancel = context.WithTimeout(ctx, unreadableWait)
+		reading, cancel = progress.WithTimeout(ctx, unreadableWait)
 		defer cancel()
 	}
 	_, err := r.ss.load(reading, r.n)

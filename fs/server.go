@@ -14,6 +14,7 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -59,6 +60,7 @@ type Server struct {
 	untold  untold
 	kernel  pagecoherence.Kernel
 	outage  outage
+	link    progress.Link
 	rescuer *rescue.Rescuer // nil without EnableRescue
 
 	// resuming is held from resume's last look at the descriptors until the session takes calls: see sessionForUnlock.
@@ -74,6 +76,7 @@ func New(opts Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{opts: opts, calls: adaptInvalidator(opts.Invalidator), log: opts.Logger, changed: make(chan struct{})}
+	s.link = progress.FixedLink{}
 	s.handles.init()
 	s.initKernel()
 	return s, nil
@@ -328,7 +331,7 @@ func (ss *session) admit(ctx context.Context, bytes int) error {
 }
 
 func (ss *session) admitBy(ctx context.Context, awaitRoom func(context.Context) error) error {
-	bctx, cancel := ss.bound(ctx)
+	bctx, cancel := ss.boundTransfer(ctx, progress.Link.Sending)
 	defer cancel()
 	if err := awaitRoom(bctx); err != nil {
 		return ss.waited(ctx, err, "waiting for dirty data to be written")
@@ -344,7 +347,7 @@ func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 	if gen != 0 && gen <= ss.be.Log.Durable() {
 		return nil
 	}
-	bctx, cancel := ss.bound(ctx)
+	bctx, cancel := ss.boundTransfer(ctx, progress.Link.Sending)
 	defer cancel()
 	err := ss.waited(ctx, ss.drain(bctx, gen), "flushing")
 	if isSessionEnd(err) && ss.hasSavedAll.Load() {

@@ -75,7 +75,8 @@ func newSession(s *Server, be Backend) *session {
 	}
 	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.reader.pool, s.log)
 	ss.queue = direct.New(ss.ctx, direct.Options{
-		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Go: ss.spawn, CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
+		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.link, Go: ss.spawn,
+		CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
 	})
 	ss.be.Log = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
@@ -92,7 +93,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss
-	ss.prefetch = prefetcher{ss: ss, slots: make(chan struct{}, prefetchesMax)}
+	ss.prefetch.ss = ss
 	ss.siblings.init(ss)
 	ss.replies.ss = ss
 	ss.handOver.ss = ss

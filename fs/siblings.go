@@ -9,6 +9,7 @@ import (
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -42,7 +43,7 @@ func (s *siblings) init(ss *session) {
 	s.ss = ss
 	s.tracker.Start = func(b *locality.Batch) {
 		ss.spawn(func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+			ctx, cancel := progress.WithTimeout(ctx, batchTimeout)
 			defer cancel()
 			b.Run(ctx, func() { s.fetch(ctx, b) })
 		})

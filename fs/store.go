@@ -103,7 +103,7 @@ func (s contentsSource) Flush(ctx context.Context, ino uint64, gen wal.Gen) erro
 }
 
 func (s contentsSource) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
-	return s.ss.bound(ctx)
+	return s.ss.boundTransfer(ctx, nil)
 }
 
 func (s contentsSource) Waited(ctx context.Context, err error, what string) error {

@@ -10,6 +10,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -53,7 +54,7 @@ func (o *oldStores) setKeeper(ino uint64, ss *session) {
 
 // verify locks the listed files, and makes ss the keeper of those that are unchanged.
 func (o *oldStores) verify(ctx context.Context, ss *session) {
-	ctx, cancel := context.WithTimeout(ctx, verifyWait)
+	ctx, cancel := progress.WithTimeout(ctx, verifyWait)
 	defer cancel()
 	o.mu.Lock()
 	files := maps.Clone(o.files)

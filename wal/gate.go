@@ -10,6 +10,10 @@ import (
 // keeps callers that are let in together from counting on the same room.
 const promiseFor = 50 * time.Millisecond
 
+// smallBytes is the size up to which a request ignores the promises on a slow link. Those of operations that have
+// failed could fill its short queue.
+const smallBytes = 32 << 10
+
 // gate bounds the bytes that are pending or promised: a queue, first come
 // first served. It has no lock of its own.
 type gate struct {
@@ -83,6 +87,13 @@ func (g *gate) turn(now time.Time) {
 // nothing is pending or promised.
 func (g *gate) fits(n, pending int64, now time.Time) bool {
 	inUse := pending + g.promised()
+	ahead := inUse
+	if n <= smallBytes {
+		ahead = pending
+	}
+	if g.pace.fillsLink(ahead) {
+		return false
+	}
 	return inUse == 0 || inUse+n <= min(g.max, g.pace.limit(now))
 }
 

@@ -1,9 +1,14 @@
 package wal
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/base/progress"
+)
 
 // Records become durable in order, so an fsync or a revoke waits for everything that is queued before it. The queue is
 // therefore limited by the time that it takes to drain. The minimum sizes keep a sink with a long round trip busy.
+// On a slow link, a progress.Window overrides them.
 const (
 	drainTime     = 100 * time.Millisecond
 	queueBytesMin = 4 << 20
@@ -24,10 +29,25 @@ const (
 type pace struct {
 	bytesPerSecond int64 // 0 before the first sample
 	contendedUntil time.Time
+	window         progress.Window
+	link           progress.Link // nil without SetLink
 }
 
-// sample records how long the sink took to drain a queue of that many bytes.
-func (p *pace) sample(bytes int64, took time.Duration) {
+// For dfs's own packages: SetLink makes the queue start small, and stay so while the link to the sink is slow.
+func (w *Writer) SetLink(link progress.Link) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.gate.pace.link = link
+}
+
+// fillsLink reports whether so many bytes are all that a slow link should have before it.
+func (p *pace) fillsLink(bytes int64) bool {
+	return p.link != nil && bytes >= p.window.Bytes() && p.link.Slow()
+}
+
+// sample records how long the sink took to drain a queue of that many bytes, up to the end of a record.
+func (p *pace) sample(recordBytes, bytes int64, took time.Duration) {
+	p.window.Note(recordBytes, bytes, took)
 	if bytes >= sampleBytesMin {
 		p.bytesPerSecond = bytes * time.Second.Microseconds() / max(took.Microseconds(), 1)
 	}

@@ -124,7 +124,7 @@ func (w *Writer) acknowledge(f flight, index uint64, err error) {
 	w.pending -= int64(f.size)
 	w.work -= f.work
 	now := time.Now()
-	w.gate.pace.sample(f.pending, now.Sub(f.at))
+	w.gate.pace.sample(int64(f.size), f.pending, now.Sub(f.at))
 	if w.inFlight == 0 {
 		w.gather.committed(f.waiters, now.Sub(f.at), now)
 	}

@@ -162,6 +162,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
+	f.SetLink(cl.Link())
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
 		f.EnableRescue(away.RescueOptions{Host: host})
@@ -268,6 +269,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 		b.store.Close()
 		return nil, err
 	}
+	b.log.SetLink(cl.Link())
 	b.clerk.SetOnEpoch(b.store.SetEpoch)
 	return b, nil
 }

@@ -4,15 +4,18 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/wal"
 )
 
-// JoinTimeout is how long Get waits for another caller's load. That load may be stuck on a damaged block beside
-// the wanted one.
+// JoinTimeout is how long Get waits for another caller's load that does not move. That load may be stuck on a damaged
+// block beside the wanted one.
 const JoinTimeout = 2 * time.Second
 
 // Load is a read from the store that fills one or more frames.
 type Load struct {
+	Progress progress.Meter // the loader attaches it to its read
+
 	done     chan struct{} // closed by Loaded
 	err      error
 	takeOver bool
@@ -24,7 +27,6 @@ func NewLoad(takeOver bool) *Load { return &Load{done: make(chan struct{}), take
 // Get returns the frame of a with a reference, or nil on a miss. It waits for a load of a, at most JoinTimeout. After
 // that it reports takeOver, and the caller should load the block itself.
 func (c *Cache) Get(ctx context.Context, a wal.Addr) (f *Frame, takeOver bool, err error) {
-	var over <-chan time.Time
 	for {
 		c.mu.Lock()
 		f := c.table.get(a)
@@ -34,15 +36,8 @@ func (c *Cache) Get(ctx context.Context, a wal.Addr) (f *Frame, takeOver bool, e
 		}
 		if l := f.loading; l != nil {
 			c.mu.Unlock()
-			if over == nil {
-				over = time.After(JoinTimeout)
-			}
-			select {
-			case <-l.done:
-			case <-over:
-				return nil, true, nil
-			case <-ctx.Done():
-				return nil, false, ctx.Err()
+			if !l.await(ctx) {
+				return nil, ctx.Err() == nil, ctx.Err()
 			}
 			if l.err != nil {
 				return nil, false, nil // a miss: the caller retries the read
@@ -54,6 +49,27 @@ func (c *Cache) Get(ctx context.Context, a wal.Addr) (f *Frame, takeOver bool, e
 		c.mu.Unlock()
 		return f, false, nil
 	}
+}
+
+// await reports whether the load has ended.
+func (l *Load) await(ctx context.Context) bool {
+	tick := time.NewTicker(progress.Tick)
+	defer tick.Stop()
+	for still := time.Duration(0); still < JoinTimeout; {
+		select {
+		case <-l.done:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+		if l.Progress.Moving() {
+			progress.Moved(ctx)
+		} else {
+			still += progress.Tick
+		}
+	}
+	return false
 }
 
 // Claim returns empty frames for up to n blocks from a on, each with a reference. It stops at the first block that is

@@ -15,19 +15,22 @@ func (f *File) Cached(block uint64) bool { return f.cache.Has(layout.DataAddr(f.
 // Evict frees the cache of blocks that will not be read again.
 func (f *File) Evict(first uint64, count int) { f.cache.Evict(layout.DataAddr(f.ino, first), count) }
 
-// Prefetch reads the data blocks [first, end), at most ReadRun, into the cache. It stops at an error.
-func (f *File) Prefetch(ctx context.Context, first, end uint64) {
+// Prefetch reads the data blocks [first, end), at most ReadRun, into the cache. It stops at an error, and
+// returns the number of blocks that it has read.
+func (f *File) Prefetch(ctx context.Context, first, end uint64) (fetched int) {
 	for b := first; b < end; b++ {
 		if f.pres.knownAbsent(b) || f.Cached(b) {
 			continue
 		}
 		got, err := f.fetchRun(ctx, b, int(end-b), false)
 		if err != nil {
-			return
+			break
 		}
+		fetched += len(got)
 		f.cache.Unref(got...)
 		b += uint64(max(len(got), 1)) - 1
 	}
+	return fetched
 }
 
 // PrefetchPresence reads what a write of the block must know. The inode need not be loaded. If it then

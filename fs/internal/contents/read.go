@@ -160,6 +160,7 @@ func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcach
 	if filemap.IsPage(spans[0].Block) {
 		ctx = damage.Report(ctx) // a removal can do without the page
 	}
+	ctx = l.Progress.Attach(ctx)
 	var err error
 	if first := spans[0].Block; first < layout.DataBlocksMax && f.mapped.Load() {
 		err = f.readMapped(ctx, first, blocks)

@@ -3,7 +3,9 @@ package direct
 import (
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 	queueTimePerDisk = 45 * time.Millisecond
 	// batchesPerQueue is the most batches into which a full queue is divided.
 	batchesPerQueue = 6
-	// passingRoom is how far operations that pass the waiters may exceed the limit.
+	// passingRoom is how far operations that pass the waiters may exceed the limit, at most.
 	passingRoom = 2 << 20
 	// promiseFor is how long room is kept for admitted operations. It is short, because one that fails never arrives.
 	promiseFor = 50 * time.Millisecond
@@ -25,6 +27,8 @@ const (
 // follows the time that the queue takes to drain. Queue.mu guards it. Its methods get the queue's bytes as queued.
 type sizeLimit struct {
 	size, sizeMax int64
+	window        progress.Window // overrides size on a slow link
+	link          progress.Link
 	target        time.Duration // in which the queue should drain
 	// shrunk is a quarter of the bytes that have left since the last delayed write, and is taken off the size. So after
 	// the end of a stream the queue empties, without stopping the other writers.
@@ -34,9 +38,9 @@ type sizeLimit struct {
 	waiters    []*waiter
 }
 
-func newSizeLimit(cacheBytes int64) sizeLimit {
+func newSizeLimit(cacheBytes int64, link progress.Link) sizeLimit {
 	sizeMax := min(max(cacheBytes/4, limitBytesFirst), limitBytesMax)
-	return sizeLimit{size: limitBytesFirst, sizeMax: sizeMax, target: queueTimeMin}
+	return sizeLimit{size: limitBytesFirst, sizeMax: sizeMax, target: queueTimeMin, link: link}
 }
 
 // waiter is an operation that waits for room.
@@ -49,14 +53,21 @@ type waiter struct {
 // full reports whether operations wait for room.
 func (l *sizeLimit) full() bool { return len(l.waiters) > 0 }
 
-func (l *sizeLimit) current() int64 { return l.size - l.shrunk }
+func (l *sizeLimit) current() int64 { return l.allowed() - l.shrunk }
+
+func (l *sizeLimit) allowed() int64 {
+	if window := l.window.Bytes(); window < l.size && l.link.Slow() {
+		return window
+	}
+	return l.size
+}
 
 // enter admits an operation and returns nil, or adds a waiter for it. Waiters are served in order.
 func (l *sizeLimit) enter(queued, bytes int64, passes bool) *waiter {
 	if queued == 0 {
 		return nil
 	}
-	if passes && queued < l.current()+passingRoom {
+	if passes && queued < l.current()+min(passingRoom, l.allowed()+slot.PieceBytes) {
 		return nil
 	}
 	if !l.full() && l.promise(queued, bytes) {
@@ -116,6 +127,7 @@ func (l *sizeLimit) batchBytes() int64 {
 func (l *sizeLimit) resize(queued, batchBytes int64, took time.Duration, cost pool.PutCost) {
 	needed := max(diskTimes*cost.DiskTime, time.Duration(cost.Disks)*queueTimePerDisk)
 	l.target = min(max(needed, queueTimeMin), queueTimeMax)
+	l.window.Note(batchBytes, queued, took-cost.DiskTime)
 	// If all batches of the queue miss the target by one fraction, they together correct half of that fraction.
 	miss := max(float64(l.target-took)/float64(l.target), -1)
 	step := int64(miss * float64(batchBytes) / 2)

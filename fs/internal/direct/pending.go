@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool/slot"
 )
 
 const (
 	// The queue gives up on the pool when it has stood still for stallMax, or when a write has waited for delayMax.
+	// Both count from the end of the last upload: the log would send the same bytes again, over the same link.
 	stallMax, delayMax = 1500 * time.Millisecond, 4 * time.Second
 	// retryAfter is how long writes go through the log after the pool has failed or was too slow.
 	retryAfter = 500 * time.Millisecond
@@ -44,6 +46,7 @@ type pendingPieces struct {
 	order    []*pendingPiece              // the same, oldest first, and some that have advanced since the last startBatches
 	batches  int                          // that are moving
 	lastSent time.Time                    // when an operation last left the queue
+	uploaded time.Time                    // when the link was last seen sending
 	failed   time.Time                    // when the pool failed; zero again from the next delayed write on
 }
 
@@ -148,14 +151,18 @@ func (q *Queue) logIsQuicker() bool { return q.pending.batches == 0 && q.Bytes()
 // the delay has ended.
 func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 	age := now.Sub(p.firstWrite)
-	stalled := min(age, now.Sub(q.pending.lastSent))
-	untilGiveUp := min(delayMax-age, stallMax-stalled)
+	if age >= progress.Tick && age < progress.ExcusedMax && q.link.Sending() {
+		q.pending.uploaded = now
+	}
+	delayed := min(age, now.Sub(q.pending.uploaded))
+	stalled := min(delayed, now.Sub(q.pending.lastSent))
+	untilGiveUp := min(delayMax-delayed, stallMax-stalled)
 	if untilGiveUp <= 0 || q.ctx.Err() != nil {
 		q.giveUp()
 		return 0
 	}
 	if p.state >= urgent {
-		return untilGiveUp
+		return min(untilGiveUp, progress.Tick)
 	}
 
 	idle := now.Sub(p.lastWrite)
@@ -169,7 +176,7 @@ func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 	}
 	q.advanceAll(q.entries[:1], urgent)
 	q.urgeIdle(now)
-	return untilGiveUp
+	return min(untilGiveUp, progress.Tick)
 }
 
 // urgeIdle moves the unfinished pieces whose writers have stopped. Each would otherwise take a sync of its own.

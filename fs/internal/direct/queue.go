@@ -8,6 +8,7 @@ import (
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -41,6 +42,7 @@ type Options struct {
 	Log   wal.Log
 	Mover Mover
 	Space Space
+	Link  progress.Link
 	// Go runs f in the background. It may drop f when the session is ending.
 	Go func(f func(ctx context.Context))
 	// CacheBytes is the size of the cache in which the waiting blocks stay.
@@ -54,6 +56,7 @@ type Queue struct {
 	log   wal.Log
 	mover Mover
 	space Space
+	link  progress.Link
 	spawn func(f func(ctx context.Context))
 	gens  generations
 	wake  chan struct{} // makes the pump look at the first entry again
@@ -79,10 +82,11 @@ func New(ctx context.Context, opts Options) *Queue {
 		log:     opts.Log,
 		mover:   opts.Mover,
 		space:   opts.Space,
+		link:    opts.Link,
 		spawn:   opts.Go,
 		wake:    make(chan struct{}, 1),
 		pending: pendingPieces{open: map[slot.Owner]*pendingPiece{}},
-		limit:   newSizeLimit(opts.CacheBytes),
+		limit:   newSizeLimit(opts.CacheBytes, opts.Link),
 	}
 }
 

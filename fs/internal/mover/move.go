@@ -25,6 +25,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -33,7 +34,7 @@ import (
 const (
 	// A session copies at most workersMax batches at a time: 16 MiB.
 	batchPieces, workersMax = 16, 4
-	// putWait bounds each request for slots, and each Put.
+	// putWait bounds each request for slots, and the time in which a Put does not move.
 	putWait = 30 * time.Second
 )
 
@@ -158,7 +159,7 @@ func (m *Mover) moveRun(ctx context.Context, moves []*contents.Move, run grants.
 		moves[i].Ref = run.Ref(i)
 		slots[i] = moves[i].Data
 	}
-	putCtx, cancel := context.WithTimeout(ctx, putWait)
+	putCtx, cancel := progress.WithTimeoutWhile(ctx, putWait, m.host.Link().Sending)
 	defer cancel()
 	if err := run.Put(putCtx, slots); err != nil {
 		return poolError{err}

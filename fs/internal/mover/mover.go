@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool"
 	"dfs/internal/pool/grants"
@@ -32,6 +33,7 @@ type Host interface {
 	// Flush makes all committed operations durable.
 	Flush(ctx context.Context) error
 	StoreSpace(ctx context.Context) (space.Store, error)
+	Link() progress.Link
 	// Go runs f in the background. It may drop f when the session is ending.
 	Go(f func(ctx context.Context))
 }
@@ -53,6 +55,7 @@ type Mover struct {
 	running  bool // the housekeeping
 	workers  int
 	paused   bool          // until the next tick, because the pool has failed
+	hurried  time.Time     // when a writer last waited for room
 	advanced time.Time     // when a batch last succeeded, or the work began
 	batchEnd chan struct{} // closed and replaced after each batch
 }
@@ -94,12 +97,23 @@ func (m *Mover) startLocked(least int) {
 		m.running = true
 		m.host.Go(m.keepHouse)
 	}
-	workers := workersMax
+	if len(m.queue.due) < least {
+		return
+	}
+	workers, pieces := workersMax, batchPieces
+	if m.host.Link().Slow() {
+		// The data would cross the link a second time, so it is left to the leader's mover unless a writer needs its room.
+		if time.Since(m.hurried) >= stallAfter {
+			m.queue.postpone()
+			return
+		}
+		workers, pieces = 1, 1
+	}
 	if m.held.Load() > 0 {
 		workers = 1 // a backlog that slows the delayed writes would send them through the log, and so grow
 	}
 	for ; len(m.queue.due) >= least && m.workers < workers && !m.paused; m.workers++ {
-		batch := m.queue.take()
+		batch := m.queue.take(pieces)
 		m.host.Go(func(ctx context.Context) { m.work(ctx, batch) })
 	}
 }
@@ -190,7 +204,8 @@ func (m *Mover) behind() bool {
 func (m *Mover) hurry() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queue.age(time.Now(), true)
+	m.hurried = time.Now()
+	m.queue.age(m.hurried, true)
 	m.startLocked(1)
 	return len(m.queue.due) > 0 || m.workers > 0
 }

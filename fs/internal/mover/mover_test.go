@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -21,7 +22,10 @@ type slowHost struct {
 	Files
 	ctx      context.Context
 	perPiece time.Duration
+	link     progress.FixedLink
 }
+
+func (h slowHost) Link() progress.Link { return h.link }
 
 func (slowHost) Retain(uint64) func()         { return func() {} }
 func (slowHost) Commit(table.Events) error    { return nil }
@@ -71,7 +75,7 @@ func TestAMovingPieceCountsOnlyItsNewBlocks(t *testing.T) {
 	write := Write{Ino: piece.Ino, End: slot.BlockSize, Stored: slot.Run(10, 50)}
 	q.note(write, time.Now())
 	q.schedule(piece)
-	batch := q.take()
+	batch := q.take(batchPieces)
 	q.note(write, time.Now())
 	if staying, leaving := q.pieces[piece].blocks(), q.moving[piece]; staying != 1 || leaving != 41 {
 		t.Errorf("during the move, %d blocks stay and %d leave", staying, leaving)

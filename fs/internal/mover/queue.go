@@ -33,12 +33,12 @@ func (w Write) Streams() bool { return w.Fresh || w.End-w.Off >= bulkBytes }
 // queue decides when the pieces that a session has written are due. Small overwrites make a piece due only when the
 // store is short of room.
 type queue struct {
-	pieces map[slot.Owner]progress
+	pieces map[slot.Owner]tracked
 	due    []slot.Owner          // oldest first
 	moving map[slot.Owner]uint64 // the pieces between take and finish, with the blocks that each frees
 }
 
-type progress struct {
+type tracked struct {
 	written    time.Time
 	stored     slot.Mask // the blocks that are known to be in the store
 	streamed   slot.Mask // the blocks that a stream has completed
@@ -46,7 +46,7 @@ type progress struct {
 	due        bool
 }
 
-func (p progress) blocks() uint64 { return uint64(p.stored.Count()) }
+func (p tracked) blocks() uint64 { return uint64(p.stored.Count()) }
 
 func (q *queue) note(w Write, now time.Time) {
 	stream := w.Streams()
@@ -105,9 +105,22 @@ func (q *queue) age(now time.Time, writerWaits bool) {
 	}
 }
 
+// postpone makes no piece due. Those that have rested for forgetAfter are left to the leader.
+func (q *queue) postpone() {
+	for _, o := range q.due {
+		p := q.pieces[o]
+		p.due = false
+		q.pieces[o] = p
+		if time.Since(p.written) >= forgetAfter {
+			delete(q.pieces, o)
+		}
+	}
+	q.due = nil
+}
+
 // take removes the next batch. A later write to one of its pieces enters that piece again.
-func (q *queue) take() []slot.Owner {
-	n := min(len(q.due), batchPieces)
+func (q *queue) take(pieces int) []slot.Owner {
+	n := min(len(q.due), pieces)
 	batch := q.due[:n:n]
 	q.due = q.due[n:]
 	for _, o := range batch {
@@ -125,5 +138,5 @@ func (q *queue) finish(batch []slot.Owner) {
 }
 
 func (q *queue) reset() {
-	*q = queue{pieces: map[slot.Owner]progress{}, moving: map[slot.Owner]uint64{}}
+	*q = queue{pieces: map[slot.Owner]tracked{}, moving: map[slot.Owner]uint64{}}
 }

@@ -17,6 +17,7 @@ import (
 	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/progress"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/fileserver"
@@ -226,7 +227,7 @@ func (m *Mount) Wait(ctx context.Context) error {
 }
 
 func (m *Mount) flush() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopWait)
+	ctx, cancel := progress.WithTimeout(context.Background(), stopWait)
 	defer cancel()
 	if err := m.fs.SyncAll(ctx); err != nil {
 		return errors.New(errors.KindOf(err), "%s: not everything could be flushed: %w", m.kernel.Dir(), err)
