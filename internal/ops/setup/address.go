@@ -74,6 +74,19 @@ func (a addresses) check(ctx context.Context, source netip.Addr) error {
 	return nil
 }
 
+// checkAdvertised refuses a name that dfs cannot resolve, and an IP address that this machine will lose.
+func (a addresses) checkAdvertised(ctx context.Context) error {
+	host := parse.Host(a.advertise)
+	if ip, err := netip.ParseAddr(host); err == nil && stableAddress(ip) != ip {
+		return errors.New(errors.KindInvalid, "%s is a temporary address, which this machine will lose: "+
+			"give its stable address %s", ip, stableAddress(ip))
+	}
+	if _, err := transport.Resolve(ctx, host); err != nil {
+		return errors.New(errors.KindOf(err), "cannot advertise %s: %w", a.advertise, err)
+	}
+	return nil
+}
+
 // checkFree fails if the node could not open its port.
 func (a addresses) checkFree() error {
 	l, err := transport.Listen(a.listen)
@@ -83,7 +96,8 @@ func (a addresses) checkFree() error {
 	return l.Close()
 }
 
-// sourceToward returns this machine's address on the route to the first of members that has one. It sends nothing.
+// sourceToward returns this machine's stable address on the route to the first of members that has one.
+// It sends nothing.
 func sourceToward(ctx context.Context, members []string) netip.Addr {
 	for _, member := range members {
 		host, port := parse.HostPort(member)
@@ -98,7 +112,7 @@ func sourceToward(ctx context.Context, members []string) netip.Addr {
 		local, err := netip.ParseAddrPort(conn.LocalAddr().String())
 		_ = conn.Close() // nothing was written
 		if err == nil {
-			return local.Addr().Unmap()
+			return stableAddress(local.Addr().Unmap())
 		}
 	}
 	return netip.Addr{}
@@ -121,7 +135,7 @@ func MainAddress() (netip.Addr, error) {
 		addrs, _ := device.Addrs() // an interface that has vanished has none
 		for _, addr := range addrs {
 			if prefix, err := netip.ParsePrefix(addr.String()); err == nil && device.Flags&net.FlagRunning != 0 {
-				candidates = append(candidates, candidate{device.Name, prefix.Addr()})
+				candidates = append(candidates, candidate{device.Name, stableAddress(prefix.Addr())})
 			}
 		}
 	}

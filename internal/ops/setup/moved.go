@@ -52,7 +52,7 @@ func findMove(ctx context.Context, advertised string, members []string) (move, b
 		case own.Addr() == old:
 			return move{}, false
 		case own.Contains(old) && !now.IsValid():
-			now = own.Addr()
+			now = stableAddress(own.Addr())
 		}
 	}
 	isRouted := sourceToward(ctx, []string{advertised}).IsValid()

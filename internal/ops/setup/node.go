@@ -104,6 +104,9 @@ func makePlan(ctx context.Context, opt NodeOptions, configDir string, members []
 	if err := names.CheckNames(); err != nil {
 		return p, err
 	}
+	if err := p.checkAdvertised(ctx); err != nil {
+		return p, err
+	}
 	if p.data, err = filepath.Abs(cmp.Or(opt.Data, defaultDataDir(configDir))); err != nil {
 		return p, err
 	}
