@@ -17,6 +17,7 @@ import (
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/client/config"
+	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
@@ -128,6 +129,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
 			"authenticated, so listening there needs --insecure-listen, on a network you trust; dfs init makes a cluster with TLS", opt.Listen)}
 	}
+	transport.LoadHosts(hostsDir(opt, configured))
 	if err := checkReachable(ctx, opt, log); err != nil {
 		return usageError{err}
 	}
@@ -191,6 +193,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	// The probe is Status, which takes the locks of the Raft log, the state machine and the device, and queries the
 	// data's file system.
 	go systemd.Supervise(ctx, func() systemd.Health { return healthOf(running.Replica().Status()) }, log)
+	go keepHosts(ctx, opt, configured, running.Peers)
 	go setup.WatchAddress(ctx, running.Replica(), cmp.Or(opt.Advertise, opt.Listen), configured, log)
 	if configured != nil {
 		go setup.Attend(ctx, running.Replica(), configured, log)

@@ -47,15 +47,27 @@ func checkReachable(ctx context.Context, opt node.Options, log *slog.Logger) err
 		problem = fmt.Errorf("--listen %s would accept connections from this machine only, because %q resolves to %s here: "+
 			"correct its line in /etc/hosts, or give --listen 0.0.0.0:%s --advertise %s", opt.Listen, name, ip, port, advertised)
 	} else {
-		if _, err := transport.Resolve(ctx, host); err != nil && opt.Advertise != "" && opt.Advertise != opt.Listen {
-			log.Warn("this node cannot resolve its own --advertise address", "err", err)
-		}
-		return nil
+		return checkAdvertisedName(ctx, opt, log)
 	}
 	if isFirstStart(opt.Data) && (certain || hasRemotePeer(ctx, opt)) {
 		return problem
 	}
 	log.Warn("other machines cannot reach this node", "because", problem)
+	return nil
+}
+
+// checkAdvertisedName refuses the first start of a node that would record an unknown name as its address.
+func checkAdvertisedName(ctx context.Context, opt node.Options, log *slog.Logger) error {
+	if opt.Advertise == "" || opt.Advertise == opt.Listen { // listening reports that name
+		return nil
+	}
+	_, err := transport.Resolve(ctx, parse.Host(opt.Advertise))
+	if errors.Is(err, transport.ErrUnknownHost) && isFirstStart(opt.Data) {
+		return fmt.Errorf("cannot advertise %s: %w", opt.Advertise, err)
+	}
+	if err != nil {
+		log.Warn("this node cannot resolve its own --advertise address", "err", err)
+	}
 	return nil
 }
 

@@ -42,6 +42,7 @@ func serveStorage(ctx context.Context, opt node.Options, configured *config.Conf
 		startHTTP(server, running.Stats, running.Admit, log)
 		defer server.Close()
 	}
+	go keepHosts(ctx, opt, configured, running.Members)
 	go systemd.Supervise(ctx, func() systemd.Health {
 		if err := running.Stats().Ready(); err != nil {
 			return systemd.Health{Summary: err.Error()}

@@ -154,6 +154,19 @@ func Start(opt Options) (*Node, error) {
 // Replica is the node's replica of the block store.
 func (n *Node) Replica() *raftstore.Node { return n.group.replica }
 
+// Peers returns the addresses of the members and of the pool's nodes. An address may appear twice.
+func (n *Node) Peers() (addrs []string) {
+	for _, m := range n.Replica().Members() {
+		addrs = append(addrs, m.Address)
+	}
+	n.Replica().View(func(s *blockstore.State, _ uint64) {
+		for _, peer := range s.Pool().Nodes {
+			addrs = append(addrs, peer.Address)
+		}
+	})
+	return addrs
+}
+
 // Admit is the web.Admit of this node.
 func (n *Node) Admit(ctx context.Context, p pki.Peer, _ []*x509.Certificate) (pki.Identity, error) {
 	return n.host.admit(ctx, p)

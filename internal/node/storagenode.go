@@ -68,7 +68,7 @@ func (s *Storage) open() (err error) {
 		return err
 	}
 	if opt.Credentials != nil && opt.Credentials.Dir() != "" {
-		renewer := &enrol.Renewer{Credentials: opt.Credentials, Addrs: s.members, Dial: opt.Host.Dial}
+		renewer := &enrol.Renewer{Credentials: opt.Credentials, Addrs: s.Members, Dial: opt.Host.Dial}
 		if s.mirror, err = issuer.OpenMirror(renewer, s.peers); err != nil {
 			return err
 		}
@@ -89,7 +89,8 @@ func (n noMember) Info(context.Context, *clusterpb.InfoRequest) (*clusterpb.Info
 	return nil, errors.New(errors.KindUnavailable, "%s is a storage node: give the address of a member", n.address)
 }
 
-func (s *Storage) members() []string { return cluster.Addresses(s.peers.Members()) }
+// Members returns the members' addresses.
+func (s *Storage) Members() []string { return cluster.Addresses(s.peers.Members()) }
 
 // followMembers stores the members' addresses, so that the node finds its cluster after all were replaced.
 func (s *Storage) followMembers(ctx context.Context, configured *config.Config) {
@@ -97,9 +98,9 @@ func (s *Storage) followMembers(ctx context.Context, configured *config.Config) 
 		if s.peers.Refresh(ctx) != nil || s.Stats().Ready() != nil {
 			continue
 		}
-		err := s.dir.remember(s.members())
+		err := s.dir.remember(s.Members())
 		if configured != nil {
-			err = cmp.Or(err, configured.RememberMembers(s.members()))
+			err = cmp.Or(err, configured.RememberMembers(s.Members()))
 		}
 		if err != nil && !failing {
 			s.opt.Logger.Warn("cannot store the members' addresses", "because", err)

@@ -1,12 +1,14 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"dfs/internal/base/retry"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
 )
 
 const (
@@ -45,7 +47,8 @@ func (t *Target) RememberMembers(addrs []string) {
 	}
 }
 
-// learnMembers waits for a leader, since a node without one may have been removed long ago, and stores the member list.
+// learnMembers waits for a leader, since a node without one may have been removed long ago, and stores the member list
+// and the addresses of its host names.
 func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, followEvery)
 	defer cancel()
@@ -57,5 +60,6 @@ func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
 	if _, _, err := nodes.Leader(ctx); err != nil {
 		return err
 	}
-	return t.Config.RememberMembers(cluster.Addresses(nodes.Members()))
+	members := cluster.Addresses(nodes.Members())
+	return cmp.Or(t.Config.RememberMembers(members), transport.StoreHosts(ctx, t.Config.CredentialsDir(), members))
 }

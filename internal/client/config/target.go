@@ -64,5 +64,6 @@ func (c *Config) Target(addrs []string) (*Target, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	transport.LoadHosts(c.CredentialsDir())
 	return &Target{Addrs: addrs, Config: c, Credentials: creds, Dial: transport.Dialer(creds)}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/transport"
 )
 
 // CheckHosts returns an error of KindUnavailable if the resolver says of every host in addrs that it does not exist.
@@ -15,12 +16,11 @@ func CheckHosts(ctx context.Context, addrs []string) error {
 	var hosts []string
 	for _, addr := range addrs {
 		host, _, _ := net.SplitHostPort(addr)
-		_, err := net.DefaultResolver.LookupHost(ctx, host)
-		if lookup := new(net.DNSError); !stderrors.As(err, &lookup) || !lookup.IsNotFound {
+		if _, err := transport.Resolve(ctx, host); !stderrors.Is(err, transport.ErrUnknownHost) {
 			return nil
 		}
 		hosts = append(hosts, host)
 	}
 	return errors.New(errors.KindUnavailable,
-		"unknown host %s: check the spelling, add the name to DNS or /etc/hosts, or give the node's IP address", strings.Join(hosts, ", "))
+		"unknown host %s: %s", strings.Join(hosts, ", "), transport.UnknownHostAdvice)
 }

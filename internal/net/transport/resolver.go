@@ -18,6 +18,9 @@ import (
 const (
 	// refreshWait is how long a dial waits for fresh addresses before it uses the last good ones.
 	refreshWait = 100 * time.Millisecond
+	// storedWait replaces refreshWait for the addresses from a file. They may be months old, so the second name server
+	// gets time to reply.
+	storedWait = nextServerAfter + 2*refreshWait
 	// nextServerAfter is how long a name server may be silent before the next one is asked as well.
 	nextServerAfter = 500 * time.Millisecond
 	// serversMax is the number of name servers that resolv.conf can hold.
@@ -33,12 +36,13 @@ type resolver struct {
 	lookup  func(ctx context.Context, host string) ([]netip.Addr, error)
 	running singleflight.Group
 
-	mu   sync.Mutex
-	good map[string][]netip.Addr // by lower-case name
+	mu     sync.Mutex
+	good   hosts
+	stored hosts // by earlier processes
 }
 
 func newResolver(lookup func(ctx context.Context, host string) ([]netip.Addr, error)) *resolver {
-	return &resolver{lookup: lookup, good: map[string][]netip.Addr{}}
+	return &resolver{lookup: lookup, good: hosts{}, stored: hosts{}}
 }
 
 // resolve returns at least one address, or an error.
@@ -47,45 +51,78 @@ func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, erro
 		return []netip.Addr{ip}, nil
 	}
 	name := strings.ToLower(host)
-	var impatient <-chan time.Time
-	if r.lastGood(name) != nil {
-		impatient = time.After(refreshWait)
-	}
 	var err error
 	select {
-	case result := <-r.running.DoChan(name, func() (any, error) { return nil, r.refresh(name) }):
+	case result := <-r.running.DoChan(name, func() (any, error) { return r.refresh(context.Background(), name) }):
 		err = result.Err
-	case <-impatient:
+	case <-r.patience(name):
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
 	if ips := r.lastGood(name); ips != nil {
 		return ips, nil
 	}
-	if dns := new(net.DNSError); stderrors.As(err, &dns) && dns.IsNotFound {
-		return nil, errors.New(errors.KindUnavailable,
-			"unknown host %s: check the spelling, add the name to DNS or /etc/hosts, or use an IP address", host)
+	return nil, explainLookup(host, err)
+}
+
+// UnknownHostAdvice is the next step after ErrUnknownHost.
+const UnknownHostAdvice = "check the spelling, add the name to DNS or /etc/hosts, or use an IP address " +
+	"(dfs uses neither mDNS nor NSS modules)"
+
+// ErrUnknownHost is the cause of a failed lookup that waiting will not cure.
+var ErrUnknownHost = stderrors.New("unknown host")
+
+func explainLookup(host string, err error) error {
+	dns, hasEnded := stderrors.AsType[*net.DNSError](err)
+	// systemd-resolved replies to a name of mDNS with a server failure.
+	_, domain, _ := strings.Cut(strings.TrimSuffix(host, "."), ".")
+	isMDNS := strings.EqualFold(domain, "local")
+	if hasEnded && (dns.IsNotFound || isMDNS) {
+		return errors.New(errors.KindUnavailable, "%w %s: %s", ErrUnknownHost, host, UnknownHostAdvice)
 	}
-	return nil, errors.New(errors.KindUnavailable,
+	return errors.New(errors.KindUnavailable,
 		"no name server has resolved %s (%v): check /etc/resolv.conf, or use an IP address", host, err)
 }
 
+// patience fires when a dial should stop waiting for its lookup. It is nil if there is nothing to fall back on.
+func (r *resolver) patience(name string) <-chan time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.good[name] != nil:
+		return time.After(refreshWait)
+	case r.stored[name] != nil:
+		return time.After(storedWait)
+	}
+	return nil
+}
+
+// lastGood adopts the stored addresses of a name that has no others, so that only its first dials wait storedWait.
 func (r *resolver) lastGood(name string) []netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.good[name] == nil && r.stored[name] != nil {
+		r.keep(name, r.stored[name])
+	}
 	return r.good[name]
 }
 
 // refresh looks name up. A failure leaves the last good addresses in place.
-func (r *resolver) refresh(name string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupMax)
+func (r *resolver) refresh(ctx context.Context, name string) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupMax)
 	defer cancel()
 	ips, err := r.lookup(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.keep(name, ips)
+	return ips, nil
+}
+
+// keep sets the last good addresses of a name. The caller holds mu.
+func (r *resolver) keep(name string, ips []netip.Addr) {
 	if r.good[name] == nil && len(r.good) >= namesMax {
 		for other := range r.good {
 			delete(r.good, other)
@@ -93,7 +130,6 @@ func (r *resolver) refresh(name string) error {
 		}
 	}
 	r.good[name] = ips
-	return nil
 }
 
 // lookup asks the system's resolver and, while that is silent, the later name servers. Only the system's resolver
