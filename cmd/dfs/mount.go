@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/fuse"
+	"dfs/internal/base/cgroup"
 	"dfs/internal/base/escape"
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/cli/gcpace"
@@ -85,7 +86,8 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.via, "via", "", "mount through the file service of these nodes, host:port,host:port,…, as a thin client")
 	flags.StringVar(&c.Subdir, "subdir", "", "mount this directory of the file system instead of its root")
 	flags.StringVar(&c.Tree, "tree-name", router.DefaultTree, "the name of the hidden directory that holds the snapshots; empty turns it off")
-	sizeVar(flags, &c.CacheBytes, "cache", "256M", "memory for cached blocks, at least 4K")
+	sizeVar(flags, &c.CacheBytes, "cache", "256M",
+		"memory for cached blocks, at least 4K; the default shrinks to a quarter of a cgroup's limit")
 	flags.IntVar(&c.CacheBlocks, "cache-blocks", 0, "like --cache, but in blocks of 4 KiB; at least 1")
 	durationVar(flags, &c.Wait, "wait", 30*time.Second, "how long to wait for the cluster")
 	durationVar(flags, &c.Lease, "lease", 0, "how long the mount keeps its locks without contact, from 1s to 2m (default: the cluster's, 10s)")
@@ -113,6 +115,7 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 	c, dir := &f.config, args[len(args)-1]
+	c.Memory = mounting.MemoryLimit(cgroup.MemoryLimit())
 	switch {
 	case cmd.Flags().Changed("cache-blocks") && c.CacheBlocks == 0:
 		return usageError{fmt.Errorf("--cache-blocks 0: the least is 1")}
@@ -124,6 +127,8 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 		c.CacheBytes = 0
 	case c.CacheBlocks > 0:
 		c.CacheBytes = int64(c.CacheBlocks) * 4096
+	case !cmd.Flags().Changed("cache"):
+		c.CacheBytes = c.Memory.Scale(c.CacheBytes)
 	case c.CacheBytes < 4096:
 		return usageError{fmt.Errorf("--cache %s holds no block of 4 KiB, and a mount cannot do without one; the least is --cache-blocks 1", cmd.Flag("cache").Value)}
 	}
@@ -166,6 +171,11 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		return ready.failed(err)
 	}
 	gcpace.Start()
+	if c.Memory.IsTight() {
+		gcpace.Limit(c.Memory.RuntimeBytes(c.CacheBytes))
+		log.Info("the default sizes follow the cgroup's memory limit",
+			"limit_bytes", int64(c.Memory), "cache_bytes", c.CacheBytes)
+	}
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {
 		return ready.failed(setup.ExplainOutage(ctx, err, c.Target.Config))

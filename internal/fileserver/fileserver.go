@@ -48,6 +48,10 @@ type Options struct {
 	FS fs.Options
 	// PendingBytesMax bounds dirty data; 0: the log's default.
 	PendingBytesMax int64
+	// RescueBytesMax bounds the files that wait to be rescued; 0: the rescuer's default.
+	RescueBytesMax int64
+	// LocksMax bounds the cached locks; 0: the clerk's default.
+	LocksMax int
 	// SessionFile, if set, remembers the session on disk, so that after a crash the next process with
 	// this file ends it at once. One file for each mount point.
 	SessionFile string
@@ -165,7 +169,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	f.SetLink(cl.Link())
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
-		f.EnableRescue(away.RescueOptions{Host: host})
+		f.EnableRescue(away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax})
 	}
 	if f.views, err = newViews(cl, o); err != nil {
 		return nil, err
@@ -244,7 +248,8 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 	predecessor away.Predecessor) (_ *backend, err error) {
 	b := &backend{holder: &holder{Holder: s}}
 	b.end = b.abandon
-	b.clerk, err = lockrpc.New(cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, Logger: opt.Logger})
+	b.clerk, err = lockrpc.New(cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock,
+		LocksMax: opt.LocksMax, Logger: opt.Logger})
 	if err != nil {
 		return nil, err
 	}

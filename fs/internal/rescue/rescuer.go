@@ -36,7 +36,7 @@ const (
 
 // Rescuer holds the lost files of a file server until they are rescued. It is safe for concurrent use.
 type Rescuer struct {
-	// HeldBytesMax is heldBytesMax. Tests lower it before the first loss.
+	// HeldBytesMax is heldBytesMax by default. Tests lower it before the first loss.
 	HeldBytesMax int64
 	// Names supplies the paths that a session does not know.
 	Names FormerNames
@@ -53,7 +53,8 @@ type Rescuer struct {
 // New returns a Rescuer without files.
 func New(opts away.RescueOptions, log *slog.Logger) *Rescuer {
 	host := strings.ReplaceAll(escape.Line(opts.Host), "/", "_")
-	return &Rescuer{HeldBytesMax: heldBytesMax, host: escape.Shorten(host, hostBytesMax), log: log}
+	limit := cmp.Or(opts.HeldBytesMax, heldBytesMax)
+	return &Rescuer{HeldBytesMax: limit, host: escape.Shorten(host, hostBytesMax), log: log}
 }
 
 // IsFull reports whether the Rescuer takes no more files. It becomes true only in Take, and so between two sessions.

@@ -23,6 +23,8 @@ const (
 type RescueOptions struct {
 	// Host is part of the name of each rescue's folder.
 	Host string
+	// HeldBytesMax bounds the memory of the files that wait; 0 is the default.
+	HeldBytesMax int64
 }
 
 // Files counts files, and has the paths of the first few.

@@ -49,6 +49,7 @@ type Config struct {
 	Notify       bool     // raise inotify's events for the changes of other file servers; see CheckNotify
 	ReplayHelper []string // see replay.Options
 
+	Memory      MemoryLimit
 	CacheBytes  int64
 	CacheBlocks int
 	Wait        time.Duration // for the cluster, at the start
@@ -160,12 +161,12 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		cl.Close()
 		return nil, err
 	}
-	server, err := fileserver.Open(ctx, cl, fileserver.Options{
+	server, err := fileserver.Open(ctx, cl, c.Memory.fit(fileserver.Options{
 		Name: name, TTL: c.Lease, MayBeAbsent: true, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},
-	})
+	}))
 	if err != nil {
 		cl.Close()
 		return nil, err
