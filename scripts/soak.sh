@@ -10,6 +10,7 @@ tests/partition TestPauses 6
 tests/partition TestLossyDisksAtRandom 4
 tests/partition TestFailover 24
 tests/partition TestPool 2
+tests/partition TestWeather 4
 tests/partition TestEncryptedPowerLoss 2
 tests/partition TestEncryptedDisks 2
 tests/sim TestSimulation 4
@@ -40,7 +41,7 @@ blockstore/raftstore TestPowerLoss 1
 fs TestMixed 1
 fs TestMixedCrash 1
 fs TestStripes 1' # and the fuzz targets 7; the rest is for starts and for what takes longer
-[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=50
+[ -z "$only" ] || forms=$(grep partition <<<"$forms") all=54
 
 PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)

@@ -58,7 +58,8 @@ type client struct {
 	unsynced check.Unsynced
 
 	steps     atomic.Int64
-	sinceSync int // steps
+	successes atomic.Int64 // steps without an error
+	sinceSync int          // steps
 }
 
 // clients makes the round's directory and starts one client of each kind on each mount.
@@ -102,7 +103,7 @@ func (s *run) end(healed time.Time) {
 	s.w.t.Helper()
 	s.stop.Store(true)
 	s.w.within(s, "the clients' last operation", time.Now(), s.ended.Wait)
-	if took := time.Since(healed); took > 2*healWait && onTime() {
+	if took := time.Since(healed); took > 2*healWait && onTime() && !s.w.untimed {
 		s.w.t.Errorf("the clients ended %v after healing", took)
 	}
 }
@@ -138,6 +139,7 @@ func (c *client) work() {
 			c.fail(err)
 			continue
 		}
+		c.successes.Add(1)
 		time.Sleep(time.Duration(c.r.IntN(20)) * time.Millisecond)
 	}
 	for tries := 0; ; tries++ {

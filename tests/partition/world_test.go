@@ -45,6 +45,7 @@ type world struct {
 	traced bool
 
 	scripted  bool // see phaseSteps
+	untimed   bool // healWait does not apply, because the mounts have another lease
 	disturbed bool // a fault may be under way
 
 	encrypted bool
@@ -260,7 +261,7 @@ func (w *world) answers(run *run, healed time.Time) {
 	}
 	w.slowest = max(w.slowest, run.answered)
 	w.tally.Most("slowest answer after healing (ms)", run.answered.Milliseconds())
-	if run.answered > healWait && onTime() {
+	if run.answered > healWait && onTime() && !w.untimed {
 		w.t.Errorf("an operation took %v after healing; the lease is %v", run.answered, lease)
 	}
 }
