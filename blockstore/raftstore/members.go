@@ -49,12 +49,18 @@ type membership struct {
 	discovery *identity.Discovery
 	peers     replsync.Fetcher
 	followers *raftnet.Followers
-	heartbeat time.Duration       // Limits.HeartbeatTimeout
-	admitting *semaphore.Weighted // orders new members against the activation of features
+	transport func() *raftnet.Transport // once raft runs
+	heartbeat time.Duration             // Limits.HeartbeatTimeout
+	admitting *semaphore.Weighted       // orders new members against the activation of features
 }
 
 // MembersAsked is Members, with what each member that answers until ctx ends says it has applied.
 func (ms *membership) MembersAsked(ctx context.Context) []Member {
+	return ms.askMembers(ctx, ms.isThere)
+}
+
+// askMembers is MembersAsked, in which only the replies of members that pass a further check count.
+func (ms *membership) askMembers(ctx context.Context, passes func(context.Context, *Member) bool) []Member {
 	members := ms.view.Members()
 	var asking sync.WaitGroup
 	for i := range members {
@@ -63,7 +69,7 @@ func (ms *membership) MembersAsked(ctx context.Context) []Member {
 			continue
 		}
 		asking.Go(func() {
-			if applied, err := ms.peers.AppliedIndex(ctx, m.reachedAt()); err == nil && ms.isThere(ctx, m) {
+			if applied, err := ms.peers.AppliedIndex(ctx, m.reachedAt()); err == nil && passes(ctx, m) {
 				m.Applied, m.LastContact = applied, time.Now()
 			}
 		})
@@ -217,6 +223,11 @@ func (ms *membership) TransferLeadership(ctx context.Context, to blockstore.Node
 	}
 	if to == "" {
 		to = ms.successor(ctx)
+	} else if err := ms.checkPath(ctx, to); err != nil {
+		return err
+	}
+	if ms.applier.Stopped() {
+		return applier.ErrStopped
 	}
 	if to == "" {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: no other voter answers that is ready to lead")
@@ -234,6 +245,18 @@ func (ms *membership) TransferLeadership(ctx context.Context, to blockstore.Node
 	}
 	if err != nil {
 		return errors.New(errors.KindUnavailable, "leadership was not handed over: %w", err)
+	}
+	return nil
+}
+
+// checkPath refuses a successor that would have to give way.
+func (ms *membership) checkPath(ctx context.Context, id blockstore.NodeID) error {
+	s, err := ms.view.find(id)
+	if err != nil {
+		return err
+	}
+	if err := ms.transport().CheckPath(ctx, s.Address); err != nil {
+		return errors.New(errors.KindUnavailable, "leadership was not handed over to member %s: %w", id, err)
 	}
 	return nil
 }
@@ -256,8 +279,9 @@ func (ms *membership) takesLog(ctx context.Context, r *raft.Raft, id raft.Server
 func (ms *membership) successor(ctx context.Context) (id blockstore.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, ms.heartbeat)
 	defer cancel()
+	hasSoundPath := func(ctx context.Context, m *Member) bool { return ms.checkPath(ctx, m.ID) == nil }
 	for applied := uint64(0); ; {
-		for _, m := range ms.MembersAsked(ctx) {
+		for _, m := range ms.askMembers(ctx, hasSoundPath) {
 			if m.Voter && !m.Self && !m.LastContact.IsZero() && m.Applied >= applied {
 				id, applied = m.ID, m.Applied
 			}

@@ -136,6 +136,7 @@ func (n *Node) run() {
 	}
 	spawn(func() { n.watchRaft(ctx, r) })
 	spawn(func() { n.elections.Run(r, n.life.closing) })
+	spawn(func() { n.transport.WatchLeaders(ctx, r) })
 	standing := &standing{view: n.clusterView, address: n.opts.Advertise, log: n.log}
 	spawn(func() {
 		n.checkpointLoop(func() {
@@ -192,7 +193,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	conf.NoSnapshotRestoreOnStart = !restore
 	addr := identity.ServerAddress(n.opts.Advertise, record.Incarnation)
 	trans := raftnet.New(raftnet.Config{
-		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
+		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, ID: conf.LocalID, Address: addr, Timeout: n.limits.RPCTimeout,
 		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
 		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net,
 	})

@@ -138,7 +138,8 @@ func (n *Node) buildParts() {
 		disk: n.disk, inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
 	n.prover.commit = n.commitOwn
 	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: n.fetcher,
-		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1)}
+		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1),
+		transport: func() *raftnet.Transport { return n.transport }}
 	n.holder = &holder{view: view, applier: a, limit: limits.HoldMax,
 		intake: &intake{life: n.life.ctx, disk: n.disk, applier: a, stores: n.stores, copier: copier, limits: limits, log: log}}
 	n.checkpointer = &checkpointer{view: view, applier: a, stores: n.stores, elections: n.elections, limits: limits, log: log,

@@ -84,7 +84,7 @@ type Stats struct {
 	Refused  uint64 // Raft hellos answered with a refusal
 	Probes   uint64 // answered with the card
 	Garbage  uint64 // none of these, or nothing said in time
-	Overflow uint64 // closed because UndecidedMax were undecided, or nobody took them
+	Overflow uint64 // not accepted, or closed because UndecidedMax were undecided or nobody took them
 }
 
 // Mux shares one listener. Build it with New, then run Serve on a goroutine.
@@ -171,6 +171,7 @@ func (m *Mux) Serve() error {
 				return err
 			}
 			// Out of descriptors, or a peer that was gone before we looked: go on, more slowly.
+			m.overflow.Add(1)
 			pause := backoff.Next()
 			m.log.Warn("cannot accept a connection; trying again", "err", err, "pause", pause)
 			select {

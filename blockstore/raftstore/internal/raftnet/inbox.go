@@ -26,6 +26,8 @@ type inbox struct {
 	timeout   time.Duration
 	replica   Replica    // nil: appends and snapshots pass unchanged
 	elections *Elections // nil: vote requests pass unchanged
+	// screen may delay a pre-vote request.
+	screen func(candidate raft.ServerAddress)
 
 	rpcs   chan raft.RPC // raft consumes these
 	closed chan struct{}
@@ -34,7 +36,7 @@ type inbox struct {
 
 func newInbox(timeout time.Duration, replica Replica, elections *Elections) *inbox {
 	return &inbox{timeout: timeout, replica: replica, elections: elections, rpcs: make(chan raft.RPC),
-		closed: make(chan struct{})}
+		closed: make(chan struct{}), screen: func(raft.ServerAddress) {}}
 }
 
 // forward passes on the requests that raft's own transport has received.
@@ -53,7 +55,13 @@ func (in *inbox) forward(other <-chan raft.RPC) {
 					in.wg.Go(func() { skipSnapshot(rpc, req) })
 					continue
 				}
-			case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
+			case *raft.RequestPreVoteRequest:
+				in.wg.Go(func() {
+					in.screen(raft.ServerAddress(req.Addr))
+					in.give(in.interceptVote(rpc))
+				})
+				continue
+			case *raft.RequestVoteRequest:
 				rpc = in.interceptVote(rpc)
 			}
 			in.wg.Go(func() { in.give(rpc) }) // at most one per connection, since each waits for its reply

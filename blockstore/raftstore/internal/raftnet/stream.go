@@ -91,6 +91,13 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 		s.dials = make(map[raft.ServerAddress]int)
 	}
 	s.dials[address]++
+	s.mu.Unlock()
+	return s.dialWithin(context.Background(), address, timeout)
+}
+
+// dialWithin is Dial that also ends with ctx, and is not counted.
+func (s *stream) dialWithin(ctx context.Context, address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	s.mu.Lock()
 	closed := s.closed
 	s.mu.Unlock()
 	if closed {
@@ -100,7 +107,7 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	if !ok {
 		return nil, errors.New(errors.KindInvalid, "raft address %q names no incarnation", address)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := s.greet(ctx, s.dial, addr, s.cluster, uint64(inc))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,7 @@ type Config struct {
 	Mux        *mux.Mux
 	Dial       mux.Dialer
 	Cluster    mux.ClusterID
+	ID         raft.ServerID      // this node's
 	Address    raft.ServerAddress // this node's
 	Timeout    time.Duration      // of one request
 	Logger     *slog.Logger
@@ -46,6 +48,11 @@ type Transport struct {
 	wire  *appendWire
 	early earlyAppends
 
+	complaint atomic.Pointer[complaint] // this node's, as a follower
+	giveWay   *giveWay
+
+	id        raft.ServerID
+	log       *slog.Logger
 	raft      func() *raft.Raft
 	stores    *raftlog.Stores
 	elections *Elections
@@ -70,9 +77,14 @@ func New(cfg Config) *Transport {
 	in := newInbox(cfg.Timeout, cfg.Replica, cfg.Elections)
 	wire := newAppendWire(streamOf(cfg.Mux.Append(), mux.DialAppend), in, cfg.Logger.With("part", "raft-entries"))
 	wire.meter = cfg.Meter
+	t := &Transport{NetworkTransport: nt, own: own, wire: wire, early: earlyAppends{send: wire.send},
+		id: cfg.ID, log: cfg.Logger, raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections, followers: cfg.Followers}
+	t.giveWay = &giveWay{log: cfg.Logger, heard: map[raft.ServerID]heardComplaint{},
+		voters:    func() []raft.Server { return voters(cfg.Raft()) },
+		overflows: func() uint64 { return cfg.Mux.Stats().Overflow }}
+	in.screen = t.screenCandidate
 	wire.start(nt.Consumer())
-	return &Transport{NetworkTransport: nt, own: own, wire: wire, early: earlyAppends{send: wire.send},
-		raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections, followers: cfg.Followers}
+	return t
 }
 
 var (
@@ -97,7 +109,7 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			r.CurrentTerm() == req.Term {
 			t.stores.Heartbeats.Add(1)
 			defer t.stores.Heartbeats.Add(-1)
-			handle(rpc)
+			t.answerHeartbeat(rpc, req.Term, handle)
 			return
 		}
 		t.wire.inbox.give(rpc)
@@ -111,11 +123,21 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.wire.inbox.rpcs }
 // transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
-	err := t.append(id, target, args, resp)
-	if err == nil {
-		t.followers.answered(id, args, resp, time.Now())
+	if t.giveWay.hasEnded(args.Term) {
+		return errGaveWay
 	}
-	return err
+	if err := t.append(id, target, args, resp); err != nil {
+		return err
+	}
+	t.followers.answered(id, args, resp, time.Now())
+	if isHeartbeat(args) {
+		t.giveWay.heartbeatAnswered(id, args.Term, resp)
+	}
+	return nil
+}
+
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return len(args.Entries) == 0 && args.PrevLogEntry == 0
 }
 
 func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
@@ -158,6 +180,9 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 // RequestPreVote sends a pre-vote request when Elections allows it.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
+	if t.giveWay.abstains() {
+		return errGaveWay
+	}
 	done := t.elections.beforePreVote(target, args, t.wire.inbox.closed)
 	err := t.own.retryStale(target, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 	done(err == nil && resp.Granted)

@@ -81,6 +81,10 @@ type appendConn struct {
 	payloads [][]byte
 }
 
+func newAppendConn(conn net.Conn) *appendConn {
+	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024)}
+}
+
 // send sends a request and waits for the reply. If done is false the request must use raft's transport, because the
 // target is older or no frame can hold the request. An error is either the peer's, or that of the connection, which is
 // then closed. A request that fails on a stale connection is sent once more.
@@ -172,7 +176,7 @@ func (w *appendWire) take(target raft.ServerAddress) (c *appendConn, reused bool
 	w.mu.Lock()
 	delete(w.older, target)
 	w.mu.Unlock()
-	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024)}, false, nil
+	return newAppendConn(conn), false, nil
 }
 
 // rawConn removes the stream's wrapper, because transport.WriteBuffers batches only on a bare TCP or TLS connection.
@@ -239,9 +243,7 @@ func (w *appendWire) serve(conn net.Conn) error {
 		if err != nil {
 			return w.unlessClosed(err)
 		}
-		bytes, begun := entryBytes(req.Entries), time.Now()
-		resp, problem, err := w.inbox.deliver(req)
-		w.meter.received(bytes, begun)
+		resp, problem, err := w.handle(req)
 		if err != nil {
 			return w.unlessClosed(err)
 		}
@@ -253,6 +255,16 @@ func (w *appendWire) serve(conn net.Conn) error {
 			return w.unlessClosed(err)
 		}
 	}
+}
+
+// handle returns the reply to a request, as inbox.deliver does.
+func (w *appendWire) handle(req *raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, string, error) {
+	if isEcho(req) {
+		return &raft.AppendEntriesResponse{RPCHeader: req.RPCHeader}, "", nil
+	}
+	bytes, begun := entryBytes(req.Entries), time.Now()
+	defer w.meter.received(bytes, begun)
+	return w.inbox.deliver(req)
 }
 
 // unlessClosed ignores the error of a connection that the wire's own Close has ended.
