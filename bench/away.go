@@ -73,10 +73,10 @@ func benchAwayGaps(c config) (_ []result, err error) {
 
 // addLaptop adds a desktop, and a folder with its name. Another mount creates the folder, because a laptop that held
 // the root's exclusive lock would be fenced by the other laptops.
-func (s *site) addLaptop(name string) (b *box, err error) {
-	b = &box{name: name}
+func (s *site) addLaptop(name string, mountFlags ...string) (b *box, err error) {
+	b = &box{name: name, mountFlags: mountFlags}
 	b.mnt = s.path(b, "mnt")
-	if b.Host, err = s.lab.AddHost(); err != nil {
+	if err := s.connect(b); err != nil {
 		return nil, err
 	}
 	s.desks = append(s.desks, b)

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
+	"dfs/tests/harness"
 )
 
 type config struct {
@@ -45,8 +46,9 @@ type config struct {
 	profiles string
 
 	many       *manyFiles
-	fileSystem lab.FileSystem // of a site's disks
-	congestion lab.Congestion // of a site's links
+	fileSystem lab.FileSystem   // of a site's disks
+	congestion lab.Congestion   // of a site's links
+	network    *harness.Network // if set, a site's hosts are on this switch
 }
 
 // result is one line of the report.
@@ -79,6 +81,8 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"watchdelay", benchWatchDelay}, {"watchtree", benchWatchTree}, {"watchcost", benchWatchCost},
 	{"watchmemory", benchWatchMemory},
 	{"awaygaps", benchAwayGaps}, {"awaymemory", benchAwayMemory},
+	{"linkslowest", benchLinkSlowest}, {"linkbytes", benchLinkBytes}, {"linksave", benchLinkSave},
+	{"linkloss", benchLinkLoss}, {"linkleader", benchLinkLeader}, {"linksteady", benchLinkSteady},
 }
 
 func main() {
@@ -88,7 +92,8 @@ func main() {
 	flag.StringVar(&c.only, "run", "", "only these measurements or sets, joined by commas:\n"+describeSets())
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial;\n"+
-		"awaygaps leaves out the gaps above 5 minutes divided by it")
+		"awaygaps leaves out the gaps above 5 minutes divided by it;\n"+
+		"it also divides the files and the time of the set link")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
 		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
 		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+

@@ -25,6 +25,7 @@ const (
 	setScenarios = "scenarios" // not rows; see scenario
 	setWatch     = "watch"     // the scenarios whose names begin with it
 	setAway      = "away"      // likewise
+	setLink      = "link"      // likewise
 )
 
 // The units that only the benchmark's own rows have.
@@ -124,15 +125,16 @@ func setMembers(set string) (names []string) {
 			names = append(names, spec.name)
 		}
 	}
+	isPrefix := set == setWatch || set == setAway || set == setLink
 	for _, s := range scenarios {
-		if set == setScenarios || (set == setWatch || set == setAway) && strings.HasPrefix(s.name, set) {
+		if set == setScenarios || isPrefix && strings.HasPrefix(s.name, set) {
 			names = append(names, s.name)
 		}
 	}
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink}
 
 func describeSets() string {
 	var lines []string

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/bench/lab"
+	"dfs/tests/harness"
 )
 
 const siteDesks = 3
@@ -39,6 +40,9 @@ type box struct {
 	disks     []*lab.Disk
 	mnt       string
 	processes []*exec.Cmd
+
+	link       *harness.Host // nil without config.network
+	mountFlags []string
 }
 
 // software is the file system that a site runs.
@@ -75,7 +79,7 @@ func startSite(ctx context.Context, c config, sw software, sizes [][]int64, limi
 	}
 	for _, b := range s.hosts() {
 		b.mnt = s.path(b, "mnt")
-		b.Host, err = s.lab.AddHost()
+		err = s.connect(b)
 		if err == nil && limits != (lab.Limits{}) {
 			err = b.Throttle()
 		}
@@ -89,19 +93,33 @@ func startSite(ctx context.Context, c config, sw software, sizes [][]int64, limi
 	return s, s.cool()
 }
 
+// connect gives a box its host.
+func (s *site) connect(b *box) (err error) {
+	if s.c.network == nil {
+		b.Host, err = s.lab.AddHost()
+	} else if b.link, err = s.c.network.AddHost(b.name); err == nil {
+		b.Host = s.lab.AdoptHost(b.link.Address, b.link.Namespace())
+	}
+	return err
+}
+
 func (s *site) hosts() []*box { return append(s.desks[:len(s.desks):len(s.desks)], s.boxes...) }
 
 func (s *site) path(b *box, name string) string { return filepath.Join(s.dir, b.name, name) }
 
+func (s *site) logPath(b *box) string {
+	return filepath.Join(cmp.Or(s.c.profiles, s.dir), b.name+".log")
+}
+
 // spawn starts a process that lives until the box is killed. Its output goes beside the profiles, if there are any.
 func (s *site) spawn(b *box, args ...string) error {
-	log, err := os.OpenFile(filepath.Join(cmp.Or(s.c.profiles, s.dir), b.name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := os.OpenFile(s.logPath(b), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	cmd := b.Command(args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	if err = startChild(cmd); err == nil {
+	if err = startLastingChild(cmd); err == nil {
 		b.processes = append(b.processes, cmd)
 	}
 	return cmp.Or(err, log.Close())

@@ -126,7 +126,7 @@ func (d siteDFS) startNode(s *site, i int) (err error) {
 }
 
 func (siteDFS) mount(s *site, desk *box) error {
-	if err := s.spawnDFS(desk, "mount", "--foreground", desk.mnt); err != nil {
+	if err := s.spawnDFS(desk, append([]string{"mount", "--foreground", desk.mnt}, desk.mountFlags...)...); err != nil {
 		return err
 	}
 	return awaitMount(desk.mnt)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
+	"sync"
 	"syscall"
 )
 
@@ -87,6 +89,25 @@ func startChild(cmd *exec.Cmd) error {
 	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGTERM
 	return cmd.Start()
 }
+
+// startLastingChild is startChild on a thread that never ends. A child also gets its SIGTERM when the thread that has
+// started it ends, and the tests' switch ends a thread for each new host.
+func startLastingChild(cmd *exec.Cmd) error {
+	started := make(chan error)
+	lastingThread() <- func() { started <- startChild(cmd) }
+	return <-started
+}
+
+var lastingThread = sync.OnceValue(func() chan<- func() {
+	calls := make(chan func())
+	go func() {
+		runtime.LockOSThread()
+		for call := range calls {
+			call()
+		}
+	}()
+	return calls
+})
 
 // dropKernelCaches empties the page cache and the caches of names and inodes, for the whole machine.
 func dropKernelCaches() error {

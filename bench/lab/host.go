@@ -20,6 +20,7 @@ type Host struct {
 	Address string
 	lab     *Lab
 	space   string
+	path    string // of the namespace
 	port    string // on the bridge
 }
 
@@ -48,10 +49,16 @@ const (
 func (l *Lab) AddHost() (*Host, error) {
 	l.hosts++
 	h := &Host{Address: fmt.Sprint("192.0.2.", l.hosts), lab: l, space: fmt.Sprint(l.name, "-", l.hosts), port: fmt.Sprint("port", l.hosts)}
+	h.path = "/run/netns/" + h.space
 	if err := l.addNamespace(h.space); err != nil {
 		return nil, err
 	}
 	return h, script(plug, l.name, h.space, h.port, h.Address)
+}
+
+// AdoptHost returns a host on another network, given its namespace's path. It has only Command, Output and Do.
+func (l *Lab) AdoptHost(address, path string) *Host {
+	return &Host{Address: address, lab: l, path: path}
 }
 
 // Throttle limits the host's link to 200 Mbit/s in each direction, with a queue of 10 ms. The host's TCP then uses the
@@ -65,7 +72,7 @@ func (h *Host) Throttle() error {
 
 // Command returns a command that runs on the host's network. It shares the machine's mounts.
 func (h *Host) Command(args ...string) *exec.Cmd {
-	args = slices.Concat([]string{"nsenter", "--net=/run/netns/" + h.space}, args)
+	args = slices.Concat([]string{"nsenter", "--net=" + h.path}, args)
 	if h.lab.cgroup != "" {
 		args = slices.Concat([]string{"sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, h.lab.cgroup}, args)
 	}
@@ -90,7 +97,7 @@ func (h *Host) Do(f func() error) error {
 		return err
 	}
 	defer func() { _ = home.Close() }()
-	there, err := os.Open("/run/netns/" + h.space)
+	there, err := os.Open(h.path)
 	if err != nil {
 		return err
 	}
@@ -117,8 +124,10 @@ func (h *Host) Traffic() (t Traffic, err error) {
 }
 
 // LinkSpeed returns the bytes a second that one TCP connection carries between two hosts.
-func LinkSpeed(from, to *Host) (float64, error) {
-	const warmUp, measured = 4 << 20, 32 << 20
+func LinkSpeed(from, to *Host) (float64, error) { return StreamSpeed(from, to, 4<<20, 32<<20) }
+
+// StreamSpeed is LinkSpeed for a stream whose first warmUp bytes do not count, and whose next measured bytes do.
+func StreamSpeed(from, to *Host, warmUp, measured int64) (float64, error) {
 	var listener net.Listener
 	if err := to.Do(func() (err error) { listener, err = net.Listen("tcp", to.Address+":0"); return err }); err != nil {
 		return 0, err
@@ -142,5 +151,5 @@ func LinkSpeed(from, to *Host) (float64, error) {
 	}
 	start := time.Now()
 	_, err = io.CopyN(io.Discard, receiver, measured)
-	return measured / time.Since(start).Seconds(), err
+	return float64(measured) / time.Since(start).Seconds(), err
 }
