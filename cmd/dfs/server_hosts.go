@@ -22,6 +22,7 @@ func hostsDir(opt node.Options, configured *config.Config) string {
 func keepHosts(ctx context.Context, opt node.Options, configured *config.Config, peers func() []string) {
 	withOwn := func() []string { return append(peers(), opt.Advertise, opt.Listen) }
 	transport.KeepHosts(ctx, hostsDir(opt, configured), withOwn, func(err error) {
-		opt.Logger.Warn("cannot store the addresses of host names, so the next start needs a name server", "because", err)
+		opt.Logger.Warn("cannot store the addresses of host names, so the next start needs a name server",
+			"because", err)
 	})
 }

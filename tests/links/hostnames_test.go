@@ -19,7 +19,7 @@ import (
 	"dfs/tests/harness"
 )
 
-// startNameServer gives the machines a name server, which knows each of them as NAME.test. It returns the server's host.
+// startNameServer gives the machines a name server, which knows each as NAME.test. It returns the server's host.
 func startNameServer(t *testing.T, network *harness.Network, machines ...*harness.Machine) *harness.Host {
 	host := network.Host("dns")
 	zone := map[string][4]byte{}
@@ -116,7 +116,8 @@ func TestPowerReturnsWithoutTheNameServer(t *testing.T) {
 	b.Must(t, "dfs join --advertise b.test "+token("node"), "votes")
 	c.Must(t, "dfs join --listen c.test "+token("node"), "votes")
 	storage.Plug(t, harness.NewImage(t, "1G", "encrypt"), "/mnt/disk")
-	storage.Must(t, "dfs join --no-start --advertise s.test --disk /mnt/disk "+token("storage")+"; systemctl restart", "")
+	storage.Must(t, "dfs join --no-start --advertise s.test --disk /mnt/disk "+token("storage"), "")
+	storage.Must(t, "systemctl restart", "")
 	a.Await(t, "dfs disk ls", "/mnt/disk")
 	a.Must(t, "dfs pool enable --copies 2 && yes | head -c 4M | dfs write /film && dfs pool status --wait-idle", "")
 	desk.Must(t, "dfs login "+token("mount"), "")

@@ -81,7 +81,8 @@ func TestABadHostsFileHarmsNothing(t *testing.T) {
 	}
 	zone, peers := hosts{"boxa": addrs("192.0.2.1")}, []string{"boxa:1"}
 	flipped := strings.Replace(framed(1, "192.0.2.1"), "192.", "193.", 1)
-	for _, text := range []string{"", "\xff", flipped, framed(2, "192.0.2.1"), framed(1), framed(1, ""), framed(1, "x")} {
+	tooNew := framed(2, "192.0.2.1")
+	for _, text := range []string{"", "\xff", flipped, tooNew, framed(1), framed(1, ""), framed(1, "x")} {
 		dir := t.TempDir()
 		expect.WriteFile(t, filepath.Join(dir, hostsFile), text)
 		if ips, err := startResolver(dir, 0, nil).resolve(t.Context(), "boxa"); err == nil {
