@@ -133,7 +133,7 @@ func (raftAddr) Network() string { return "dfs" }
 func (a raftAddr) String() string { return string(a) }
 
 // connsKept is the number of idle connections that raft's transport keeps per member.
-const connsKept = 3
+const connsKept = heartbeatsMax + 1
 
 // staleWithin bounds the time in which a request fails on a connection that the peer has closed.
 const staleWithin = 100 * time.Millisecond

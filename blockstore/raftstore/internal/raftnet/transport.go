@@ -47,6 +47,7 @@ type Transport struct {
 	own   *stream // NetworkTransport's
 	wire  *appendWire
 	early earlyAppends
+	beats *heartbeats
 
 	complaint atomic.Pointer[complaint] // this node's, as a follower
 	giveWay   *giveWay
@@ -82,6 +83,7 @@ func New(cfg Config) *Transport {
 	t.giveWay = &giveWay{log: cfg.Logger, heard: map[raft.ServerID]heardComplaint{},
 		voters:    func() []raft.Server { return voters(cfg.Raft()) },
 		overflows: func() uint64 { return cfg.Mux.Stats().Overflow }}
+	t.beats = &heartbeats{send: t.append, late: cfg.Elections.heartbeat / 5}
 	in.screen = t.screenCandidate
 	wire.start(nt.Consumer())
 	return t
@@ -126,18 +128,25 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if t.giveWay.hasEnded(args.Term) {
 		return errGaveWay
 	}
-	if err := t.append(id, target, args, resp); err != nil {
-		return err
+	send := t.append
+	if isHeartbeat := len(args.Entries) == 0 && args.PrevLogEntry == 0; isHeartbeat {
+		send = t.heartbeat
 	}
-	t.followers.answered(id, args, resp, time.Now())
-	if isHeartbeat(args) {
-		t.giveWay.heartbeatAnswered(id, args.Term, resp)
+	err := send(id, target, args, resp)
+	if err == nil {
+		t.followers.answered(id, args, resp, time.Now())
 	}
-	return nil
+	return err
 }
 
-func isHeartbeat(args *raft.AppendEntriesRequest) bool {
-	return len(args.Entries) == 0 && args.PrevLogEntry == 0
+func (t *Transport) heartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
+	reply := t.beats.beat(id, target, args)
+	if reply.err == nil {
+		*resp = reply.resp
+		t.giveWay.heartbeatAnswered(id, args.Term, resp)
+	}
+	return reply.err
 }
 
 func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
@@ -194,6 +203,7 @@ func (t *Transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.wire.close()
 	t.early.wg.Wait()
+	t.beats.close()
 	return err
 }
 
