@@ -135,7 +135,8 @@ func carriesBlocks(method string, _ any) bool {
 	switch method {
 	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
 		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,
-		blockpb.Peer_FetchChunk_FullMethodName:
+		blockpb.Peer_FetchChunk_FullMethodName, blockpb.Peer_FetchBlock_FullMethodName,
+		blockpb.Peer_FetchSuspect_FullMethodName:
 		return true
 	}
 	return false

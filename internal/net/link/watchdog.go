@@ -36,12 +36,18 @@ type Watchdog struct {
 	armed          bool
 	bytes          uint64
 	still, elapsed time.Duration // counted in ticks, so that a pause of this process is not blamed on the peer
+
+	stillMax, elapsedMax time.Duration
 }
 
 // Arm begins the time of a message.
-func (w *Watchdog) Arm() {
+func (w *Watchdog) Arm() { w.ArmFor(w.Patience, MessageTimeMax) }
+
+// ArmFor is Arm for a message with its own limits, in place of Patience and MessageTimeMax.
+func (w *Watchdog) ArmFor(stillMax, elapsedMax time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.stillMax, w.elapsedMax = stillMax, elapsedMax
 	w.armed = true
 	w.still, w.elapsed = 0, 0
 	if w.timer == nil {
@@ -70,7 +76,7 @@ func (w *Watchdog) tick() {
 		w.bytes = w.Direction(state)
 		w.still = 0
 	}
-	if w.still >= w.Patience || w.elapsed >= MessageTimeMax {
+	if w.still >= w.stillMax || w.elapsed >= w.elapsedMax {
 		w.Expire()
 		return
 	}

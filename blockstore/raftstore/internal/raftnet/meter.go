@@ -27,11 +27,11 @@ type Meter struct {
 	intake stats.Streak
 
 	mu    sync.Mutex
-	links map[raft.ServerAddress]*link
+	links map[raft.ServerAddress]*linkMeter
 }
 
-// link is what a leader has measured of one follower.
-type link struct {
+// linkMeter is what a leader has measured of one follower.
+type linkMeter struct {
 	heartbeats, appends stats.Histogram
 	sentBytes           atomic.Uint64
 	streak              stats.Streak
@@ -47,12 +47,12 @@ type LinkStats struct {
 }
 
 // link returns the link to target. The caller holds mu.
-func (m *Meter) link(target raft.ServerAddress) *link {
+func (m *Meter) link(target raft.ServerAddress) *linkMeter {
 	if m.links[target] == nil {
 		if m.links == nil {
-			m.links = map[raft.ServerAddress]*link{}
+			m.links = map[raft.ServerAddress]*linkMeter{}
 		}
-		m.links[target] = new(link)
+		m.links[target] = new(linkMeter)
 	}
 	return m.links[target]
 }
@@ -109,7 +109,7 @@ func (m *Meter) SlowIntake() stats.Slow { return m.intake.Slow() }
 func (m *Meter) Links(members []raft.Server) map[raft.ServerID]LinkStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.links, func(target raft.ServerAddress, _ *link) bool {
+	maps.DeleteFunc(m.links, func(target raft.ServerAddress, _ *linkMeter) bool {
 		return !slices.ContainsFunc(members, func(s raft.Server) bool { return s.Address == target })
 	})
 	out := map[raft.ServerID]LinkStats{}

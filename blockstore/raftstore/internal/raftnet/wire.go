@@ -13,12 +13,15 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 )
 
 const (
-	// appendRate is the slowest transfer, in bytes per second, that a frame's deadline allows on top of the timeout.
-	appendRate = 1 << 20
+	// storeRate is the slowest rate, in bytes per second, at which a follower may store a request that has arrived.
+	storeRate = 1 << 20
+	// requestTimeMax bounds a request that keeps moving. The longest one takes 10 minutes at 256 kbit/s.
+	requestTimeMax = time.Hour
 	// appendConnsMax bounds the connections that are served.
 	appendConnsMax = 64
 	// olderFor is how long a node that refused the wire's greeting as too new is not asked again.
@@ -67,9 +70,15 @@ func (w *appendWire) close() {
 	w.inbox.wg.Wait()
 }
 
-// limit returns the deadline for a transfer of that many bytes.
-func (w *appendWire) limit(bytes int) time.Time {
-	return time.Now().Add(w.timeout + time.Duration(bytes)*time.Second/appendRate)
+// patience returns how long a request of that many bytes may stand still.
+func (w *appendWire) patience(bytes int) time.Duration {
+	return w.timeout + time.Duration(bytes)*time.Second/storeRate
+}
+
+// newWatchdog returns a watchdog that makes the reads and writes of conn time out.
+func newWatchdog(conn net.Conn, direction link.Direction) *link.Watchdog {
+	expire := func() { _ = conn.SetDeadline(time.Unix(1, 0)) }
+	return &link.Watchdog{Conn: rawConn(conn), Direction: direction, Expire: expire}
 }
 
 // appendConn is a connection to a follower, used by one request at a time.
@@ -77,12 +86,14 @@ type appendConn struct {
 	conn     net.Conn
 	raw      net.Conn // conn without its wrapper, for writev
 	r        *bufio.Reader
+	watchdog *link.Watchdog
 	frame    []byte
 	payloads [][]byte
 }
 
 func newAppendConn(conn net.Conn) *appendConn {
-	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024)}
+	return &appendConn{conn: conn, raw: rawConn(conn), r: bufio.NewReaderSize(conn, 1024),
+		watchdog: newWatchdog(conn, link.Outbound)}
 }
 
 // send sends a request and waits for the reply. If done is false the request must use raft's transport, because the
@@ -115,7 +126,7 @@ func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntries
 		return false, false, nil
 	}
 	begun := time.Now()
-	problem, err := c.exchange(size, w.limit(size), resp)
+	problem, err := c.exchange(size, w.patience(size), resp)
 	if problem == "" {
 		w.meter.sent(target, args, begun, err)
 	}
@@ -132,10 +143,10 @@ func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntries
 }
 
 // exchange writes the frame and its payloads, and reads the reply.
-func (c *appendConn) exchange(size int, deadline time.Time, resp *raft.AppendEntriesResponse) (problem string, err error) {
-	if err := c.conn.SetDeadline(deadline); err != nil {
-		return "", err
-	}
+func (c *appendConn) exchange(size int, patience time.Duration,
+	resp *raft.AppendEntriesResponse) (problem string, err error) {
+	c.watchdog.ArmFor(patience, requestTimeMax)
+	defer c.watchdog.Disarm()
 	c.payloads = append(c.payloads, nil)
 	copy(c.payloads[1:], c.payloads)
 	c.payloads[0] = c.frame
@@ -228,6 +239,7 @@ func (w *appendWire) accept() {
 // closes.
 func (w *appendWire) serve(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, appendReadBytes)
+	watchdog := newWatchdog(conn, link.Inbound)
 	var answer []byte
 	for {
 		if err := conn.SetDeadline(time.Time{}); err != nil {
@@ -236,10 +248,9 @@ func (w *appendWire) serve(conn net.Conn) error {
 		if _, err := r.Peek(1); err != nil { // an idle connection has no deadline
 			return nil
 		}
-		if err := conn.SetReadDeadline(w.limit(appendBodyMax)); err != nil {
-			return w.unlessClosed(err)
-		}
-		req, err := readAppend(r, func(bytes int) { _ = conn.SetReadDeadline(w.limit(bytes)) })
+		watchdog.ArmFor(w.patience(appendBodyMax), requestTimeMax)
+		req, err := readAppend(r, func(bytes int) { watchdog.ArmFor(w.patience(bytes), requestTimeMax) })
+		watchdog.Disarm()
 		if err != nil {
 			return w.unlessClosed(err)
 		}
@@ -248,7 +259,7 @@ func (w *appendWire) serve(conn net.Conn) error {
 			return w.unlessClosed(err)
 		}
 		answer = encodeReply(answer, resp, problem)
-		if err := conn.SetWriteDeadline(w.limit(len(answer))); err != nil {
+		if err := conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {
 			return w.unlessClosed(err)
 		}
 		if _, err := conn.Write(answer); err != nil {

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/wal"
 )
@@ -81,7 +82,7 @@ func (c *Copier) pullFromAny(goal *copyGoal) (floor uint64, err error) {
 
 const (
 	pullPage    = 1024
-	pullTimeout = 30 * time.Second // of one request
+	pullTimeout = 30 * time.Second // of one request, without the time in which it moves
 )
 
 // pull is one attempt to copy from one source.
@@ -122,7 +123,7 @@ func (c *pull) run(ctx context.Context) error {
 // list compares the next page of the source's chunks with the local ones. Listing runs far ahead of fetching, and
 // chunks created later arrive through the log, so a copy does not chase a growing file.
 func (c *pull) list(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	page, applied, err := c.copier.sources.fetcher.FetchStacks(ctx, c.source, c.work.listed, pullPage)
 	if err == nil {
@@ -208,7 +209,7 @@ func (w *pullWork) done(id blockstore.ChunkID) bool {
 }
 
 func (c *pull) askApplied(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	applied, err := c.copier.sources.fetcher.AppliedIndex(ctx, c.source)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 )
 
 // fetched is a source's reply for one layer.
@@ -105,7 +106,7 @@ func (c *pull) fetchStack(ctx context.Context, id blockstore.ChunkID, out chan<-
 }
 
 func (c *pull) fetchLayer(ctx context.Context, id blockstore.ChunkID, from blockstore.View) (PeerLayer, error) {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	l, err := c.copier.sources.fetcher.FetchLayer(ctx, c.source,
 		LayerRequest{Chunk: id, From: from, MinApplied: c.goal.index, WithLost: c.takeLost})

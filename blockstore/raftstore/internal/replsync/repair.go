@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/wal"
 )
 
@@ -59,7 +60,7 @@ func (r *Repairer) sync() error {
 	return err
 }
 
-const repairTimeout = 10 * time.Second // of one request
+const repairTimeout = 10 * time.Second // of one request, without the time in which it moves
 
 // RepairAll repairs bad blocks, or returns the error of one that has no good copy. The caller reads the blocks again.
 func (r *Repairer) RepairAll(ctx context.Context, bad []blockstore.BadBlock) error {
@@ -137,7 +138,7 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 	r.found.Add(1)
 	r.log.Warn("found a damaged block", "vdisk", b.VDisk, "block", b.Block, "suspect", b.Suspect, "lastIndex", b.LastIndex)
 	var last error
-	actx, cancel := context.WithTimeout(ctx, repairTimeout)
+	actx, cancel := progress.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(actx, func(ctx context.Context, addr string) (PeerBlock, error) {
 		p, err := r.fetcher.FetchVersion(ctx, addr, r.request(b, false))
@@ -273,7 +274,7 @@ func (r *Repairer) agreeOnSuspect(ctx context.Context, b blockstore.BadBlock) bo
 	if b.Suspect && vote(mine) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(ctx, func(ctx context.Context, addr string) (PeerBlock, error) {
 		return r.fetcher.FetchVersion(ctx, addr, r.request(b, true))
