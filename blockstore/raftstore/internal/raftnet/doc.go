@@ -6,6 +6,12 @@
 // Entries travel in this package's own frames (frame.go); everything else uses raft's transport. Incoming requests
 // reach raft through one inbox (inbox.go).
 //
+// A request with entries fails when no byte of it has moved for Config.Timeout, plus a second for each MiB. Heartbeats
+// share no connection with it.
+//
+// Followers test the path to their leader (echo.go), and complain about a fault that is the leader's (complain.go).
+// A leader gives way when a majority complains (giveway.go).
+//
 // # Interventions
 //
 // dfs steers hashicorp/raft v1.7.3 from outside, so Raft's safety does not follow from the library alone. This table
@@ -83,6 +89,24 @@
 //	  safe     only the time of a candidacy changes
 //	  gains    a leader on disks whose commits outlast the timeout
 //	  test     TestSlowElection
+//
+//	A leader about which a majority complains sends nothing more in its term, and abstains (giveWay)
+//	  assumes  raft does not read the Addr of a heartbeat's reply; a leader without contact steps down
+//	  safe     this equals lost messages
+//	  gains    a firewall or a wrong MTU at the leader stops the cluster for 12 s, and not for good
+//	  test     TestLeaderGivesWay, TestLeaderStaysIfNoOtherIsBetter, TestCrowdedLeaderStays
+//
+//	The pre-vote request of a candidate with a faulty path is delayed (screenCandidate)
+//	  assumes  a candidate waits for at least its election timeout
+//	  safe     this equals a slow message
+//	  gains    a node that would have to give way is not elected
+//	  test     TestFaultyFollowerLosesElections, TestFaultyNodeLeadsIfNoOtherCan
+//
+//	Further heartbeats follow a late one, and raft gets the next reply to any (heartbeats)
+//	  assumes  the heartbeats of a term are equal, and a reply serves only the lease and VerifyLeader
+//	  safe     dfs relies on neither; it proves a leadership by committing an entry
+//	  gains    a full link causes no election
+//	  test     raftnet.TestLostHeartbeatsKeepTheLease, links.TestFullLinksKeepTheLeader
 //
 //	Requests are repeated after a stale connection (retryStale, appendWire.send)
 //	  assumes  the transport pools at most connsKept connections per member
