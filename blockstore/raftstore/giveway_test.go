@@ -14,6 +14,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
 )
 
 // boxFault is a way in which a node's link half works. Open connections still carry small packets.
@@ -182,6 +184,37 @@ func TestLeaderOutlastsABriefFault(t *testing.T) {
 	})
 }
 
+// The disks of the leader, of its followers, and of all nodes need 12 s to spin up.
+// Virtual time would stand still, because the log holds a mutex while it writes.
+func TestLeaderOutlastsStalledDisks(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := newCluster(t, "a", "b", "c")
+	c.limit = Limits{ScrubPause: -1}
+	c.disks = map[string]*simdisk.Disk{}
+	for id := range c.boot {
+		c.disks[string(id)] = simdisk.New(simdisk.NewPower(nil))
+	}
+	c.startAll()
+	w, l := c.writer('w'), c.leader()
+	before := l.Leadership()
+	followers := slices.DeleteFunc(c.running(), func(n *testNode) bool { return n == l })
+	for i, stalled := range [][]*testNode{{l}, followers, c.running()} {
+		c.caughtUp(l.Applied())
+		began := time.Now()
+		for _, n := range stalled {
+			c.disks[n.id].Hang()
+			time.AfterFunc(12*time.Second, c.disks[n.id].Resume)
+		}
+		res, err := l.Propose(t.Context(), w.command(uint64(i+1), fullRecord(1, uint64(i), 1, 'x', 1)))
+		expect.NoError(t, err)
+		w.must(res)
+		if after := l.Leadership(); after != before || time.Since(began) < 12*time.Second {
+			t.Fatalf("after %v the leadership is %+v, and was %+v", time.Since(began), after, before)
+		}
+	}
+}
+
 // Clients may delay the leader's handshakes, take its slots, or fill its queue so that the kernel drops SYNs.
 func TestCrowdedLeaderStays(t *testing.T) {
 	virtually(t, func(t *testing.T) {
@@ -232,6 +265,7 @@ func TestFaultyFollowerLosesElections(t *testing.T) {
 		c := startFaulty(t, "a", "b", "c", "d", "e")
 		faulty := c.follower()
 		c.set(smallMTU, faulty)
+		c.keepsLeader() // meanwhile the voters find the fault
 		for range 12 {
 			old := c.leader()
 			c.net.isolate(addrOf(old.id), true)

@@ -137,6 +137,7 @@ func (n *Node) run() {
 	spawn(func() { n.watchRaft(ctx, r) })
 	spawn(func() { n.elections.Run(r, n.life.closing) })
 	spawn(func() { n.transport.WatchLeaders(ctx, r) })
+	spawn(func() { n.transport.WatchVoters(ctx, r) })
 	standing := &standing{view: n.clusterView, address: n.opts.Advertise, log: n.log}
 	spawn(func() {
 		n.checkpointLoop(func() {

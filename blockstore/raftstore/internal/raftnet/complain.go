@@ -60,7 +60,8 @@ func (t *Transport) watchLeader(ctx context.Context, r *raft.Raft, leader raft.S
 			firstBegan = began
 		}
 		fault := toLeader.test(ctx)
-		if fault == noFault || fault == turnedAway || !t.reachesMajorityWithout(ctx, r, leader.ID) {
+		t.notePath(leader.Address, fault)
+		if !fault.blamesPath() || !t.reachesMajorityWithout(ctx, r, leader.ID) {
 			failures = 0
 			t.complaint.Store(nil)
 		} else {
@@ -98,7 +99,12 @@ func (t *Transport) reachesMajorityWithout(ctx context.Context, r *raft.Raft, le
 	others := slices.DeleteFunc(all, func(s raft.Server) bool { return s.ID == t.id || s.ID == leader })
 	faults := make(chan pathFault, len(others))
 	for _, s := range others {
-		tests.Go(func() { faults <- t.testPath(ctx, s.Address) })
+		t.faulty.Store(s.Address, struct{}{}) // an election may follow, and a test that hangs is cancelled before its result
+		tests.Go(func() {
+			fault := t.testPath(ctx, s.Address)
+			t.notePath(s.Address, fault)
+			faults <- fault
+		})
 	}
 	for pending := len(others); pending > 0 && missing > 0; pending-- {
 		if <-faults == noFault {
@@ -124,24 +130,6 @@ func (t *Transport) answerHeartbeat(rpc raft.RPC, term uint64, handle func(raft.
 		}
 		rpc.RespChan <- reply
 	default: // raft has shut down
-	}
-}
-
-// screenCandidate delays the pre-vote request of a candidate whose path has a fault, so that a sound one wins first.
-// The delay is longer than the spread of the candidacies, and shorter than an election. So a faulty candidate still
-// wins if no other can.
-func (t *Transport) screenCandidate(candidate raft.ServerAddress) {
-	r := t.raft()
-	if r == nil || !t.hasChoice(r) {
-		return
-	}
-	if _, leaderless := t.elections.leaderless(); hasLeader(r) && !leaderless {
-		return // raft refuses the request
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), t.elections.heartbeat*3/4)
-	defer cancel()
-	if t.testPath(ctx, candidate) == noConnections { // a firewall may reject at once
-		<-ctx.Done()
 	}
 }
 

@@ -10,7 +10,7 @@
 // share no connection with it.
 //
 // Followers test the path to their leader (echo.go), and complain about a fault that is the leader's (complain.go).
-// A leader gives way when a majority complains (giveway.go).
+// A leader gives way when a majority complains (giveway.go), and voters prefer a candidate without a fault (screen.go).
 //
 // # Interventions
 //

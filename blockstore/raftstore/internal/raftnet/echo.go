@@ -35,6 +35,8 @@ const (
 	turnedAway pathFault = "turned away"
 )
 
+func (f pathFault) blamesPath() bool { return f == noConnections || f == noLargePackets }
+
 // explain describes the fault of the node at the far end.
 func (f pathFault) explain() string {
 	switch f {

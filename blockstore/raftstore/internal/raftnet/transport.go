@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +51,7 @@ type Transport struct {
 	beats *heartbeats
 
 	complaint atomic.Pointer[complaint] // this node's, as a follower
+	faulty    sync.Map                  // its keys are the addresses of voters whose paths may have a fault
 	giveWay   *giveWay
 
 	id        raft.ServerID
