@@ -15,6 +15,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/linkcheck"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/accounts"
 	"dfs/internal/node/encryption"
@@ -124,6 +125,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	}
 	blocks.Register(server)
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
+	linkcheck.Register(server.life, server, opt.Host.Dial, g.linkPeers)
 	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
 	sessions.RegisterFeed(server, g.locks, g.replica.ReadLocal)

@@ -46,6 +46,7 @@ type host struct {
 	enrolment atomic.Pointer[enrolment]
 
 	closing  atomic.Bool
+	life     context.Context    // ends with cutConns
 	cutConns context.CancelFunc // closes the connections of both gRPC servers
 	wg       sync.WaitGroup
 }
@@ -73,8 +74,8 @@ func openHost(opt *Options) (*host, error) {
 		creds = passThrough{}
 		options = append(options, access.ServerOptions(creds, string(opt.ID), opt.Logger)...)
 	}
-	cutter := connCutter{TransportCredentials: creds}
-	cutter.ctx, h.cutConns = context.WithCancel(context.Background())
+	h.life, h.cutConns = context.WithCancel(context.Background())
+	cutter := connCutter{TransportCredentials: creds, ctx: h.life}
 	options = append(options, grpc.Creds(cutter), grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	clients := sessions.NewThinClients(string(opt.ID))
 	options = append(options, clients.ServerOptions()...)

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/linkcheck"
 	"dfs/internal/node/issuer"
 	"dfs/internal/node/storage"
 	"dfs/internal/observe/metrics"
@@ -75,6 +76,7 @@ func (s *Storage) open() (err error) {
 		s.host.setEnrolment(s.mirror, func(*tls.Conn) {})
 	}
 	clusterpb.RegisterClusterServer(s.host, noMember{address: opt.Advertise})
+	linkcheck.Register(s.host.life, s.host, opt.Host.Dial, s.linkPeers)
 	s.disks, err = openDisks(opt, s.host, s.peers, nil)
 	return err
 }

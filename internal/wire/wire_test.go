@@ -18,6 +18,7 @@ import (
 	"dfs/internal/wire/errpb"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/jobpb"
+	"dfs/internal/wire/linkpb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
@@ -36,7 +37,7 @@ var files = []protoreflect.FileDescriptor{
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
 	poolpb.File_pool_proto, poolpb.File_pool_admin_proto, accountpb.File_account_proto,
-	encryptionpb.File_encryption_proto, lockpb.File_feed_proto,
+	encryptionpb.File_encryption_proto, lockpb.File_feed_proto, linkpb.File_link_proto,
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no

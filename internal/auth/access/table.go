@@ -9,6 +9,7 @@ import (
 	"dfs/internal/wire/enrolpb"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/jobpb"
+	"dfs/internal/wire/linkpb"
 	"dfs/internal/wire/lockpb"
 	"dfs/internal/wire/maintenancepb"
 	"dfs/internal/wire/poolpb"
@@ -51,6 +52,9 @@ var (
 // table has the rule of each gRPC method. A method without a row is refused.
 var table = map[string]rule{
 	clusterpb.Cluster_Info_FullMethodName: everyone,
+
+	linkpb.Links_Echo_FullMethodName:  status,
+	linkpb.Links_Check_FullMethodName: status,
 
 	blockpb.Admin_Status_FullMethodName:             status,
 	blockpb.Admin_Members_FullMethodName:            status,

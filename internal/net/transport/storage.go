@@ -11,7 +11,8 @@ import (
 type forDisksKey struct{}
 
 // ForDisks returns a dialer that accepts storage nodes as well as members. Its connections may carry only calls about
-// pool disks: a storage node must never be asked who leads, or for a block of the store. A nil dial is Dial.
+// pool disks and links: a storage node must never be asked who leads, or for a block of the store.
+// A nil dial is Dial.
 func ForDisks(dial DialFunc) DialFunc {
 	if dial == nil {
 		return Dial

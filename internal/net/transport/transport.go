@@ -56,6 +56,9 @@ func dial(ctx context.Context, r *resolver, addr string) (net.Conn, error) {
 		attempts: len(ips),
 		stagger:  nextAddressAfter,
 		try: func(ctx context.Context, i int) (net.Conn, error) {
+			if open, ok := ctx.Value(openSocketKey{}).(OpenSocket); ok {
+				return open(ctx, ips[i], port)
+			}
 			return new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(ips[i].String(), port))
 		},
 		discard: func(c net.Conn) { c.Close() },
