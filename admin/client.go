@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/linkcheck"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -35,16 +36,19 @@ type Client struct {
 	cluster    *cluster.Cluster
 	leaderWait time.Duration
 	dial       cluster.Dialer // if set, host names mean whatever it makes of them
+	links      *linkcheck.Cache
 }
 
 // Dial returns a client for the cluster that has nodes at some of addrs (host:port). Nodes that do not reply are no
 // error. Nodes of several clusters are (KindForeign). The end of ctx only ends the wait for their replies.
 func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
-	cl, err := cluster.Dial(addrs, cluster.Options{Dialer: opt.Dial})
+	// A node behind a wrong MTU must still be able to report that.
+	cl, err := cluster.Dial(addrs, cluster.Options{Dialer: linkcheck.InSmallPackets(opt.Dial)})
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{seeds: slices.Clone(addrs), cluster: cl, leaderWait: cmp.Or(opt.LeaderWait, 30*time.Second), dial: opt.Dial}
+	c := &Client{seeds: slices.Clone(addrs), cluster: cl, leaderWait: cmp.Or(opt.LeaderWait, 30*time.Second),
+		dial: opt.Dial, links: new(linkcheck.Cache)}
 	if err := c.identify(ctx); err != nil {
 		c.Close()
 		return nil, err

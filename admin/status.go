@@ -109,7 +109,10 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	if err := c.identify(ctx); err != nil {
 		return nil, err
 	}
-	replies := c.survey(ctx)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	links := c.startLinkSurvey(ctx, c.links.Get())
+	replies := c.survey(ctx, func(id, address string) { links.found(ctx, id, address) })
 	if ctx.Err() != nil {
 		return nil, errors.New(errors.KindOf(ctx.Err()), "asking the nodes for their status: %w", ctx.Err())
 	}
@@ -125,6 +128,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	c.askLeader(ctx, f, withEncryption)
 	asks.Wait()
 	f.HostsErr = c.checkHosts(ctx)
+	links.finish(ctx, f)
 	j := verdict.Judge(f, time.Now())
 	return &Status{Cluster: c.cluster.ID(), Verdict: j.Verdict, Full: j.Full, Cause: j.Cause, Next: j.Next,
 		Critical: j.Critical, Survives: j.Survives, Space: j.Space, LimitedBy: j.LimitedBy,

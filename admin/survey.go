@@ -25,8 +25,8 @@ import (
 // surveyGrace is how long a survey that has found the leader and every member waits for the remaining addresses.
 const surveyGrace = 200 * time.Millisecond
 
-// survey asks the seeds and every address in a member list, all at once.
-func (c *Client) survey(ctx context.Context) verdict.Survey {
+// survey asks the seeds and every address in a member list, all at once. It calls found for each node that replies.
+func (c *Client) survey(ctx context.Context, found func(id, address string)) verdict.Survey {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var search cluster.Search[string, verdict.Reply]
@@ -48,6 +48,7 @@ func (c *Client) survey(ctx context.Context) verdict.Survey {
 	for r, ok := search.Next(deadline); ok; r, ok = search.Next(deadline) {
 		s = append(s, r)
 		if r.Status != nil {
+			found(string(r.Status.Node), r.Address)
 			for _, m := range r.Status.Members {
 				ask(m.Address)
 			}

@@ -26,7 +26,7 @@ type (
 // The verdicts.
 const (
 	Healthy  = verdict.Healthy  // every member is up and votes, and all pooled data has its copies
-	Degraded = verdict.Degraded // there is a leader, but a node or the pool needs attention, or only two vote
+	Degraded = verdict.Degraded // there is a leader, but a node, a link or the pool needs attention, or only two vote
 	Down     = verdict.Down     // no leader replies
 )
 
@@ -51,6 +51,7 @@ const LagMax = verdict.LagMax
 // The kinds of Status.Faults, Status.Shortages and Status.Warnings. docs/reference/status.md gives their conditions.
 const (
 	FaultNode        = verdict.FaultNode
+	FaultNetwork     = verdict.FaultNetwork // a warning if it affects only the machine that asks
 	FaultDisk        = verdict.FaultDisk
 	FaultLost        = verdict.FaultLost
 	FaultUnreachable = verdict.FaultUnreachable

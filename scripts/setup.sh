@@ -272,6 +272,9 @@ fi
 if [ "$purpose" = long ]; then # tests/watch; Syncthing's other units are per user, and the package enables none of them
 	install_peer syncthing syncthing syncthing-resume.service
 fi
+if [ "$purpose" = long ]; then # tests/links sets firewalls in its own namespaces
+	install_peer nft nftables nftables.service
+fi
 if [ "$purpose" = long ] && ! have promtool; then
 	unpack_promtool || die "promtool could not be fetched, and tests/monitoring needs it: install Prometheus"
 fi

@@ -31,7 +31,7 @@ func newStatusCommand() *cobra.Command {
 		Long: `List the nodes and end with a verdict, its cause and the next step:
 
   healthy    every member is up and votes, and all pooled data has its copies
-  degraded   the file system works, but a node or the pool needs attention; CRITICAL marks damage
+  degraded   the file system works, but a node, a link or the pool needs attention; CRITICAL marks damage
   down       there is no leader; exit code 3
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is

@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 
 	"dfs/admin"
+	"dfs/internal/net/linkcheck"
 	"dfs/internal/node/watch"
 	"dfs/internal/observe/notify"
 )
 
 // openWatcher registers the service behind dfs notify.
 func (g *group) openWatcher(opt *Options, h *host) {
+	links := new(linkcheck.Cache)
 	g.watcher = watch.New(watch.Options{
 		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
 		Send: (*notify.Target).Send, Log: g.log,
@@ -21,6 +23,7 @@ func (g *group) openWatcher(opt *Options, h *host) {
 				return nil, err
 			}
 			defer client.Close()
+			client.SetLinkCache(links)
 			return client.Status(ctx)
 		},
 	})

@@ -54,7 +54,7 @@ func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {
 		next, good := "run "+f.Commands.runJob(j.Name), "it has no good backup yet"
 		if locked := f.Members.In(StateLocked).WithID(j.Node); locked != nil {
 			next = locked.unlockRemedy()
-		} else if f.Members.Replying().WithID(j.Node) == nil {
+		} else if f.Members.Replying().WithID(j.Node) == nil && !networkOf(f).explains(j.Node) {
 			next = JobNodeRemedy(j.Node)
 		}
 		if !j.LastGood.IsZero() {

@@ -17,13 +17,14 @@
 // The first fault supplies the next step, so faults are listed in the order in which to repair them:
 //
 //  1. Damage to the pool, which is critical: lost data, a stopped collector, unreachable data (pool.go).
-//  2. Members, by state: clone, moved, lost, failed, locked, silent, detached, behind, and then up but no voter
+//  2. Links between running nodes: new connections, large packets, everything (network.go).
+//  3. Members, by state: clone, moved, lost, failed, locked, silent, detached, behind, and then up but no voter
 //     (members.go).
-//  3. The pool's nodes and disks, in the order of the leader's report (pool_disks.go).
-//  4. A pool that is paused after a recovery.
-//  5. Missing copies or shards, which the repairs above usually bring back.
+//  4. The pool's nodes and disks, in the order of the leader's report (pool_disks.go).
+//  5. A pool that is paused after a recovery.
+//  6. Missing copies or shards, which the repairs above usually bring back.
 //
-// While the state of the pool's disks is unknown, one fault says so in place of 3 to 5. A degraded cluster with two
+// While the state of the pool's disks is unknown, one fault says so in place of 4 to 6. A degraded cluster with two
 // members and no fault needs a third node. A shortage supplies the next step only if the cluster is healthy.
 //
 // # Suggested commands

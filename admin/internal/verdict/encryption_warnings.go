@@ -126,7 +126,7 @@ func awaitedMember(f *Figures, e *Encryption, n Node) []Warning {
 	next := fmt.Sprintf("if this lasts, check that they reach node %s, and read its log", n.ID)
 	if n.State == StateLocked {
 		next = n.unlockRemedy()
-	} else if !n.Replies() {
+	} else if !n.Replies() && !networkOf(f).explains(n.ID) {
 		next = "start node " + n.ID
 	}
 	return n.warning(WarnKeyChange, cause, next)

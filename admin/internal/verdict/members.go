@@ -20,8 +20,12 @@ func memberFaults(f *Figures) (faults []Warning) {
 	slices.SortStableFunc(troubled, func(a, b Node) int {
 		return slices.Index(urgency, a.State) - slices.Index(urgency, b.State)
 	})
+	network := networkOf(f)
 	for _, n := range troubled {
-		fault := Warning{Kind: FaultNode, Node: n.ID, Cause: n.Trouble(), Next: n.remedy(f.Others, f.Commands)}
+		if n.State == StateSilent && network.explains(n.ID) {
+			continue
+		}
+		fault := Warning{Kind: FaultNode, Node: n.ID, Cause: n.Trouble(), Next: n.remedy(f)}
 		if n.State == StateLocked { // news, even if the member was reported as silent
 			fault.Subject = string(StateLocked)
 		}
@@ -31,9 +35,14 @@ func memberFaults(f *Figures) (faults []Warning) {
 }
 
 // spareVoters is the number of working voters beyond a majority. A voter that has moved may work, too.
+// One with failing links is no spare, but may still be a part of the majority.
 func spareVoters(f *Figures) int {
 	working := f.Members.Voters().Replying().Filter(func(n Node) bool { return stateOf(n.Details, f.Leader) == StateUp })
-	return len(working) - f.Members.Majority()
+	spare := len(working) - f.Members.Majority()
+	if spare <= 0 {
+		return spare
+	}
+	return max(0, spare-len(working.Filter(networkOf(f).impairs)))
 }
 
 // Trouble says what is wrong with a node that needs attention.
@@ -61,14 +70,15 @@ func (n Node) Trouble() string {
 }
 
 // remedy is the next step for a node that needs attention.
-func (n Node) remedy(others Nodes, dfs Commands) string {
+func (n Node) remedy(f *Figures) string {
+	dfs := f.Commands
 	switch {
 	case n.State == StateClone:
 		return "stop the process that runs on the copy"
 	case n.State == StateMoved:
 		return dfs.Move()
 	case n.State == StateLost:
-		heir := others.Find(func(o Node) bool { return parse.SameAddress(o.Address, n.Address) })
+		heir := f.Others.Find(func(o Node) bool { return parse.SameAddress(o.Address, n.Address) })
 		if heir == nil { // listed under another of its addresses
 			heir = &Node{ID: "NEW"}
 		}
@@ -78,7 +88,7 @@ func (n Node) remedy(others Nodes, dfs Commands) string {
 	case n.State == StateLocked:
 		return n.unlockRemedy()
 	case n.State == StateSilent:
-		return fmt.Sprintf("start node %s; %s; %s", n.ID, n.moveRemedy(), n.replaceRemedy(dfs))
+		return fmt.Sprintf("start node %s%s; %s; %s", n.ID, ifRunning(f.Links, n), n.moveRemedy(), n.replaceRemedy(dfs))
 	case n.HasStaleAddress():
 		return n.AdvertiseRemedy(dfs)
 	case !n.Voter:
@@ -133,6 +143,9 @@ func whyDown(f *Figures) (cause, next string) {
 	}
 	absent := voters.Absent()
 	quorum := len(voters.Replying()) >= voters.Majority()
+	network := networkOf(f)
+	linkFaults, _ := network.findings()
+	stopped := absent.Filter(func(n Node) bool { return !network.explains(n.ID) })
 	followed := absent.Find(func(n Node) bool {
 		return slices.ContainsFunc(replying, func(o Node) bool { return string(o.Details.Leader) == n.ID })
 	})
@@ -142,7 +155,7 @@ func whyDown(f *Figures) (cause, next string) {
 	case len(f.Members.In(StateLocked)) > 0 && !quorum && len(moves) == 0:
 		return whyLocked(f.Members)
 	case len(replying) == 0:
-		cause, next = needsMajority, "start the nodes, or correct the addresses"
+		cause, next = needsMajority, "start the nodes, or correct the addresses"+ifRunning(f.Links, f.Members...)
 	case slices.ContainsFunc(replying, func(n Node) bool { return !n.IsMember && n.Details.Cluster != "" }):
 		cause, next = "no member answers at these addresses", "give the address of a member"
 	case len(voters) == 0:
@@ -151,6 +164,11 @@ func whyDown(f *Figures) (cause, next string) {
 		cause, next = strings.Join(moves, "; "), dfs.Move()
 	case len(moves) > 0:
 		cause, next = strings.Join(moves, "; "), dfs.Move()+",… with the new addresses of "+absent.Names()+" added"
+	case len(linkFaults) > 0 && len(voters)-len(stopped) >= voters.Majority():
+		cause, next = linkFaults[0].Cause, linkFaults[0].Next
+		for _, fault := range linkFaults[1:] {
+			cause += "; " + fault.Cause
+		}
 	case quorum && followed != nil: // a leader with a new address still reaches the others
 		cause = fmt.Sprintf("the others follow node %s, which does not answer", followed.ID)
 		next = dfs.waitHealthy() + "; " + followed.moveRemedy()
@@ -158,7 +176,8 @@ func whyDown(f *Figures) (cause, next string) {
 		cause = "an election is under way, or the nodes do not reach each other"
 		next = dfs.waitHealthy() + "; if this lasts, read the nodes' logs"
 	default:
-		cause, next = needsMajority, "start "+absent.Names()+"; if addresses have changed, see: dfs node move --help; "+
+		cause, next = needsMajority, "start "+stopped.Names()+ifRunning(f.Links, stopped...)+
+			"; if addresses have changed, see: dfs node move --help; "+
 			"if a majority of the disks is lost for good, see: dfs node recover --help"
 	}
 	return fmt.Sprintf("no leader: %d of %d nodes answer; %s", len(replying), len(f.Members), cause), next

@@ -68,7 +68,7 @@ func (p pool) unreachableRemedy() string {
 }
 
 // faults returns the faults that are no damage. It leaves out a silent node that an earlier fault names.
-func (p pool) faults(earlier []Warning) (faults []Warning) {
+func (p pool) faults(earlier []Warning, network network) (faults []Warning) {
 	if !p.isKnown() {
 		if !p.isActive {
 			return nil
@@ -79,8 +79,8 @@ func (p pool) faults(earlier []Warning) (faults []Warning) {
 	for _, n := range p.Nodes {
 		if n.Up {
 			faults = append(faults, diskFaults(n, p.dfs)...)
-		} else if !concerns(earlier, n.ID) {
-			faults = append(faults, p.silentNode(n))
+		} else if !concerns(earlier, n.ID) && !network.explains(n.ID) {
+			faults = append(faults, p.silentNode(n, network.links))
 		}
 	}
 	if p.Safety.Recovered {

@@ -11,7 +11,7 @@ import (
 )
 
 // silentNode is the fault of a node whose disks the leader does not hear of.
-func (p pool) silentNode(n report.Node) Warning {
+func (p pool) silentNode(n report.Node, probed links) Warning {
 	if p.members.WithID(n.ID) != nil {
 		return Warning{Kind: FaultNode, Node: n.ID, Cause: fmt.Sprintf("node %s does not report on its disks", n.ID),
 			Next: "if its data directory is new, mount its disks, and " + addAgain(n.ID, p.dfs, n.Disks...)}
@@ -22,7 +22,8 @@ func (p pool) silentNode(n report.Node) Warning {
 	}
 	return Warning{Kind: FaultNode, Node: n.ID,
 		Cause: fmt.Sprintf("storage node %s has been silent for %s", n.ID, spanText(n.SilentSeconds)),
-		Next:  fmt.Sprintf("start node %s; %s: %s", n.ID, ifGone, p.dfs.Line("node remove "+n.ID))}
+		Next: fmt.Sprintf("start node %s%s; %s: %s", n.ID, ifRunning(probed, Node{Address: n.Address}),
+			ifGone, p.dfs.Line("node remove "+n.ID))}
 }
 
 // addAgain says how to give a node the directories of these disks.

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/net/linkcheck"
 	"dfs/internal/pool/report"
 	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/sessionpb"
@@ -34,7 +35,8 @@ type Figures struct {
 	Others   Nodes             // that replied and are no members
 	Leader   *raftstore.Status // the Details of one of the Members, or nil
 	Commands Commands
-	HostsErr error // set if the name server knows none of the client's hosts
+	HostsErr error            // set if the name server knows none of the client's hosts
+	Links    []linkcheck.Link // from this machine, and from the nodes that have reported theirs
 
 	// The leader's reports. Each is nil if the cluster lacks the feature, or if the leader did not reply.
 	Pool       *report.Pool
@@ -67,6 +69,7 @@ type Judgement struct {
 func Judge(f *Figures, now time.Time) Judgement {
 	pool := poolOf(f)
 	j := Judgement{Verdict: Down, LimitedBy: limitingNode(f.Members, f.Leader), Encryption: encryptionOf(f)}
+	linkFaults, linkWarnings := networkOf(f).findings()
 	var spaceWarnings []Warning
 	if f.Leader == nil {
 		j.Cause, j.Next = whyDown(f)
@@ -77,15 +80,15 @@ func Judge(f *Figures, now time.Time) Judgement {
 		j.Full = len(j.Shortages) > 0
 		damage := pool.damage()
 		j.Critical = len(damage) > 0
-		j.Faults = slices.Concat(damage, memberFaults(f))
-		j.Faults = append(j.Faults, pool.faults(j.Faults)...)
+		j.Faults = slices.Concat(damage, linkFaults, memberFaults(f))
+		j.Faults = append(j.Faults, pool.faults(j.Faults, networkOf(f))...)
 		j.Survives = survives(f)
 		j.conclude(f, space)
 		spaceWarnings = space.warnings(j.Shortages, j.Survives)
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f),
-		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f))
+		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), linkWarnings)
 	return j
 }
 

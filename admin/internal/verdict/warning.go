@@ -3,7 +3,7 @@ package verdict
 // Warning is a fault, a shortage or a warning, with its next step.
 type Warning struct {
 	Kind  WarningKind `json:"kind"`
-	Node  string      `json:"node,omitempty"` // of a link: the sender
+	Node  string      `json:"node,omitempty"` // of a slow link: the sender
 	Cause string      `json:"cause"`          // for people, with the figure
 	Next  string      `json:"next"`           // what to do about it
 	// Subject tells apart the conditions of one kind on one node, such as two disks. Notifications take a condition
@@ -19,6 +19,7 @@ type WarningKind string
 // The kinds of faults, shortages, warnings and notes. docs/reference/status.md gives the condition of each.
 const (
 	FaultNode        WarningKind = "node"
+	FaultNetwork     WarningKind = "network"
 	FaultDisk        WarningKind = "disk"
 	FaultLost        WarningKind = "lost_data"
 	FaultUnreachable WarningKind = "unreachable_data"

@@ -24,7 +24,7 @@ var warningChecks = map[admin.WarningKind]string{
 	admin.WarnSlowDisk: "disk", admin.WarnSlowLink: "network", admin.WarnCertificate: "certificate",
 	admin.WarnAccount: "accounts", admin.WarnUnencrypted: "encryption", admin.WarnWrap: "encryption",
 	admin.WarnNoUnlocker: "encryption", admin.WarnKeyChange: "encryption", admin.WarnKeyUpkeep: "encryption",
-	admin.WarnNonMember: "encryption",
+	admin.WarnNonMember: "encryption", admin.FaultNetwork: "network",
 }
 
 func checkCluster(ctx context.Context, r *Report, s Subject) {
@@ -63,7 +63,13 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	checkSharedQuota(r.check("accounts"), status)
 	checkRoutines(ctx, r.check("routines"), s.Cluster, status)
 	probes := probeAll(ctx, s.Cluster, status.Nodes)
+	for _, fault := range status.Faults {
+		if fault.Kind == admin.FaultNetwork {
+			r.check("network").add(Problem, fault.Cause, fault.Next)
+		}
+	}
 	for _, p := range probes {
+		p.remedy = remedyFor(p.id, status)
 		p.judgeNetwork(r.check("network"))
 	}
 	checkLinks(r.check("network"), status)
@@ -75,9 +81,9 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 // probe is the measurement of a node, or the reason why there is none.
 type probe struct {
 	admin.Probe
-	node, address string
-	failure       string
-	isLocked      bool
+	id, node, address string
+	failure, remedy   string
+	isLocked          bool
 }
 
 func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe {
@@ -87,6 +93,7 @@ func probeAll(ctx context.Context, cluster Cluster, nodes []admin.Node) []probe 
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		p := &probes[i]
+		p.id = n.ID
 		p.node, p.address = "node "+cmp.Or(n.ID, "?"), cmp.Or(n.MovedTo, n.Address)
 		if n.Details == nil {
 			p.failure = cmp.Or(n.Error, "no reply")
@@ -110,12 +117,24 @@ func (p probe) judgeNetwork(c check) {
 		return
 	}
 	if p.failure != "" {
-		c.add(Problem, fmt.Sprintf("this machine cannot use %s at %s: %s", p.node, p.address, p.failure),
-			"check that the node runs (systemctl status dfs), that it still has this address (else see dfs node move --help), "+
-				"and that no firewall blocks its port")
+		c.add(Problem, fmt.Sprintf("this machine cannot use %s at %s: %s", p.node, p.address, p.failure), p.remedy)
 		return
 	}
 	judgeRoundTrip(c, "this machine to "+p.node, p.RoundTrip)
+}
+
+// remedyFor returns the status's next step for a node that this machine cannot use.
+func remedyFor(id string, s *admin.Status) string {
+	findings := slices.Concat(s.Faults, s.Warnings)
+	for _, w := range findings {
+		if w.Node == id && (w.Kind == admin.FaultNode || w.Kind == admin.FaultNetwork) {
+			return w.Next
+		}
+	}
+	if i := slices.IndexFunc(findings, func(w admin.Warning) bool { return w.Kind == admin.FaultNetwork }); i >= 0 {
+		return findings[i].Next
+	}
+	return cmp.Or(s.Next, "if this lasts, see dfs status")
 }
 
 func judgeRoundTrip(c check, route string, took time.Duration) {

@@ -56,7 +56,7 @@ type viewer struct{ admin bool }
 
 var (
 	wordWithSlash = regexp.MustCompile(`\S*/\S*`)
-	notAPath      = regexp.MustCompile(`^(i/o|I/O|input/output|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
+	notAPath      = regexp.MustCompile(`^(i/o|I/O|input/output|\d+/tcp|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
 )
 
 const (
