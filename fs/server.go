@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/progress"
+	"dfs/internal/pool"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -278,6 +279,9 @@ func (s *Server) waited(ctx context.Context, err error, what string) error {
 			return errors.New(errors.KindIO, "%s: %w", what, refusal)
 		}
 		s.waitRanOut(nil)
+		if unread := new(pool.UnreadError); stderrors.As(err, &unread) {
+			return errors.New(errors.KindIO, "%s: timed out after %v: %w", what, s.opts.QuorumWait, err)
+		}
 		return errors.New(errors.KindIO, "%s: no answer from the cluster within %v: check that a majority of its nodes runs: %w", what, s.opts.QuorumWait, err)
 	}
 	return err

@@ -55,15 +55,10 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 	}
 	stop := context.AfterFunc(ctx, func() { _ = r.Close() })
 	defer stop()
-	answer, _ := io.ReadAll(bufio.NewReader(r))
+	word, text := readReadiness(r)
 	if ctx.Err() != nil {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		return errors.New(errors.KindInterrupted, "interrupted while starting; the log is %s", logFile)
-	}
-	word, text, _ := strings.Cut(string(answer), "\n")
-	for strings.HasPrefix(word, warningPrefix) {
-		fmt.Fprintln(os.Stderr, escape.Text(word))
-		word, text, _ = strings.Cut(text, "\n")
 	}
 	switch word {
 	case "ready":
@@ -79,6 +74,20 @@ func background(ctx context.Context, args []string, logFile string, out io.Write
 	}
 	_ = cmd.Wait()
 	return errors.New(errors.KindIO, "the background process ended before it was ready (%s); see its log: %s", cmd.ProcessState, logFile)
+}
+
+// readReadiness shows the daemon's warnings as they arrive, and returns the next line and the text after it.
+func readReadiness(pipe io.Reader) (word, text string) {
+	lines := bufio.NewReader(pipe)
+	for {
+		line, _ := lines.ReadString('\n') // a daemon that has died leaves no known word
+		line = strings.TrimSuffix(line, "\n")
+		if !strings.HasPrefix(line, warningPrefix) {
+			rest, _ := io.ReadAll(lines)
+			return line, string(rest)
+		}
+		fmt.Fprintln(os.Stderr, escape.Text(line))
+	}
 }
 
 // openLog opens a log for appending. A log names users' files, so only its owner may read it. An existing file outside

@@ -176,6 +176,10 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		log.Info("the default sizes follow the cgroup's memory limit",
 			"limit_bytes", int64(c.Memory), "cache_bytes", c.CacheBytes)
 	}
+	c.Warn = func(text string) {
+		log.Warn(text)
+		ready.warn(text)
+	}
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {
 		return ready.failed(setup.ExplainOutage(ctx, err, c.Target.Config))
@@ -186,8 +190,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	}
 	log.Info("mounted", "cluster", c.Source, "dir", c.Dir)
 	for _, warning := range m.Warnings {
-		log.Warn(warning)
-		ready.warn(warning)
+		c.Warn(warning)
 	}
 	ready.ready(escape.Sprintf("mounted at %s\n", c.Dir))
 	if f.foreground {

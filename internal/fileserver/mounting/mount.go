@@ -56,6 +56,9 @@ type Config struct {
 	Lease       time.Duration // 0: the cluster's default
 	QuorumWait  time.Duration // 0: for ever
 	StuckAfter  time.Duration // 0: never
+
+	// Warn gets the warnings that cannot wait for the end of Start, one at a time. It may be nil.
+	Warn func(text string)
 }
 
 // Mount is a running mount.
@@ -161,12 +164,14 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		cl.Close()
 		return nil, err
 	}
+	finishCheck := c.checkAdvertised(ctx, cl)
 	server, err := fileserver.Open(ctx, cl, c.Memory.fit(fileserver.Options{
 		Name: name, TTL: c.Lease, MayBeAbsent: true, Logger: log,
 		SessionFile: sessionFile(c.Dir),
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},
 	}))
+	finishCheck()
 	if err != nil {
 		cl.Close()
 		return nil, err

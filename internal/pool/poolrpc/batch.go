@@ -36,6 +36,8 @@ type batch struct {
 	background bool
 	reads      []*read // those that are not done
 
+	failures []slot.DiskID // of all tries; guarded by failing
+
 	// Of the last try:
 	failing     sync.Mutex    // guards unreachable while requests run in parallel
 	unreachable error         // why a copy that may have the data did not supply it
@@ -147,6 +149,9 @@ func (b *batch) failed(disk slot.DiskID, err error) {
 	b.failing.Lock()
 	defer b.failing.Unlock()
 	b.unreachable = err
+	if !slices.Contains(b.failures, disk) {
+		b.failures = append(b.failures, disk)
+	}
 	if b.client.suspects.add(disk, suspectFor) {
 		b.client.Log.Warn("a read from the pool failed; trying the other copies", "segment", b.segment, "error", err)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	stderrors "errors"
 	"fmt"
+	"slices"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -36,5 +38,23 @@ func lacks(err error) bool {
 
 // interrupted is the error of a call whose context has ended. It does not have the kind of the last failure.
 func interrupted(ctx context.Context, last error) error {
+	if last == nil {
+		return errors.New(errors.KindOf(ctx.Err()), "waiting for the pool: %w", ctx.Err())
+	}
 	return errors.New(errors.KindOf(ctx.Err()), "waiting for the pool: %w (%v)", ctx.Err(), last)
+}
+
+// nameFailures adds to err the addresses of the sources that have failed the batch.
+func (b *batch) nameFailures(sources []source, err error) error {
+	var addresses []string
+	for _, s := range sources {
+		if slices.Contains(b.failures, s.Disk) {
+			addresses = append(addresses, s.Address)
+		}
+	}
+	if len(addresses) == 0 {
+		return err
+	}
+	slices.Sort(addresses)
+	return &pool.UnreadError{Addresses: slices.Compact(addresses), Err: err}
 }

@@ -60,7 +60,7 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 		current, err := c.locate(ctx, b.segment)
 		switch {
 		case ctx.Err() != nil:
-			return interrupted(ctx, cmp.Or(b.unreachable, err))
+			return b.nameFailures(sources, interrupted(ctx, cmp.Or(b.unreachable, err)))
 		case errors.Is(err, errors.KindUnavailable), errors.Is(err, errors.KindTimeout):
 		case err != nil:
 			return err
@@ -76,7 +76,7 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 		}
 		b.patience = min(2*b.patience, patienceMax)
 		if backoff.Wait(ctx) != nil {
-			return interrupted(ctx, cmp.Or(b.unreachable, err))
+			return b.nameFailures(sources, interrupted(ctx, cmp.Or(b.unreachable, err)))
 		}
 	}
 }
