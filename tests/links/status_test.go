@@ -111,6 +111,9 @@ func TestStatusNamesAFirewall(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			enableFirewall(t, c.node.Host, c.action)
+			if c.node == leader {
+				s.WaitLeader() // another one, which the commands can reach
+			}
 			cause := fmt.Sprintf("cannot open new connections to node %s at %s", c.node.ID, c.node.Address)
 			port := s.diagnose(t, `Next: a firewall on node `+c.node.ID+` .*ufw allow (\d+)/tcp`, c.askedOn...)
 			expect.Match(t, `problem .*`+cause, s.dfsOn(t, s.desktop, "doctor"))
@@ -118,6 +121,15 @@ func TestStatusNamesAFirewall(t *testing.T) {
 			s.awaitHealthy(t)
 		})
 	}
+}
+
+// After a boot, the only open connections are those that the node has opened itself.
+func TestStatusNamesAFirewallAfterABoot(t *testing.T) {
+	s := startSite(t, testcluster.Options{NoPool: true})
+	n := s.Followers()[0]
+	enableFirewall(t, n.Host, "drop")
+	n.Restart()
+	s.diagnose(t, "Next: a firewall on node "+n.ID, s.desktop, n.Host)
 }
 
 func TestStatusNamesAWrongMTU(t *testing.T) {
