@@ -151,7 +151,7 @@ func TestStatusNamesAWrongMTU(t *testing.T) {
 	for _, n := range []*harness.Node{followers[0], storage, leader} {
 		setPort(n.Host, 9000, 1500)
 		pattern := fmt.Sprintf(`large packets are lost between node %s and nodes .*: `+
-			`1500 bytes pass, but the MTU is 9000.*Next: .*on node %[1]s, run: (ip link .*)`, n.ID)
+			`1500 bytes pass, but the MTU is 9000.*Next: .*on node %[1]s, run: (ip link set dfs0 .*)`, n.ID)
 		shellOn(t, n.Host, s.diagnose(t, pattern, n.Host, followers[1].Host, s.desktop))
 		s.awaitHealthy(t)
 		s.Do(t, "snapshot", "create", "after-"+n.ID)
