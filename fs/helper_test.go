@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
@@ -28,6 +29,8 @@ type world struct {
 	onClerk func(*fstest.Clerk)
 	// sink, if set, stands between the log and the store of the next session.
 	sink func(*fstest.Store) wal.Sink
+	// link, if set, is that of the next mounts.
+	link progress.Link
 }
 
 // newWorld has a pool in the tests whose names begin with TestPool.
@@ -70,6 +73,9 @@ func (w *world) mount(o Options) *mount {
 	s, err := New(o)
 	if err != nil {
 		w.t.Fatal(err)
+	}
+	if w.link != nil {
+		s.SetLink(w.link)
 	}
 	m := &mount{Server: s, t: w.t}
 	w.attach(m)

@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/internal/testing/expect"
+	"dfs/internal/base/progress"
 	"dfs/internal/testing/tier"
 )
 
@@ -82,4 +84,33 @@ func TestContendedFlushShortensTheQueue(t *testing.T) {
 		time.Sleep(contentionLasts)
 		expectPeak("after the contention", 12)
 	})
+}
+
+// On a slow link the queue starts small, and holds about a second. A slow sink behind a fast link keeps its batches.
+func TestPendingFollowsASlowLink(t *testing.T) {
+	for _, c := range []struct {
+		rate              int
+		slow              bool
+		leastKiB, mostKiB int64
+	}{
+		{rate: 32 << 10, slow: true, leastKiB: 16, mostKiB: 40},
+		{rate: 1 << 20, slow: true, leastKiB: 512, mostKiB: 1100},
+		{rate: 32 << 10, leastKiB: 3 << 10, mostKiB: 4 << 10},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestWriter(t, &pacedSink{rate: c.rate}, Options{})
+			w.SetLink(progress.FixedLink{IsSlow: c.slow})
+			for block := range uint64(6 << 20 / BlockSize) {
+				expect.NoError(t, w.Admit(t.Context(), BlockSize))
+				put(t, w, block, BlockSize)
+				if pending := w.Stats().PendingBytes; c.slow && w.Durable() == 0 && pending > 300<<10 {
+					t.Fatalf("%+v: %d bytes are pending before the first acknowledgement", c, pending)
+				}
+			}
+			if got := w.Stats().PendingBytes >> 10; got < c.leastKiB || got > c.mostKiB {
+				t.Errorf("%+v: %d KiB are pending", c, got)
+			}
+			expect.NoError(t, w.Flush(t.Context(), 0))
+		})
+	}
 }

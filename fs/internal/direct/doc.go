@@ -15,7 +15,7 @@
 //     make a write durable.
 //   - No record points to a slot that a copy lacks.
 //   - The queue needs no pool. If the pool fails or is slow, the waiting operations go to the log as they are. So a
-//     write is delayed for at most delayMax, beyond the time in which the link is sending.
+//     write is delayed for at most delayMax, beyond its wait for the link.
 //
 // # A bulk write
 //

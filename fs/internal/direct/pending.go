@@ -11,7 +11,7 @@ import (
 
 const (
 	// The queue gives up on the pool when it has stood still for stallMax, or when a write has waited for delayMax.
-	// Both count from the end of the last upload: the log would send the same bytes again, over the same link.
+	// A wait for the link does not count: the log would send the same bytes again, over the same link.
 	stallMax, delayMax = 1500 * time.Millisecond, 4 * time.Second
 	// retryAfter is how long writes go through the log after the pool has failed or was too slow.
 	retryAfter = 500 * time.Millisecond
@@ -46,7 +46,7 @@ type pendingPieces struct {
 	order    []*pendingPiece              // the same, oldest first, and some that have advanced since the last startBatches
 	batches  int                          // that are moving
 	lastSent time.Time                    // when an operation last left the queue
-	uploaded time.Time                    // when the link was last seen sending
+	excused  time.Time                    // when the link was last seen holding up the moves
 	failed   time.Time                    // when the pool failed; zero again from the next delayed write on
 }
 
@@ -151,12 +151,7 @@ func (q *Queue) logIsQuicker() bool { return q.pending.batches == 0 && q.Bytes()
 // the delay has ended.
 func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 	age := now.Sub(p.firstWrite)
-	if age >= progress.Tick && age < progress.ExcusedMax && q.link.Sending() {
-		q.pending.uploaded = now
-	}
-	delayed := min(age, now.Sub(q.pending.uploaded))
-	stalled := min(delayed, now.Sub(q.pending.lastSent))
-	untilGiveUp := min(delayMax-delayed, stallMax-stalled)
+	untilGiveUp := q.patienceLeft(age, now)
 	if untilGiveUp <= 0 || q.ctx.Err() != nil {
 		q.giveUp()
 		return 0
@@ -177,6 +172,20 @@ func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 	q.advanceAll(q.entries[:1], urgent)
 	q.urgeIdle(now)
 	return min(untilGiveUp, progress.Tick)
+}
+
+// patienceLeft returns the time until the queue gives up on the pool, if its first write has that age.
+func (q *Queue) patienceLeft(age time.Duration, now time.Time) time.Duration {
+	var slack time.Duration
+	if age >= progress.Tick && age < progress.ExcusedMax {
+		slack = q.link.Slack()
+		if crowded := slack > 0 && q.link.Busy(); crowded || q.link.Sending() {
+			q.pending.excused = now
+		}
+	}
+	delayed := min(age, now.Sub(q.pending.excused))
+	stalled := min(delayed, now.Sub(q.pending.lastSent))
+	return min(delayMax-delayed, stallMax-stalled) + slack
 }
 
 // urgeIdle moves the unfinished pieces whose writers have stopped. Each would otherwise take a sync of its own.

@@ -49,4 +49,6 @@ type Unsaved struct {
 	// Dirty are the files that have contents or a name which the live session has not made durable.
 	Dirty  Files       `json:"dirty"`
 	Rescue RescueState `json:"rescue"`
+	// Sending says that dirty data is crossing the link.
+	Sending bool `json:"sending,omitempty"`
 }

@@ -20,7 +20,8 @@ import (
 const (
 	// Heartbeat is the longest time for which the leader sends nothing to a subscriber.
 	Heartbeat = time.Second
-	// missedMax is the number of missed heartbeats after which a subscriber looks for another leader.
+	// missedMax is the number of missed heartbeats after which a subscriber looks for another leader. The link's
+	// slack adds to it.
 	missedMax = 5
 	// callWait bounds one attempt of a call, and one search for the leader.
 	callWait = 10 * time.Second
@@ -147,7 +148,7 @@ func (s *Subscription) follow(ctx context.Context) (err error) {
 	var missed atomic.Int32
 	s.running.Go(func() { // it counts beats, not time, so that a pause of this process ends no stream
 		defer cancel()
-		for retry.Sleep(ctx, Heartbeat) == nil && missed.Add(1) <= missedMax {
+		for retry.Sleep(ctx, Heartbeat) == nil && missed.Add(1) <= missedMax+int32(s.cluster.Link().Slack()/Heartbeat) {
 			s.cluster.Used() // to learn of new nodes
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/progress"
 	"dfs/fuse"
 	"dfs/internal/base/errors"
 )
@@ -85,13 +86,20 @@ func Remount(ctx context.Context, dir string, flags uintptr, wait time.Duration)
 func flush(ctx context.Context, dir string, wait time.Duration) error {
 	done := make(chan error, 1)
 	go func() { done <- fuse.Sync(dir) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return errors.New(errors.KindInterrupted, "interrupted")
-	case <-time.After(wait):
-		return errors.New(errors.KindTimeout, "not finished within %s: too few of the nodes answer", wait)
+	for began := time.Now(); ; {
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return errors.New(errors.KindInterrupted, "interrupted")
+		case <-time.After(wait):
+		}
+		if !unsavedAt(dir).Sending {
+			return errors.New(errors.KindTimeout, "not finished within %s: too few of the nodes answer", wait)
+		}
+		if time.Since(began) >= progress.ExcusedMax {
+			return errors.New(errors.KindTimeout, "data is still being sent over a slow link")
+		}
 	}
 }
 

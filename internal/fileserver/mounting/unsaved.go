@@ -26,7 +26,7 @@ const (
 )
 
 func (s localServer) unsaved() away.Unsaved {
-	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState()}
+	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending()}
 }
 
 func (thinClient) unsaved() away.Unsaved { return away.Unsaved{} }
@@ -118,8 +118,8 @@ func listFiles(files away.Files) string {
 	return fmt.Sprintf("%d files (%s)", files.Count, list)
 }
 
-// settle flushes the mount at dir, and lets a running rescue finish. Both together take at most wait. A session that
-// ends during the flush starts a rescue, so the flush comes first.
+// settle flushes the mount at dir, and lets a running rescue finish. Both together take at most wait, unless data is
+// still being sent. A session that ends during the flush starts a rescue, so the flush comes first.
 func settle(ctx context.Context, dir string, wait time.Duration) error {
 	rescuing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

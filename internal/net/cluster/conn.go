@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"dfs/internal/wire/lockpb"
 	"dfs/internal/base/progress"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
@@ -130,13 +131,14 @@ func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *gr
 	return open(ctx, desc, over, method, opts...)
 }
 
-// carriesBlocks chooses the bulk calls of a Cluster.
-func carriesBlocks(method string, _ any) bool {
+// isBulkCall chooses the bulk calls of a Cluster.
+func isBulkCall(method string, _ any) bool {
 	switch method {
 	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
 		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,
 		blockpb.Peer_FetchChunk_FullMethodName, blockpb.Peer_FetchBlock_FullMethodName,
-		blockpb.Peer_FetchSuspect_FullMethodName:
+		blockpb.Peer_FetchSuspect_FullMethodName,
+		lockpb.Feed_Subscribe_FullMethodName:
 		return true
 	}
 	return false
