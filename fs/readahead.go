@@ -75,21 +75,26 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	h.mu.Unlock()
 	splitsPiece := byPieces && from == end && end < min(pieceEnd(end), to)
 	if !splitsPiece || n.data.Cached((end-1)/blockSize) {
-		p.bytes(h.ino, from, to)
+		p.bytes(h, from, to)
 		return streaming
 	}
 	// The read itself misses the piece in which the prefetch begins, so one request fetches that piece for both.
 	border := min(pieceEnd(end), to)
-	p.bytes(h.ino, border, to)
+	p.bytes(h, border, to)
 	readPiece(ctx, n, max(off, pieceStart(end)), border)
 	return streaming
 }
 
-// bytes reads the bytes [from, to) in the background.
-func (p *prefetcher) bytes(ino, from, to uint64) {
+// bytes reads the bytes [from, to) in the background. What the budget refuses is left for the next read through h.
+func (p *prefetcher) bytes(h *handle, from, to uint64) {
 	for first, last := from/blockSize, (to+blockSize-1)/blockSize; from < to && first < last; {
 		count := min(contents.ReadRun-first%contents.ReadRun, last-first)
-		p.blocks(ino, first, count)
+		if !p.blocks(h.ino, first, count) {
+			h.mu.Lock()
+			h.window.requested = min(h.window.requested, first*blockSize)
+			h.mu.Unlock()
+			return
+		}
 		first += count
 	}
 }
@@ -103,15 +108,15 @@ func readPiece(ctx context.Context, n *node, from, to uint64) {
 }
 
 // blocks reads file data in the background if the inode's locks can be had without a wait. It gives up on damaged
-// blocks after askPatience, because it holds those locks.
-func (p *prefetcher) blocks(ino, first, count uint64) {
+// blocks after askPatience, because it holds those locks. It reports false if the budget has no room.
+func (p *prefetcher) blocks(ino, first, count uint64) bool {
 	ss := p.ss
 	if ss.cache.Limit() < 4*contents.ReadRun {
-		return // so small a cache would evict them before they are read
+		return true // so small a cache would evict them before they are read
 	}
 	end := p.budget.begin(int64(count) * blockSize)
 	if end == nil {
-		return
+		return false
 	}
 	ss.spawn(func(ctx context.Context) {
 		growStack()
@@ -119,6 +124,7 @@ func (p *prefetcher) blocks(ino, first, count uint64) {
 		defer ss.put(n)
 		end(int64(p.read(ctx, n, first, count)) * blockSize)
 	})
+	return true
 }
 
 // growStack gives a new goroutine the stack that a read from the network needs. Growing it in steps, each time with

@@ -31,7 +31,7 @@ func (b *readBudget) bytes() int {
 func (b *readBudget) begin(bytes int64) (end func(fetched int64)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.reads == prefetchesMax || b.inFlight > b.window.Bytes() {
+	if b.reads == prefetchesMax || b.inFlight >= b.window.Bytes() {
 		return nil
 	}
 	b.reads++

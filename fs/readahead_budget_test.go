@@ -33,7 +33,7 @@ func TestReadAheadFollowsTheLink(t *testing.T) {
 		for i, step := range []struct {
 			each  time.Duration
 			reads int
-		}{{fast, 2}, {fast, 6}, {slow, prefetchesMax}, {slow, 1}, {fast, 1}, {fast, 3}} {
+		}{{fast, 1}, {fast, 3}, {slow, prefetchesMax}, {slow, 1}, {fast, 1}, {fast, 3}} {
 			if got := round(step.each); got != step.reads {
 				t.Errorf("round %d has admitted %d reads, want %d", i, got, step.reads)
 			}

@@ -86,6 +86,7 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
 	if err == nil {
+		transport.RetransmitSteadily(conn)
 		c.bulk.ResetConnectBackoff()
 	}
 	return conn, err

@@ -36,6 +36,12 @@ func SetUserTimeout(conn net.Conn, d time.Duration) {
 	})
 }
 
+// RetransmitSteadily keeps TCP from doubling its wait for the first six losses in a row, while conn has few packets in
+// flight. Otherwise a keep-alive that a full queue has dropped three times would come too late for its lease.
+func RetransmitSteadily(conn net.Conn) {
+	control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1) })
+}
+
 // control calls f with the socket of conn, if that is an open TCP socket.
 func control(conn net.Conn, f func(fd int)) {
 	tcp, ok := SocketOf(conn).(*net.TCPConn)

@@ -12,3 +12,6 @@ func TCPStateOf(net.Conn) (TCPState, bool) { return TCPState{}, false }
 
 // SetUserTimeout does nothing on this system.
 func SetUserTimeout(net.Conn, time.Duration) {}
+
+// RetransmitSteadily does nothing on this system.
+func RetransmitSteadily(net.Conn) {}
