@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/progress"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )

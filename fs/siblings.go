@@ -37,13 +37,16 @@ type siblings struct {
 	tracker locality.Tracker
 	// lastIndex is the least index of the latest read of locked inodes. The next grants often carry no higher one.
 	lastIndex atomic.Uint64
+	// batchBlocks bounds the contents in the next batch; see noteRead.
+	batchBlocks atomic.Uint64
 }
 
 func (s *siblings) init(ss *session) {
 	s.ss = ss
+	s.batchBlocks.Store(batchBlocksMax)
 	s.tracker.Start = func(b *locality.Batch) {
 		ss.spawn(func(ctx context.Context) {
-			ctx, cancel := progress.WithTimeout(ctx, batchTimeout)
+			ctx, cancel := progress.WithTimeout(b.Attach(ctx), batchTimeout)
 			defer cancel()
 			b.Run(ctx, func() { s.fetch(ctx, b) })
 		})

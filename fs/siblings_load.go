@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,6 +14,7 @@ import (
 	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -90,11 +92,23 @@ func (s *siblings) readScratch(ctx context.Context, spans []blockstore.ReadSpan,
 		*scratch = slices.AppendSeq(*scratch, slices.Chunk(make([]byte, lack*blockSize), blockSize))
 	}
 	blocks := (*scratch)[:count]
+	began := time.Now()
 	err := s.ss.reader.readBuffers(ctx, spans, index, blocks)
 	if err == nil {
+		s.noteRead(count, time.Since(began))
 		use(blocks)
 	}
 	return err
+}
+
+// noteRead keeps the contents in a batch within what arrives in progress.WindowTime. A short read measures the round
+// trip and not the rate, so it can only raise the limit.
+func (s *siblings) noteRead(blocks int, took time.Duration) {
+	limit := uint64(time.Duration(blocks) * progress.WindowTime / max(took, 1))
+	if took < progress.Tick {
+		limit = max(limit, s.batchBlocks.Load())
+	}
+	s.batchBlocks.Store(min(max(limit, smallFileBlocks), batchBlocksMax))
 }
 
 // keepInode caches an inode that was read at index or later. If the lock has been elsewhere since, and the inode has
@@ -123,10 +137,10 @@ func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 // loadSmall reads the contents of the small files and directories among the cached inodes.
 func (s *siblings) loadSmall(ctx context.Context, nodes []*node, need locality.Need) {
 	var runs []blockRun
-	total := uint64(0)
+	total, limit := uint64(0), s.batchBlocks.Load()
 	for _, n := range nodes {
 		if in := n.in.Load(); in != nil {
-			if count := s.smallBlocks(in, need); count > 0 && total+count <= batchBlocksMax {
+			if count := s.smallBlocks(in, need); count > 0 && total+count <= limit && !n.data.Cached(0) {
 				runs, total = s.appendMissing(runs, n, 0, count), total+count
 			}
 		}

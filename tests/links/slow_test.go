@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -118,8 +119,10 @@ func crossesOnce(transfer func(farMount)) func(farMount) {
 		before := m.Host.Traffic()
 		transfer(m)
 		crossed := m.Host.Traffic().Since(before)
-		if ratio := float64(max(crossed.Up, crossed.Down)) / float64(len(m.data)); ratio < 1 || ratio > 1.25 {
-			m.t.Errorf("%.2f times the data has crossed the link", ratio)
+		ratio := float64(max(crossed.Up, crossed.Down)) / float64(len(m.data))
+		m.t.Logf("%.2f times the data has crossed the link", ratio)
+		if ratio < 1 || ratio > 1.25 {
+			m.t.Error("it should cross little more than once")
 		}
 	}
 }
@@ -139,6 +142,7 @@ func TestNothingCrossesASlowLinkTwice(t *testing.T) {
 		"down at 2 Mbit": {link: kbits(2000), bytes: 4 << 20, run: crossesOnce(farMount.download)},
 		"thin up":        {link: kbits(2000), thin: true, bytes: 4 << 20, run: crossesOnce(farMount.upload)},
 		"dfs cp":         {link: kbits(1000), thin: true, bytes: 4 << 20, run: crossesOnce(farMount.copyByCommand)},
+		"small files":    {link: kbits(2000), bytes: 3 << 20, run: farMount.readSmallFiles},
 		"after a fast link": {link: kbits(2000), bytes: 6 << 20, run: func(m farMount) {
 			must(m.t, m.Host.SetLink(hop.Link{}))
 			harness.WriteRandom(m.t, m.far+"/fast", "fast", 1, 32<<20)
@@ -146,6 +150,23 @@ func TestNothingCrossesASlowLinkTwice(t *testing.T) {
 			crossesOnce(farMount.upload)(m)
 		}},
 	})
+}
+
+// readSmallFiles reads files that the mount prefetches in batches. It counts their contents, not their inodes.
+func (m farMount) readSmallFiles() {
+	const fileBytes = 60 << 10
+	must(m.t, os.Mkdir(m.near+"/small", 0o755))
+	for i, part := range slices.Collect(slices.Chunk(m.data, fileBytes)) {
+		must(m.t, os.WriteFile(fmt.Sprintf("%s/small/%03d", m.near, i), part, 0o644))
+	}
+	want := harness.Hashes(m.t, m.near+"/small")
+	testcluster.RunProgram(m.t, "ls", "-l", m.far+"/small")
+	harness.Eventually(m.t, time.Minute, "the end of the prefetch of inodes", func() bool {
+		before := m.Host.Traffic()
+		time.Sleep(time.Second)
+		return m.Host.Traffic().Since(before).Down < 4096
+	})
+	crossesOnce(func(farMount) { harness.SameTree(m.t, "the files", want, harness.Hashes(m.t, m.far+"/small")) })(m)
 }
 
 func (m farMount) runDFS(args ...string) {

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/progress"
 )
 
 const (
@@ -58,6 +59,8 @@ const (
 	refetchAfter = time.Second
 	// waitMax is how long after its start a batch is waited for. It may be stuck on a block that the waiter does not need.
 	waitMax = 250 * time.Millisecond
+	// movingWaitMax replaces waitMax while the batch is arriving, because the waiter would fetch its file a second time.
+	movingWaitMax = 4 * progress.WindowTime
 )
 
 // Need is what an operation needs of an inode.
@@ -101,6 +104,7 @@ type Batch struct {
 	Takeover bool
 
 	started    time.Time
+	meter      progress.Meter
 	after      *Batch // a running batch of the same group, or nil
 	done       chan struct{}
 	size, used atomic.Int32
@@ -114,14 +118,25 @@ func (b *Batch) Wait(ctx context.Context) {
 	}
 	overdue := time.NewTimer(waitMax - time.Since(b.started))
 	defer overdue.Stop()
-	select {
-	case <-b.done:
-	case <-overdue.C:
-	case <-ctx.Done():
+	for {
+		select {
+		case <-b.done:
+			return
+		case <-ctx.Done():
+			return
+		case <-overdue.C:
+		}
+		if waited := time.Since(b.started); waited >= min(waitMax+b.meter.Excused(), movingWaitMax) {
+			return
+		}
+		overdue.Reset(progress.Tick)
 	}
 }
 
 func (b *Batch) finished() bool { return chans.Closed(b.done) }
+
+// Attach returns the context for Run and its reads.
+func (b *Batch) Attach(ctx context.Context) context.Context { return b.meter.Attach(ctx) }
 
 // Run calls fetch and finishes the batch. It first waits for an earlier batch of the group, which reads the same inodes.
 func (b *Batch) Run(ctx context.Context, fetch func()) {
