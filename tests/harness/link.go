@@ -2,6 +2,7 @@ package harness
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
@@ -63,8 +64,16 @@ func routeTo(h *Host, mtu int) string {
 	return fmt.Sprintf("route replace %s/32 dev dfs0 mtu %d congctl %s\n", h.Address, mtu, congestionControl)
 }
 
-// runIP runs lines of ip(8) on the host.
+// runIP runs lines of ip(8) on the host. A test uses its launcher, because a child of its own would flush the test's
+// open files, and so wait for a mount whose link is broken.
 func (h *Host) runIP(script string) error {
+	if h.net.launcher != nil {
+		_, out, err := h.net.launcher.run(context.Background(), h, nil, "sh", "-c", `echo "$0" | ip -batch -`, script)
+		if err != nil {
+			return fmt.Errorf("on host %s: %s: %w\n%s", h.Name, script, err, out)
+		}
+		return nil
+	}
 	cmd := exec.Command("nsenter", "--net="+h.Namespace(), "ip", "-batch", "-")
 	cmd.Stdin = strings.NewReader(script)
 	if out, err := cmd.CombinedOutput(); err != nil {
