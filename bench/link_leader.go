@@ -18,7 +18,7 @@ const (
 	jumboMTU   = 9000
 
 	steadyTime      = 10 * time.Minute
-	steadyLinkBits  = 20e6
+	steadyLinkBits  = 8e6
 	steadyFileBytes = 16 * mebi
 )
 
