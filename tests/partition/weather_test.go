@@ -152,8 +152,8 @@ func millisBetween(r *rand.Rand, least, most int) time.Duration {
 // endure keeps up the weather until work was done in it. A mount in bad weather also uploads a large file.
 func (s *run) endure(bad weather) {
 	w := s.w
-	expired, traffic, steps := w.expiredLeases(), bad.host.Traffic(), s.succeeded(w.mounts...)
 	must(w.t, bad.host.SetLink(bad.link))
+	expired, traffic, steps := w.expiredLeases(), bad.host.Traffic(), s.succeeded(w.mounts...)
 	began := time.Now()
 	if bad.mount != nil {
 		s.ended.Go(func() { s.writeIn(bad, bad.mount, streamBytes) })
@@ -166,6 +166,9 @@ func (s *run) endure(bad weather) {
 		}
 	}
 	w.within(s, "the work under "+bad.name, began, working.Wait)
+	if bad.mount == nil && !bad.passable {
+		w.pooled.readCold() // only a new mount needs new connections
+	}
 	time.Sleep(weatherTimeMin - time.Since(began))
 	w.t.Logf("in this weather, %d operations succeeded, and the link carried %+v bytes",
 		s.succeeded(w.mounts...)-steps, bad.host.Traffic().Since(traffic))
@@ -192,7 +195,11 @@ func (s *run) awaitWork(bad weather, m *harness.Mount) {
 
 // writeIn writes and syncs a file, which the round verifies at its end. It reports whether that has succeeded.
 func (s *run) writeIn(bad weather, m *harness.Mount, size int) bool {
+	began := time.Now()
 	err := s.w.pooled.newStream().write(m, size, func() {})
+	if took := time.Since(began); took > weatherTimeMin {
+		s.w.t.Logf("a file of %d bytes took %v on %s", size, took.Round(time.Second), m.Host.Name)
+	}
 	if err != nil && bad.passable {
 		s.wrong("under %s: %v", bad.name, err)
 	}
