@@ -72,7 +72,8 @@ func (c *faultyCluster) faultyDialer(from string) mux.Dialer {
 		if err != nil {
 			return nil, err
 		}
-		return &narrowConn{Conn: conn, isNarrow: func() bool { return c.has(from, smallMTU) || c.has(to, smallMTU) }}, nil
+		isNarrow := func() bool { return c.has(from, smallMTU) || c.has(to, smallMTU) }
+		return &narrowConn{Conn: conn, isNarrow: isNarrow}, nil
 	}
 }
 

@@ -194,9 +194,9 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 	conf.NoSnapshotRestoreOnStart = !restore
 	addr := identity.ServerAddress(n.opts.Advertise, record.Incarnation)
 	trans := raftnet.New(raftnet.Config{
-		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, ID: conf.LocalID, Address: addr, Timeout: n.limits.RPCTimeout,
+		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
 		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
-		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net,
+		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net, ID: conf.LocalID,
 	})
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: see raftlog

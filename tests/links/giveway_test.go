@@ -65,3 +65,21 @@ func TestLeaderGivesWay(t *testing.T) {
 		})
 	}
 }
+
+// No other leader would do better, and the open connections still serve a mount.
+func TestLeaderStaysBehindFirewallsOnAllBoxes(t *testing.T) {
+	tier.Long(t)
+	c := testcluster.Start(t, testcluster.Options{Hosts: true, NoPool: true, Mounts: 1})
+	defer c.Network.Heal()
+	m := c.Mounts[0]
+	harness.WriteRandom(t, m.Path("before"), "before", 1, 30<<10)
+	reigns := countInNodeLogs(t, c, "this node leads")
+	for _, n := range c.Nodes {
+		must(t, n.Host.SetLink(hop.Link{Down: hop.Shape{DropsSYN: true}}))
+	}
+	time.Sleep(20 * time.Second) // a leader would have given way by now
+	harness.WriteRandom(t, m.Path("after"), "after", 1, 30<<10)
+	if countInNodeLogs(t, c, "this node leads") != reigns {
+		t.Error("the leader has changed")
+	}
+}

@@ -99,7 +99,8 @@ func (t *Transport) reachesMajorityWithout(ctx context.Context, r *raft.Raft, le
 	others := slices.DeleteFunc(all, func(s raft.Server) bool { return s.ID == t.id || s.ID == leader })
 	faults := make(chan pathFault, len(others))
 	for _, s := range others {
-		t.faulty.Store(s.Address, struct{}{}) // an election may follow, and a test that hangs is cancelled before its result
+		// An election may follow, and a test that hangs is cancelled before it has a result.
+		t.faulty.Store(s.Address, struct{}{})
 		tests.Go(func() {
 			fault := t.testPath(ctx, s.Address)
 			t.notePath(s.Address, fault)

@@ -81,7 +81,8 @@ func New(cfg Config) *Transport {
 	wire := newAppendWire(streamOf(cfg.Mux.Append(), mux.DialAppend), in, cfg.Logger.With("part", "raft-entries"))
 	wire.meter = cfg.Meter
 	t := &Transport{NetworkTransport: nt, own: own, wire: wire, early: earlyAppends{send: wire.send},
-		id: cfg.ID, log: cfg.Logger, raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections, followers: cfg.Followers}
+		id: cfg.ID, log: cfg.Logger, raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections,
+		followers: cfg.Followers}
 	t.giveWay = &giveWay{log: cfg.Logger, heard: map[raft.ServerID]heardComplaint{},
 		voters:    func() []raft.Server { return voters(cfg.Raft()) },
 		overflows: func() uint64 { return cfg.Mux.Stats().Overflow }}
