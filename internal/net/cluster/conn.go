@@ -138,8 +138,7 @@ func isBulkCall(method string, _ any) bool {
 	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
 		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,
 		blockpb.Peer_FetchChunk_FullMethodName, blockpb.Peer_FetchBlock_FullMethodName,
-		blockpb.Peer_FetchSuspect_FullMethodName,
-		lockpb.Feed_Subscribe_FullMethodName:
+		blockpb.Peer_FetchSuspect_FullMethodName, lockpb.Feed_Subscribe_FullMethodName:
 		return true
 	}
 	return false
