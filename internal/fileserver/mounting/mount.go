@@ -26,7 +26,7 @@ import (
 	"dfs/internal/net/cluster"
 )
 
-// stopWait bounds each flush at the end of a mount.
+// stopWait bounds each flush at the end of a mount, without the time in which its data moves.
 const stopWait = time.Minute
 
 // Config says what to mount, and how.
@@ -71,6 +71,8 @@ type Mount struct {
 	notify  notifying
 	monitor *activity.Monitor
 	log     *slog.Logger
+
+	flushing progress.Meter // of the flushes at the end
 }
 
 // Start connects to the cluster and mounts it. The caller must call Wait.
@@ -233,7 +235,7 @@ func (m *Mount) Wait(ctx context.Context) error {
 }
 
 func (m *Mount) flush() error {
-	ctx, cancel := progress.WithTimeout(context.Background(), stopWait)
+	ctx, cancel := progress.WithTimeoutWhile(m.flushing.Attach(context.Background()), stopWait, m.isSending)
 	defer cancel()
 	if err := m.fs.SyncAll(ctx); err != nil {
 		return errors.New(errors.KindOf(err), "%s: not everything could be flushed: %w", m.kernel.Dir(), err)

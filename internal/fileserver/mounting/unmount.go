@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/progress"
 	"dfs/fuse"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 )
 
 // UnmountOptions says how to unmount.

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 )
 
@@ -146,10 +147,13 @@ func (m *Mount) flushDirtyFiles() error {
 	return m.flush()
 }
 
+func (m *Mount) isSending() bool { return m.fs.unsaved().Sending }
+
 // finishRescue lets a running rescue finish before the mount's process ends, until stopWait after the stop began.
-// The error names what is lost.
+// Time in which data moves does not count. The error names what is lost.
 func (m *Mount) finishRescue(began time.Time) error {
-	ctx, cancel := context.WithDeadline(context.Background(), began.Add(stopWait))
+	left := stopWait + m.flushing.Excused() - time.Since(began)
+	ctx, cancel := progress.WithTimeoutWhile(context.Background(), left, m.isSending)
 	defer cancel()
 	waiting := awaitRescue(ctx, m.fs.unsaved).Rescue.Waiting
 	if waiting.Count == 0 {
