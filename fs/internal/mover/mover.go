@@ -55,7 +55,7 @@ type Mover struct {
 	running  bool // the housekeeping
 	workers  int
 	paused   bool          // until the next tick, because the pool has failed
-	hurried  time.Time     // when a writer last waited for room
+	hurried  time.Time     // when the store was last short of room
 	advanced time.Time     // when a batch last succeeded, or the work began
 	batchEnd chan struct{} // closed and replaced after each batch
 }
@@ -102,7 +102,7 @@ func (m *Mover) startLocked(least int) {
 	}
 	workers, pieces := workersMax, batchPieces
 	if m.host.Link().Slow() {
-		// The data would cross the link a second time, so it is left to the leader's mover unless a writer needs its room.
+		// The data would cross the link a second time, so it is left to the leader's mover unless the store needs room.
 		if time.Since(m.hurried) >= stallAfter {
 			m.queue.postpone()
 			return

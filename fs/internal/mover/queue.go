@@ -15,6 +15,8 @@ const (
 	tailRest = 2 * time.Second
 	// forgetAfter is when a piece that has not moved is left to the leader.
 	forgetAfter = time.Minute
+	// postponedMax replaces it on a slow link. A writer that needs room may have to wait for as long.
+	postponedMax = 10 * time.Second
 	// bulkBytes is the size from which an overwrite counts as part of a stream.
 	bulkBytes = 128 << 10
 )
@@ -83,14 +85,14 @@ func (q *queue) schedule(o slot.Owner) {
 	}
 }
 
-// age schedules the tails that have rested, and forgets old pieces. If a writer waits for room, tails do not rest, and
-// some piece is due afterwards unless there is none.
+// age schedules postponed pieces and the tails that have rested, and forgets old pieces. If a writer waits for room,
+// tails do not rest, and some piece is due afterwards unless there is none.
 func (q *queue) age(now time.Time, writerWaits bool) {
 	before := len(q.due)
 	for o, p := range q.pieces {
 		switch rest := now.Sub(p.written); {
 		case p.due:
-		case p.tail && writerWaits, p.tail && p.edge && rest >= tailRest:
+		case p.streamed == slot.Full, p.tail && writerWaits, p.tail && p.edge && rest >= tailRest:
 			q.schedule(o)
 		case rest >= forgetAfter:
 			delete(q.pieces, o)
@@ -105,13 +107,13 @@ func (q *queue) age(now time.Time, writerWaits bool) {
 	}
 }
 
-// postpone makes no piece due. Those that have rested for forgetAfter are left to the leader.
+// postpone makes no piece due. Those that have rested for postponedMax are left to the leader.
 func (q *queue) postpone() {
 	for _, o := range q.due {
 		p := q.pieces[o]
 		p.due = false
 		q.pieces[o] = p
-		if time.Since(p.written) >= forgetAfter {
+		if time.Since(p.written) >= postponedMax {
 			delete(q.pieces, o)
 		}
 	}

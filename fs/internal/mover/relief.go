@@ -3,6 +3,7 @@ package mover
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
@@ -15,6 +16,7 @@ func (m *Mover) relieve(store space.Store) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.hurried = time.Now()
 	overwrites := space.Overwrites{Store: store}
 	for _, blocks := range m.queue.moving {
 		overwrites.Leaving += blocks
