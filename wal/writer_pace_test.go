@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/base/progress"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 )
 

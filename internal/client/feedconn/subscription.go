@@ -20,9 +20,9 @@ import (
 const (
 	// Heartbeat is the longest time for which the leader sends nothing to a subscriber.
 	Heartbeat = time.Second
-	// missedMax is the number of missed heartbeats after which a subscriber looks for another leader. The link's
-	// slack adds to it.
-	missedMax = 5
+	// missedMax is the number of missed heartbeats after which a subscriber looks for another leader. On a crowded
+	// link it is crowdedMissedMax, because a batch of notices may still be arriving.
+	missedMax, crowdedMissedMax = 5, 60
 	// callWait bounds one attempt of a call, and one search for the leader.
 	callWait = 10 * time.Second
 )
@@ -148,7 +148,7 @@ func (s *Subscription) follow(ctx context.Context) (err error) {
 	var missed atomic.Int32
 	s.running.Go(func() { // it counts beats, not time, so that a pause of this process ends no stream
 		defer cancel()
-		for retry.Sleep(ctx, Heartbeat) == nil && missed.Add(1) <= missedMax+int32(s.cluster.Link().Slack()/Heartbeat) {
+		for retry.Sleep(ctx, Heartbeat) == nil && missed.Add(1) <= s.beatsToMiss() {
 			s.cluster.Used() // to learn of new nodes
 		}
 	})
@@ -164,6 +164,13 @@ func (s *Subscription) follow(ctx context.Context) (err error) {
 		missed.Store(0)
 		s.take(reply)
 	}
+}
+
+func (s *Subscription) beatsToMiss() int32 {
+	if link := s.cluster.Link(); link.Slack() > 0 && link.Busy() {
+		return crowdedMissedMax
+	}
+	return missedMax
 }
 
 func (s *Subscription) take(reply *lockpb.SubscribeResponse) {

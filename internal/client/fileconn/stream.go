@@ -158,7 +158,8 @@ func (s *Stream) send() {
 	c := &chunk{data: s.filling, off: s.next, ordered: s.next > s.orderedAfter, done: make(chan struct{})}
 	s.filling = nil
 	s.next += int64(len(c.data))
-	if !c.ordered {
+	// On a slow link a short chunk would arrive so long before the previous one that the node would refuse it.
+	if mayOvertake := len(c.data) < ChunkBytes && s.pace.ended == 0; !c.ordered || mayOvertake {
 		s.drain()
 	}
 	for len(s.pending) >= s.pace.limit() {
@@ -188,8 +189,8 @@ func (s *Stream) send() {
 // write returns when c and all chunks before it are durable, or have failed.
 func (c *chunk) write(target StreamTarget, previous *chunk) (err error) {
 	written := 0
+	start := time.Now()
 	if c.ordered {
-		start := time.Now()
 		written, err = target.WriteInOrder(c.data, c.off)
 		c.took = time.Since(start)
 	}
@@ -202,6 +203,7 @@ func (c *chunk) write(target StreamTarget, previous *chunk) (err error) {
 	}
 	c.repeated = c.ordered
 	_, err = target.WriteAt(c.data[written:], c.off+int64(written)) // all earlier bytes are durable
+	c.took = cmp.Or(c.took, time.Since(start))
 	return err
 }
 
@@ -228,7 +230,7 @@ func (s *Stream) finishOldest() {
 // pacer spreads the starts of the writes. Writes that start together share the link and end together, and the link is
 // then idle while they become durable.
 type pacer struct {
-	ended   int
+	ended   int // writes since the last slow one
 	gap     time.Duration
 	started time.Time
 }

@@ -73,9 +73,10 @@ type node struct {
 	sameHost bool
 	static   bool // given to Dial: never forgotten
 
-	dials atomic.Uint64 // connections opened
-	same  atomic.Uint64 // of which this one was found to lead to a node of the cluster
-	watch RefusalWatch
+	dials    atomic.Uint64 // connections opened
+	same     atomic.Uint64 // of which this one was found to lead to a node of the cluster
+	sameBulk atomic.Uint64 // likewise for the bulk connection
+	watch    RefusalWatch
 
 	refusal error             // why it refused the last question, or nil
 	id      membership.NodeID // "" until it answered

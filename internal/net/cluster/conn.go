@@ -9,21 +9,18 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/keepalive"
 
-	"dfs/internal/wire/lockpb"
 	"dfs/internal/base/progress"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/lockpb"
 )
 
-const (
-	// nudgeEvery is shorter than the silence after which a node sends a ping. That ping would wait behind a long reply.
-	nudgeEvery = 10 * time.Second
-	// neverPing keeps gRPC from pinging.
-	neverPing = 100 * 365 * 24 * time.Hour
-)
+// neverPing keeps gRPC from pinging.
+const neverPing = 100 * 365 * 24 * time.Hour
 
 // Conn is a client's gRPC connection to one node. It has two TCP connections, so that keep-alives, lock messages and
 // other small calls never wait behind file data. Callers use the control connection, which diverts their bulk calls.
@@ -36,6 +33,7 @@ type Conn struct {
 	opt        ConnOptions
 	bulk       *grpc.ClientConn
 	bulkSocket atomic.Pointer[net.Conn] // the latest
+	backlog    backlog
 }
 
 // ConnOptions of NewConn.
@@ -43,7 +41,7 @@ type ConnOptions struct {
 	Link   *link.Link
 	Dialer Dialer // from Link.Dialer
 	// IsBulk chooses the bulk calls. A stream has no request.
-	IsBulk func(method string, request any) bool
+	IsBulk func(ctx context.Context, method string, request any) bool
 	// GRPC adds to DialOptions, and BulkGRPC adds to that for the bulk connection.
 	GRPC, BulkGRPC []grpc.DialOption
 }
@@ -67,6 +65,9 @@ func NewConn(addr string, opt ConnOptions) (_ *Conn, err error) {
 	}
 	return c, nil
 }
+
+// Bulk returns the bulk connection, to find out where it leads. A name or a proxy may stand for several nodes.
+func (c *Conn) Bulk() *grpc.ClientConn { return c.bulk }
 
 // Close closes both connections.
 func (c *Conn) Close() error { return stderrors.Join(c.ClientConn.Close(), c.bulk.Close()) }
@@ -102,38 +103,28 @@ func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
 
 func (c *Conn) divertCall(ctx context.Context, method string, request, reply any, control *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if !c.opt.IsBulk(method, request) {
+	if !c.opt.IsBulk(ctx, method, request) {
 		return invoke(ctx, method, request, reply, control, opts...)
 	}
-	transfer, nudged := c.opt.Link.Begin(), time.Now()
+	transfer, began := c.opt.Link.Begin(), time.Now()
 	stop := progress.Follow(ctx, func() bool {
-		if time.Since(nudged) >= nudgeEvery {
-			nudged = time.Now()
-			go c.nudge()
-		}
-		return transfer.Moving(*c.bulkSocket.Load())
+		isConnecting := c.bulk.GetState() != connectivity.Ready
+		return transfer.Moving(*c.bulkSocket.Load()) && (isConnecting || c.backlog.exists(c.bulk, began))
 	})
 	defer stop()
 	return invoke(ctx, method, request, reply, c.bulk, opts...)
 }
 
-// nudge shows the node that the client of a long call is alive. Only the request matters.
-func (c *Conn) nudge() {
-	ctx, cancel := context.WithTimeout(context.Background(), nudgeEvery)
-	defer cancel()
-	_, _ = Ask(ctx, c.bulk)
-}
-
 func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *grpc.ClientConn, method string,
 	open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if c.opt.IsBulk(method, nil) {
+	if c.opt.IsBulk(ctx, method, nil) {
 		over = c.bulk
 	}
 	return open(ctx, desc, over, method, opts...)
 }
 
 // isBulkCall chooses the bulk calls of a Cluster.
-func isBulkCall(method string, _ any) bool {
+func isBulkCall(_ context.Context, method string, _ any) bool {
 	switch method {
 	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
 		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,

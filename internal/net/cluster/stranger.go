@@ -25,28 +25,32 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
 			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
-				err = c.checkSame(ctx, n)
+				err = c.checkSame(ctx, n, isBulkCall(ctx, method, req))
 			}
 			return err
 		})}}
 }
 
 // checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.
-func (c *Cluster) checkSame(ctx context.Context, n *node) error {
+func (c *Cluster) checkSame(ctx context.Context, n *node, isBulk bool) error {
+	conn, same := n.conn.ClientConn, &n.same
+	if isBulk {
+		conn, same = n.conn.Bulk(), &n.sameBulk
+	}
 	dials := n.dials.Load()
-	if n.same.Load() == dials {
+	if same.Load() == dials {
 		return nil
 	}
 	own := c.ID()
 	if own == "" {
 		return nil
 	}
-	info, err := Ask(ctx, n.conn)
+	info, err := Ask(ctx, conn)
 	switch {
 	case err != nil:
 		return err
 	case info.ClusterID == own:
-		n.same.Store(dials)
+		same.Store(dials)
 	case info.ClusterID != "":
 		return errors.New(errors.KindUnavailable, "the node at %s is of cluster %s, not of %s", n.addr, info.ClusterID, own)
 	}

@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
+)
+
+func TestBacklogFollowsTheReplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes := three(t)
+		defer f.close()
+		c := dialFake(t, f, Options{}, "a:1")
+		defer c.Close()
+		conn := expect.Value(c.Conn("a:1"))
+		var b backlog
+		for _, delay := range []time.Duration{0, 2 * promptReply, 0} {
+			nodes["a"].set(func(n *fakeNode) { n.delay = delay })
+			began := time.Now()
+			time.Sleep(backlogAskEvery)
+			if !b.exists(conn, began) {
+				t.Error("a reply from before the call has counted")
+			}
+			time.Sleep(backlogAskEvery / 2)
+			if got := b.exists(conn, began); got != (delay > 0) {
+				t.Errorf("with replies after %v, a backlog exists: %v", delay, got)
+			}
+		}
+	})
+}
+
+// A name may lead to another node by the time that the bulk connection opens.
+func TestBulkConnectionToAStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newNet(t)
+		defer f.close()
+		f.add("a:1", Info{Node: "a", ClusterID: "X"})
+		f.add("stranger:1", Info{Node: "a", ClusterID: "Y"})
+		var dials atomic.Int32
+		c := expect.Value(Dial([]string{"a:1"}, Options{Dialer: func(ctx context.Context, addr string) (net.Conn, error) {
+			if dials.Add(1) > 1 {
+				addr = "stranger:1"
+			}
+			return f.dial(ctx, addr)
+		}}))
+		defer c.Close()
+		expect.NoError(t, c.Refresh(t.Context()))
+		expect.NoError(t, c.checkSame(t.Context(), c.nodes["a:1"], false))
+		if err := c.checkSame(t.Context(), c.nodes["a:1"], true); !errors.Is(err, errors.KindUnavailable) {
+			t.Errorf("the stranger's blocks would count: %v", err)
+		}
+	})
+}
