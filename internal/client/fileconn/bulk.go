@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
@@ -34,6 +35,9 @@ type bulkRoute struct {
 func (r *bulkRoute) takes(ctx context.Context, _ string, request any) bool {
 	if !carriesData(request) {
 		return false
+	}
+	if r.conn.Bulk().GetState() != connectivity.Ready { // the next dial may reach another node
+		r.isSame.Store(nil)
 	}
 	if known := r.isSame.Load(); known != nil {
 		return *known

@@ -158,7 +158,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		remote, err := new(filerpc.Remote).Dial(ctx, c.Target.Addrs, c.QuorumWait, c.Target.Dial, opt)
 		return thinClient{remote}, err
 	}
-	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial})
+	cl, err := cluster.Dial(c.Target.Addrs, cluster.Options{Log: log, Dialer: c.Target.Dial, OpensEarly: true})
 	if err != nil {
 		return nil, err
 	}

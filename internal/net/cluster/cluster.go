@@ -52,6 +52,8 @@ type Options struct {
 	// RefreshEvery is the age at which, on use, members and latencies are
 	// asked for anew; 0 is 30 s.
 	RefreshEvery time.Duration
+	// OpensEarly is that of ConnOptions. A mount needs it to go on writing when a firewall begins to block connections.
+	OpensEarly bool
 }
 
 // Validate fills in defaults and refuses nonsense with KindInvalid.

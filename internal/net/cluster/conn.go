@@ -25,8 +25,8 @@ const neverPing = 100 * 365 * 24 * time.Hour
 // Conn is a client's gRPC connection to one node. It has two TCP connections, so that keep-alives, lock messages and
 // other small calls never wait behind file data. Callers use the control connection, which diverts their bulk calls.
 //
-// The bulk connection opens with its first call. It has no pings, because they would wait behind the data too. It is
-// replaced whenever the control connection is, and its unary calls report their progress (package progress).
+// The bulk connection has no pings, because they would wait behind the data too. Its unary calls report their progress
+// (package progress).
 type Conn struct {
 	*grpc.ClientConn // the control connection
 
@@ -42,6 +42,8 @@ type ConnOptions struct {
 	Dialer Dialer // from Link.Dialer
 	// IsBulk chooses the bulk calls. A stream has no request.
 	IsBulk func(ctx context.Context, method string, request any) bool
+	// OpensEarly opens the bulk connection with the control connection, and not with its first call.
+	OpensEarly bool
 	// GRPC adds to DialOptions, and BulkGRPC adds to that for the bulk connection.
 	GRPC, BulkGRPC []grpc.DialOption
 }
@@ -53,6 +55,7 @@ func NewConn(addr string, opt ConnOptions) (_ *Conn, err error) {
 	common := append(DialOptions(nil, nil), opt.GRPC...)
 	c.bulk, err = grpc.NewClient(DialTarget(addr), slices.Concat(common, opt.BulkGRPC, []grpc.DialOption{
 		grpc.WithContextDialer(c.dialBulk),
+		grpc.WithIdleTimeout(0),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: neverPing, Timeout: pingWait}),
 	})...)
 	if err != nil {
@@ -86,11 +89,15 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 		_ = bulk.Close()
 	}
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
-	if err == nil {
-		transport.RetransmitSteadily(conn)
-		c.bulk.ResetConnectBackoff()
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	transport.RetransmitSteadily(conn)
+	c.bulk.ResetConnectBackoff()
+	if c.opt.OpensEarly {
+		c.bulk.Connect()
+	}
+	return conn, nil
 }
 
 func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {

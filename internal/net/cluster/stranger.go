@@ -21,7 +21,7 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		n.dials.Add(1)
 		return dial(ctx, addr)
 	}
-	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, GRPC: []grpc.DialOption{
+	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly, GRPC: []grpc.DialOption{
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
 			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
