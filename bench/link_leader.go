@@ -129,7 +129,8 @@ func benchLinkSteady(c config) ([]result, error) {
 
 // overload lets each desktop write small and large files, which the next desktop reads. It returns the bytes written.
 func (s *site) overload(end time.Time) (int64, error) {
-	sizes := []int64{48 << 10, max(steadyFileBytes/s.c.shrink, mebi)}
+	large := max(steadyFileBytes/s.c.shrink, mebi)
+	sizes := []int64{48 << 10, large, large, large} // one writer for each
 	var written atomic.Int64
 	err := inParallel(len(sizes)*len(s.desks), func(i int) error {
 		writer, reader := s.desks[i%len(s.desks)], s.desks[(i+1)%len(s.desks)]
