@@ -12,6 +12,7 @@ import (
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/hop"
 	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -36,6 +37,7 @@ func (s site) mountOnDesktop(t *testing.T, args ...string) (dir, log, output str
 }
 
 func TestMountNamesTheAdvertisedAddresses(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{Mounts: 1})
 	want := map[string]string{"film": harness.WriteRandom(t, s.Mounts[0].Path("film"), "film", 1, 4<<20)}
 	s.WaitPooled(4 << 20)

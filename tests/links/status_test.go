@@ -36,7 +36,6 @@ type site struct {
 }
 
 func startSite(t *testing.T, opt testcluster.Options) site {
-	tier.Long(t)
 	machine.Need(t, machine.Program("nft"))
 	opt.Hosts = true
 	c := testcluster.Start(t, opt)
@@ -96,6 +95,7 @@ func (s site) awaitHealthy(t *testing.T) {
 }
 
 func TestStatusNamesAFirewall(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{})
 	storage := s.AddStorage("s", s.NewDisk(256<<20))
 	leader, followers := s.WaitLeader(), s.Followers()
@@ -125,6 +125,7 @@ func TestStatusNamesAFirewall(t *testing.T) {
 
 // After a boot, the only open connections are those that the node has opened itself.
 func TestStatusNamesAFirewallAfterABoot(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{NoPool: true})
 	n := s.Followers()[0]
 	enableFirewall(t, n.Host, "drop")
@@ -133,6 +134,7 @@ func TestStatusNamesAFirewallAfterABoot(t *testing.T) {
 }
 
 func TestStatusNamesAWrongMTU(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{})
 	storage := s.AddStorage("s", s.NewDisk(256<<20))
 	// SetLink would pin the MTU in the routes, where the advised command cannot change it.
@@ -165,6 +167,7 @@ func TestStatusNamesAWrongMTU(t *testing.T) {
 }
 
 func TestStatusTellsACutFromAStop(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{})
 	leader, followers := s.WaitLeader(), s.Followers()
 	n := followers[0]
@@ -189,6 +192,7 @@ func TestStatusTellsACutFromAStop(t *testing.T) {
 }
 
 func TestStatusBlamesNoSlowOrLossyLink(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{})
 	box := s.Followers()[0].Host
 	for _, shape := range []hop.Shape{
@@ -203,6 +207,7 @@ func TestStatusBlamesNoSlowOrLossyLink(t *testing.T) {
 }
 
 func TestStatusBlamesNoReleasedNode(t *testing.T) {
+	tier.Long(t)
 	s := startSite(t, testcluster.Options{Release: harness.Release05})
 	s.awaitHealthy(t)
 	s.UseBinary(harness.Binary(t))

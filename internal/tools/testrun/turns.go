@@ -15,7 +15,6 @@ var fixedStories = map[string]string{
 	suitePrefix + "console":    "TestInBrowser",
 	suitePrefix + "diagnose":   "TestDoctorAndDebug",
 	suitePrefix + "hostile":    "TestDeadAndSharing",
-	suitePrefix + "links":      "TestUnknownNamesAreNotAdvertised",
 	suitePrefix + "monitoring": "TestLostPoolDiskIsSeenEverywhere",
 	suitePrefix + "partition":  "TestWeather",
 	suitePrefix + "recipes":    "TestRecipes",
