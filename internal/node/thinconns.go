@@ -40,6 +40,7 @@ type thinDispatcher struct {
 // ServerHandshake implements credentials.TransportCredentials. gRPC has set a deadline on conn.
 func (d thinDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	transport.RetransmitSteadily(conn)
+	transport.LimitUnsent(conn)
 	stop := context.AfterFunc(d.thin.ctx, func() { _ = conn.Close() }) // a server that stops waits for its handshakes
 	var read bytes.Buffer
 	method, err := firstMethod(conn, io.TeeReader(io.LimitReader(conn, firstCallBytesMax), &read))

@@ -103,6 +103,7 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
 	if err == nil {
+		transport.LimitUnsent(conn)
 		c.bulkSocket.Store(&conn)
 	}
 	return conn, err

@@ -42,6 +42,15 @@ func RetransmitSteadily(conn net.Conn) {
 	control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1) })
 }
 
+// LimitUnsent keeps the data of a gRPC connection out of the socket's buffer, where a fast link has made room for
+// megabytes. There a small message could not pass. Loopback is left alone, because it is never slow.
+func LimitUnsent(conn net.Conn) {
+	const unsentBytesMax = 64 << 10
+	if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok && !peer.IP.IsLoopback() {
+		control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) })
+	}
+}
+
 // control calls f with the socket of conn, if that is an open TCP socket.
 func control(conn net.Conn, f func(fd int)) {
 	tcp, ok := SocketOf(conn).(*net.TCPConn)

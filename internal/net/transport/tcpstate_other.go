@@ -15,3 +15,6 @@ func SetUserTimeout(net.Conn, time.Duration) {}
 
 // RetransmitSteadily does nothing on this system.
 func RetransmitSteadily(net.Conn) {}
+
+// LimitUnsent does nothing on this system.
+func LimitUnsent(net.Conn) {}
