@@ -23,6 +23,8 @@ const (
 
 	noteBytes, copiedNotes = 4096, 20
 	savePause              = time.Second
+	// A save waits for at least one write call of the upload.
+	cpCallBytes, largestCallBytes = 128 << 10, 1 << 20
 )
 
 // homeLink has a round trip of 20 ms, and a queue of 300 ms.
@@ -107,7 +109,9 @@ func benchRemotes(shapes []hop.Shape, measurements ...func(*remote) (result, err
 var (
 	benchLinkBytes = benchRemotes([]hop.Shape{homeLink(1e6), homeLink(2e6), homeLink(4e6), homeLink(8e6)},
 		(*remote).bytesOfRead, (*remote).bytesOfWrite)
-	benchLinkSave = benchRemotes([]hop.Shape{homeLink(2e6)}, (*remote).saveBesideUpload)
+	benchLinkSave = benchRemotes([]hop.Shape{homeLink(2e6)},
+		func(r *remote) (result, error) { return r.saveBesideUpload(cpCallBytes) },
+		func(r *remote) (result, error) { return r.saveBesideUpload(largestCallBytes) })
 	benchLinkLoss = benchRemotes([]hop.Shape{{Delay: 25 * time.Millisecond, Loss: 0.02}},
 		(*remote).speedOfRead, (*remote).speedOfWrite)
 )
@@ -149,11 +153,11 @@ func (r *remote) judgeBytes(verb string, linkBytes int64) result {
 }
 
 // saveBesideUpload saves a note again and again while the upload lasts.
-func (r *remote) saveBesideUpload() (result, error) {
-	row := result{name: "the slowest small save beside an upload at 2 Mbit/s",
+func (r *remote) saveBesideUpload(callBytes int) (result, error) {
+	row := result{name: fmt.Sprintf("the slowest small save beside an upload in calls of %d KiB, at 2 Mbit/s", callBytes>>10),
 		bound: fmt.Sprint("at most ", smallSaveMax)}
 	uploaded := make(chan error, 1)
-	go func() { uploaded <- r.upload() }()
+	go func() { uploaded <- writeInCalls(r.path("upload"), r.fileBytes, callBytes) }()
 	var times []time.Duration
 	var err error
 	for time.Sleep(savePause); len(uploaded) == 0 && err == nil; time.Sleep(savePause) {

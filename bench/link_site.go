@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"dfs/bench/lab"
 	"dfs/internal/testing/hop"
@@ -108,12 +109,18 @@ func contentOf(path string, size int64) []byte {
 	return data
 }
 
-func writeSynced(path string, size int64) error {
+func writeSynced(path string, size int64) error { return writeInCalls(path, size, largestCallBytes) }
+
+func writeInCalls(path string, size int64, callBytes int) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(contentOf(path, size))
+	for part := range slices.Chunk(contentOf(path, size), callBytes) {
+		if _, err = f.Write(part); err != nil {
+			break
+		}
+	}
 	return cmp.Or(err, f.Sync(), f.Close())
 }
 
