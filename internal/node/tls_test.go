@@ -189,7 +189,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 func isStatusCall(method string) bool {
 	return hasAny(method, ".Cluster/Info", "/Status", ".Admin/Members", ".Admin/CatchUp", "/Renew", ".Snapshots/Overview",
 		".Sessions/List", ".Sessions/Locks", ".Sessions/Rescued",
-		".ThinClients/List", ".Watch/Overview", ".BackupJobs/List", ".Quotas/List")
+		".ThinClients/List", ".Watch/Overview", ".BackupJobs/List", ".Quotas/List", ".Links/Echo", ".Links/Check")
 }
 
 func hasAny(s string, parts ...string) bool {
