@@ -63,3 +63,16 @@ func TestPoolSlowLinkStillMovesForRoom(t *testing.T) {
 		slow.verify()
 	})
 }
+
+func TestPoolSmallChangesPassALargeWriteOnASlowLink(t *testing.T) {
+	withSlowLink(t, func(t *testing.T, f *pooledFile) {
+		f.delayPuts(time.Minute)
+		f.must(f.put(0, 4*pieceBytes))
+		start := time.Now()
+		f.create(RootIno, "note")
+		if took := time.Since(start); took > 0 {
+			t.Errorf("a create has waited for %v", took)
+		}
+		f.must(f.SyncAll(ctx))
+	})
+}

@@ -33,6 +33,7 @@ type sizeLimit struct {
 	// shrunk is a quarter of the bytes that have left since the last delayed write, and is taken off the size. So after
 	// the end of a stream the queue empties, without stopping the other writers.
 	shrunk     int64
+	streamed   int64 // what the queue held after the last delayed write
 	promised   int64 // to admitted operations that have not arrived
 	promisedAt time.Time
 	waiters    []*waiter
@@ -62,12 +63,19 @@ func (l *sizeLimit) allowed() int64 {
 	return l.size
 }
 
+// forPassing returns the limit for the operations that pass the waiters. On a slow link they get less room. It begins
+// behind the last delayed write, which may by itself be larger than the queue should be.
+func (l *sizeLimit) forPassing() int64 {
+	allowed := l.allowed()
+	return min(allowed+passingRoom, max(allowed, l.streamed)+allowed+slot.PieceBytes) - l.shrunk
+}
+
 // enter admits an operation and returns nil, or adds a waiter for it. Waiters are served in order.
 func (l *sizeLimit) enter(queued, bytes int64, passes bool) *waiter {
 	if queued == 0 {
 		return nil
 	}
-	if passes && queued < l.current()+min(passingRoom, l.allowed()+slot.PieceBytes) {
+	if passes && queued < l.forPassing() {
 		return nil
 	}
 	if !l.full() && l.promise(queued, bytes) {

@@ -85,6 +85,7 @@ func (q *Queue) delay(e *entry) {
 		q.limit.size = min(q.limit.size, limitBytesFirst)
 	}
 	q.limit.shrunk = 0
+	q.limit.streamed = q.Bytes()
 	f := &e.Files[0]
 	e.pending = q.pending.join(slot.Owner{Ino: f.New.Ino, Piece: f.First}, time.Now())
 	e.pending.bytes += e.bytes
