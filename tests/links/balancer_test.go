@@ -30,7 +30,8 @@ func TestThinMountThroughALoadBalancer(t *testing.T) {
 	must(t, os.Chmod(c.Mounts[0].Dir, 0o777))
 	thin := c.Mount("--via", balancer.Addr().String())
 	// A change of the node would cost the lock, and fail the descriptor.
-	testcluster.RunProgram(t, "sh", "-c", `exec 3>"$0" && flock 3 && dd if=/dev/urandom bs=256K count=4 >&3`, thin.Path("file"))
+	testcluster.RunProgram(t, "sh", "-c", `exec 3>"$0" && flock 3 && dd if=/dev/urandom bs=256K count=4 >&3`,
+		thin.Path("file"))
 	harness.SameTree(t, "through the balancer", harness.Hashes(t, c.Mounts[0].Dir), harness.Hashes(t, thin.Dir))
 }
 

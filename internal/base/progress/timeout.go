@@ -22,7 +22,8 @@ func WithTimeout(parent context.Context, timeout time.Duration) (context.Context
 }
 
 // WithTimeoutWhile is WithTimeout for a wait whose transfer runs under another context. See Follow for moving.
-func WithTimeoutWhile(parent context.Context, timeout time.Duration, moving func() bool) (context.Context, context.CancelFunc) {
+func WithTimeoutWhile(parent context.Context, timeout time.Duration,
+	moving func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := WithTimeout(parent, timeout)
 	stop := Follow(ctx, moving)
 	return ctx, func() {

@@ -114,13 +114,17 @@ func (c *Conn) divertCall(ctx context.Context, method string, request, reply any
 	if !c.opt.IsBulk(ctx, method, request) {
 		return invoke(ctx, method, request, reply, control, opts...)
 	}
+	defer c.follow(ctx)()
+	return invoke(ctx, method, request, reply, c.bulk, opts...)
+}
+
+// follow reports the progress of a call on the bulk connection.
+func (c *Conn) follow(ctx context.Context) (stop func()) {
 	transfer, began := c.opt.Link.Begin(), time.Now()
-	stop := progress.Follow(ctx, func() bool {
+	return progress.Follow(ctx, func() bool {
 		isConnecting := c.bulk.GetState() != connectivity.Ready
 		return transfer.Moving(*c.bulkSocket.Load()) && (isConnecting || c.backlog.exists(c.bulk, began))
 	})
-	defer stop()
-	return invoke(ctx, method, request, reply, c.bulk, opts...)
 }
 
 func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *grpc.ClientConn, method string,

@@ -21,14 +21,16 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		n.dials.Add(1)
 		return dial(ctx, addr)
 	}
-	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly, GRPC: []grpc.DialOption{
-		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-			err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
-			if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
-				err = c.checkSame(ctx, n, isBulkCall(ctx, method, req))
-			}
-			return err
-		})}}
+	checked := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
+		opts ...grpc.CallOption) error {
+		err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
+		if err == nil && method != clusterpb.Cluster_Info_FullMethodName {
+			err = c.checkSame(ctx, n, isBulkCall(ctx, method, req))
+		}
+		return err
+	}
+	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly,
+		GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(checked)}}
 }
 
 // checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.
@@ -44,6 +46,9 @@ func (c *Cluster) checkSame(ctx context.Context, n *node, isBulk bool) error {
 	own := c.ID()
 	if own == "" {
 		return nil
+	}
+	if isBulk { // the reply may wait behind those of other calls
+		defer n.conn.follow(ctx)()
 	}
 	info, err := Ask(ctx, conn)
 	switch {
