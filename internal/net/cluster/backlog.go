@@ -1,18 +1,15 @@
 package cluster
 
 import (
-	"context"
 	"sync"
 	"time"
-
-	"google.golang.org/grpc"
 )
 
 const (
 	// backlogAskEvery is the least time between two questions.
 	backlogAskEvery = time.Second
 	// backlogAskWait is shorter than the silence after which a node sends a ping, which would wait behind a long reply.
-	backlogAskWait = 10 * time.Second
+	backlogAskWait = 5 * time.Second
 	// promptReply is the time within which a reply shows that no data was ahead of it.
 	promptReply = 50 * time.Millisecond
 )
@@ -28,7 +25,7 @@ type backlog struct {
 }
 
 // exists reports false if the latest question, asked after since, has had a prompt reply. It does not wait.
-func (b *backlog) exists(conn grpc.ClientConnInterface, since time.Time) bool {
+func (b *backlog) exists(ask func(), since time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	wasEmpty := b.isEmpty && b.asked.After(since)
@@ -36,15 +33,13 @@ func (b *backlog) exists(conn grpc.ClientConnInterface, since time.Time) bool {
 		b.asked = time.Now()
 		b.isAsking = true
 		b.isEmpty = false
-		go b.ask(conn)
+		go b.measure(ask)
 	}
 	return !wasEmpty
 }
 
-func (b *backlog) ask(conn grpc.ClientConnInterface) {
-	ctx, cancel := context.WithTimeout(context.Background(), backlogAskWait)
-	defer cancel()
-	_, _ = Ask(ctx, conn) // an error is a reply too
+func (b *backlog) measure(ask func()) {
+	ask()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.isAsking = false

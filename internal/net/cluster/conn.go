@@ -27,13 +27,17 @@ const neverPing = 100 * 365 * 24 * time.Hour
 //
 // The bulk connection has no pings, because they would wait behind the data too. Its unary calls report their progress
 // (package progress).
+//
+// The two connections fail together. Otherwise a mount whose large packets are lost would keep its lease, and take
+// locks that it cannot give back.
 type Conn struct {
 	*grpc.ClientConn // the control connection
 
-	opt        ConnOptions
-	bulk       *grpc.ClientConn
-	bulkSocket atomic.Pointer[net.Conn] // the latest
-	backlog    backlog
+	opt                       ConnOptions
+	bulk                      *grpc.ClientConn
+	bulkSocket, controlSocket atomic.Pointer[net.Conn] // the latest
+	partner                   atomic.Pointer[net.Conn] // the controlSocket when bulkSocket was opened
+	backlog                   backlog
 }
 
 // ConnOptions of NewConn.
@@ -92,6 +96,7 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.controlSocket.Store(&conn)
 	transport.RetransmitSteadily(conn)
 	c.bulk.ResetConnectBackoff()
 	if c.opt.OpensEarly {
@@ -101,10 +106,14 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
+	if survivor := c.partner.Swap(nil); survivor != nil {
+		_ = (*survivor).Close()
+	}
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
 	if err == nil {
 		transport.LimitUnsent(conn)
 		c.bulkSocket.Store(&conn)
+		c.partner.Store(c.controlSocket.Load())
 	}
 	return conn, err
 }
@@ -123,8 +132,36 @@ func (c *Conn) follow(ctx context.Context) (stop func()) {
 	transfer, began := c.opt.Link.Begin(), time.Now()
 	return progress.Follow(ctx, func() bool {
 		isConnecting := c.bulk.GetState() != connectivity.Ready
-		return transfer.Moving(*c.bulkSocket.Load()) && (isConnecting || c.backlog.exists(c.bulk, began))
+		return (isConnecting || c.backlog.exists(c.askBulk, began)) && transfer.Moving(*c.bulkSocket.Load())
 	})
+}
+
+// askBulk sends a small question over the bulk connection. It closes that connection if nothing crosses it meanwhile,
+// although the node replies on the other.
+func (c *Conn) askBulk() {
+	socket, transfer := *c.bulkSocket.Load(), c.opt.Link.Begin()
+	before, overTCP := transport.TCPStateOf(socket)
+	if !overTCP {
+		return
+	}
+	isAlive := func(wait time.Duration) bool { return repliesWithin(c.bulk, wait) || transfer.Moving(socket) }
+	if isAlive(backlogAskWait) || !repliesWithin(c.ClientConn, connectWait) {
+		return
+	}
+	// The node may have just woken up, so the bulk connection gets a last chance.
+	if isAlive(connectWait + c.opt.Link.Slack()) {
+		return
+	}
+	if after, open := transport.TCPStateOf(socket); open && after.Received == before.Received {
+		_ = socket.Close()
+	}
+}
+
+func repliesWithin(conn grpc.ClientConnInterface, wait time.Duration) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), wait)
+	defer cancel()
+	_, err := Ask(ctx, conn)
+	return err == nil
 }
 
 func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *grpc.ClientConn, method string,

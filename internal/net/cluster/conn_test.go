@@ -14,21 +14,16 @@ import (
 
 func TestBacklogFollowsTheReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, nodes := three(t)
-		defer f.close()
-		c := dialFake(t, f, Options{}, "a:1")
-		defer c.Close()
-		conn := expect.Value(c.Conn("a:1"))
 		var b backlog
 		for _, delay := range []time.Duration{0, 2 * promptReply, 0} {
-			nodes["a"].set(func(n *fakeNode) { n.delay = delay })
+			ask := func() { time.Sleep(delay) }
 			began := time.Now()
 			time.Sleep(backlogAskEvery)
-			if !b.exists(conn, began) {
+			if !b.exists(ask, began) {
 				t.Error("a reply from before the call has counted")
 			}
 			time.Sleep(backlogAskEvery / 2)
-			if got := b.exists(conn, began); got != (delay > 0) {
+			if got := b.exists(ask, began); got != (delay > 0) {
 				t.Errorf("with replies after %v, a backlog exists: %v", delay, got)
 			}
 		}
