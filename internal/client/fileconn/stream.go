@@ -158,8 +158,7 @@ func (s *Stream) send() {
 	c := &chunk{data: s.filling, off: s.next, ordered: s.next > s.orderedAfter, done: make(chan struct{})}
 	s.filling = nil
 	s.next += int64(len(c.data))
-	// On a slow link a short chunk would arrive so long before the previous one that the node would refuse it.
-	if mayOvertake := len(c.data) < ChunkBytes && s.pace.ended == 0; !c.ordered || mayOvertake {
+	if !c.ordered {
 		s.drain()
 	}
 	for len(s.pending) >= s.pace.limit() {
@@ -235,7 +234,9 @@ type pacer struct {
 	started time.Time
 }
 
-func (p *pacer) limit() int { return min(2+p.ended, chunksMax) }
+// limit is 1 until a write has been quick. On a slow link, a chunk could arrive so long before the previous one that
+// the node would refuse it.
+func (p *pacer) limit() int { return min(1+2*p.ended, chunksMax) }
 
 func (p *pacer) start() {
 	time.Sleep(p.gap - time.Since(p.started))
