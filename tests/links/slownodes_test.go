@@ -53,14 +53,19 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 			received := func() int64 { return follower.Host.Traffic().Since(before).Down }
 			follower.Start()
 			var status harness.Status
+			var crossed int64
 			harness.Eventually(t, 3*time.Minute, "the follower to catch up", func() bool {
-				if received() < way.bytes { // asking would use the link
+				earlier := received()
+				time.Sleep(2 * time.Second)
+				crossed = received()
+				// The probes of status would fill the link, so it is asked only once the link is half idle.
+				if crossed < way.bytes || crossed-earlier > 32e3 {
 					return false
 				}
 				status = c.StatusOf(follower)
 				return status.Details.Ready && status.Applied >= goal
 			})
-			cost := float64(received()) / float64(way.bytes)
+			cost := float64(crossed) / float64(way.bytes)
 			t.Logf("caught up after %.0f s, with %.2f bytes for each byte", time.Since(began).Seconds(), cost)
 			if cost >= 2 {
 				t.Error("the data was sent again")
