@@ -150,6 +150,6 @@ func callOver(socket net.Conn, call func(*grpc.ClientConn) error) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	return call(conn)
 }

@@ -106,6 +106,6 @@ func AskStorage(ctx context.Context, dial transport.DialFunc, node Peer) []Link 
 	if err != nil {
 		return nil
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	return Ask(ctx, conn, node.Node)
 }
