@@ -4,6 +4,8 @@ import "time"
 
 // Link is what a client's sockets show of its way to the nodes. The methods are quick, and safe for concurrent use.
 type Link interface {
+	// RoundTrip is the time to the farthest node and back, without queues. It is 0 if it is not known.
+	RoundTrip() time.Duration
 	// Slack is how long a small request may now be held up by queues and lost packets. It is 0 on a local network.
 	Slack() time.Duration
 	// Sending reports whether an upload is moving.
@@ -14,13 +16,20 @@ type Link interface {
 	Slow() bool
 }
 
+// IsCrowded reports whether the client's own data has filled a queue on the link.
+func IsCrowded(l Link) bool { return l.Slack() > 0 && l.Busy() }
+
 // FixedLink is a Link that never changes. The zero value is a fast and idle one.
 type FixedLink struct {
+	Distance          time.Duration // the RoundTrip
 	Delay             time.Duration // the Slack
 	IsSending, IsSlow bool
 }
 
 var _ Link = FixedLink{}
+
+// RoundTrip implements Link.
+func (l FixedLink) RoundTrip() time.Duration { return l.Distance }
 
 // Slack implements Link.
 func (l FixedLink) Slack() time.Duration { return l.Delay }

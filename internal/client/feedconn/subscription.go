@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/lockpb"
@@ -167,7 +168,7 @@ func (s *Subscription) follow(ctx context.Context) (err error) {
 }
 
 func (s *Subscription) beatsToMiss() int32 {
-	if link := s.cluster.Link(); link.Slack() > 0 && link.Busy() {
+	if progress.IsCrowded(s.cluster.Link()) {
 		return crowdedMissedMax
 	}
 	return missedMax

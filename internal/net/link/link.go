@@ -49,6 +49,7 @@ type reading struct {
 	at          time.Time
 	sent, moved time.Time // when data last left, and when it last left or arrived
 	slack       time.Duration
+	roundTrip   time.Duration
 	sendsSlowly bool
 }
 
@@ -85,6 +86,7 @@ func (l *Link) add(conn net.Conn) {
 	}
 	l.pollLocked() // forgets the closed sockets
 	l.sockets[tcpOf(conn)] = &socket{TCPState: state}
+	l.reading.roundTrip = max(l.reading.roundTrip, state.LeastRoundTrip)
 }
 
 // tcpOf returns nil unless conn runs over TCP.
@@ -103,6 +105,9 @@ func (l *Link) CloseWhenStuck(conn net.Conn, d time.Duration) {
 	}
 	transport.SetUserTimeout(conn, d)
 }
+
+// RoundTrip implements progress.Link.
+func (l *Link) RoundTrip() time.Duration { return l.read().roundTrip }
 
 // Slack implements progress.Link.
 func (l *Link) Slack() time.Duration { return l.read().slack }
@@ -136,6 +141,7 @@ func (l *Link) pollLocked() {
 	}
 	r.at = time.Now()
 	r.slack = 0
+	r.roundTrip = 0
 	var sendRate uint64
 	for conn, s := range l.sockets {
 		state, open := l.stateOf(conn)
@@ -171,6 +177,7 @@ func (r *reading) note(s *socket, state transport.TCPState) (sendRate uint64) {
 	}
 	s.TCPState = state
 	r.moved = later(r.moved, s.moved)
+	r.roundTrip = max(r.roundTrip, state.LeastRoundTrip)
 	if isCurrent := state.SinceAcked < transport.SlackMax; isCurrent {
 		r.slack = max(r.slack, state.Slack())
 	}

@@ -12,6 +12,7 @@ type TCPState struct {
 	SinceAcked, SinceReceived time.Duration // the age of the last acknowledgement, and of the last data
 	Backlog                   bool          // packets are on their way, and not just a single one
 	RoundTrip                 time.Duration // smoothed, plus its mean deviation
+	LeastRoundTrip            time.Duration // of the last five minutes
 	SendBytesPerSecond        uint64        // the last rate that the link has limited, or a higher one since
 }
 

@@ -22,6 +22,7 @@ func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
 			SinceReceived:      time.Duration(info.Last_data_recv) * time.Millisecond,
 			Backlog:            info.Unacked > 1 || info.Unacked == 1 && info.Notsent_bytes > 0,
 			RoundTrip:          time.Duration(info.Rtt+info.Rttvar) * time.Microsecond,
+			LeastRoundTrip:     time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond, // Rtt is 0 without a sample
 			SendBytesPerSecond: info.Delivery_rate,
 		}
 	})
