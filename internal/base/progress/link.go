@@ -2,10 +2,15 @@ package progress
 
 import "time"
 
+// FarRoundTrip is more than a wired local network takes.
+const FarRoundTrip = 3 * time.Millisecond
+
 // Link is what a client's sockets show of its way to the nodes. The methods are quick, and safe for concurrent use.
 type Link interface {
 	// RoundTrip is the time to the farthest node and back, without queues. It is 0 if it is not known.
 	RoundTrip() time.Duration
+	// Far reports whether even the nearest node is at least FarRoundTrip away. It is cheap enough for each read.
+	Far() bool
 	// Slack is how long a small request may now be held up by queues and lost packets. It is 0 on a local network.
 	Slack() time.Duration
 	// Sending reports whether an upload is moving.
@@ -30,6 +35,9 @@ var _ Link = FixedLink{}
 
 // RoundTrip implements Link.
 func (l FixedLink) RoundTrip() time.Duration { return l.Distance }
+
+// Far implements Link.
+func (l FixedLink) Far() bool { return l.Distance >= FarRoundTrip }
 
 // Slack implements Link.
 func (l FixedLink) Slack() time.Duration { return l.Delay }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/internal/base/progress"
@@ -28,6 +29,7 @@ const (
 // Link is the sockets of one client. The zero value is ready for use, and is safe for concurrent use.
 type Link struct {
 	stateOf func(net.Conn) (transport.TCPState, bool) // transport.TCPStateOf, except in tests
+	far     atomic.Bool                               // at the last look that found a socket
 
 	mu      sync.Mutex
 	sockets map[*net.TCPConn]*socket
@@ -87,6 +89,20 @@ func (l *Link) add(conn net.Conn) {
 	l.pollLocked() // forgets the closed sockets
 	l.sockets[tcpOf(conn)] = &socket{TCPState: state}
 	l.reading.roundTrip = max(l.reading.roundTrip, state.LeastRoundTrip)
+	l.noteDistanceLocked()
+}
+
+// noteDistanceLocked goes by the quickest socket, because one that was opened behind a queue only seems far.
+func (l *Link) noteDistanceLocked() {
+	for _, s := range l.sockets {
+		if s.LeastRoundTrip < progress.FarRoundTrip {
+			l.far.Store(false)
+			return
+		}
+	}
+	if len(l.sockets) > 0 {
+		l.far.Store(true)
+	}
 }
 
 // tcpOf returns nil unless conn runs over TCP.
@@ -108,6 +124,9 @@ func (l *Link) CloseWhenStuck(conn net.Conn, d time.Duration) {
 
 // RoundTrip implements progress.Link.
 func (l *Link) RoundTrip() time.Duration { return l.read().roundTrip }
+
+// Far implements progress.Link.
+func (l *Link) Far() bool { return l.far.Load() }
 
 // Slack implements progress.Link.
 func (l *Link) Slack() time.Duration { return l.read().slack }
@@ -151,6 +170,7 @@ func (l *Link) pollLocked() {
 		}
 		sendRate += r.note(s, state)
 	}
+	l.noteDistanceLocked()
 	if sendRate > 0 {
 		r.sendsSlowly = sendRate < slowBytesPerSecond
 	}

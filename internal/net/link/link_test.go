@@ -129,3 +129,18 @@ func TestRoundTripIsThatOfTheFarthestOpenSocket(t *testing.T) {
 		}
 	})
 }
+
+func TestOneNearSocketMakesALinkNear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, k, near, far := newLink()
+		k[far].LeastRoundTrip = 20 * time.Millisecond
+		for _, want := range []bool{false, true} {
+			time.Sleep(pollEvery)
+			l.read()
+			if got := l.Far(); got != want {
+				t.Errorf("with %d sockets: Far is %v", len(k), got)
+			}
+			delete(k, near)
+		}
+	})
+}
