@@ -46,6 +46,10 @@ func (s poolService) Locate(ctx context.Context, in *poolpb.LocateRequest) (*poo
 }
 
 func requested(tab *table.Table, in *poolpb.LocateRequest) (list []*table.Segment) {
+	if in.Newest > 0 {
+		list = tab.SegmentsAfter(0)
+		return list[max(0, len(list)-int(min(in.Newest, listMax))):]
+	}
 	if in.List {
 		list = tab.SegmentsAfter(slot.SegmentID(in.After))
 		return list[:min(len(list), listMax)]

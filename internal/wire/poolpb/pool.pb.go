@@ -370,6 +370,7 @@ type LocateRequest struct {
 	Current       bool                   `protobuf:"varint,2,opt,name=current,proto3" json:"current,omitempty"`           // only a proven leader may reply
 	List          bool                   `protobuf:"varint,3,opt,name=list,proto3" json:"list,omitempty"`                 // return the 1,024 segments that follow after, instead
 	After         uint64                 `protobuf:"fixed64,4,opt,name=after,proto3" json:"after,omitempty"`
+	Newest        uint32                 `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"` // return so many of the newest segments instead, up to 1,024; older nodes return none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +429,13 @@ func (x *LocateRequest) GetList() bool {
 func (x *LocateRequest) GetAfter() uint64 {
 	if x != nil {
 		return x.After
+	}
+	return 0
+}
+
+func (x *LocateRequest) GetNewest() uint32 {
+	if x != nil {
+		return x.Newest
 	}
 	return 0
 }
@@ -1464,12 +1472,13 @@ const file_pool_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12\x14\n" +
 	"\x05index\x18\x04 \x01(\x04R\x05index\x12-\n" +
-	"\x06copies\x18\x05 \x03(\v2\x15.dfs.pool.v1.LocationR\x06copies\"o\n" +
+	"\x06copies\x18\x05 \x03(\v2\x15.dfs.pool.v1.LocationR\x06copies\"\x87\x01\n" +
 	"\rLocateRequest\x12\x1a\n" +
 	"\bsegments\x18\x01 \x03(\x06R\bsegments\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x12\n" +
 	"\x04list\x18\x03 \x01(\bR\x04list\x12\x14\n" +
-	"\x05after\x18\x04 \x01(\x06R\x05after\"o\n" +
+	"\x05after\x18\x04 \x01(\x06R\x05after\x12\x16\n" +
+	"\x06newest\x18\x05 \x01(\rR\x06newest\"o\n" +
 	"\x0eLocateResponse\x12\x1a\n" +
 	"\bsegments\x18\x01 \x03(\fR\bsegments\x12+\n" +
 	"\x05disks\x18\x02 \x03(\v2\x15.dfs.pool.v1.LocationR\x05disks\x12\x14\n" +
