@@ -213,7 +213,7 @@ func (f *farm) remount(m *farmMount, more ...string) error {
 
 // awaitMount waits until dir is on another device than its parent.
 func awaitMount(dir string) error {
-	return await(func() error {
+	return awaitEvery(time.Millisecond, func() error {
 		var parent, own syscall.Stat_t
 		err := cmp.Or(syscall.Stat(filepath.Dir(dir), &parent), syscall.Stat(dir, &own))
 		if err != nil || own.Dev == parent.Dev {

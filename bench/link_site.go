@@ -112,11 +112,15 @@ func contentOf(path string, size int64) []byte {
 func writeSynced(path string, size int64) error { return writeInCalls(path, size, largestCallBytes) }
 
 func writeInCalls(path string, size int64, callBytes int) error {
+	return writeData(path, contentOf(path, size), callBytes)
+}
+
+func writeData(path string, data []byte, callBytes int) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	for part := range slices.Chunk(contentOf(path, size), callBytes) {
+	for part := range slices.Chunk(data, callBytes) {
 		if _, err = f.Write(part); err != nil {
 			break
 		}

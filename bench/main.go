@@ -5,8 +5,9 @@
 //	go -C bench run . -run stat -systems dfs,L -shrink 4    one row, quickly
 //	go -C bench run . -help                                 the rows, the systems and the flags
 //
-// There are two kinds of measurement. The rows of internal/cli/workload and rows.go run on several systems in turn, and
-// their figures can be saved as JSON. The others, listed in scenarios, each build the dfs cluster that they need.
+// There are three kinds of measurement. The rows of internal/cli/workload and rows.go run on several systems in turn, and
+// their figures can be saved as JSON. The scenarios each build the dfs cluster that they need. The rows of
+// far_rows.go run behind a link with a delay, beside two peers.
 //
 // Every measurement through a mount ends with an fsync of the mount's root, because sync(2) does not reach a
 // FUSE server.
@@ -44,6 +45,7 @@ type config struct {
 	warmMiB  int64
 	json     string
 	profiles string
+	far      farConfig
 
 	many       *manyFiles
 	fileSystem lab.FileSystem   // of a site's disks
@@ -93,7 +95,7 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.Int64Var(&c.shrink, "shrink", 1, "divide the sizes of the rows, snapshots and backup by this, from 1 to 100, for a quick trial;\n"+
 		"awaygaps leaves out the gaps above 5 minutes divided by it;\n"+
-		"it also divides the files and the time of the set link")
+		"it also divides the files and the time of the set link, and the pause of farrest")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
 		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
 		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+
@@ -102,7 +104,7 @@ func main() {
 	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, encryption, or some of ", boxLayouts,
 		";\n-run then chooses from ", boxLoadNames()))
 	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the systems \"before\" and \"before-pool\"")
-	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's)")
+	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's, or its directory crypto in the set far)")
 	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
 	flag.Int64Var(&c.warmMiB, "warm", -1, "MiB that each system writes before the rows write, sync and sync16 (-1: 512 divided by -shrink)")
 	flag.StringVar(&c.json, "json", "", "add the rows' figures to this file as they are measured")
@@ -111,6 +113,7 @@ func main() {
 	loopback := flag.String("loopback", "", "internal: serve a loopback mount of the directory FROM at TO (FROM:TO)")
 	netSwitch := flag.Bool("switch", false, "internal: run the switch of the system dfs-0.5ms")
 	mountOwner := flag.Int("take-mount", 0, "internal: move the mount of a peer's client with this pid to the directory of -dir")
+	c.far.declareFlags()
 	flag.Parse()
 	switch {
 	case *report != "":
@@ -195,7 +198,7 @@ func run(ctx context.Context, c config) error {
 		return runBoxes(ctx, c, speed)
 	}
 	rowsErr := runRows(ctx, c, speed, selected)
-	err = errors.Join(rowsErr, runScenarios(ctx, c, selected))
+	err = errors.Join(rowsErr, runScenarios(ctx, c, selected), runFar(ctx, c, selected))
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}

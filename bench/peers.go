@@ -73,8 +73,10 @@ func (s *peerSystem) start(dir string) error {
 }
 
 // await retries try until it succeeds or peerWait has passed. It returns the last error.
-func await(try func() error) error {
-	for end := time.Now().Add(peerWait); ; time.Sleep(50 * time.Millisecond) {
+func await(try func() error) error { return awaitEvery(50*time.Millisecond, try) }
+
+func awaitEvery(pause time.Duration, try func() error) error {
+	for end := time.Now().Add(peerWait); ; time.Sleep(pause) {
 		if err := try(); err == nil || time.Now().After(end) {
 			return err
 		}

@@ -26,6 +26,7 @@ const (
 	setWatch     = "watch"     // the scenarios whose names begin with it
 	setAway      = "away"      // likewise
 	setLink      = "link"      // likewise
+	setFar       = "far"       // see farRow
 )
 
 // The units that only the benchmark's own rows have.
@@ -125,6 +126,11 @@ func setMembers(set string) (names []string) {
 			names = append(names, spec.name)
 		}
 	}
+	if set == setFar {
+		for _, row := range farRows {
+			names = append(names, row.name)
+		}
+	}
 	isPrefix := set == setWatch || set == setAway || set == setLink
 	for _, s := range scenarios {
 		if set == setScenarios || isPrefix && strings.HasPrefix(s.name, set) {
@@ -134,7 +140,7 @@ func setMembers(set string) (names []string) {
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink, setFar}
 
 func describeSets() string {
 	var lines []string
@@ -173,14 +179,22 @@ func (c config) sizes() workload.Sizes {
 	}
 }
 
+// sourceDir returns the tree of -tree, or else a directory of Go's installation.
+func (c config) sourceDir(inGoRoot string) (string, error) {
+	if c.tree != "" {
+		return c.tree, nil
+	}
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return "", fmt.Errorf("finding the Go source tree (or name a tree with -tree): %w", err)
+	}
+	return filepath.Join(strings.TrimSpace(string(root)), inGoRoot), nil
+}
+
 func (c config) packTree() (*workload.Tree, error) {
-	dir := c.tree
-	if dir == "" {
-		root, err := exec.Command("go", "env", "GOROOT").Output()
-		if err != nil {
-			return nil, fmt.Errorf("finding the Go source tree (or name a tree with -tree): %w", err)
-		}
-		dir = filepath.Join(strings.TrimSpace(string(root)), "src")
+	dir, err := c.sourceDir("src")
+	if err != nil {
+		return nil, err
 	}
 	return packSample(os.DirFS(dir), int(c.shrink))
 }

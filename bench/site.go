@@ -183,6 +183,13 @@ func (b *box) end(signal syscall.Signal) {
 	_ = syscall.Unmount(b.mnt, syscall.MNT_DETACH)
 }
 
+func (b *box) awaitListener(port int) error {
+	return await(func() error {
+		_, err := b.Output("sh", "-c", fmt.Sprintf("ss -Hltn sport = %d | grep -q .", port))
+		return err
+	})
+}
+
 // cutPower ends the box without a packet that tells the others.
 func (b *box) cutPower() error {
 	defer b.end(syscall.SIGKILL)

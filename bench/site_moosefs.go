@@ -26,10 +26,7 @@ func (m siteMooseFS) startServers(s *site) error {
 	err := m.startServer(s, master, home, "mfsmaster", "EXPORTS_FILENAME = DIR/exports",
 		map[string]string{"metadata.mfs": "MFSM NEW", "exports": "* / rw,alldirs,admin,maproot=0:0\n"})
 	if err == nil {
-		err = await(func() error {
-			_, err := master.Output("sh", "-c", "ss -Hltn sport = 9421 | grep -q .")
-			return err
-		})
+		err = master.awaitListener(9421)
 	}
 	for _, b := range s.boxes {
 		chunks := filepath.Join(b.disks[0].Dir, "chunks")
