@@ -32,23 +32,53 @@ func TestBacklogFollowsTheReplies(t *testing.T) {
 
 // A name may lead to another node by the time that the bulk connection opens.
 func TestBulkConnectionToAStranger(t *testing.T) {
+	t.Run("opened by a call", func(t *testing.T) { testBulkStranger(t, Options{}) })
+	t.Run("opened early", func(t *testing.T) { testBulkStranger(t, Options{OpensEarly: true}) })
+}
+
+func testBulkStranger(t *testing.T, opt Options) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newNet(t)
 		defer f.close()
 		f.add("a:1", Info{Node: "a", ClusterID: "X"})
 		f.add("stranger:1", Info{Node: "a", ClusterID: "Y"})
 		var dials atomic.Int32
-		c := expect.Value(Dial([]string{"a:1"}, Options{Dialer: func(ctx context.Context, addr string) (net.Conn, error) {
+		opt.Dialer = func(ctx context.Context, addr string) (net.Conn, error) {
 			if dials.Add(1) > 1 {
 				addr = "stranger:1"
 			}
 			return f.dial(ctx, addr)
-		}}))
+		}
+		c := expect.Value(Dial([]string{"a:1"}, opt))
 		defer c.Close()
 		expect.NoError(t, c.Refresh(t.Context()))
+		synctest.Wait()
 		expect.NoError(t, c.checkSame(t.Context(), c.nodes["a:1"], false))
 		if err := c.checkSame(t.Context(), c.nodes["a:1"], true); !errors.Is(err, errors.KindUnavailable) {
 			t.Errorf("the stranger's blocks would count: %v", err)
+		}
+	})
+}
+
+func TestEarlyConnectionsAreCheckedBeforeTheirFirstCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes := three(t)
+		defer f.close()
+		for _, n := range nodes {
+			n.delay = 20 * time.Millisecond
+		}
+		c := dialFake(t, f, Options{OpensEarly: true}, "a:1")
+		defer c.Close()
+		expect.NoError(t, c.Refresh(t.Context()))
+		time.Sleep(nodes["a"].delay)
+		synctest.Wait()
+		start := time.Now()
+		for _, n := range c.nodes {
+			expect.NoError(t, c.checkSame(t.Context(), n, false))
+			expect.NoError(t, c.checkSame(t.Context(), n, true))
+		}
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("the first calls would wait %v for their checks", waited)
 		}
 	})
 }

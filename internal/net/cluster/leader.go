@@ -335,6 +335,9 @@ func (c *Cluster) note(ans answer) bool {
 		n.last = fmt.Sprintf("it follows %s at %s (term %d)", l.Leader, l.Address, l.Term)
 	}
 	c.learnMembersLocked(info)
+	if c.opts.OpensEarly {
+		c.checkAhead(n)
+	}
 	return true
 }
 

@@ -33,6 +33,17 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(checked)}}
 }
 
+// checkAhead checks both of n's connections in the background, which saves their first calls a round trip.
+func (c *Cluster) checkAhead(n *node) {
+	for _, isBulk := range []bool{false, true} {
+		c.wg.Go(func() {
+			ctx, cancel := context.WithTimeout(c.ctx, c.opts.AskTimeout+c.link.Slack())
+			defer cancel()
+			_ = c.checkSame(ctx, n, isBulk) // the first call repeats a check that has failed
+		})
+	}
+}
+
 // checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.
 func (c *Cluster) checkSame(ctx context.Context, n *node, isBulk bool) error {
 	conn, same := n.conn.ClientConn, &n.same
