@@ -19,7 +19,8 @@ import (
 // guarded by SessionClerk.mu.
 type connection struct {
 	stream   completeStream
-	attached bool // its claims are accepted
+	opening  *opening // nil unless the session is new
+	attached bool     // its claims are accepted
 	claims   []*clerkLock
 	prefetch prefetchState
 	heard    atomic.Int64 // when something came last, as time since begun
@@ -103,7 +104,7 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 		return false, err
 	}
 	defer c.detach(k)
-	if !c.hasLapsed() { // a lapsed session only ends
+	if k.opening != nil || !c.hasLapsed() { // a lapsed session sends no more claims, and only ends
 		if err = c.claim(k); err != nil {
 			return false, err
 		}
@@ -141,6 +142,9 @@ func (c *SessionClerk) attach(k *connection) error {
 	if err := k.stream.Send(first); err != nil {
 		return err
 	}
+	if h.Writer == 0 {
+		k.opening = c.sendOpening(k.stream)
+	}
 	m, err := k.stream.Recv()
 	if err != nil {
 		return err
@@ -168,12 +172,22 @@ func (c *SessionClerk) attach(k *connection) error {
 	return nil
 }
 
-// claim tells what is held and takes the answer.
-func (c *SessionClerk) claim(k *connection) error {
+func (c *SessionClerk) sendClaims(k *connection) error {
+	if k.opening != nil {
+		return c.finishOpening(k.opening)
+	}
 	for _, piece := range c.claims(k) {
 		if err := k.stream.Send(&ClientMsg{Claims: &piece}); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// claim tells what is held and takes the answer.
+func (c *SessionClerk) claim(k *connection) error {
+	if err := c.sendClaims(k); err != nil {
+		return err
 	}
 	for {
 		m, err := k.stream.Recv()
