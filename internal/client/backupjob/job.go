@@ -4,6 +4,7 @@ package backupjob
 import (
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -87,13 +88,14 @@ type Job struct {
 // NextMark divides a job's Doubt into the cause and the next step. A Doubt need not have it.
 const NextMark = ". Next: "
 
-var validName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,39}$`)
+// validName is compiled on first use, because that takes 1.5 MB and would delay the start of every command.
+var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,39}$`) })
 
 // Validate checks all but the target's form and the rate.
 func (s Settings) Validate() error {
 	var why string
 	switch _, badTime := time.Parse(atLayout, s.At); {
-	case !validName.MatchString(s.Name):
+	case !validName().MatchString(s.Name):
 		why = "a job's name has 1 to 40 letters, digits, dots, dashes and underscores, and starts with a letter or digit"
 	case s.Target == "" || len(s.Target) > targetBytesMax:
 		why = "the target must have 1 to 1024 bytes"
