@@ -1,0 +1,51 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+func TestFarVerdicts(t *testing.T) {
+	const ms = time.Millisecond
+	judged := farCell{"row", systemDFS, 20 * ms}
+	report := farReport{
+		farConfig: farConfig{
+			systems:    []string{systemDFS, systemBefore, systemSSHFS},
+			roundTrips: []time.Duration{5 * ms, 20 * ms},
+		},
+		samples: map[farCell]farSample{
+			{"row", systemDFS, 5 * ms}:     {took: 150 * ms}, // 10 trips and 100 ms of work
+			judged:                         {took: 300 * ms, linkBytes: 1000, fileBytes: 6e6},
+			{"row", systemBefore, 20 * ms}: {took: ms},
+			{"row", systemSSHFS, 20 * ms}:  {took: 290 * ms},
+		},
+	}
+	for bound, want := range map[farBound]farVerdict{
+		{trips: 15}:             boundMet,
+		{trips: 10}:             boundMetBySlope,
+		{trips: 9}:              boundMissed,
+		{trips: 15, bytes: 999}: boundMissed,
+		{linkShare: 0.75}:       boundMet,
+		fillsTheLink:            boundMissed,
+		levelWithPeers:          boundMet,
+		aheadOfPeers:            boundMissed,
+	} {
+		if text, got := report.judge(judged, bound); got != want {
+			t.Errorf("%s: %v, want %v", text, got, want)
+		}
+	}
+	report.systems = []string{systemDFS}
+	if _, got := report.judge(judged, aheadOfPeers); got != boundLacksPeer {
+		t.Errorf("without a peer: %v", got)
+	}
+}
+
+func TestStoppedProgramsAreMarked(t *testing.T) {
+	for lines, want := range map[int]string{0: "> 4000 ms", 25: "≈ 16000 ms"} {
+		sample := farSample{took: 4 * time.Second}
+		sample.extrapolate(lines, 100)
+		if got := sample.timeCell(); got != want {
+			t.Errorf("after %d of 100 lines: %s, want %s", lines, got, want)
+		}
+	}
+}
