@@ -53,13 +53,13 @@ func (st *serverStream) read(ctx context.Context, list []granted) []Brought {
 	defer cancel()
 	done := make(chan []Brought, 1)
 	go func() {
-		defer st.reading.Store(false)
 		var out []Brought
 		for _, g := range list[:min(len(list), bringMax)] {
 			if res, index, err := st.r.s.o.Read(ctx, g.Spans, g.minIndex); err == nil {
 				out = append(out, Brought{ID: g.ID, Number: g.number, Index: index, Spans: g.Spans, Blocks: res})
 			}
 		}
+		st.reading.Store(false)
 		done <- out
 	}()
 	select {

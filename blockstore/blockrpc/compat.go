@@ -5,6 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/readconn"
 	"dfs/wal"
@@ -58,6 +59,21 @@ type bufferReader interface {
 }
 
 var _ bufferReader = (*raftstore.Node)(nil)
+
+// completeReader adapts the released LocalReader interface. The fallback replaces the buffers of its results.
+func completeReader(local blockstore.LocalReader) bufferReader {
+	return compat.Or[bufferReader](local, allocatingReader{local})
+}
+
+type allocatingReader struct{ blockstore.LocalReader }
+
+func (a allocatingReader) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64,
+	results []blockstore.ReadResult) (uint64, error) {
+	allocated, index, err := a.ReadLocal(ctx, spans, minIndex)
+	clear(results)
+	copy(results, allocated)
+	return index, err
+}
 
 // readInto is the readconn.ReadFunc of this node. The released LocalAt promises only a LocalReader.
 func (b *blockServer) readInto(ctx context.Context, r readconn.Request, results []blockstore.ReadResult) (uint64, error) {

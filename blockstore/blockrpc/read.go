@@ -69,6 +69,9 @@ func (h *readHistory) hedge(o *ClientOptions) time.Duration {
 	return min(max(4*h.usual, o.HedgeMin, h.transferTime()), o.HedgeMax)
 }
 
+// patience is hedge plus the link's round trip, which a new client has not yet seen in its reads.
+func (c *caller) patience() time.Duration { return c.rd.hedge(&c.opts) + c.cluster.Link().RoundTrip() }
+
 func (h *readHistory) lags(addr string, minIndex uint64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -147,12 +150,8 @@ func (c viewReader) readStep(ctx context.Context, spans []blockstore.ReadSpan, m
 // readAnywhere reads over gRPC, from the first replica that replies.
 func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via route) ([]blockstore.ReadResult, uint64, error) {
 	spans, minIndex := r.Spans, r.MinIndex
-	req := make([]*blockpb.Span, len(spans))
-	for i, sp := range spans {
-		req[i] = &blockpb.Span{Vdisk: sp.VDisk, Block: sp.Block, Count: sp.Count}
-	}
 	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, via, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
-		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, &blockpb.ReadRequest{Spans: req, MinIndex: minIndex, WaitMillis: wait, View: uint64(c.view)})
+		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, requestToWire(r, wait))
 		if err != nil {
 			return nil, err
 		}
@@ -167,6 +166,14 @@ func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via ro
 		out[i] = blockstore.ReadResult{Data: resp.Data[i], Present: resp.Present[i]}
 	}
 	return out, resp.Index, nil
+}
+
+func requestToWire(r readconn.Request, waitMillis uint32) *blockpb.ReadRequest {
+	spans := make([]*blockpb.Span, len(r.Spans))
+	for i, s := range r.Spans {
+		spans[i] = &blockpb.Span{Vdisk: s.VDisk, Block: s.Block, Count: s.Count}
+	}
+	return &blockpb.ReadRequest{Spans: spans, MinIndex: r.MinIndex, WaitMillis: waitMillis, View: uint64(r.View)}
 }
 
 // checkRead refuses an answer that does not fit its question.
@@ -267,7 +274,7 @@ func askRound[T any](ctx context.Context, c *caller, minIndex uint64, via route,
 	results := make(chan outcome[T], len(cand))
 	answered := make([]bool, len(cand))
 	asked, open := 0, 0
-	hedge := c.rd.hedge(&c.opts)
+	hedge := c.patience()
 	timer := time.NewTimer(hedge)
 	defer timer.Stop()
 	next := func() {

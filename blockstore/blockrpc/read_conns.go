@@ -62,7 +62,7 @@ func (c *caller) readNearest(ctx context.Context, r readconn.Request, via route,
 		return readconn.Reply{}, false
 	}
 	start := time.Now()
-	reply, err := pool.Read(ctx, r, data, c.rd.hedge(&c.opts))
+	reply, err := pool.Read(ctx, r, data, c.patience())
 	switch {
 	case err == nil:
 		c.rd.took(addr, time.Since(start))

@@ -6,7 +6,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/internal/base/packed"
 	"dfs/internal/net/answers"
+	"dfs/internal/net/readconn"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )
@@ -30,17 +32,36 @@ func (b *blockServer) read(ctx context.Context, in *blockpb.ReadRequest) (*answe
 	if err != nil {
 		return nil, err
 	}
-	results, index, err := local.ReadLocal(ctx, spans, in.MinIndex)
+	read := readWhole
+	if in.Packed {
+		read = readPacked
+	}
+	out, err := read(ctx, local, readconn.Request{Spans: spans, MinIndex: in.MinIndex})
 	if err != nil {
 		loan.GiveBack()
 		return nil, err
 	}
-	out := &blockpb.ReadResponse{Index: index, Data: make([][]byte, len(results)), Present: make([][]byte, len(results))}
 	out.Instance = b.s.opts.ReadConns.Instance()
-	for i, r := range results {
-		out.Data[i], out.Present[i] = r.Data, r.Present
-	}
 	return &answers.Lent{Message: out, Loan: loan}, nil
+}
+
+func readWhole(ctx context.Context, local blockstore.LocalReader, r readconn.Request) (*blockpb.ReadResponse, error) {
+	results, index, err := local.ReadLocal(ctx, r.Spans, r.MinIndex)
+	out := &blockpb.ReadResponse{Index: index, Data: make([][]byte, len(results)), Present: make([][]byte, len(results))}
+	for i, result := range results {
+		out.Data[i], out.Present[i] = result.Data, result.Present
+	}
+	return out, err
+}
+
+func readPacked(ctx context.Context, local blockstore.LocalReader, r readconn.Request) (*blockpb.ReadResponse, error) {
+	results, release := r.BorrowResults()
+	defer release()
+	index, err := completeReader(local).ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
+	if err != nil {
+		return nil, err
+	}
+	return &blockpb.ReadResponse{Index: index, Packed: packed.Results(results)}, nil
 }
 
 func bytesOf(spans []blockstore.ReadSpan) (n int64) {

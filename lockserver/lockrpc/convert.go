@@ -56,7 +56,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
-			Version: h.Version, Features: uint64(h.Features)}
+			Version: h.Version, Features: uint64(h.Features), Unpacks: true}
 	}
 	if c := m.Claims; c != nil {
 		w.Claims = &lockpb.Claims{
@@ -159,13 +159,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 			return &lockpb.FileReply{Ref: r.Ref, Ok: r.OK, Kind: uint32(r.Kind), Lock: fileToWire(r.Lock)}
 		}),
 	}
-	w.Brought = each(m.Brought, func(b ls.Brought) *lockpb.Brought {
-		out := &lockpb.Brought{Id: uint64(b.ID), Number: b.Number, Index: b.Index, Spans: each(b.Spans, spanToWire)}
-		for _, r := range b.Blocks {
-			out.Data, out.Present = append(out.Data, r.Data), append(out.Present, r.Present)
-		}
-		return out
-	})
+	w.Brought = each(m.Brought, broughtToWire)
 	if m.Welcome != nil {
 		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL), Prefetch: m.Welcome.Prefetch}
 	}
@@ -192,13 +186,7 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 			return ls.FileReply{Ref: r.GetRef(), OK: r.GetOk(), Kind: errors.Kind(r.GetKind()), Lock: fileFromWire(r.GetLock())}
 		}),
 	}
-	m.Brought = each(w.Brought, func(b *lockpb.Brought) ls.Brought {
-		out := ls.Brought{ID: ls.LockID(b.GetId()), Number: b.GetNumber(), Index: b.GetIndex(), Spans: each(b.GetSpans(), spanFromWire)}
-		for i := range min(len(b.GetData()), len(b.GetPresent())) {
-			out.Blocks = append(out.Blocks, blockstore.ReadResult{Data: b.GetData()[i], Present: b.GetPresent()[i]})
-		}
-		return out
-	})
+	m.Brought = each(w.Brought, broughtFromWire)
 	m.SetDemand(feed.Demand(w.Demand))
 	*m.Away() = serverAwayFromWire(w)
 	if w.Welcome != nil {

@@ -1,6 +1,8 @@
 package lockrpc
 
 import (
+	"sync/atomic"
+
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
@@ -25,7 +27,7 @@ func Register(g grpc.ServiceRegistrar, s *lockserver.Server, leader func() block
 
 // Session serves one stream.
 func (s *service) Session(stream grpc.BidiStreamingServer[lockpb.ClientMessage, lockpb.ServerMessage]) error {
-	err := s.server.Serve(stream.Context(), serverStream{stream})
+	err := s.server.Serve(stream.Context(), &serverStream{BidiStreamingServer: stream})
 	if errors.Is(err, errors.KindNotLeader) && s.leader != nil {
 		if l := s.leader(); !l.Self {
 			err = rpcerr.WithLeader(err, rpcerr.Leader{Node: string(l.Leader), Address: l.Address})
@@ -36,18 +38,28 @@ func (s *service) Session(stream grpc.BidiStreamingServer[lockpb.ClientMessage, 
 
 type serverStream struct {
 	grpc.BidiStreamingServer[lockpb.ClientMessage, lockpb.ServerMessage]
+	unpacks atomic.Bool // the client has said so in its hello
 }
 
-func (s serverStream) Recv() (*lockserver.ClientMsg, error) {
+func (s *serverStream) Recv() (*lockserver.ClientMsg, error) {
 	m, err := s.BidiStreamingServer.Recv()
 	if err != nil {
 		return nil, err
 	}
+	if m.GetHello().GetUnpacks() {
+		s.unpacks.Store(true)
+	}
 	return clientFromWire(m)
 }
 
-func (s serverStream) Send(m *lockserver.ServerMsg) error {
-	return s.BidiStreamingServer.Send(serverToWire(m))
+func (s *serverStream) Send(m *lockserver.ServerMsg) error {
+	w := serverToWire(m)
+	if s.unpacks.Load() {
+		for _, brought := range w.Brought {
+			pack(brought)
+		}
+	}
+	return s.BidiStreamingServer.Send(w)
 }
 
-var _ lockserver.ServerStream = serverStream{}
+var _ lockserver.ServerStream = (*serverStream)(nil)

@@ -10,6 +10,7 @@ import (
 	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -39,6 +40,7 @@ type Clerk interface {
 type Store interface {
 	blockstore.Store
 	blockstore.HeadroomSource
+	packed.Reader
 }
 
 // Backend returns a backend whose parts are complete. dfs builds no other, so a wrapper that drops a method of its

@@ -9,6 +9,7 @@ import (
 	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/packed"
 	"dfs/internal/fileserver/seam"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -32,6 +33,10 @@ func (frozenStore) Space(context.Context) (blockstore.Space, error)          { r
 func (frozenStore) Headroom() blockstore.Headroom                            { return blockstore.Unlimited }
 func (frozenStore) SettleHeadroom(context.Context) error                     { return nil }
 func (frozenStore) LastIndex() uint64                                        { return 0 }
+
+func (s frozenStore) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
+	return packed.ReaderOf(s.Reader).ReadPacked(ctx, spans, minIndex)
+}
 
 func (frozenStore) TakeInodes(context.Context, uint64) (blockstore.InodeRange, error) {
 	return blockstore.InodeRange{}, errReadOnly()

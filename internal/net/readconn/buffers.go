@@ -44,3 +44,10 @@ func (c bufferClass) get() *[]byte {
 }
 
 func (c bufferClass) put(buffer *[]byte) { freeBuffers[c].Put(buffer) }
+
+// BorrowResults returns room for the results of r, which is valid until release.
+func (r Request) BorrowResults() (results []blockio.ReadResult, release func()) {
+	class := classOf(r.Blocks())
+	buffer := class.get()
+	return r.Results((*buffer)[pagemem.Page:], *buffer), func() { class.put(buffer) }
+}

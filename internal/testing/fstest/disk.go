@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/packed"
 	"dfs/wal"
 )
 
@@ -351,6 +352,9 @@ func (s *Store) Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex 
 			return nil, 0, err
 		}
 	}
+	if lags := s.d.versions != nil; lags {
+		return out, minIndex, nil
+	}
 	return out, s.d.index, nil
 }
 
@@ -455,4 +459,9 @@ func (s *Store) LastIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last
+}
+
+// ReadPacked implements packed.Reader through Read.
+func (s *Store) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
+	return packed.ReaderOf(struct{ packed.PlainReader }{s}).ReadPacked(ctx, spans, minIndex)
 }

@@ -148,6 +148,7 @@ type ReadRequest struct {
 	MinIndex      uint64                 `protobuf:"varint,2,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	WaitMillis    uint32                 `protobuf:"varint,3,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // how long to wait for min_index
 	View          uint64                 `protobuf:"varint,4,opt,name=view,proto3" json:"view,omitempty"`                               // a snapshot's log index; 0: the live store
+	Packed        bool                   `protobuf:"varint,5,opt,name=packed,proto3" json:"packed,omitempty"`                           // asks for ReadResponse.packed; an older node ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,12 +211,20 @@ func (x *ReadRequest) GetView() uint64 {
 	return 0
 }
 
+func (x *ReadRequest) GetPacked() bool {
+	if x != nil {
+		return x.Packed
+	}
+	return false
+}
+
 type ReadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`       // as of which the blocks were read
 	Data          [][]byte               `protobuf:"bytes,2,rep,name=data,proto3" json:"data,omitempty"`          // one for each span: count * 4096 bytes
 	Present       [][]byte               `protobuf:"bytes,3,rep,name=present,proto3" json:"present,omitempty"`    // one for each span: a bit for each block, LSB first
 	Instance      uint64                 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"` // offers read connections (package readconn); 0: no offer
+	Packed        []byte                 `protobuf:"bytes,5,opt,name=packed,proto3" json:"packed,omitempty"`      // all blocks, as in package packed; then data and present are empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +285,13 @@ func (x *ReadResponse) GetInstance() uint64 {
 		return x.Instance
 	}
 	return 0
+}
+
+func (x *ReadResponse) GetPacked() []byte {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
 }
 
 type PresenceRequest struct {
@@ -1533,18 +1549,20 @@ const file_block_proto_rawDesc = "" +
 	"\x04Span\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x04R\x05block\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x04R\x05count\"\x89\x01\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"\xa1\x01\n" +
 	"\vReadRequest\x12(\n" +
 	"\x05spans\x18\x01 \x03(\v2\x12.dfs.block.v1.SpanR\x05spans\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vwait_millis\x18\x03 \x01(\rR\n" +
 	"waitMillis\x12\x12\n" +
-	"\x04view\x18\x04 \x01(\x04R\x04view\"n\n" +
+	"\x04view\x18\x04 \x01(\x04R\x04view\x12\x16\n" +
+	"\x06packed\x18\x05 \x01(\bR\x06packed\"\x86\x01\n" +
 	"\fReadResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x02 \x03(\fR\x04data\x12\x18\n" +
 	"\apresent\x18\x03 \x03(\fR\apresent\x12\x1a\n" +
-	"\binstance\x18\x04 \x01(\x04R\binstance\"\x8b\x01\n" +
+	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x16\n" +
+	"\x06packed\x18\x05 \x01(\fR\x06packed\"\x8b\x01\n" +
 	"\x0fPresenceRequest\x12&\n" +
 	"\x04span\x18\x01 \x01(\v2\x12.dfs.block.v1.SpanR\x04span\x12\x1b\n" +
 	"\tmin_index\x18\x02 \x01(\x04R\bminIndex\x12\x1f\n" +

@@ -91,6 +91,9 @@ func (m *ReadResponse) MarshalBuffers() mem.BufferSlice {
 		}
 		head = nil
 	}
+	if len(m.Packed) > 0 {
+		return append(out, codec.Join(codec.AppendBytesHead(head, 5, len(m.Packed)), m.Packed)...)
+	}
 	if len(head) > 0 {
 		out = append(out, mem.SliceBuffer(head))
 	}
@@ -111,6 +114,8 @@ func (m *ReadResponse) UnmarshalBuffers(data mem.BufferSlice) error {
 			return true, codec.ReadBytes(r, typ, &m.Present[len(m.Present)-1])
 		case 4:
 			return true, codec.ReadUint(r, typ, &m.Instance)
+		case 5:
+			return true, codec.ReadBytes(r, typ, &m.Packed)
 		}
 		return false, nil
 	})

@@ -42,6 +42,9 @@ func randomBytes(rnd *rand.Rand) []byte {
 func randomMessages(rnd *rand.Rand) []message {
 	u := func() uint64 { return rnd.Uint64() >> rnd.IntN(65) }
 	read := &ReadResponse{Index: u()}
+	if rnd.IntN(2) == 0 {
+		read.Packed = randomBytes(rnd)
+	}
 	for range rnd.IntN(4) {
 		read.Data, read.Present = append(read.Data, randomBytes(rnd)), append(read.Present, randomBytes(rnd))
 	}

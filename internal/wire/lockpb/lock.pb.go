@@ -727,6 +727,7 @@ type Hello struct {
 	MayBeAbsent      bool                   `protobuf:"varint,7,opt,name=may_be_absent,json=mayBeAbsent,proto3" json:"may_be_absent,omitempty"` // the client knows the rules of absence; see package away
 	Predecessor      uint64                 `protobuf:"varint,8,opt,name=predecessor,proto3" json:"predecessor,omitempty"`                      // the same mount's previous session, 0: none
 	PredecessorToken []byte                 `protobuf:"bytes,9,opt,name=predecessor_token,json=predecessorToken,proto3" json:"predecessor_token,omitempty"`
+	Unpacks          bool                   `protobuf:"varint,10,opt,name=unpacks,proto3" json:"unpacks,omitempty"` // the client understands Brought.packed
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -822,6 +823,13 @@ func (x *Hello) GetPredecessorToken() []byte {
 		return x.PredecessorToken
 	}
 	return nil
+}
+
+func (x *Hello) GetUnpacks() bool {
+	if x != nil {
+		return x.Unpacks
+	}
+	return false
 }
 
 // Claims: everything that is held, in one or more pieces.
@@ -1904,6 +1912,7 @@ type Brought struct {
 	Data          [][]byte               `protobuf:"bytes,4,rep,name=data,proto3" json:"data,omitempty"`       // of each span
 	Present       [][]byte               `protobuf:"bytes,5,rep,name=present,proto3" json:"present,omitempty"` // a bit for each block
 	Spans         []*Span                `protobuf:"bytes,6,rep,name=spans,proto3" json:"spans,omitempty"`     // that were read
+	Packed        bool                   `protobuf:"varint,7,opt,name=packed,proto3" json:"packed,omitempty"`  // each data is as in package packed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1978,6 +1987,13 @@ func (x *Brought) GetSpans() []*Span {
 		return x.Spans
 	}
 	return nil
+}
+
+func (x *Brought) GetPacked() bool {
+	if x != nil {
+		return x.Packed
+	}
+	return false
 }
 
 type Revoke struct {
@@ -2161,7 +2177,7 @@ const file_lock_proto_rawDesc = "" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
-	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\x8f\x02\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xa9\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
@@ -2171,7 +2187,9 @@ const file_lock_proto_rawDesc = "" +
 	"\bfeatures\x18\x06 \x01(\x04R\bfeatures\x12\"\n" +
 	"\rmay_be_absent\x18\a \x01(\bR\vmayBeAbsent\x12 \n" +
 	"\vpredecessor\x18\b \x01(\x04R\vpredecessor\x12+\n" +
-	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\"\xb2\x01\n" +
+	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\x12\x18\n" +
+	"\aunpacks\x18\n" +
+	" \x01(\bR\aunpacks\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -2256,14 +2274,15 @@ const file_lock_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12%\n" +
 	"\x04mode\x18\x03 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x04mode\x12\x1b\n" +
 	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\x12\x12\n" +
-	"\x04open\x18\x05 \x01(\bR\x04open\"\x9e\x01\n" +
+	"\x04open\x18\x05 \x01(\bR\x04open\"\xb6\x01\n" +
 	"\aBrought\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x04 \x03(\fR\x04data\x12\x18\n" +
 	"\apresent\x18\x05 \x03(\fR\apresent\x12'\n" +
-	"\x05spans\x18\x06 \x03(\v2\x11.dfs.lock.v1.SpanR\x05spans\"S\n" +
+	"\x05spans\x18\x06 \x03(\v2\x11.dfs.lock.v1.SpanR\x05spans\x12\x16\n" +
+	"\x06packed\x18\a \x01(\bR\x06packed\"S\n" +
 	"\x06Revoke\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +

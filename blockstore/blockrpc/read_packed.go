@@ -1,0 +1,52 @@
+package blockrpc
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"dfs/blockstore"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/packed"
+	"dfs/internal/wire/blockpb"
+)
+
+var _ packed.Reader = viewReader{}
+
+// packedReply is a checked reply to a packed read.
+type packedReply struct {
+	blocks []packed.Block
+	index  uint64
+}
+
+// For dfs's own packages: ReadPacked implements packed.Reader. It uses gRPC, where many reads share an open connection.
+func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
+	minIndex uint64) ([]packed.Block, uint64, error) {
+	r := c.request(spans, minIndex)
+	via := c.beginRead(r.Blocks(), r.MinIndex)
+	defer c.endRead(via)
+	ask := func(ctx context.Context, cc *grpc.ClientConn, waitMillis uint32) (packedReply, error) {
+		request := requestToWire(r, waitMillis)
+		request.Packed = true
+		reply, err := blockpb.NewBlockStoreClient(cc).Read(ctx, request)
+		if err != nil {
+			return packedReply{}, err
+		}
+		c.cluster.OfferReadConns(cc, reply.Instance)
+		if isOlderNode := len(reply.Packed) == 0; isOlderNode {
+			if err := checkRead(reply, spans, r.MinIndex); err != nil {
+				return packedReply{}, err
+			}
+			for _, data := range reply.Data {
+				reply.Packed = packed.Append(reply.Packed, data)
+			}
+		}
+		if reply.Index < r.MinIndex {
+			return packedReply{}, errors.New(errors.KindCorrupt, "a read at index %d was served at %d", r.MinIndex, reply.Index)
+		}
+		blocks, err := packed.Split(reply.Packed, r.Blocks())
+		return packedReply{blocks, reply.Index}, err
+	}
+	reply, err := anyReplica(ctx, c.caller, "reading blocks", r.MinIndex, via, ask)
+	return reply.blocks, reply.index, err
+}
