@@ -10,16 +10,18 @@ import (
 	"dfs/internal/base/compat"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
 // completeBackend is all that a session calls. No interface is nil.
 type completeBackend struct {
-	Store blockstore.Store
-	Room  blockstore.HeadroomSource
-	Clerk *completeClerk
-	Log   wal.Log
+	Store  blockstore.Store
+	Packed packed.Reader
+	Room   blockstore.HeadroomSource
+	Clerk  *completeClerk
+	Log    wal.Log
 
 	Outbox *feed.Outbox // nil if the clerk announces nothing
 	Away   away.Clerk   // nil if the session may not be absent
@@ -47,7 +49,8 @@ func adaptBackend(be Backend) completeBackend {
 		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b)}
 	outbox := compat.Or[announcer](c, b).Outbox()
 	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
-	return completeBackend{be.Store, room, clerk, be.Log, outbox, compat.Or[absentee](c, b).Away()}
+	absence := compat.Or[absentee](c, b).Away()
+	return completeBackend{be.Store, packed.ReaderOf(be.Store), room, clerk, be.Log, outbox, absence}
 }
 
 // basicBackend has no snapshots. It prefetches, discards and announces nothing. An owner holds its file lock until it

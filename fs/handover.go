@@ -26,9 +26,13 @@ func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Re
 	if n.in.Load() != nil || u.exclusive && n.hints.inBlocks.Load() {
 		return h.ss.be.Clerk.Acquire(ctx, req)
 	}
-	first, count := uint64(0), uint64(0)
-	if n.hints.inBlocks.Load() && h.ss.s.link.Slack() < bringSlackMax {
+	var first, count uint64
+	switch {
+	case h.ss.s.link.Slack() >= bringSlackMax:
+	case n.hints.inBlocks.Load():
 		first, count = n.hints.likelyRead()
+	case h.ss.s.isFar():
+		first, count = n.hints.likelyMetadata()
 	}
 	b, err := h.ss.be.Clerk.AcquireReading(ctx, req, alongSpans(n.ino, first, count)...)
 	if b != nil {
@@ -112,7 +116,7 @@ func (h handOver) keepAlong(n *node, spans []blockstore.ReadSpan, res []blocksto
 		return nil, err
 	}
 	if len(spans) > 1 {
-		n.data.Offer(in, spans[1].Block, spans[1].Count, func(i int) []byte { return res[1].Data[i*blockSize:] })
+		n.data.Offer(in, spans[1].Block, spans[1].Count, func(i int, frame []byte) { copy(frame, res[1].Data[i*blockSize:]) })
 	}
 	n.loaded(in)
 	return n.found(in)

@@ -13,7 +13,7 @@ import (
 	"dfs/lockserver"
 )
 
-// childWait is how long a LOOKUP of a kernel waits for the child's lock.
+// childWait is how long a LOOKUP of a kernel waits for the child's lock, beyond the link's round trips.
 const childWait = 10 * time.Millisecond
 
 // openDir returns n's directory for reading, in a tx that only holds frames.
@@ -121,7 +121,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	if c != nil && c.Check {
 		return ss.lookupBoth(ctx, c, dir, child, name)
 	}
-	return ss.lookupLoose(ctx, dir, child, name, nameIndex)
+	return ss.lookupLoose(ctx, dir, found, name, nameIndex)
 }
 
 // HoldNames implements NameHolder.
@@ -217,11 +217,14 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 }
 
 // lookupLoose answers a kernel about a child whose lock is not held; see Lookup.
-func (ss *session) lookupLoose(ctx context.Context, dir, child uint64, name string, nameIndex uint64) (e Entry, again bool, err error) {
-	wctx, cancel := context.WithTimeout(away.Optional(ctx), childWait)
+func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Entry, name string,
+	nameIndex uint64) (e Entry, again bool, err error) {
+	child := found.Ino
+	wctx, cancel := context.WithTimeout(away.Optional(ctx), ss.s.overLink(childWait))
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
 	n := ss.node(child)
 	defer ss.put(n)
+	n.hints.guessMetadata(found.Type)
 	err = ss.handOver.acquire(wctx, n, shared(child), req)
 	cancel()
 	if err == nil {

@@ -123,6 +123,14 @@ func (t *nodeTable) peek(ino uint64) *node {
 	return t.nodes[ino]
 }
 
+// peekInode is peek for the cached inode, which may be nil.
+func (t *nodeTable) peekInode(ino uint64) *layout.Inode {
+	if n := t.peek(ino); n != nil {
+		return n.in.Load()
+	}
+	return nil
+}
+
 // put gives a reference back.
 func (ss *session) put(n *node) {
 	t := &ss.nodes

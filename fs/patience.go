@@ -70,6 +70,8 @@ func (w *wanted) long() bool {
 
 // ask puts a question to the store, bounded in time.
 func (r *blockReader) ask(ctx context.Context, what string, question func(context.Context) error) error {
+	r.waiting.Add(1)
+	defer r.waiting.Add(-1)
 	bctx, cancel := r.waits.boundTransfer(ctx, nil)
 	defer cancel()
 	var meter progress.Meter

@@ -58,12 +58,17 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 	batch, dirIndex, nameCacheable, err := ss.listNames(ctx, h.ino, cookie, limit)
 	end = len(batch) < limit
 	if err != nil || !plus {
+		ss.siblings.listed(h.ino, batch)
 		return batch, end, err
+	}
+	if cookie == 0 {
+		ss.siblings.beforeListing(h.ino)
 	}
 	step, err := ss.loadListed(ctx, h.ino, batch, dirIndex)
 	if err != nil {
 		return nil, false, err
 	}
+	ss.siblings.listed(h.ino, step)
 	end = end && len(step) == len(batch)
 	out = step[:0]
 	for _, e := range step {
@@ -90,10 +95,6 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 // are requested from other mounts only when the very next entry needs one.
 func (ss *session) loadListed(ctx context.Context, dir uint64, entries []DirEntry, dirIndex uint64) ([]DirEntry, error) {
 	var missing []uint64
-	cached := func(ino uint64) bool {
-		n := ss.nodes.peek(ino)
-		return n != nil && n.in.Load() != nil
-	}
 	for _, e := range entries {
 		if e.Name != "." && e.Name != ".." {
 			ss.siblings.access(locality.Place{Ino: uint64(e.Ino), Dir: dir, Cookie: e.Cookie}, locality.Attrs).Wait(ctx)
@@ -103,7 +104,7 @@ func (ss *session) loadListed(ctx context.Context, dir uint64, entries []DirEntr
 	for i, e := range entries {
 		switch {
 		case e.Name == "." || e.Name == "..":
-		case cached(uint64(e.Ino)):
+		case ss.nodes.peekInode(uint64(e.Ino)) != nil:
 			progress = len(missing) == 0
 		case progress:
 			return entries[:i], nil
@@ -119,19 +120,23 @@ func (ss *session) loadAll(ctx context.Context, inos []uint64, index uint64) err
 	if len(inos) == 0 {
 		return nil
 	}
-	nodes := make([]*node, len(inos))
-	for i, ino := range inos {
-		nodes[i] = ss.node(ino)
-	}
+	nodes := ss.nodesOf(inos)
 	defer ss.putAll(nodes)
-	wctx, cancel := context.WithTimeout(away.Optional(ctx), handOverWait)
+	wctx, cancel := context.WithTimeout(away.Optional(ctx), ss.s.overLink(handOverWait))
 	defer cancel()
-	if unpin, err := ss.pinShared(wctx, inos); err == nil {
-		defer unpin()
-	} else if isSessionEnd(err) || ctx.Err() != nil {
-		return err
+	var unpin func()
+	var lockErr error
+	err := ss.siblings.lockAndLoad(ctx, nodes, index, func() { unpin, lockErr = ss.pinShared(wctx, inos) })
+	if lockErr == nil {
+		unpin()
+	} else if isSessionEnd(lockErr) || ctx.Err() != nil {
+		return lockErr
 	}
-	return ss.siblings.loadInodes(ctx, nodes, index)
+	return err
+}
+
+func dirEntryOf(e layout.Entry) DirEntry {
+	return DirEntry{Name: e.Name, Ino: Ino(e.Ino), Type: e.Type & typeMask, Cookie: e.Cookie}
 }
 
 // listNames collects entries under the directory's lock. index is one at which all of them are there.
@@ -155,7 +160,7 @@ func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int)
 		return nil, 0, false, err
 	}
 	err = d.Iterate(cookie, func(e layout.Entry) bool {
-		batch = append(batch, DirEntry{Name: e.Name, Ino: Ino(e.Ino), Type: e.Type & typeMask, Cookie: e.Cookie})
+		batch = append(batch, dirEntryOf(e))
 		return len(batch) < limit
 	})
 	if err == nil {

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,23 +36,44 @@ type lockPrefetcher interface {
 type siblings struct {
 	ss      *session
 	tracker locality.Tracker
-	// lastIndex is the least index of the latest read of locked inodes. The next grants often carry no higher one.
+	walks   locality.Walks
+	// lastIndex is the least index of the latest read of inodes. The next grants often carry no higher one.
 	lastIndex atomic.Uint64
-	// batchBlocks bounds the contents in the next batch; see noteRead.
-	batchBlocks atomic.Uint64
+
+	mu     sync.Mutex
+	window progress.Window // for the contents in one request
 }
 
 func (s *siblings) init(ss *session) {
 	s.ss = ss
-	s.batchBlocks.Store(batchBlocksMax)
+	s.initWalks()
 	s.tracker.Start = func(b *locality.Batch) {
-		ss.spawn(func(ctx context.Context) {
-			ctx, cancel := progress.WithTimeout(b.Attach(ctx), batchTimeout)
-			defer cancel()
-			b.Run(ctx, func() { s.fetch(ctx, b) })
+		s.spawn(b, func(ctx context.Context) {
+			var nodes []*node
+			b.Run(ctx, func() {
+				nodes = ss.nodesOf(s.members(ctx, b.Group))
+				s.fetch(ctx, b, nodes)
+			})
+			if ss.s.isFar() {
+				s.loadMaps(ctx, nodes) // a listing does not wait for these
+			}
+			ss.putAll(nodes)
 		})
 	}
 }
+
+// spawn calls run in the background, with the context of a batch.
+func (s *siblings) spawn(b *locality.Batch, run func(context.Context)) {
+	b.Patience = s.ss.s.overLink(b.Patience)
+	s.ss.spawn(func(ctx context.Context) {
+		ctx, cancel := progress.WithTimeout(b.Attach(ctx), s.ss.s.overLink(batchTimeout))
+		defer cancel()
+		run(ctx)
+	})
+}
+
+// hasRoom is false for a cache that would evict a batch before its use.
+func (s *siblings) hasRoom() bool { return s.ss.nodes.limit >= 2*locality.GroupMax }
 
 func placeOf(dir uint64, e layout.Entry) locality.Place {
 	return locality.Place{Ino: e.Ino, Dir: dir, Cookie: e.Cookie}
@@ -74,15 +96,22 @@ func (s *siblings) beforeRead(ctx context.Context, ino uint64) {
 // inode, or nil. The caller waits for the batch with nothing locked.
 func (s *siblings) access(at locality.Place, need locality.Need) *locality.Batch {
 	ss := s.ss
-	if ss.nodes.limit < 2*locality.GroupMax {
-		return nil // so small a cache would evict a batch before its use
+	if !s.hasRoom() {
+		return nil
 	}
 	n := ss.node(at.Ino)
 	defer ss.put(n)
 	n.prefetched.SetPlace(at)
+	ofWalk := s.walks.Use(at.Dir, need)
 	if s.ready(n, need) {
-		s.tracker.Hit(&n.prefetched, need)
+		if ofWalk == nil {
+			s.tracker.Hit(&n.prefetched, need)
+		}
 		return nil
+	}
+	// If a walk has left out an inode, another mount holds its lock. A listing then requests all such locks at once.
+	if ofWalk.IsRunning() || ofWalk != nil && need == locality.Attrs {
+		return ofWalk
 	}
 	return s.tracker.Miss(at, s.sliceWidth(at.Dir), need)
 }
@@ -102,30 +131,24 @@ func (s *siblings) ready(n *node, need locality.Need) bool {
 }
 
 func (s *siblings) sliceWidth(dir uint64) uint64 {
-	if n := s.ss.nodes.peek(dir); n != nil {
-		if in := n.in.Load(); in != nil {
-			return sliceBuckets * min(layout.OpenDir(in, nil).BucketWidth(), locality.CookieEnd/sliceBuckets)
-		}
+	if in := s.ss.nodes.peekInode(dir); in != nil {
+		return sliceBuckets * min(layout.OpenDir(in, nil).BucketWidth(), locality.CookieEnd/sliceBuckets)
 	}
 	return 0
 }
 
 // fetch runs a batch. It ignores errors, because the operation that needs an inode meets them again.
-func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
+func (s *siblings) fetch(ctx context.Context, b *locality.Batch, nodes []*node) {
 	ss := s.ss
-	nodes := s.members(ctx, b.Group)
-	defer ss.putAll(nodes)
-	mode := lockserver.Shared
-	if b.Need == locality.Exclusive {
-		mode = lockserver.Exclusive
-	}
+	missing := unloaded(nodes)
+	var err error
 	if b.Takeover {
-		s.takeOver(ctx, nodes, mode)
+		s.takeOver(ctx, nodes, modeFor(b.Need))
+		err = s.loadHeld(ctx, nodes, 0)
 	} else {
-		ss.be.Clerk.Prefetch(ctx, mode, lockIDs(nodes))
+		err = s.loadFree(ctx, nodes, b.Need)
 	}
-	missing := s.unloaded(nodes)
-	if s.readInodes(ctx, missing, 0) != nil {
+	if err != nil {
 		return
 	}
 	s.loadSmall(ctx, nodes, b.Need)
@@ -135,8 +158,20 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 		}
 	}
 	if ss.nodes.limit >= locality.MixedInodesMax {
-		s.tracker.Read(b, inodeNumbers(missing))
+		s.tracker.Read(b, inodeNumbers(slices.DeleteFunc(missing, s.lacksLock)))
 	}
+}
+
+func modeFor(need locality.Need) lockserver.Mode {
+	if need == locality.Exclusive {
+		return lockserver.Exclusive
+	}
+	return lockserver.Shared
+}
+
+// loadFree takes those of the nodes' locks that need no revoke, and loads their inodes.
+func (s *siblings) loadFree(ctx context.Context, nodes []*node, need locality.Need) error {
+	return s.lockAndLoad(ctx, nodes, 0, func() { s.ss.be.Clerk.Prefetch(ctx, modeFor(need), lockIDs(nodes)) })
 }
 
 // takeOver requests the missing locks from their holders, with one message. It first reads the inodes without locks, to
@@ -145,31 +180,26 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch) {
 func (s *siblings) takeOver(ctx context.Context, nodes []*node, mode lockserver.Mode) {
 	ss, clerk := s.ss, s.ss.be.Clerk
 	wanted := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return clerk.Held(n.id()) >= mode })
-	if len(wanted) == 0 {
-		return
-	}
 	slices.SortFunc(wanted, byIno)
 	wanted = slices.Compact(wanted) // Acquire pins a file with several links once
+	read, err := s.readInodes(ctx, wanted, s.lastIndex.Load())
+	if err != nil || len(wanted) == 0 {
+		return
+	}
 	var reqs []lockserver.Request
 	var ids []lockserver.LockID
-	inodes := make(map[*node]*layout.Inode, len(wanted))
-	index := max(s.lastIndex.Load(), ss.minIndex(wanted[0].id()))
-	err := s.readScratch(ctx, inodeSpans(wanted), index, func(blocks [][]byte) {
-		for i, n := range wanted {
-			if in, err := ss.decodeInode(n.ino, blocks[i]); err == nil && !busy(in, ss.s.opts.Now()) {
-				reqs, ids = append(reqs, lockserver.Request{ID: n.id(), Mode: mode}), append(ids, n.id())
-				inodes[n] = in
-			}
+	for i, in := range read.inodes {
+		if in != nil && !busy(in, ss.s.opts.Now()) {
+			reqs = append(reqs, lockserver.Request{ID: wanted[i].id(), Mode: mode})
+			ids = append(ids, wanted[i].id())
 		}
-	})
-	ctx, cancel := context.WithTimeout(away.Optional(ctx), handOverWait)
+	}
+	ctx, cancel := context.WithTimeout(away.Optional(ctx), ss.s.overLink(handOverWait))
 	defer cancel()
-	if err == nil && clerk.Acquire(ctx, reqs...) == nil {
+	if clerk.Acquire(ctx, reqs...) == nil {
 		clerk.Unpin(ids...)
 	}
-	for n, in := range inodes {
-		s.keepInode(n, in, index)
-	}
+	s.keepInodes(read)
 }
 
 // busy guesses whether an inode is in use: it is an orphan, or it is still being changed well after its creation.
@@ -178,19 +208,19 @@ func busy(in *layout.Inode, now time.Time) bool {
 	return in.Nlink == 0 || now.Sub(changed) < busyFor && changed.Sub(in.Btime.Time()) > busyFor
 }
 
-// members returns the nodes of a group, each with a reference.
-func (s *siblings) members(ctx context.Context, g locality.Group) (nodes []*node) {
+// members returns the inode numbers of a group.
+func (s *siblings) members(ctx context.Context, g locality.Group) (inos []uint64) {
 	if g.Dir != 0 {
-		return s.children(ctx, g)
+		return appendInos(nil, s.children(ctx, g))
 	}
 	for ino := max(g.From, layout.FirstIno); ino < g.To; ino++ {
-		nodes = append(nodes, s.ss.node(ino))
+		inos = append(inos, ino)
 	}
-	return nodes
+	return inos
 }
 
-// children is members for a slice of a directory. It lists the slice from the cache, after reading its buckets.
-func (s *siblings) children(ctx context.Context, g locality.Group) (nodes []*node) {
+// children lists a slice of a directory from the cache, after reading its buckets.
+func (s *siblings) children(ctx context.Context, g locality.Group) (entries []DirEntry) {
 	ss := s.ss
 	dir := ss.node(g.Dir)
 	defer ss.put(dir)
@@ -214,12 +244,19 @@ func (s *siblings) children(ctx context.Context, g locality.Group) (nodes []*nod
 		// The listing stops early at a bucket that is not cached.
 		_ = d.Iterate(max(g.From, 1)-1, func(e layout.Entry) bool {
 			if e.Cookie < g.To && e.Name != "." && e.Name != ".." {
-				nodes = append(nodes, ss.node(e.Ino))
+				entries = append(entries, dirEntryOf(e))
 			}
-			return e.Cookie < g.To && len(nodes) < locality.GroupMax
+			return e.Cookie < g.To && len(entries) < locality.GroupMax
 		})
 	})
-	return nodes
+	return entries
+}
+
+func appendInos(inos []uint64, entries []DirEntry) []uint64 {
+	for _, e := range entries {
+		inos = append(inos, uint64(e.Ino))
+	}
+	return inos
 }
 
 func lockIDs(nodes []*node) []lockserver.LockID {
@@ -236,6 +273,15 @@ func inodeNumbers(nodes []*node) []uint64 {
 		inos[i] = n.ino
 	}
 	return inos
+}
+
+// nodesOf returns the nodes of some inodes, each with a reference.
+func (ss *session) nodesOf(inos []uint64) []*node {
+	nodes := make([]*node, len(inos))
+	for i, ino := range inos {
+		nodes[i] = ss.node(ino)
+	}
+	return nodes
 }
 
 func (ss *session) putAll(nodes []*node) {

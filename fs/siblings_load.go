@@ -28,38 +28,73 @@ const (
 	batchBlocksMax = blockstore.ReadBlocksMax
 )
 
-// loadInodes reads, in one request, those inodes that are not cached and whose locks are held. The read is at index or later.
-func (s *siblings) loadInodes(ctx context.Context, nodes []*node, index uint64) error {
-	return s.readInodes(ctx, s.unloaded(nodes), index)
+// lockAndLoad calls lock, which requests locks of the nodes, and loads the inodes of those that it gets, at index or
+// later. Behind a far link it reads all inodes while it waits for the locks. It then reads an inode again only if its
+// grant shows that the first read may have missed a change.
+func (s *siblings) lockAndLoad(ctx context.Context, nodes []*node, index uint64, lock func()) error {
+	if !s.ss.s.isFar() {
+		lock()
+		return s.loadHeld(ctx, nodes, index)
+	}
+	var locking sync.WaitGroup
+	locking.Go(lock)
+	read, err := s.readInodes(ctx, unloaded(nodes), max(index, s.lastIndex.Load()))
+	locking.Wait()
+	if err != nil {
+		return err
+	}
+	s.keepInodes(read)
+	outdated := slices.DeleteFunc(read.nodes, func(n *node) bool { return s.isCurrent(n, read.index) })
+	return s.loadHeld(ctx, outdated, index)
 }
 
-// unloaded returns the nodes whose locks are held and whose inodes are not cached, in ascending order.
-func (s *siblings) unloaded(nodes []*node) []*node {
-	missing := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
-		return n.in.Load() != nil || s.ss.be.Clerk.Held(n.id()) == lockserver.None
-	})
+// loadHeld reads, at index or later, those inodes that are not cached and whose locks are held.
+func (s *siblings) loadHeld(ctx context.Context, nodes []*node, index uint64) error {
+	read, err := s.readInodes(ctx, slices.DeleteFunc(unloaded(nodes), s.lacksLock), index)
+	s.keepInodes(read)
+	return err
+}
+
+func (s *siblings) lacksLock(n *node) bool { return s.ss.be.Clerk.Held(n.id()) == lockserver.None }
+
+// unloaded returns the nodes whose inodes are not cached, in ascending order.
+func unloaded(nodes []*node) []*node {
+	missing := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.in.Load() != nil })
 	slices.SortFunc(missing, byIno)
 	return missing
 }
 
-// readInodes is loadInodes for the result of unloaded.
-func (s *siblings) readInodes(ctx context.Context, missing []*node, index uint64) error {
-	ss, clerk := s.ss, s.ss.be.Clerk
-	if len(missing) == 0 {
-		return nil
+// inodeRead is the inodes of some nodes at one index of the log. A free or damaged inode is nil.
+type inodeRead struct {
+	nodes  []*node
+	inodes []*layout.Inode
+	index  uint64
+}
+
+// readInodes reads in one request, at index or later. It needs no locks, and caches nothing.
+func (s *siblings) readInodes(ctx context.Context, nodes []*node, index uint64) (inodeRead, error) {
+	ss := s.ss
+	if len(nodes) == 0 {
+		return inodeRead{}, nil
 	}
-	for _, n := range missing {
-		index = max(index, clerk.MinIndex(n.id()))
+	for _, n := range nodes {
+		index = max(index, ss.be.Clerk.MinIndex(n.id()))
 	}
-	index = max(index, ss.minIndex(missing[0].id()))
+	index = max(index, ss.minIndex(nodes[0].id()))
 	s.lastIndex.Store(index)
-	return s.readScratch(ctx, inodeSpans(missing), index, func(blocks [][]byte) {
-		for i, n := range missing {
-			if in, err := ss.decodeInode(n.ino, blocks[i]); err == nil {
-				s.keepInode(n, in, index)
-			}
+	blocks, index, err := ss.reader.readPacked(ctx, inodeSpans(nodes), index)
+	if err != nil {
+		return inodeRead{}, err
+	}
+	read := inodeRead{nodes: nodes, inodes: make([]*layout.Inode, len(nodes)), index: index}
+	block := make([]byte, blockSize)
+	for i, n := range nodes {
+		blocks[i].Unpack(block)
+		if in, err := ss.decodeInode(n.ino, block); err == nil {
+			read.inodes[i] = in
 		}
-	})
+	}
+	return read, nil
 }
 
 func byIno(a, b *node) int { return cmp.Compare(a.ino, b.ino) }
@@ -77,55 +112,29 @@ func inodeSpans(nodes []*node) (spans []blockstore.ReadSpan) {
 	return spans
 }
 
-// scratchBlocks holds the buffers of readScratch. An inode takes a whole block, which is garbage once it is decoded.
-var scratchBlocks = sync.Pool{New: func() any { return new([][]byte) }}
-
-// readScratch reads spans and, if that succeeds, calls use with their blocks. use must not keep them.
-func (s *siblings) readScratch(ctx context.Context, spans []blockstore.ReadSpan, index uint64, use func(blocks [][]byte)) error {
-	count := 0
-	for _, span := range spans {
-		count += int(span.Count)
-	}
-	scratch := scratchBlocks.Get().(*[][]byte)
-	defer scratchBlocks.Put(scratch)
-	if lack := count - len(*scratch); lack > 0 {
-		*scratch = slices.AppendSeq(*scratch, slices.Chunk(make([]byte, lack*blockSize), blockSize))
-	}
-	blocks := (*scratch)[:count]
-	began := time.Now()
-	err := s.ss.reader.readBuffers(ctx, spans, index, blocks)
-	if err == nil {
-		s.noteRead(count, time.Since(began))
-		use(blocks)
-	}
-	return err
-}
-
-// noteRead keeps the contents in a batch within what arrives in progress.WindowTime. A short read measures the round
-// trip and not the rate, so it can only raise the limit.
-func (s *siblings) noteRead(blocks int, took time.Duration) {
-	limit := uint64(time.Duration(blocks) * progress.WindowTime / max(took, 1))
-	if took < progress.Tick {
-		limit = max(limit, s.batchBlocks.Load())
-	}
-	s.batchBlocks.Store(min(max(limit, smallFileBlocks), batchBlocksMax))
-}
-
-// keepInode caches an inode that was read at index or later. If the lock has been elsewhere since, and the inode has
-// changed there, the new grant carries a higher index. A local change leaves the inode cached.
-func (s *siblings) keepInode(n *node, in *layout.Inode, index uint64) {
-	s.ss.ifIdle(n, lockserver.Shared, func() {
-		if n.in.Load() == nil && s.ss.be.Clerk.MinIndex(n.id()) <= index {
-			n.loaded(in)
+// keepInodes caches the current inodes of a read whose locks are held. A local change has left its inode cached.
+func (s *siblings) keepInodes(read inodeRead) {
+	for i, n := range read.nodes {
+		if in := read.inodes[i]; in != nil {
+			s.ss.ifIdle(n, lockserver.Shared, func() {
+				if n.in.Load() == nil && s.isCurrent(n, read.index) {
+					n.loaded(in)
+				}
+			})
 		}
-	})
+	}
+}
+
+// isCurrent reports whether a read at index has all changes that other mounts made before n's lock was granted.
+func (s *siblings) isCurrent(n *node, index uint64) bool {
+	return s.ss.be.Clerk.MinIndex(n.id()) <= index
 }
 
 // smallBlocks is how many blocks of an inode's content are prefetched for a need.
 func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 	switch {
 	case in.Flags&^(layout.FlagKeep|layout.FlagMapped) != 0: // inline or being freed
-	case s.ss.cache.Limit() < 4*batchBlocksMax:
+	case !s.cachesContents():
 	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
 		return in.Dir.Buckets
 	case in.IsRegular() && need == locality.Data && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize:
@@ -137,24 +146,77 @@ func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 // loadSmall reads the contents of the small files and directories among the cached inodes.
 func (s *siblings) loadSmall(ctx context.Context, nodes []*node, need locality.Need) {
 	var runs []blockRun
-	total, limit := uint64(0), s.batchBlocks.Load()
 	for _, n := range nodes {
 		if in := n.in.Load(); in != nil {
-			if count := s.smallBlocks(in, need); count > 0 && total+count <= limit && !n.data.Cached(0) {
-				runs, total = s.appendMissing(runs, n, 0, count), total+count
-			}
+			runs = s.appendMissing(runs, n, 0, s.smallBlocks(in, need))
 		}
 	}
-	s.loadRuns(ctx, slices.DeleteFunc(slices.Clone(runs), blockRun.mapped))
+	began := time.Now()
+	for left := uint64(batchBlocksMax); len(runs) > 0 && runs[0].count <= left; {
+		step, blocks := firstRuns(runs, min(left, s.windowBlocks()))
+		s.loadStep(ctx, step, blocks)
+		if isSlow := time.Since(began) > progress.WindowTime; isSlow || ctx.Err() != nil {
+			return
+		}
+		runs = runs[len(step):]
+		left -= blocks
+	}
+}
+
+// firstRuns returns the first run and as many more as fit into blocksMax, with the number of their blocks.
+func firstRuns(runs []blockRun, blocksMax uint64) (first []blockRun, blocks uint64) {
+	for i, r := range runs {
+		if i > 0 && blocks+r.count > blocksMax {
+			return runs[:i], blocks
+		}
+		blocks += r.count
+	}
+	return runs, blocks
+}
+
+func (s *siblings) windowBlocks() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return uint64(s.window.Bytes() / blockSize)
+}
+
+// loadStep reads runs of so many blocks from the store and the pool, and lets the window follow their rate.
+func (s *siblings) loadStep(ctx context.Context, runs []blockRun, blocks uint64) {
+	began := time.Now()
+	var stored, mapped []blockRun
+	for _, r := range runs {
+		if r.in.MapPages > 0 {
+			stored = s.appendMissing(stored, r.n, firstMapPage, 1)
+			mapped = append(mapped, r)
+		} else {
+			stored = append(stored, r)
+		}
+	}
+	s.loadRuns(ctx, stored)
 	var reads errgroup.Group
 	reads.SetLimit(prefetchesMax)
-	for _, r := range runs {
-		if r.mapped() { // read under a pin, so that its slots cannot be freed meanwhile
-			reads.Go(func() error { s.ss.prefetch.read(ctx, r.n, r.first, r.count); return nil })
-		}
+	for _, r := range mapped { // read under a pin, so that its slots cannot be freed meanwhile
+		reads.Go(func() error { s.ss.prefetch.read(ctx, r.n, r.first, r.count); return nil })
 	}
 	_ = reads.Wait() // none fails
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.window.Note(int64(blocks)*blockSize, int64(blocks)*blockSize, time.Since(began))
 }
+
+// loadMaps reads the first map page of the files in the pool, so that a first read goes straight to its slot.
+func (s *siblings) loadMaps(ctx context.Context, nodes []*node) {
+	var runs []blockRun
+	for _, n := range nodes {
+		// The page of a larger file is full, and a round trip is little beside the time that its data takes.
+		if in := n.in.Load(); in != nil && in.MapPages == 1 && s.cachesContents() {
+			runs = s.appendMissing(runs, n, firstMapPage, 1)
+		}
+	}
+	s.loadRuns(ctx, runs)
+}
+
+func (s *siblings) cachesContents() bool { return s.ss.cache.Limit() >= 4*batchBlocksMax }
 
 // blockRun is a run of an inode's blocks, with the state of the inode before the run is read.
 type blockRun struct {
@@ -164,12 +226,10 @@ type blockRun struct {
 	first, count uint64
 }
 
-func (r blockRun) mapped() bool { return r.in.MapPages > 0 }
-
 // appendMissing adds a run unless its first block is cached, or the store does not have the inode's last change yet.
 func (s *siblings) appendMissing(runs []blockRun, n *node, first, count uint64) []blockRun {
 	r := blockRun{n: n, in: n.in.Load(), gen: n.lastGen.Load(), first: first, count: count}
-	if r.in == nil || r.gen > uint64(s.ss.be.Log.Durable()) || n.data.Cached(first) {
+	if count == 0 || r.in == nil || r.gen > uint64(s.ss.be.Log.Durable()) || n.data.Cached(first) {
 		return runs
 	}
 	return append(runs, r)
@@ -185,17 +245,18 @@ func (s *siblings) loadRuns(ctx context.Context, runs []blockRun) {
 		spans[i] = blockstore.ReadSpan{VDisk: r.n.ino, Block: r.first, Count: r.count}
 		index = max(index, s.ss.minIndex(r.n.id()))
 	}
-	// The operation that needs a block meets a read error again.
-	_ = s.readScratch(ctx, spans, index, func(blocks [][]byte) {
-		for _, r := range runs {
-			s.ss.ifIdle(r.n, lockserver.Shared, func() {
-				if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
-					r.n.data.Offer(r.in, r.first, r.count, func(i int) []byte { return blocks[i] })
-				}
-			})
-			blocks = blocks[r.count:]
-		}
-	})
+	blocks, _, err := s.ss.reader.readPacked(ctx, spans, index)
+	if err != nil {
+		return // the operation that needs a block meets the error again
+	}
+	for _, r := range runs {
+		s.ss.ifIdle(r.n, lockserver.Shared, func() {
+			if r.n.in.Load() == r.in && r.n.lastGen.Load() == r.gen {
+				r.n.data.Offer(r.in, r.first, r.count, func(i int, frame []byte) { blocks[i].Unpack(frame) })
+			}
+		})
+		blocks = blocks[r.count:]
+	}
 }
 
 // cachedBlocks gives a directory only its cached blocks, so that listing it under a pin does not wait for the store.

@@ -2,9 +2,11 @@ package fs
 
 import (
 	"context"
+	"sync/atomic"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/packed"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/lockserver"
@@ -17,6 +19,8 @@ type blockReader struct {
 	pool   pool.Client // nil without Options.Pool
 	wanted *wanted
 	waits  clusterWaits
+
+	waiting atomic.Int32 // reads in progress
 }
 
 // fetchBlock reads one block past the cache.
@@ -47,6 +51,16 @@ func (r *blockReader) readBuffers(ctx context.Context, spans []blockstore.ReadSp
 	return r.ask(ctx, "reading blocks", func(ctx context.Context) error {
 		return blockstore.ReadInto(ctx, r.be.Store, spans, minIndex, blocks)
 	})
+}
+
+// readPacked is read for blocks that are mostly zeros. It also returns the index at which they were read.
+func (r *blockReader) readPacked(ctx context.Context, spans []blockstore.ReadSpan,
+	minIndex uint64) (blocks []packed.Block, index uint64, err error) {
+	err = r.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
+		blocks, index, err = r.be.Packed.ReadPacked(ctx, spans, minIndex)
+		return err
+	})
+	return blocks, index, err
 }
 
 // readSlots is pool.Reader.Get, bounded in time.

@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
 
@@ -70,15 +71,22 @@ func (f *File) PrefetchMetadata(ctx context.Context, blocks []uint64) error {
 func InVDisk(in *layout.Inode) bool { return !inline(in) && in.Blocks > 0 && in.MapPages == 0 }
 
 // Offer takes count blocks that the caller has read from the vdisk in the state of in, as part of another request.
-// It caches them only if they are the contents.
-func (f *File) Offer(in *layout.Inode, first, count uint64, block func(i int) []byte) {
-	if !InVDisk(in) {
+// It caches only those that are the contents or their map. fill copies block i into a frame.
+func (f *File) Offer(in *layout.Inode, first, count uint64, fill func(i int, frame []byte)) {
+	isWanted := InVDisk(in)
+	if filemap.IsPage(first) {
+		isWanted = in.MapPages > 0
+	}
+	if in.IsDir() {
+		count = min(count, max(in.Dir.Buckets, first)-first)
+	}
+	if !isWanted {
 		return
 	}
 	l := blockcache.NewLoad(false)
 	frames := f.cache.Claim(layout.DataAddr(f.ino, first), int(count), l)
 	for i, frame := range frames {
-		copy(frame.Data(), block(i))
+		fill(i, frame.Data())
 	}
 	f.cache.Loaded(frames, l, nil)
 	f.cache.Unref(frames...)

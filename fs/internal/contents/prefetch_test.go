@@ -15,7 +15,7 @@ func TestOfferCachesOnlyContents(t *testing.T) {
 	defer cache.Close()
 	var f File
 	f.Init(nil, cache, layout.FirstIno)
-	block := func(i int) []byte { return bytes.Repeat([]byte{'a' + byte(i)}, blockSize) }
+	block := func(i int, frame []byte) { copy(frame, bytes.Repeat([]byte{'a' + byte(i)}, blockSize)) }
 
 	f.Offer(&layout.Inode{Flags: layout.FlagInline, Blocks: 1}, 0, 2, block)
 	if f.Cached(0) {

@@ -15,6 +15,8 @@
 //
 // Rules 1 to 3 apply to each [Need] separately, and rule 4 only to [Attrs]. So a program that only calls stat fetches
 // no data and no exclusive lock.
+//
+// Behind a far link, [Walks] takes the place of these rules in the small directories of a tree that a program walks.
 package locality
 
 import (
@@ -96,27 +98,35 @@ func aligned(dir, position, width uint64) Group {
 	return Group{dir, from, from + width}
 }
 
-// Batch is the prefetch of one group for one need.
+// Batch is the prefetch of one group, or of some directories of a walk, for one need.
 type Batch struct {
 	Group Group
+	Dirs  []uint64
 	Need  Need
 	// Takeover allows the batch to revoke locks. Other batches take only free ones.
 	Takeover bool
+	// Patience is how long after its start the batch is waited for. Start may raise it.
+	Patience time.Duration
 
 	started    time.Time
 	meter      progress.Meter
 	after      *Batch // a running batch of the same group, or nil
 	done       chan struct{}
 	size, used atomic.Int32
-	missed     int // files of the group that were missed after the batch; guarded by Tracker.mu
+	missed     int   // files of the group that were missed after the batch; guarded by Tracker.mu
+	share      share // of a walk's batch
+}
+
+func newBatch(need Need) *Batch {
+	return &Batch{Need: need, Patience: waitMax, started: time.Now(), done: make(chan struct{})}
 }
 
 // Wait returns when the batch has finished or is overdue, or when ctx ends. b may be nil.
 func (b *Batch) Wait(ctx context.Context) {
-	if b == nil || b.finished() {
+	if !b.IsRunning() {
 		return
 	}
-	overdue := time.NewTimer(waitMax - time.Since(b.started))
+	overdue := time.NewTimer(b.Patience - time.Since(b.started))
 	defer overdue.Stop()
 	for {
 		select {
@@ -126,7 +136,7 @@ func (b *Batch) Wait(ctx context.Context) {
 			return
 		case <-overdue.C:
 		}
-		if waited := time.Since(b.started); waited >= min(waitMax+b.meter.Excused(), movingWaitMax) {
+		if waited := time.Since(b.started); waited >= min(b.Patience+b.meter.Excused(), movingWaitMax) {
 			return
 		}
 		overdue.Reset(progress.Tick)
@@ -134,6 +144,9 @@ func (b *Batch) Wait(ctx context.Context) {
 }
 
 func (b *Batch) finished() bool { return chans.Closed(b.done) }
+
+// IsRunning reports whether the batch may still bring something. b may be nil.
+func (b *Batch) IsRunning() bool { return b != nil && !b.finished() }
 
 // Attach returns the context for Run and its reads.
 func (b *Batch) Attach(ctx context.Context) context.Context { return b.meter.Attach(ctx) }
@@ -312,7 +325,10 @@ func (t *Tracker) start(g Group, need Need, takeover bool) *Batch {
 	if oldest := t.batches[batchesKept-1]; running >= RunningMax || oldest != nil && !oldest.finished() {
 		return nil
 	}
-	b := &Batch{Group: g, Need: need, Takeover: takeover, started: now, after: after, done: make(chan struct{})}
+	b := newBatch(need)
+	b.Group = g
+	b.Takeover = takeover
+	b.after = after
 	copy(t.batches[1:], t.batches[:])
 	t.batches[0] = b
 	t.Start(b)

@@ -1,0 +1,165 @@
+package locality
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+)
+
+const (
+	// walkListings is how many listings make a walk: that of a directory, and two below it.
+	walkListings = 3
+	// walkPause ends a walk. A person who opens one folder after another takes longer.
+	walkPause = time.Second
+	// creditFirst is how many inodes a new walk may fetch.
+	creditFirst = 512
+	// lateGain multiplies the credit for a directory that was listed before it had arrived.
+	lateGain = 4
+	// dataWeight is how many inodes a file counts as, if its content is fetched too.
+	dataWeight = 4
+	// needListings is for how many listings a walk keeps a need other than Attrs, after the program has shown it.
+	needListings = 8
+)
+
+// Subdir is a directory as its parent lists it.
+type Subdir struct {
+	Ino, Cookie uint64
+	Name        string
+	Entries     int // or a guess
+}
+
+// order is how a program goes through the subdirectories: find takes them as listed, and ls -R by name.
+type order uint8
+
+const (
+	unsorted order = iota
+	asListed
+	byName
+)
+
+func (o order) compare(a, b Subdir) int {
+	if o == byName {
+		return cmp.Compare(a.Name, b.Name)
+	}
+	return cmp.Compare(a.Cookie, b.Cookie)
+}
+
+// directory is one that a walk has listed, or may list.
+type directory struct {
+	Subdir
+	walk     *walk
+	parent   *directory
+	unlisted []*directory // its subdirectories
+	sorted   order        // of unlisted
+	previous Subdir       // the subdirectory that was listed last
+	isListed bool
+	batches  [needs]*Batch // that have fetched its entries; a batch of any need stands for Attrs too
+	uses     [needs]int    // of its entries, by the program
+}
+
+// isSmall reports whether one batch takes all entries. The slices of a larger directory fill batches of their own.
+func (d *directory) isSmall() bool { return d.Entries <= GroupMax }
+
+// cost is the credit that a fetch of the entries takes.
+func (d *directory) cost() int {
+	if d.walk.need == Data {
+		return dataWeight*d.Entries + 1
+	}
+	return d.Entries + 1
+}
+
+// below yields the known directories below d that are still to be listed, depth first.
+func (d *directory) below(yield func(*directory) bool) bool {
+	if d.sorted != d.walk.order {
+		d.sorted = d.walk.order
+		slices.SortFunc(d.unlisted, func(a, b *directory) int { return d.sorted.compare(a.Subdir, b.Subdir) })
+	}
+	for _, sub := range d.unlisted {
+		if !yield(sub) || !sub.below(yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// walk is the listings in one tree, as by ls -R, find or grep -r.
+type walk struct {
+	at       *directory // listed last
+	lastUse  time.Time
+	listings int // since the last pause
+	order    order
+	need     Need
+	needLeft int // listings until need is Attrs again
+	// credit is how many more inodes may be fetched. A listing returns what its directory has cost, so the walk keeps its
+	// lead. The lead grows only while the program has to wait, and a program that stops leaves the rest of the tree alone.
+	credit int
+}
+
+func (w *walk) isActive() bool {
+	return w.listings >= walkListings && time.Since(w.lastUse) < walkPause
+}
+
+// enter records the listing of d.
+func (w *walk) enter(d *directory, creditMax int) {
+	if time.Since(w.lastUse) >= walkPause {
+		w.listings = 0
+		w.credit = creditFirst
+	}
+	w.at = d
+	w.lastUse = time.Now()
+	w.listings++
+	w.needLeft--
+	if w.needLeft < 0 {
+		w.need = Attrs
+	}
+	gain := d.cost()
+	if b := d.batches[w.need]; b == nil || !b.finished() {
+		gain *= lateGain
+	}
+	w.credit = min(w.credit+gain, creditMax)
+	d.isListed = true
+	if p := d.parent; p != nil {
+		p.unlisted = slices.DeleteFunc(p.unlisted, func(sub *directory) bool { return sub == d })
+		w.learnOrder(p.previous, d.Subdir)
+		p.previous = d.Subdir
+	}
+}
+
+// learnOrder takes the order that explains two listings in a row, if only one does.
+func (w *walk) learnOrder(first, second Subdir) {
+	fitsNames, fitsCookies := byName.compare(first, second) < 0, asListed.compare(first, second) < 0
+	switch {
+	case fitsNames && !fitsCookies:
+		w.order = byName
+	case fitsCookies && !fitsNames:
+		w.order = asListed
+	}
+}
+
+// use records that the program needs an entry of d. If it reads or changes a quarter of them, it will probably do the
+// same in the next directories.
+func (w *walk) use(d *directory, need Need) {
+	if time.Since(w.lastUse) < walkPause {
+		w.lastUse = time.Now()
+	}
+	d.uses[need]++
+	if need != Attrs && d.uses[need] == max(d.Entries/usedPart, 2) {
+		w.need = need
+		w.needLeft = needListings
+	}
+}
+
+// wanted yields the directories that are still to be fetched, in the order in which the program will probably list them.
+func (w *walk) wanted() iter.Seq[*directory] {
+	return func(yield func(*directory) bool) {
+		visit := func(d *directory) bool { return !w.wants(d) || yield(d) }
+		for d := w.at; d != nil && d.below(visit); {
+			d = d.parent
+		}
+	}
+}
+
+func (w *walk) wants(d *directory) bool {
+	return d.isSmall() && d.Entries > 0 && d.batches[w.need] == nil
+}
