@@ -33,11 +33,14 @@ type world struct {
 	link progress.Link
 }
 
-// newWorld has a pool in the tests whose names begin with TestPool.
+// newWorld has a pool in the tests whose names begin with TestPool. Its mounts are far in those with FromAfar.
 func newWorld(t testing.TB, capacity uint64) *world {
 	w := &world{t: t, disk: fstest.NewDisk(capacity), locks: fstest.NewLocks()}
 	if strings.HasPrefix(t.Name(), "TestPool") {
 		w.disk.EnablePool(1 << 30)
+	}
+	if strings.Contains(t.Name(), "FromAfar") {
+		w.link = progress.FixedLink{Distance: farTrip}
 	}
 	t.Cleanup(func() {
 		if err := w.disk.Defect(); err != nil {

@@ -9,11 +9,9 @@ import (
 // For dfs's own packages: SetLink tells the server about its link to the nodes. Call it before Attach.
 func (s *Server) SetLink(link progress.Link) { s.link = link }
 
-// farRoundTrip is the round trip from which it pays to read blocks that may not be needed. Below it, the seeks of a
-// node's disk would cost more than the trips that they save.
-const farRoundTrip = 2 * time.Millisecond
-
-func (s *Server) isFar() bool { return s.link.RoundTrip() >= farRoundTrip }
+// isFar reports whether it pays to read blocks that may not be needed. On a local network, the seeks of a node's disk
+// would cost more than the round trips that they save.
+func (s *Server) isFar() bool { return s.link.Far() }
 
 // overLink lengthens a wait that suits a local network. It allows for a request, a revoke that another far mount
 // answers, and jitter.

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 	"dfs/tests/soak"
 )
@@ -328,6 +329,9 @@ func TestMixed(t *testing.T) {
 		w := newWorld(t, 1<<30)
 		if seed%4 == 0 {
 			w.disk.Lag()
+		}
+		if seed%3 == 0 {
+			w.link = progress.FixedLink{Distance: farTrip}
 		}
 		x := newMixed(t, w, seed)
 		for range 120 {

@@ -54,9 +54,7 @@ func (s *siblings) init(ss *session) {
 				nodes = ss.nodesOf(s.members(ctx, b.Group))
 				s.fetch(ctx, b, nodes)
 			})
-			if ss.s.isFar() {
-				s.loadMaps(ctx, nodes) // a listing does not wait for these
-			}
+			s.loadRuns(ctx, s.mapPages(nodes)) // a listing does not wait for these
 			ss.putAll(nodes)
 		})
 	}
@@ -157,7 +155,7 @@ func (s *siblings) fetch(ctx context.Context, b *locality.Batch, nodes []*node) 
 			n.prefetched.Brought(b)
 		}
 	}
-	if ss.nodes.limit >= locality.MixedInodesMax {
+	if ss.nodes.limit >= locality.MixedInodesMax && !ss.s.isFar() {
 		s.tracker.Read(b, inodeNumbers(slices.DeleteFunc(missing, s.lacksLock)))
 	}
 }
@@ -211,7 +209,7 @@ func busy(in *layout.Inode, now time.Time) bool {
 // members returns the inode numbers of a group.
 func (s *siblings) members(ctx context.Context, g locality.Group) (inos []uint64) {
 	if g.Dir != 0 {
-		return appendInos(nil, s.children(ctx, g))
+		return inosOf(s.children(ctx, g))
 	}
 	for ino := max(g.From, layout.FirstIno); ino < g.To; ino++ {
 		inos = append(inos, ino)
@@ -220,7 +218,7 @@ func (s *siblings) members(ctx context.Context, g locality.Group) (inos []uint64
 }
 
 // children lists a slice of a directory from the cache, after reading its buckets.
-func (s *siblings) children(ctx context.Context, g locality.Group) (entries []DirEntry) {
+func (s *siblings) children(ctx context.Context, g locality.Group) []DirEntry {
 	ss := s.ss
 	dir := ss.node(g.Dir)
 	defer ss.put(dir)
@@ -233,26 +231,32 @@ func (s *siblings) children(ctx context.Context, g locality.Group) (entries []Di
 		buckets = s.appendMissing(buckets, dir, b, 1)
 	}
 	s.loadRuns(ctx, buckets)
+	return s.listCached(ctx, dir, g, locality.GroupMax)
+}
+
+// listCached returns at most limit entries of a slice of dir. It waits for nothing.
+func (s *siblings) listCached(ctx context.Context, dir *node, g locality.Group, limit int) (entries []DirEntry) {
+	ss := s.ss
 	ss.ifIdle(dir, lockserver.Shared, func() {
-		t := ss.newTx()
-		defer t.done()
-		d, err := ss.openDir(ctx, t, dir)
-		if err != nil {
+		in := dir.in.Load()
+		if in == nil || !in.IsDir() || in.Freeing() {
 			return
 		}
-		d.B = cachedBlocks{d.B, &dir.data}
+		t := ss.newTx()
+		defer t.done()
+		d := layout.OpenDir(in, cachedBlocks{t.vdisk(ctx, dir), &dir.data})
 		// The listing stops early at a bucket that is not cached.
 		_ = d.Iterate(max(g.From, 1)-1, func(e layout.Entry) bool {
 			if e.Cookie < g.To && e.Name != "." && e.Name != ".." {
 				entries = append(entries, dirEntryOf(e))
 			}
-			return e.Cookie < g.To && len(entries) < locality.GroupMax
+			return e.Cookie < g.To && len(entries) < limit
 		})
 	})
 	return entries
 }
 
-func appendInos(inos []uint64, entries []DirEntry) []uint64 {
+func inosOf(entries []DirEntry) (inos []uint64) {
 	for _, e := range entries {
 		inos = append(inos, uint64(e.Ino))
 	}

@@ -146,6 +146,9 @@ func (s *siblings) smallBlocks(in *layout.Inode, need locality.Need) uint64 {
 // loadSmall reads the contents of the small files and directories among the cached inodes.
 func (s *siblings) loadSmall(ctx context.Context, nodes []*node, need locality.Need) {
 	var runs []blockRun
+	if need != locality.Attrs {
+		runs = s.mapPages(nodes)
+	}
 	for _, n := range nodes {
 		if in := n.in.Load(); in != nil {
 			runs = s.appendMissing(runs, n, 0, s.smallBlocks(in, need))
@@ -183,20 +186,13 @@ func (s *siblings) windowBlocks() uint64 {
 // loadStep reads runs of so many blocks from the store and the pool, and lets the window follow their rate.
 func (s *siblings) loadStep(ctx context.Context, runs []blockRun, blocks uint64) {
 	began := time.Now()
-	var stored, mapped []blockRun
-	for _, r := range runs {
-		if r.in.MapPages > 0 {
-			stored = s.appendMissing(stored, r.n, firstMapPage, 1)
-			mapped = append(mapped, r)
-		} else {
-			stored = append(stored, r)
-		}
-	}
-	s.loadRuns(ctx, stored)
+	s.loadRuns(ctx, slices.DeleteFunc(slices.Clone(runs), blockRun.mapped))
 	var reads errgroup.Group
 	reads.SetLimit(prefetchesMax)
-	for _, r := range mapped { // read under a pin, so that its slots cannot be freed meanwhile
-		reads.Go(func() error { s.ss.prefetch.read(ctx, r.n, r.first, r.count); return nil })
+	for _, r := range runs {
+		if r.mapped() { // read under a pin, so that its slots cannot be freed meanwhile
+			reads.Go(func() error { s.ss.prefetch.read(ctx, r.n, r.first, r.count); return nil })
+		}
 	}
 	_ = reads.Wait() // none fails
 	s.mu.Lock()
@@ -204,16 +200,18 @@ func (s *siblings) loadStep(ctx context.Context, runs []blockRun, blocks uint64)
 	s.window.Note(int64(blocks)*blockSize, int64(blocks)*blockSize, time.Since(began))
 }
 
-// loadMaps reads the first map page of the files in the pool, so that a first read goes straight to its slot.
-func (s *siblings) loadMaps(ctx context.Context, nodes []*node) {
-	var runs []blockRun
+// mapPages returns the missing first map pages of the nodes, behind a far link. With its page, a file's first read goes
+// straight to the pool. The first of several pages is left out, because it has no zeros.
+func (s *siblings) mapPages(nodes []*node) (runs []blockRun) {
+	if !s.ss.s.isFar() || !s.cachesContents() {
+		return nil
+	}
 	for _, n := range nodes {
-		// The page of a larger file is full, and a round trip is little beside the time that its data takes.
-		if in := n.in.Load(); in != nil && in.MapPages == 1 && s.cachesContents() {
+		if in := n.in.Load(); in != nil && in.MapPages == 1 {
 			runs = s.appendMissing(runs, n, firstMapPage, 1)
 		}
 	}
-	s.loadRuns(ctx, runs)
+	return runs
 }
 
 func (s *siblings) cachesContents() bool { return s.ss.cache.Limit() >= 4*batchBlocksMax }
@@ -225,6 +223,9 @@ type blockRun struct {
 	gen          uint64
 	first, count uint64
 }
+
+// mapped reports whether the run is data that the file's map locates.
+func (r blockRun) mapped() bool { return r.in.MapPages > 0 && r.first != firstMapPage }
 
 // appendMissing adds a run unless its first block is cached, or the store does not have the inode's last change yet.
 func (s *siblings) appendMissing(runs []blockRun, n *node, first, count uint64) []blockRun {

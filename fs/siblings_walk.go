@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"slices"
 	"syscall"
 
 	"dfs/fs/internal/locality"
@@ -11,6 +12,8 @@ import (
 const (
 	// walkCreditMax is the most inodes that a walk fetches without a further listing, if the caches are large enough.
 	walkCreditMax = 2048
+	// walkBucketsMax holds locality.EntriesMax long names.
+	walkBucketsMax = 64
 	// entriesGuess stands for the size of a directory whose inode is not cached.
 	entriesGuess = 32
 )
@@ -54,31 +57,48 @@ func (s *siblings) entriesOf(dir uint64) int {
 
 // fetchDirs runs the batch of a walk. Like fetch, it ignores errors.
 func (s *siblings) fetchDirs(ctx context.Context, b *locality.Batch) {
-	ss := s.ss
-	dirs := ss.nodesOf(b.Dirs)
-	defer ss.putAll(dirs)
-	if s.loadFree(ctx, dirs, locality.Attrs) != nil { // usually the previous batch has brought them
-		return
-	}
-	s.loadSmall(ctx, dirs, locality.Attrs)
-	var inos []uint64
-	entries := make([][]DirEntry, len(dirs))
-	for i, dir := range b.Dirs {
-		if isFull := len(inos) >= locality.GroupMax; !isFull {
-			entries[i] = s.children(ctx, locality.Group{Dir: dir, To: locality.CookieEnd})
-			inos = appendInos(inos, entries[i])
-		}
-	}
-	nodes := ss.nodesOf(inos)
-	defer ss.putAll(nodes)
+	entries := s.listDirs(ctx, b.Dirs)
+	nodes := s.ss.nodesOf(inosOf(slices.Concat(entries...)))
+	defer s.ss.putAll(nodes)
 	if s.loadFree(ctx, nodes, b.Need) != nil {
 		return
 	}
-	s.loadSmall(ctx, nodes, b.Need)
-	if b.Need != locality.Attrs {
-		s.loadMaps(ctx, nodes)
+	for i, found := range entries {
+		s.listed(b.Dirs[i].Ino, found)
 	}
-	for i, dir := range b.Dirs {
-		s.listed(dir, entries[i])
+	if b.Need == locality.Attrs {
+		return
 	}
+	s.walks.Advance(b)
+	files := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
+		in := n.in.Load()
+		return in == nil || in.IsDir()
+	})
+	s.loadSmall(ctx, files, b.Need)
+}
+
+// listDirs returns the entries of each directory. It stops early if they are larger than the walk has guessed.
+func (s *siblings) listDirs(ctx context.Context, subdirs []locality.Subdir) (entries [][]DirEntry) {
+	dirs := make([]*node, len(subdirs))
+	for i, sub := range subdirs {
+		dirs[i] = s.ss.node(sub.Ino)
+	}
+	defer s.ss.putAll(dirs)
+	if s.loadFree(ctx, dirs, locality.Attrs) != nil { // usually the previous batch has brought them
+		return nil
+	}
+	var buckets []blockRun
+	for _, dir := range dirs {
+		if in := dir.in.Load(); in != nil && in.Dir.Buckets <= walkBucketsMax {
+			buckets = s.appendMissing(buckets, dir, 0, in.Dir.Buckets)
+		}
+	}
+	buckets, _ = firstRuns(buckets, locality.GroupMax)
+	s.loadRuns(ctx, buckets)
+	for i, total := 0, 0; i < len(dirs) && total < locality.GroupMax; i++ {
+		whole := locality.Group{Dir: dirs[i].ino, To: locality.CookieEnd}
+		entries = append(entries, s.listCached(ctx, dirs[i], whole, max(subdirs[i].Entries, locality.GroupMax)))
+		total += len(entries[i])
+	}
+	return entries
 }

@@ -64,6 +64,21 @@ func (f *File) Pointer(ctx context.Context, piece uint64) (filemap.Pointer, erro
 	return filemap.Get(frame.Data(), f.owner(piece))
 }
 
+// skipPooled moves first towards end, past the pieces in which the cached map shows no hole. grep and cp look
+// for a hole in each large file, which would otherwise cost two round trips.
+func (f *File) skipPooled(ctx context.Context, first, end uint64) uint64 {
+	for piece, mask := range pieces(first, end) {
+		if !f.Cached(filemap.Block(piece)) {
+			break
+		}
+		if p, err := f.Pointer(ctx, piece); err != nil || mask&^p.Present() != 0 {
+			break
+		}
+		first += uint64(mask.Count())
+	}
+	return first
+}
+
 // askPresence returns the bitmap of the blocks of [first, end) that the store or the pool has.
 func (f *File) askPresence(ctx context.Context, first, end uint64) ([]byte, error) {
 	bitmap, err := f.ss.Presence(ctx, f.ino, f.span(first, end))

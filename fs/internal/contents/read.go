@@ -192,7 +192,7 @@ func (f *File) Seek(ctx context.Context, in *layout.Inode, off uint64, data bool
 	case data:
 		b, err = f.findData(ctx, b, end)
 	default:
-		b, err = f.find(ctx, b, end, false)
+		b, err = f.find(ctx, f.skipPooled(ctx, b, end), end, false)
 	}
 	if err == nil && data && b == end {
 		return 0, errors.Of(errors.KindNoDevice)

@@ -17,6 +17,7 @@
 // no data and no exclusive lock.
 //
 // Behind a far link, [Walks] takes the place of these rules in the small directories of a tree that a program walks.
+// Rule 4 is then off, because it spends bytes to save seeks.
 package locality
 
 import (
@@ -101,7 +102,7 @@ func aligned(dir, position, width uint64) Group {
 // Batch is the prefetch of one group, or of some directories of a walk, for one need.
 type Batch struct {
 	Group Group
-	Dirs  []uint64
+	Dirs  []Subdir
 	Need  Need
 	// Takeover allows the batch to revoke locks. Other batches take only free ones.
 	Takeover bool

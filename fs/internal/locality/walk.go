@@ -14,8 +14,8 @@ const (
 	walkPause = time.Second
 	// creditFirst is how many inodes a new walk may fetch.
 	creditFirst = 512
-	// lateGain multiplies the credit for a directory that was listed before it had arrived.
-	lateGain = 4
+	// lateCredit is added for a directory that was listed before it had arrived. So many inodes cost about a round trip.
+	lateCredit = 128
 	// dataWeight is how many inodes a file counts as, if its content is fetched too.
 	dataWeight = 4
 	// needListings is for how many listings a walk keeps a need other than Attrs, after the program has shown it.
@@ -57,9 +57,6 @@ type directory struct {
 	batches  [needs]*Batch // that have fetched its entries; a batch of any need stands for Attrs too
 	uses     [needs]int    // of its entries, by the program
 }
-
-// isSmall reports whether one batch takes all entries. The slices of a larger directory fill batches of their own.
-func (d *directory) isSmall() bool { return d.Entries <= GroupMax }
 
 // cost is the credit that a fetch of the entries takes.
 func (d *directory) cost() int {
@@ -115,7 +112,7 @@ func (w *walk) enter(d *directory, creditMax int) {
 	}
 	gain := d.cost()
 	if b := d.batches[w.need]; b == nil || !b.finished() {
-		gain *= lateGain
+		gain += lateCredit
 	}
 	w.credit = min(w.credit+gain, creditMax)
 	d.isListed = true
@@ -161,5 +158,5 @@ func (w *walk) wanted() iter.Seq[*directory] {
 }
 
 func (w *walk) wants(d *directory) bool {
-	return d.isSmall() && d.Entries > 0 && d.batches[w.need] == nil
+	return d.Entries > 0 && d.batches[w.need] == nil
 }

@@ -9,6 +9,8 @@ import (
 )
 
 const (
+	// EntriesMax is the size of the largest directory that a walk fetches. A larger one is left to its slices.
+	EntriesMax = 3 * GroupMax
 	// directoriesMax bounds the directories that all walks know.
 	directoriesMax = 1 << 14
 	// listedKept is how many listed directories stay known, for the uses of their entries.
@@ -44,11 +46,14 @@ func (ws *Walks) Listing(dir uint64, entries int) {
 	if d == nil || d.isListed {
 		d = ws.addRoot(dir)
 	}
+	if wasGuessedTooSmall := entries > max(d.Entries, GroupMax); wasGuessedTooSmall {
+		clear(d.batches[:])
+	}
 	d.Entries = entries
 	ws.keepListed(d)
 	w := d.walk
 	w.enter(d, ws.CreditMax)
-	if w.isActive() && w.wants(d) && ws.running < RunningMax {
+	if w.isActive() && w.wants(d) && ws.fits(d) && ws.running < RunningMax {
 		ws.start([]*directory{d}) // beyond the window, because the program waits for it
 	}
 	ws.advance(w)
@@ -102,10 +107,17 @@ func (ws *Walks) Use(dir uint64, need Need) *Batch {
 		return nil
 	}
 	d.walk.use(d, need)
-	if !d.walk.isActive() || !d.isSmall() {
+	if !d.walk.isActive() {
 		return nil
 	}
 	return d.batches[need]
+}
+
+// Advance starts the batches for what b has found, while b goes on.
+func (ws *Walks) Advance(b *Batch) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.advance(b.share.walk)
 }
 
 // Finished records the end of a batch, and starts the next ones.
@@ -135,6 +147,9 @@ func (ws *Walks) advance(w *walk) {
 		}
 		var dirs []*directory
 		for d := range w.wanted() {
+			if !ws.fits(d) {
+				continue
+			}
 			dirs = append(dirs, d)
 			room -= d.cost()
 			if room <= 0 {
@@ -146,6 +161,11 @@ func (ws *Walks) advance(w *walk) {
 		}
 		ws.start(dirs)
 	}
+}
+
+// fits reports whether the link can take all entries of d at once.
+func (ws *Walks) fits(d *directory) bool {
+	return d.Entries <= min(max(int(ws.window.Bytes()/blockio.BlockSize), GroupMax), EntriesMax)
 }
 
 // room returns how many more inodes may be on their way. A slow link gets one batch at a time, when it is idle.
@@ -162,7 +182,7 @@ func (ws *Walks) start(dirs []*directory) {
 	b := newBatch(w.need)
 	cost := 0
 	for _, d := range dirs {
-		b.Dirs = append(b.Dirs, d.Ino)
+		b.Dirs = append(b.Dirs, d.Subdir)
 		d.batches[Attrs] = b
 		d.batches[w.need] = b
 		cost += d.cost()
