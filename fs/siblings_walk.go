@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// walkCreditMax is the most inodes that a walk fetches without a further listing, if the caches are large enough.
-	walkCreditMax = 2048
+	// walkBudgetMax is the most inodes that a walk fetches without a further listing, if the caches are large enough.
+	walkBudgetMax = 2048
 	// walkBucketsMax holds locality.EntriesMax long names.
 	walkBucketsMax = 64
 	// entriesGuess stands for the size of a directory whose inode is not cached.
@@ -20,7 +20,7 @@ const (
 
 func (s *siblings) initWalks() {
 	ss := s.ss
-	s.walks.CreditMax = min(walkCreditMax, ss.nodes.limit/8, ss.cache.Limit()/smallFileBlocks)
+	s.walks.BudgetMax = min(walkBudgetMax, ss.nodes.limit/8, ss.cache.Limit()/smallFileBlocks)
 	s.walks.IsReading = func() bool { return ss.reader.waiting.Load() > 0 }
 	s.walks.Start = func(b *locality.Batch) {
 		s.spawn(b, func(ctx context.Context) {

@@ -152,7 +152,7 @@ func TestNothingCrossesASlowLinkTwice(t *testing.T) {
 	})
 }
 
-// readSmallFiles reads files that the mount prefetches in batches. It counts their contents, not their inodes.
+// readSmallFiles reads files that the mount prefetches in batches.
 func (m farMount) readSmallFiles() {
 	const fileBytes = 60 << 10
 	must(m.t, os.Mkdir(m.near+"/small", 0o755))
@@ -160,12 +160,6 @@ func (m farMount) readSmallFiles() {
 		must(m.t, os.WriteFile(fmt.Sprintf("%s/small/%03d", m.near, i), part, 0o644))
 	}
 	want := harness.Hashes(m.t, m.near+"/small")
-	testcluster.RunProgram(m.t, "ls", "-l", m.far+"/small")
-	harness.Eventually(m.t, time.Minute, "the end of the prefetch of inodes", func() bool {
-		before := m.Host.Traffic()
-		time.Sleep(time.Second)
-		return m.Host.Traffic().Since(before).Down < 4096
-	})
 	crossesOnce(func(farMount) { harness.SameTree(m.t, "the files", want, harness.Hashes(m.t, m.far+"/small")) })(m)
 }
 

@@ -114,8 +114,8 @@ type Batch struct {
 	after      *Batch // a running batch of the same group, or nil
 	done       chan struct{}
 	size, used atomic.Int32
-	missed     int   // files of the group that were missed after the batch; guarded by Tracker.mu
-	share      share // of a walk's batch
+	missed     int    // files of the group that were missed after the batch; guarded by Tracker.mu
+	flight     flight // of a walk's batch
 }
 
 func newBatch(need Need) *Batch {

@@ -12,10 +12,10 @@ const (
 	walkListings = 3
 	// walkPause ends a walk. A person who opens one folder after another takes longer.
 	walkPause = time.Second
-	// creditFirst is how many inodes a new walk may fetch.
-	creditFirst = 512
-	// lateCredit is added for a directory that was listed before it had arrived. So many inodes cost about a round trip.
-	lateCredit = 128
+	// budgetFirst is how many inodes a new walk may fetch.
+	budgetFirst = 512
+	// lateBudget is added for a directory that was listed before it had arrived. So many inodes cost about a round trip.
+	lateBudget = 128
 	// dataWeight is how many inodes a file counts as, if its content is fetched too.
 	dataWeight = 4
 	// needListings is for how many listings a walk keeps a need other than Attrs, after the program has shown it.
@@ -58,7 +58,7 @@ type directory struct {
 	uses     [needs]int    // of its entries, by the program
 }
 
-// cost is the credit that a fetch of the entries takes.
+// cost is the budget that a fetch of the entries takes.
 func (d *directory) cost() int {
 	if d.walk.need == Data {
 		return dataWeight*d.Entries + 1
@@ -88,9 +88,9 @@ type walk struct {
 	order    order
 	need     Need
 	needLeft int // listings until need is Attrs again
-	// credit is how many more inodes may be fetched. A listing returns what its directory has cost, so the walk keeps its
+	// budget is how many more inodes may be fetched. A listing returns what its directory has cost, so the walk keeps its
 	// lead. The lead grows only while the program has to wait, and a program that stops leaves the rest of the tree alone.
-	credit int
+	budget int
 }
 
 func (w *walk) isActive() bool {
@@ -98,10 +98,10 @@ func (w *walk) isActive() bool {
 }
 
 // enter records the listing of d.
-func (w *walk) enter(d *directory, creditMax int) {
+func (w *walk) enter(d *directory, budgetMax int) {
 	if time.Since(w.lastUse) >= walkPause {
 		w.listings = 0
-		w.credit = creditFirst
+		w.budget = budgetFirst
 	}
 	w.at = d
 	w.lastUse = time.Now()
@@ -112,9 +112,9 @@ func (w *walk) enter(d *directory, creditMax int) {
 	}
 	gain := d.cost()
 	if b := d.batches[w.need]; b == nil || !b.finished() {
-		gain += lateCredit
+		gain += lateBudget
 	}
-	w.credit = min(w.credit+gain, creditMax)
+	w.budget = min(w.budget+gain, budgetMax)
 	d.isListed = true
 	if p := d.parent; p != nil {
 		p.unlisted = slices.DeleteFunc(p.unlisted, func(sub *directory) bool { return sub == d })

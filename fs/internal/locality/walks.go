@@ -26,8 +26,8 @@ type Walks struct {
 	Start func(*Batch)
 	// IsReading reports whether the session waits for any read.
 	IsReading func() bool
-	// CreditMax is the most inodes that a walk may fetch without a further listing.
-	CreditMax int
+	// BudgetMax is the most inodes that a walk may fetch without a further listing.
+	BudgetMax int
 
 	mu      sync.Mutex
 	known   map[uint64]*directory
@@ -52,7 +52,7 @@ func (ws *Walks) Listing(dir uint64, entries int) {
 	d.Entries = entries
 	ws.keepListed(d)
 	w := d.walk
-	w.enter(d, ws.CreditMax)
+	w.enter(d, ws.BudgetMax)
 	if w.isActive() && w.wants(d) && ws.fits(d) && ws.running < RunningMax {
 		ws.start([]*directory{d}) // beyond the window, because the program waits for it
 	}
@@ -117,7 +117,7 @@ func (ws *Walks) Use(dir uint64, need Need) *Batch {
 func (ws *Walks) Advance(b *Batch) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	ws.advance(b.share.walk)
+	ws.advance(b.flight.walk)
 }
 
 // Finished records the end of a batch, and starts the next ones.
@@ -125,23 +125,23 @@ func (ws *Walks) Finished(b *Batch) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	took := time.Since(b.started)
-	ws.window.Note(b.share.bytes, b.share.queued, took)
+	ws.window.Note(b.flight.bytes, b.flight.queued, took)
 	ws.isSlow = took >= slowBatch
 	ws.running--
-	ws.queued -= b.share.bytes
-	ws.advance(b.share.walk)
+	ws.queued -= b.flight.bytes
+	ws.advance(b.flight.walk)
 }
 
-// share is what a batch takes of the window.
-type share struct {
+// flight is what a batch takes of the window.
+type flight struct {
 	walk          *walk
 	bytes, queued int64 // see progress.Window.Note
 }
 
-// advance starts as many batches as the walk's credit and the link allow.
+// advance starts as many batches as the walk's budget and the link allow.
 func (ws *Walks) advance(w *walk) {
 	for w.isActive() {
-		room := min(ws.room(), w.credit, GroupMax)
+		room := min(ws.room(), w.budget, GroupMax)
 		if room <= 0 {
 			return
 		}
@@ -188,9 +188,9 @@ func (ws *Walks) start(dirs []*directory) {
 		cost += d.cost()
 	}
 	bytes := int64(cost) * blockio.BlockSize
-	w.credit -= cost
+	w.budget -= cost
 	ws.running++
 	ws.queued += bytes
-	b.share = share{walk: w, bytes: bytes, queued: ws.queued}
+	b.flight = flight{walk: w, bytes: bytes, queued: ws.queued}
 	ws.Start(b)
 }

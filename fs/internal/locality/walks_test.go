@@ -10,8 +10,8 @@ import (
 
 const (
 	testTrip      = 20 * time.Millisecond
-	testCreditMax = 2048
-	cacheInodes   = 8 * testCreditMax
+	testBudgetMax = 2048
+	cacheInodes   = 8 * testBudgetMax
 )
 
 // fakeTree is a tree behind a link, in virtual time. Directory n has the subdirectories n*width+1 and following. Their
@@ -29,7 +29,7 @@ type fakeTree struct {
 
 func newFakeTree(width, dirs, entries int) *fakeTree {
 	f := &fakeTree{width: width, dirs: dirs, entries: entries, batchTime: testTrip, fetched: map[uint64]bool{}}
-	f.CreditMax = testCreditMax
+	f.BudgetMax = testBudgetMax
 	f.IsReading = func() bool { return f.isReading }
 	f.Start = func(b *Batch) {
 		f.pending = append(f.pending, b)
@@ -127,7 +127,7 @@ func TestOnlyQuickListingsInOneTreeAreAWalk(t *testing.T) {
 			for len(f.pending) > 0 {
 				f.pass(testTrip)
 			}
-			if (f.leadMax > 0) != c.isWalk || f.leadMax > testCreditMax {
+			if (f.leadMax > 0) != c.isWalk || f.leadMax > testBudgetMax {
 				t.Errorf("%s: %d inodes were fetched", name, f.leadMax)
 			}
 		})

@@ -12,6 +12,7 @@ package packed
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"slices"
 
@@ -25,6 +26,20 @@ var zeros [blockio.BlockSize]byte
 
 // Block is one well-formed packed block.
 type Block struct{ runs []byte }
+
+// Reader is a blockstore.Reader that can leave out the zeros.
+type Reader interface {
+	// ReadPacked is Read of at most blockio.ReadBlocksMax blocks. It returns the blocks of all spans in one list.
+	ReadPacked(ctx context.Context, spans []blockio.Span, minIndex uint64) (blocks []Block, index uint64, err error)
+}
+
+// Results packs the blocks of a read. It leaves out a block that is cut short, so that Split reports the error.
+func Results(results []blockio.ReadResult) (out []byte) {
+	for _, r := range results {
+		out = Append(out, r.Data[:len(r.Data)-len(r.Data)%blockio.BlockSize])
+	}
+	return out
+}
 
 // Append appends the packed form of data, which consists of whole blocks.
 func Append(out, data []byte) []byte {

@@ -6,12 +6,6 @@ import (
 	"dfs/internal/base/blockio"
 )
 
-// Reader is a blockstore.Reader that can leave out the zeros.
-type Reader interface {
-	// ReadPacked is Read of at most blockio.ReadBlocksMax blocks. It returns the blocks of all spans in one list.
-	ReadPacked(ctx context.Context, spans []blockio.Span, minIndex uint64) (blocks []Block, index uint64, err error)
-}
-
 // PlainReader is the part of blockstore.Reader that ReaderOf needs.
 type PlainReader interface {
 	Read(ctx context.Context, spans []blockio.Span, minIndex uint64) ([]blockio.ReadResult, uint64, error)
@@ -38,12 +32,4 @@ func (p packer) ReadPacked(ctx context.Context, spans []blockio.Span, minIndex u
 	}
 	blocks, err := Split(Results(results), count)
 	return blocks, index, err
-}
-
-// Results packs the blocks of a read. It leaves out a block that is cut short, so that Split reports the error.
-func Results(results []blockio.ReadResult) (out []byte) {
-	for _, r := range results {
-		out = Append(out, r.Data[:len(r.Data)-len(r.Data)%blockio.BlockSize])
-	}
-	return out
 }
