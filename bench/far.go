@@ -29,6 +29,7 @@ type farConfig struct {
 	systems    []string
 	roundTrips []time.Duration // ascending
 	mountFlags string
+	isThorough bool // the systems were named, so the peers skip no row and no round
 }
 
 func (f *farConfig) declareFlags() {
@@ -41,6 +42,7 @@ func (f *farConfig) declareFlags() {
 }
 
 func (f *farConfig) setSystems(list string) error {
+	f.isThorough = true
 	f.systems = strings.Split(list, ",")
 	for _, name := range f.systems {
 		if farSoftware[name] == nil {
@@ -72,6 +74,17 @@ var farSoftware = map[string]software{
 }
 
 func isFarPeer(system string) bool { return system == systemMooseFS || system == systemSSHFS }
+
+// farRounds returns the most rounds of a row. It saves time on those figures of the peers that no bound depends on.
+func (c config) farRounds(row farRow, system string) int {
+	switch {
+	case c.far.isThorough, !isFarPeer(system), row.bound.peerShare > 0:
+		return c.rounds
+	case row.isLong, row.data.folder == agedSources.folder:
+		return 0
+	}
+	return 1
+}
 
 // runFar measures the selected rows of the set far on one system after the other, and prints them.
 func runFar(ctx context.Context, c config, selected map[string]bool) (err error) {
@@ -110,6 +123,10 @@ type farSite struct {
 func measureFar(ctx context.Context, c config, system string, rows []farRow, into map[farCell]farSample) (err error) {
 	if system == systemBefore {
 		c.dfs = c.before
+	}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row farRow) bool { return c.farRounds(row, system) == 0 })
+	if len(rows) == 0 {
+		return nil
 	}
 	c.network = harness.NewSwitch()
 	s, err := startSite(ctx, c, farSoftware[system], [][]int64{{8 * gibi}, {8 * gibi}, {8 * gibi}}, lab.Limits{})
@@ -154,7 +171,7 @@ func (f *farSite) measureRow(row farRow, into map[farCell]farSample) error {
 			break
 		}
 		var samples []farSample
-		for start := time.Now(); len(samples) < f.c.rounds && time.Since(start) < farRoundsTime; {
+		for start := time.Now(); len(samples) < f.c.farRounds(row, f.system) && time.Since(start) < farRoundsTime; {
 			sample, err := f.measureRound(row, roundTrip)
 			if err != nil {
 				return fmt.Errorf("%s at %v: %w", row.name, roundTrip, err)

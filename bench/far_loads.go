@@ -121,8 +121,10 @@ func readFilm(size int64) func(*farRound) error {
 func writeFilm(size int64) func(*farRound) error {
 	write := func(path string, data []byte) error { return writeData(path, data, largestCallBytes) }
 	return func(r *farRound) error {
-		verify := func() error { return readVerified(filepath.Join(r.near.mnt, r.folder, "film"), size) }
-		return cmp.Or(r.moveFilm(size, write), r.fromNear(verify))
+		if err := cmp.Or(r.moveFilm(size, write), r.software.mount(r.site, r.near)); err != nil {
+			return err
+		}
+		return readVerified(filepath.Join(r.near.mnt, r.folder, "film"), size)
 	}
 }
 
