@@ -26,7 +26,7 @@ func walkFromAfar(t *testing.T, c *testcluster.Cluster) (listingBytes int64) {
 		must(t, os.MkdirAll(filepath.Dir(path(i)), 0o755))
 		must(t, os.WriteFile(path(i), fmt.Appendf(nil, "%5000d", i), 0o644))
 	}
-	harness.WriteRandom(t, path(0), "photo", 1, 1<<20)
+	harness.WriteRandom(t, path(walkedFiles), "photo", 1, 1<<20)
 	near.Unmount()
 	near.Start()
 	must(t, far.Host.SetLink(hop.Both(hop.Shape{Delay: 10 * time.Millisecond})))

@@ -40,6 +40,14 @@ func TestBlocksComeBackWhole(t *testing.T) {
 	}
 }
 
+func TestGoldenBlock(t *testing.T) {
+	block := slices.Concat([]byte("DFSi"), make([]byte, size-5), []byte("x"))
+	const want = "\x01DFSi\x00\x00\x00\x00\xfe\x03" + "\x01\x00\x00\x00\x00\x00\x00\x00x\x00"
+	if got := Append(nil, block); string(got) != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestSizes(t *testing.T) {
 	full := bytes.Repeat([]byte{1}, size)
 	for want, block := range map[int][]byte{
