@@ -91,9 +91,9 @@ func (c *SessionClerk) run() {
 func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	patient, claimed := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), c.sendsSlowly)
-	defer claimed()
-	keep := context.AfterFunc(patient, cancel)
+	deadline, cancelDeadline := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), c.sendsSlowly)
+	defer cancelDeadline()
+	disarmDeadline := context.AfterFunc(deadline, cancel)
 	stream, err := c.t.Dial(ctx)
 	if err != nil {
 		return false, err
@@ -109,8 +109,8 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 			return false, err
 		}
 	}
-	keep()
-	claimed()
+	disarmDeadline()
+	cancelDeadline()
 	sent := make(chan error, 1)
 	go func() {
 		err := c.sender(ctx, k)
