@@ -405,6 +405,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 			return ctx.Err()
 		case <-c.wake:
 		case <-tick.C:
+			c.returnIdleDelegations()
 		}
 	}
 }

@@ -7,12 +7,19 @@ import (
 )
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.
+//
+// A delegation has a price if its holder dies or sleeps. Any other request about the file then waits for the holder's
+// lease and fences it, even if no lock is held. So a file earns a lasting delegation only by many requests. A far clerk
+// cannot afford their round trips. It asks for an early delegation with its first request, and returns it once idle.
 
 const (
-	// delegateAfter is the number of requests about a file after which the clerk asks for its delegation.
+	// delegateAfter is the number of requests about a file after which the clerk asks for a lasting delegation.
 	delegateAfter = 32
 	// delegateQuiet is how long the clerk does not ask again after a refusal or a recall.
 	delegateQuiet = 5 * time.Second
+	// An early delegation is idle after this time and so many round trips without a request. That outlasts the fsyncs
+	// between two locks of a database's transaction.
+	earlyIdleTime, earlyIdleTrips = 250 * time.Millisecond, 8
 	// delegatedLocksMax bounds the locks of one file that the clerk grants itself.
 	delegatedLocksMax = 64
 	// lateRequestsMax is the number of queued requests at which the sender is woken. Fewer go with its next message.
@@ -21,10 +28,34 @@ const (
 
 // fileUse is the clerk's record of a file whose locks were used lately.
 type fileUse struct {
-	requests   int
-	ref        uint64 // of the fileDelegate that was sent or granted; 0: none
-	delegated  bool
-	quietUntil time.Time
+	requests    int
+	ref         uint64 // of the fileDelegate that was sent or granted; 0: none
+	delegated   bool
+	lastRequest time.Time // kept up while isEarly
+	quietUntil  time.Time // zero unless a delegation was refused or recalled
+}
+
+func (u *fileUse) isEarly() bool { return u.requests < delegateAfter }
+
+// wantsDelegationLocked reports whether to ask for the delegation of a file that has none.
+func (c *SessionClerk) wantsDelegationLocked(use *fileUse) bool {
+	if !use.isEarly() {
+		return time.Now().After(use.quietUntil)
+	}
+	wasContested := !use.quietUntil.IsZero()
+	return !wasContested && time.Now().After(c.files.noEarlyUntil) && c.link.Far()
+}
+
+// returnIdleDelegations returns the early delegations that are idle. The locks that are held stay.
+func (c *SessionClerk) returnIdleDelegations() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, use := range c.files.uses {
+		if use.delegated && use.isEarly() && time.Since(use.lastRequest) >= earlyIdleTime+earlyIdleTrips*c.link.RoundTrip() {
+			use.ref, use.delegated = 0, false
+			c.sendFileLocked(FileRequest{Op: fileReturn, ID: id})
+		}
+	}
 }
 
 // decideLocked serves r without the server if the session has the file's delegation and r meets no other lock.
@@ -34,8 +65,12 @@ func (c *SessionClerk) decideLocked(r FileRequest) (reply FileReply, ok bool) {
 	}
 	f := &c.files
 	use := f.use(r.ID, &c.out)
+	if use.isEarly() {
+		use.requests++
+		use.lastRequest = time.Now()
+	}
 	if !use.delegated {
-		if use.requests++; use.requests >= delegateAfter && use.ref == 0 && time.Now().After(use.quietUntil) {
+		if use.ref == 0 && c.wantsDelegationLocked(use) {
 			f.ref++
 			use.ref = f.ref
 			c.sendFileLocked(FileRequest{Ref: use.ref, Op: fileDelegate, ID: r.ID})
@@ -99,6 +134,9 @@ func (f *clerkFiles) delegationReplied(r FileReply, out *ClientMsg) {
 		default:
 			if use.delegated {
 				out.Files = append(out.Files, FileRequest{Op: fileReturn, ID: id})
+			}
+			if use.delegated && use.isEarly() { // the rival may follow this session from file to file
+				f.noEarlyUntil = time.Now().Add(delegateQuiet)
 			}
 			*use = fileUse{quietUntil: time.Now().Add(delegateQuiet)}
 		}

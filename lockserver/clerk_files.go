@@ -17,6 +17,8 @@ type clerkFiles struct {
 	held  map[LockID][]fileHold // fileOwner.s is nil
 	uses  map[LockID]*fileUse   // at most delegationsMax
 
+	noEarlyUntil time.Time // no early delegation is requested before
+
 	limits *fileLimits
 
 	heldAtEnd map[LockID][]fileHold // see reclaimableLocked
