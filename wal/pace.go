@@ -23,6 +23,10 @@ const (
 
 	// A sample below sampleBytesMin measures the sink's latency, not its throughput.
 	sampleBytesMin = 256 << 10
+
+	// A link carries one more flush for each flushSpacing of its round trip, which is about the time of a commit.
+	flushSpacing     = 2 * time.Millisecond
+	flushesOnLinkMax = 16
 )
 
 // pace derives the limit on pending bytes from the sink's throughput. It has no lock of its own.
@@ -34,6 +38,7 @@ type pace struct {
 }
 
 // For dfs's own packages: SetLink makes the queue start small, and stay so while the link to the sink is slow.
+// It also lets flushes overlap on a long link.
 func (w *Writer) SetLink(link progress.Link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,6 +48,15 @@ func (w *Writer) SetLink(link progress.Link) {
 // fillsLink reports whether so many bytes are all that a slow link should have before it.
 func (p *pace) fillsLink(bytes int64) bool {
 	return p.link != nil && bytes >= p.window.Bytes() && p.link.Slow()
+}
+
+// flushesOnLink returns how many records may be in flight beyond Options.FlushesInFlight. A record to a far sink spends
+// most of its time on the link, so a Flush that waited for it would lose a round trip while the sink is idle.
+func (p *pace) flushesOnLink() int {
+	if p.link == nil || !p.link.Far() {
+		return 0
+	}
+	return int(min(p.link.RoundTrip()/flushSpacing, flushesOnLinkMax))
 }
 
 // sample records how long the sink took to drain a queue of that many bytes, up to the end of a record.

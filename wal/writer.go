@@ -288,7 +288,7 @@ func (w *Writer) seal(reason *uint64) {
 // acknowledgement does, and whoever comes until then shares the record.
 func (w *Writer) sealWanted(reason *uint64) {
 	switch {
-	case w.inFlight >= w.opt.FlushesInFlight:
+	case !w.hasRoomInFlight():
 		w.wanted = true
 	case w.gather.delay(time.Now()) <= 0:
 		w.seal(reason)
@@ -296,6 +296,15 @@ func (w *Writer) sealWanted(reason *uint64) {
 		w.wanted = true
 		w.signal() // the goroutine ends the delay
 	}
+}
+
+// hasRoomInFlight reports whether another small record may be sent before the next acknowledgement.
+func (w *Writer) hasRoomInFlight() bool {
+	if w.inFlight < w.opt.FlushesInFlight {
+		return true
+	}
+	isAwaited := w.gather.waiting > 0
+	return isAwaited && w.inFlight < w.opt.FlushesInFlight+w.gate.pace.flushesOnLink()
 }
 
 // release wakes everybody who waits; they find out why by themselves.
