@@ -35,6 +35,8 @@ type readHistory struct {
 	lag     map[string]lagNote
 	silence map[string]time.Duration // of replicas that were silent: how long they are passed over
 
+	newest lagNote // the highest index that a far client has asked for
+
 	outstanding map[string]int // blocks of bulk reads, by replica
 }
 
@@ -331,8 +333,11 @@ type candidate struct {
 // candidates lists whom to ask: the nearest, the leader (if it is not the
 // nearest), the others; the leader first where the nearest is known to lag.
 func (c *caller) candidates(minIndex uint64, via route) []candidate {
-	near := via.order(c.cluster.ByNearness())
 	leader := c.cluster.KnownLeader()
+	if c.cluster.Link().Far() {
+		via = c.rd.routeFromAfar(via, leader, minIndex)
+	}
+	near := via.order(c.cluster.ByNearness())
 	out := make([]candidate, 0, len(near)+1)
 	for i, t := range near {
 		leads := t.Address == leader
