@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/lockstate"
 )
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.
@@ -46,6 +47,28 @@ func (c *SessionClerk) wantsDelegationLocked(use *fileUse) bool {
 	return !wasContested && time.Now().After(c.files.noEarlyUntil) && c.link.Far()
 }
 
+func (c *SessionClerk) requestDelegationLocked(id LockID, use *fileUse) {
+	if use.ref == 0 && c.wantsDelegationLocked(use) {
+		c.files.ref++
+		use.ref = c.files.ref
+		c.sendFileLocked(FileRequest{Ref: use.ref, Op: fileDelegate, ID: id})
+	}
+}
+
+// For dfs's own packages: ExpectFileLocks asks for a file's early delegation ahead of the first request. It does not
+// wait, and takes nothing from another session.
+func (c *SessionClerk) ExpectFileLocks(file lockstate.OpenedFile) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.refusedLocked() != nil || c.conn == nil || !c.conn.attached {
+		return
+	}
+	id := LockID(file.Ino)
+	use := c.files.use(id, &c.out)
+	use.lastRequest = time.Now()
+	c.requestDelegationLocked(id, use)
+}
+
 // returnIdleDelegations returns the early delegations that are idle. The locks that are held stay.
 func (c *SessionClerk) returnIdleDelegations() {
 	c.mu.Lock()
@@ -70,11 +93,7 @@ func (c *SessionClerk) decideLocked(r FileRequest) (reply FileReply, ok bool) {
 		use.lastRequest = time.Now()
 	}
 	if !use.delegated {
-		if use.ref == 0 && c.wantsDelegationLocked(use) {
-			f.ref++
-			use.ref = f.ref
-			c.sendFileLocked(FileRequest{Ref: use.ref, Op: fileDelegate, ID: r.ID})
-		}
+		c.requestDelegationLocked(r.ID, use)
 		return reply, false
 	}
 	held := fileLocks{held: f.held[r.ID]}

@@ -28,6 +28,10 @@ const (
 	// A writer delays a reader by at most MinHold / lingerDowngradePart. The reader returns the lock without a commit,
 	// so a longer delay would save little.
 	lingerDowngradePart = 3
+	// A far writer spends the first round trip of its hold on reading what it will change.
+	farHoldTrips, farHoldMax = 2, 500 * time.Millisecond
+	// A lock in use is kept for one part in waitedPart of the wait for it.
+	waitedPart = 8
 	// habitsMax bounds the locks whose habits are known.
 	habitsMax = 4096
 	// habitFailsMax bounds the revokes without a wait to 1<<(habitFailsMax-1) - 1.
@@ -48,6 +52,10 @@ func (c *SessionClerk) linger(l *clerkLock) {
 		limit = c.o.MinHold / lingerDowngradePart
 	}
 	if l.granted.IsZero() || time.Since(l.granted) >= limit || !c.expectsUse(l.id) {
+		limit = 0
+	}
+	limit = max(limit, c.leastHold(l))
+	if time.Since(l.granted) >= limit {
 		return
 	}
 	used := false
@@ -62,6 +70,22 @@ func (c *SessionClerk) linger(l *clerkLock) {
 		used = used || l.pinned != seen
 	}
 	c.learn(l.id, used)
+}
+
+// leastHold is how long after its grant a lock in use is kept, whatever its habit. One system call is several
+// operations, such as a lookup and a create. If the lock left between them, the call would wait for it a second time,
+// which is costly if this session or its rival is far.
+func (c *SessionClerk) leastHold(l *clerkLock) time.Duration {
+	switch part := l.waited / waitedPart; {
+	case l.mode != Exclusive:
+		return 0
+	case c.link.Far() && l.to == None:
+		return min(farHoldTrips*c.link.RoundTrip(), farHoldMax)
+	case part < lingerStep:
+		return 0
+	default:
+		return min(part, c.o.MinHold)
+	}
 }
 
 // noteCost takes into account how long it took to give an exclusive lock up.

@@ -42,6 +42,7 @@ type clerkLock struct {
 	pinned   uint64                // how often, ever
 	gone     uint64                // how often it was let go, ever
 	granted  time.Time             // when the grant held came; zero: by a range, or by claims
+	waited   time.Duration         // for that grant
 	reads    []blockstore.ReadSpan // to be asked for with the lock
 	brought  *Brought              // what came with the grant, for who waits
 	number   uint64                // of the grant; 0 implicit
@@ -57,6 +58,7 @@ type clerkLock struct {
 type lockWaiter struct {
 	mode     Mode
 	optional bool
+	since    time.Duration // by ClerkOptions.Clock
 	err      error
 	done     chan struct{}
 }
@@ -254,12 +256,11 @@ func (c *SessionClerk) pinLocked(ctx context.Context, r Request) error {
 		l.pin()
 		return nil
 	}
-	w := &lockWaiter{mode: r.Mode, optional: away.IsOptional(ctx), done: make(chan struct{})}
+	w := &lockWaiter{mode: r.Mode, optional: away.IsOptional(ctx), since: c.o.Clock(), done: make(chan struct{})}
 	l.waiters = append(l.waiters, w)
 	if l.revoke == revokeNone {
 		c.askLocked(l, r.Mode, w.optional)
 	}
-	begun := c.o.Clock()
 	c.report.beginWait(r.ID)
 	defer c.report.endWait(r.ID)
 	var err error
@@ -277,7 +278,7 @@ func (c *SessionClerk) pinLocked(ctx context.Context, r Request) error {
 		t.Stop()
 		c.mu.Lock()
 		if expired {
-			waiting, err = false, c.waitErrorLocked(ctx, r.ID, begun)
+			waiting, err = false, c.waitErrorLocked(ctx, r.ID, w.since)
 		}
 		if waiting && r.Mode == Exclusive && l.mode == Shared && l.pins > 0 && l.revoke == revokeDraining {
 			waiting, err = false, errors.New(errors.KindDeadlock, "lock %d is pinned shared here, asked for exclusive, and revoked: let the pin go and acquire again", r.ID)

@@ -25,6 +25,10 @@ func (c *SessionClerk) grantLocked(g Grant) {
 	if l.asked != None { // a prefetched lock does not delay a revoke
 		l.granted = time.Now()
 	}
+	l.waited = 0
+	if len(l.waiters) > 0 {
+		l.waited = c.o.Clock() - l.waiters[0].since
+	}
 	if l.asked <= g.Mode {
 		l.asked = None
 	}
