@@ -33,10 +33,12 @@ type completeClerk struct {
 	lockserver.FileLockKnower
 	lockPrefetcher
 	lockDiscarder
+	lockExpecter
 }
 
 type (
 	lockDiscarder interface{ Discard(lockstate.FreedInode) }
+	lockExpecter  interface{ ExpectFileLocks(lockstate.OpenedFile) }
 	announcer     interface{ Outbox() *feed.Outbox }
 	absentee      interface{ Away() away.Clerk }
 )
@@ -46,7 +48,7 @@ type (
 func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
-		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b)}
+		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b), compat.Or[lockExpecter](c, b)}
 	outbox := compat.Or[announcer](c, b).Outbox()
 	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
 	absence := compat.Or[absentee](c, b).Away()
@@ -62,6 +64,7 @@ func (basicBackend) SettleHeadroom(context.Context) error                       
 func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool             { return true }
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
 func (basicBackend) Discard(lockstate.FreedInode)                                   {}
+func (basicBackend) ExpectFileLocks(lockstate.OpenedFile)                           {}
 func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
 func (basicBackend) Away() away.Clerk                                               { return nil }
 

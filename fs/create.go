@@ -138,10 +138,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		}
 	}
 	err = s.do(ctx, func(ss *session) error {
-		if err := ss.admit(ctx, admitSmall); err != nil {
-			return err
-		}
-		ino, err := ss.newInode(ctx)
+		ino, err := ss.prepareMake(ctx, k.dir)
 		if err != nil {
 			return err
 		}
@@ -184,6 +181,18 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		m.id = 0
 	}
 	return m, err
+}
+
+// prepareMake does the waiting that must precede the locks, and returns the new inode's number.
+func (ss *session) prepareMake(ctx context.Context, dir uint64) (uint64, error) {
+	if err := ss.admit(ctx, admitSmall); err != nil {
+		return 0, err
+	}
+	if err := ss.paceCreate(ctx, dir); err != nil {
+		return 0, err
+	}
+	ss.prefillBlocks()
+	return ss.newInode(ctx)
 }
 
 // openMade opens what was made, whoever may open it.

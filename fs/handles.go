@@ -297,6 +297,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 		}
 		info = OpenInfo{DirectIO: appends(flags) || n.kernel.WriteShared() && s.calls.mapsDirect()}
 		h := s.handles.add(ss, c, n.ino, flags, false, info.DirectIO)
+		ss.prefetchForUpdate(in, flags)
 		info.KeepCache = n.kernel.KeepPagesAtOpen() && p.cacheable(n.ino)
 		id = h.id
 		return nil

@@ -23,7 +23,8 @@ type handOver struct{ ss *session }
 // acquire waits for n's lock. If the inode is not loaded, it asks for the inode and the likely blocks with the grant. A
 // write into blocks needs more than that, and uses loadForWrite instead.
 func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Request) error {
-	if n.in.Load() != nil || u.exclusive && n.hints.inBlocks.Load() {
+	staysLoaded := n.in.Load() != nil && !n.kernel.Revoking()
+	if staysLoaded || u.exclusive && n.hints.inBlocks.Load() {
 		return h.ss.be.Clerk.Acquire(ctx, req)
 	}
 	var first, count uint64

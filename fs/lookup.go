@@ -36,6 +36,7 @@ func (ss *session) find(ctx context.Context, n *node, name string) (layout.Entry
 	if err != nil {
 		return layout.Entry{}, err
 	}
+	ss.prefetchBuckets(ctx, n, d, name)
 	return d.Lookup(name)
 }
 

@@ -180,7 +180,8 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		n.kernel.Pinned(mode)
 		return false, nil
 	}
-	if n.hints.likelyWrite() && clerk.Held(n.id()) == lockserver.None {
+	isInterruptedWriter := n.hints.likelyWriteNext() && ss.s.isFar() // its revoke lasts a round trip
+	if isInterruptedWriter || n.hints.likelyWrite() && clerk.Held(n.id()) == lockserver.None {
 		mode = lockserver.Exclusive
 		req.Mode = mode // a revoke admits it still in the mode that it needs
 	}

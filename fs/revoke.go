@@ -61,6 +61,7 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 	}
 	n := ss.node(uint64(id))
 	defer ss.put(n)
+	n.hints.isLeaving.Store(to == lockserver.None)
 	n.kernel.Drain(to)
 	ss.wanted.end(id)
 	if gen := n.lastGen.Load(); gen != 0 {

@@ -96,6 +96,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 	}
 	ss.mover.Active() // so that the first write knows of the pool
 	s.resume(ctx, ss)
+	ss.prefillInodes()
 	if resumed {
 		ss.spawn(ss.sweeper.claimOpen)
 		ss.startRescue()

@@ -84,8 +84,27 @@ func (b *Blocks) TryTake(n int64) bool {
 	return true
 }
 
+// Prefill starts a refill if the stock is empty. It does not wait.
+func (b *Blocks) Prefill() {
+	b.mu.Lock()
+	isNeeded := b.stock == 0 && b.refill == nil
+	if isNeeded {
+		b.refill = make(chan struct{})
+	}
+	b.mu.Unlock()
+	if isNeeded {
+		b.source.Go(b.runRefill)
+	}
+}
+
 // Take gets n blocks from the cluster after TryTake has failed. ErrFull if there are not enough.
 func (b *Blocks) Take(ctx context.Context, n int64) error {
+	if err := b.awaitRefill(ctx); err != nil {
+		return err
+	}
+	if b.TryTake(n) {
+		return nil
+	}
 	if err := b.reserveBatch(ctx, n); !errors.Is(err, errors.KindNoSpace) {
 		return err
 	}

@@ -32,6 +32,7 @@ type Clerk interface {
 	lockserver.FileLockKnower
 	Away() away.Clerk
 	Discard(freed lockstate.FreedInode)
+	ExpectFileLocks(file lockstate.OpenedFile)
 	Outbox() *feed.Outbox
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }

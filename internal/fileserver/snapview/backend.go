@@ -69,6 +69,7 @@ func (grantingClerk) Epoch() (none blockstore.Epoch)                       { ret
 func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
 func (grantingClerk) Discard(lockstate.FreedInode)                         {}
+func (grantingClerk) ExpectFileLocks(lockstate.OpenedFile)                 {}
 func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
 func (grantingClerk) Away() away.Clerk                                     { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }

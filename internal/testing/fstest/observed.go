@@ -14,6 +14,9 @@ func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
 // Away returns c.Absence.
 func (c *Clerk) Away() away.Clerk { return c.Absence }
 
+// ExpectFileLocks does nothing, because no file lock costs a message here.
+func (c *Clerk) ExpectFileLocks(lockstate.OpenedFile) {}
+
 // Discard calls c.OnDiscard. The lock stays held.
 func (c *Clerk) Discard(freed lockstate.FreedInode) {
 	if c.OnDiscard != nil {
