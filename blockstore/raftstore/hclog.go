@@ -2,16 +2,18 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger gives raft's log lines to slog. Raft's Info tells of every election and snapshot step,
-// so it goes to Debug; warnings and errors keep their level, except for those in lowerLevels.
+// so it goes to Debug; warnings and errors keep their level, except for those in lowerLevels and isCompacted.
 type raftLogger struct {
 	log  *slog.Logger
 	name string
@@ -38,7 +40,20 @@ var lowerLevels = map[string]slog.Level{
 	"peer has newer term, stopping replication": slog.LevelWarn,
 }
 
-func (l *raftLogger) level(level hclog.Level, msg string) slog.Level {
+// isCompacted reports whether a line says that a follower needs an entry which the log no longer has. Raft then sends
+// a snapshot (replicateTo). Where it cannot do without the entry, it panics after the same line.
+func isCompacted(msg string, args []any) bool {
+	if msg != "failed to get log" || len(args) == 0 {
+		return false
+	}
+	cause, _ := args[len(args)-1].(error)
+	return errors.Is(cause, raft.ErrLogNotFound)
+}
+
+func (l *raftLogger) level(level hclog.Level, msg string, args []any) slog.Level {
+	if isCompacted(msg, args) {
+		return slog.LevelInfo
+	}
 	if lower, isListed := lowerLevels[msg]; isListed {
 		return lower
 	}
@@ -52,7 +67,7 @@ func (l *raftLogger) level(level hclog.Level, msg string) slog.Level {
 }
 
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
-	to := l.level(level, msg)
+	to := l.level(level, msg, args)
 	if !l.log.Enabled(context.Background(), to) {
 		return
 	}
