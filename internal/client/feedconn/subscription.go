@@ -40,6 +40,7 @@ type Options struct {
 type Subscription struct {
 	*feed.Queue
 	cluster *cluster.Cluster
+	link    progress.Link
 	opt     Options
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -54,9 +55,13 @@ type Subscription struct {
 
 // Subscribe starts a subscription in the background. Close must follow.
 func Subscribe(cl *cluster.Cluster, opt Options) *Subscription {
+	return subscribeOver(cl, cl.Link(), opt)
+}
+
+func subscribeOver(cl *cluster.Cluster, link progress.Link, opt Options) *Subscription {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Subscription{Queue: feed.NewQueue("changes came faster than they were reported"), cluster: cl, opt: opt, stop: stop,
-		begun: make(chan struct{}), refused: make(chan error, 1)}
+		link: link, begun: make(chan struct{}), refused: make(chan error, 1)}
 	s.running.Go(func() { s.run(ctx) })
 	return s
 }
@@ -168,7 +173,7 @@ func (s *Subscription) follow(ctx context.Context) (err error) {
 }
 
 func (s *Subscription) beatsToMiss() int32 {
-	if progress.IsCrowded(s.cluster.Link()) {
+	if progress.IsCrowded(s.link) {
 		return crowdedMissedMax
 	}
 	return missedMax

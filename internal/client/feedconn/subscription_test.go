@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/membership"
+	"dfs/internal/base/progress"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/lockpb"
 )
@@ -46,6 +47,10 @@ func (l *fakeLeader) Subscribe(_ *lockpb.SubscribeRequest, stream lockpb.Feed_Su
 }
 
 func withLeader(t *testing.T, test func(*testing.T, *fakeLeader, *Subscription)) {
+	withLeaderOver(t, progress.FixedLink{}, test)
+}
+
+func withLeaderOver(t *testing.T, link progress.Link, test func(*testing.T, *fakeLeader, *Subscription)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLeader{replies: make(chan *lockpb.SubscribeResponse), failures: make(chan error),
 			warnings: make(chan string, 10)}
@@ -60,7 +65,7 @@ func withLeader(t *testing.T, test func(*testing.T, *fakeLeader, *Subscription))
 			t.Fatal(err)
 		}
 		defer nodes.Close()
-		s := Subscribe(nodes, Options{Warn: func(text string) { l.warnings <- text }})
+		s := subscribeOver(nodes, link, Options{Warn: func(text string) { l.warnings <- text }})
 		defer s.Close()
 		test(t, l, s)
 	})
@@ -120,4 +125,25 @@ func TestRefusedSubscriptionKeepsItsLeader(t *testing.T) {
 		}
 		l.create(t, s, "[gap create]")
 	})
+}
+
+func TestOnlyACrowdedLinkMayBeSilentForLonger(t *testing.T) {
+	for name, c := range map[string]struct {
+		link  progress.FixedLink
+		beats time.Duration
+	}{
+		"crowded":       {link: progress.FixedLink{Delay: time.Second, IsSending: true}, beats: crowdedMissedMax},
+		"far but idle":  {link: progress.FixedLink{Delay: time.Second}, beats: missedMax},
+		"busy but fast": {link: progress.FixedLink{IsSending: true}, beats: missedMax},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLeaderOver(t, c.link, func(t *testing.T, l *fakeLeader, s *Subscription) {
+				l.create(t, s, "[create]")
+				time.Sleep((c.beats - 1) * Heartbeat)
+				l.create(t, s, "[create]")
+				time.Sleep((c.beats + 2) * Heartbeat)
+				l.create(t, s, "[gap create]")
+			})
+		})
+	}
 }
