@@ -7,8 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/fuse"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/base/retry"
 )
 
 func TestUnsavedError(t *testing.T) {
@@ -53,6 +56,51 @@ func TestAwaitRescue(t *testing.T) {
 			})
 			if took := time.Since(began); took != c.takes || got.Rescue.Waiting.Count != c.later.Waiting.Count {
 				t.Errorf("%s: %+v after %v", name, got, took)
+			}
+		})
+	}
+}
+
+// slowRescue is a file system with one file to rescue. Its durations count from began.
+type slowRescue struct {
+	fileSystem
+	began                   time.Time
+	flushes, sends, rescues time.Duration
+}
+
+func (s slowRescue) SyncAll(ctx context.Context) error { return retry.Sleep(ctx, s.flushes) }
+
+func (s slowRescue) unsaved() away.Unsaved {
+	unsaved := away.Unsaved{Sending: time.Since(s.began) < s.sends}
+	if time.Since(s.began) < s.rescues {
+		unsaved.Rescue.Waiting = away.Files{Count: 1, First: []string{"/a"}}
+	}
+	return unsaved
+}
+
+func TestStopWaitsForARescueThatMoves(t *testing.T) {
+	const long, never = 3 * stopWait, time.Hour
+	for name, c := range map[string]struct {
+		files slowRescue
+		takes time.Duration
+	}{
+		"it moves to its end":     {files: slowRescue{sends: long, rescues: long}, takes: long},
+		"it never moves":          {files: slowRescue{rescues: never}, takes: stopWait},
+		"it stops moving":         {files: slowRescue{sends: long, rescues: never}, takes: long + stopWait},
+		"it moves for ever":       {files: slowRescue{sends: never, rescues: never}, takes: progress.ExcusedMax + stopWait},
+		"a flush has moved":       {files: slowRescue{flushes: long, sends: long, rescues: never}, takes: long + stopWait},
+		"a flush has stood still": {files: slowRescue{flushes: stopWait / 2, rescues: never}, takes: stopWait},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.files.began = time.Now()
+			m := &Mount{kernel: &fuse.Mount{}, fs: c.files}
+			if err := m.flush(); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+			err := m.finishRescue(c.files.began)
+			took, isLost := time.Since(c.files.began).Round(time.Second), c.files.rescues == never
+			if took != c.takes || (err != nil) != isLost {
+				t.Errorf("%s: the stop took %v, want %v: %v", name, took, c.takes, err)
 			}
 		})
 	}
