@@ -11,6 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
+	"dfs/internal/base/keepopen"
 )
 
 // handle is an open file or directory.
@@ -316,7 +317,7 @@ func (ss *session) mayOpen(ctx context.Context, c *Caller, n *node, in *layout.I
 	switch {
 	case in.IsDir() && (acc != syscall.O_RDONLY || flags&syscall.O_TRUNC != 0):
 		return errors.Of(errors.KindIsDir)
-	case in.IsSymlink():
+	case in.IsSymlink() && !keepopen.IsAsked(ctx):
 		return errors.Of(errors.KindLoop)
 	case flags&syscall.O_DIRECTORY != 0 && !in.IsDir():
 		return errors.Of(errors.KindNotDir)

@@ -145,6 +145,9 @@ func (r *inflight) abandon() {
 }
 
 func (c *conn) end(r *inflight) {
+	if c.opt.Uncached && r.op != opLookup { // lookup does this on every mount
+		c.vanished.waited(r.pid, r.since)
+	}
 	c.mu.Lock()
 	delete(c.inflight, r)
 	c.mu.Unlock()

@@ -11,6 +11,8 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/keepopen"
+	"dfs/internal/base/retry"
 )
 
 // Another mount may remove what a path led to between its LOOKUP and the request about it. A local file system has the inode in hand by then; here
@@ -19,6 +21,9 @@ import (
 const (
 	// keepFor is how long a file is kept: until the request about it has come, and longer than a busy machine takes for that.
 	keepFor = time.Second
+	// keepForMax bounds that on a thin mount. Each of its requests crosses a link that may be slow, so the time in which
+	// the task waits for replies does not count towards keepFor.
+	keepForMax = time.Minute
 	// keepWait bounds how long a LOOKUP waits for the file's lock: a revoke of the directory may wait for the LOOKUP. It is far above what the lock
 	// takes to come on a busy machine (up to 0.2 s were measured), and far below what a revoke may take.
 	keepWait = 2 * time.Second
@@ -33,8 +38,8 @@ type vanished struct {
 	any atomic.Bool // there are tasks
 
 	mu    sync.Mutex
-	tasks map[uint32]time.Time // when it was, plus the time that its LOOKUPs took since
-	kept  [keepMax]*time.Timer // a ring of the releases of what is kept
+	tasks map[uint32]time.Time // when it was, plus the time that it has waited since
+	kept  [keepMax]func()      // a ring of the releases of what is kept
 	next  int                  // the oldest in it
 }
 
@@ -65,8 +70,11 @@ func (v *vanished) lately(pid uint32) bool {
 	return false
 }
 
-// waited takes the time since a LOOKUP of a task began off the time since its ESTALE: a slow answer does not end the call.
+// waited takes the time since a request of a task began off the time since its ESTALE: a slow answer does not end the call.
 func (v *vanished) waited(pid uint32, since time.Time) {
+	if !v.any.Load() {
+		return
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if at, ok := v.tasks[pid]; ok && at.Before(since) { // the tasks of another name space are all 0, and their LOOKUPs overlap
@@ -75,29 +83,45 @@ func (v *vanished) waited(pid uint32, since time.Time) {
 }
 
 // later calls release after keepFor, or when keepMax others have come since: the file looked up last is the one that a request will be about.
-func (v *vanished) later(release func()) {
+// While isNeeded reports true, the release is put off, up to keepForMax.
+func (v *vanished) later(release func(), isNeeded func() bool) {
+	ctx, cancel := context.WithTimeout(backgroundContext, keepForMax)
+	go func() {
+		defer cancel()
+		for isKept := true; isKept; {
+			isKept = retry.Sleep(ctx, keepFor) == nil && isNeeded()
+		}
+		release()
+	}()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if oldest := v.kept[v.next]; oldest != nil && oldest.Stop() {
-		oldest.Reset(0)
+	if oldest := v.kept[v.next]; oldest != nil {
+		oldest()
 	}
-	v.kept[v.next] = time.AfterFunc(keepFor, release)
+	v.kept[v.next] = cancel
 	v.next = (v.next + 1) % keepMax
 }
 
 // lookup asks the file system for a name, and keeps what is there where the task's call began again.
 func (c *conn) lookup(r *inflight, name string) (e fs.Entry, err error) {
-	again := c.vanished.lately(r.pid)
-	e, err = c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
-	if !again {
-		return e, err
+	if !c.vanished.lately(r.pid) {
+		return c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
 	}
 	defer c.vanished.waited(r.pid, r.since)
+	isKept := false
+	keeping := keepopen.With(r, func(release func()) {
+		isKept = true
+		c.releaseAfterCall(r.pid, release)
+	})
+	e, err = c.fs.Lookup(keeping, &r.caller, fs.Ino(r.ino), name)
+	if isKept {
+		return e, err
+	}
 	wait := keepWait
 	if r.caller.Holds {
 		wait = keepWaitHeld
 	}
-	ctx, cancel := context.WithTimeout(r, wait)
+	ctx, cancel := context.WithTimeout(keeping, wait)
 	defer cancel()
 	for err == nil && !c.keep(ctx, r, e.Attr.Ino) {
 		e, err = c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
@@ -111,6 +135,23 @@ func (c *conn) keep(ctx context.Context, r *inflight, ino fs.Ino) bool {
 	if err != nil {
 		return !errors.Is(err, errors.KindStale) || ctx.Err() != nil
 	}
-	c.vanished.later(func() { _ = c.fs.Release(backgroundContext, h) })
+	c.releaseAfterCall(r.pid, func() { _ = c.fs.Release(backgroundContext, h) })
 	return true
+}
+
+// releaseAfterCall releases a kept file once the task's call is likely to be over. The kernel does not report that.
+func (c *conn) releaseAfterCall(pid uint32, release func()) {
+	c.vanished.later(release, func() bool { return c.opt.Uncached && (c.isAnswering(pid) || c.vanished.lately(pid)) })
+}
+
+// isAnswering reports whether a task waits for a reply.
+func (c *conn) isAnswering(pid uint32) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for r := range c.inflight {
+		if r.pid == pid {
+			return true
+		}
+	}
+	return false
 }

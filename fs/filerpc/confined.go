@@ -46,7 +46,8 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }
 
-// withOutcome admits the inode that an earlier request of the client's own session has made or opened.
+// withOutcome admits the inode that an earlier request of the client's own session has made or opened, or that
+// this request has looked up.
 func withOutcome(f FileSystem, done *fs.Outcome) FileSystem {
 	if c, ok := f.(*confined); ok {
 		c.known = done.Ino

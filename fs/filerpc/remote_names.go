@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/fs"
+	"dfs/internal/base/keepopen"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
@@ -13,6 +14,9 @@ import (
 // Lookup implements fs.FileSystem.
 func (r *Remote) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (e fs.Entry, err error) {
 	req := &filepb.NameRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name)}
+	if keeper := keepopen.KeeperOf(ctx); keeper != nil {
+		return r.lookupAndKeep(ctx, req, keeper)
+	}
 	out, err := fetch(ctx, r.conn.Query, "lookup", filepb.FilesClient.Lookup, req)
 	return entryOf(out), err
 }

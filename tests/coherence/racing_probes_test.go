@@ -140,9 +140,6 @@ var racingProbes = []racingProbe{
 		name: "readlink", byName: true, expect: latest(func(s fileState) int64 { return int64(s.linkTarget) }),
 		observe: func(r *racingReader, _ int64) (int64, error) {
 			target, err := os.Readlink(r.path("l"))
-			for errors.Is(err, unix.ESTALE) { // a limit of links that another mount keeps replacing, see docs/internals/fuse-limits.md
-				target, err = os.Readlink(r.path("l"))
-			}
 			if err != nil {
 				return 0, err
 			}

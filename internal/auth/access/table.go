@@ -198,6 +198,7 @@ var table = map[string]rule{
 	filepb.Files_Rmdir_FullMethodName:         files,
 	filepb.Files_Rename_FullMethodName:        files,
 	filepb.Files_Open_FullMethodName:          files,
+	filepb.Files_LookupOpen_FullMethodName:    files,
 	filepb.Files_Create_FullMethodName:        files,
 	filepb.Files_CreateFile_FullMethodName:    files,
 	filepb.Files_Tmpfile_FullMethodName:       files,

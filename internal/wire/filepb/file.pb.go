@@ -3090,7 +3090,7 @@ const file_file_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12%\n" +
 	"\x04time\x18\x03 \x01(\v2\x11.dfs.file.v1.TimeR\x04time\"H\n" +
 	"\x11SnapshotsResponse\x123\n" +
-	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\x96\x14\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x15.dfs.file.v1.SnapshotR\tsnapshots2\xd9\x14\n" +
 	"\x05Files\x12C\n" +
 	"\x06Attach\x12\x1a.dfs.file.v1.AttachRequest\x1a\x1b.dfs.file.v1.AttachResponse0\x01\x12H\n" +
 	"\vOpenSession\x12\x1b.dfs.file.v1.SessionRequest\x1a\x1c.dfs.file.v1.SessionResponse\x12?\n" +
@@ -3107,7 +3107,9 @@ const file_file_proto_rawDesc = "" +
 	"\x06Unlink\x12\x18.dfs.file.v1.NameRequest\x1a\x12.dfs.file.v1.Empty\x125\n" +
 	"\x05Rmdir\x12\x18.dfs.file.v1.NameRequest\x1a\x12.dfs.file.v1.Empty\x128\n" +
 	"\x06Rename\x12\x1a.dfs.file.v1.RenameRequest\x1a\x12.dfs.file.v1.Empty\x12;\n" +
-	"\x04Open\x12\x18.dfs.file.v1.OpenRequest\x1a\x19.dfs.file.v1.OpenResponse\x12=\n" +
+	"\x04Open\x12\x18.dfs.file.v1.OpenRequest\x1a\x19.dfs.file.v1.OpenResponse\x12A\n" +
+	"\n" +
+	"LookupOpen\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12=\n" +
 	"\x06Create\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12>\n" +
 	"\aTmpfile\x12\x18.dfs.file.v1.MakeRequest\x1a\x19.dfs.file.v1.OpenResponse\x12@\n" +
 	"\n" +
@@ -3245,74 +3247,76 @@ var file_file_proto_depIdxs = []int32{
 	9,  // 47: dfs.file.v1.Files.Rmdir:input_type -> dfs.file.v1.NameRequest
 	14, // 48: dfs.file.v1.Files.Rename:input_type -> dfs.file.v1.RenameRequest
 	24, // 49: dfs.file.v1.Files.Open:input_type -> dfs.file.v1.OpenRequest
-	11, // 50: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
-	11, // 51: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
-	12, // 52: dfs.file.v1.Files.CreateFile:input_type -> dfs.file.v1.CreateFileRequest
-	27, // 53: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
-	28, // 54: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
-	30, // 55: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
-	31, // 56: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
-	32, // 57: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
-	26, // 58: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
-	26, // 59: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
-	26, // 60: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
-	8,  // 61: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
-	33, // 62: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
-	26, // 63: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
-	26, // 64: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
-	36, // 65: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
-	36, // 66: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
-	8,  // 67: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
-	36, // 68: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
-	37, // 69: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
-	37, // 70: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
-	0,  // 71: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
-	8,  // 72: dfs.file.v1.Files.StatFSAt:input_type -> dfs.file.v1.InodeRequest
-	0,  // 73: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
-	0,  // 74: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
-	2,  // 75: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
-	4,  // 76: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
-	0,  // 77: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
-	17, // 78: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
-	17, // 79: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
-	17, // 80: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
-	0,  // 81: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
-	18, // 82: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
-	17, // 83: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
-	17, // 84: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
-	17, // 85: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
-	17, // 86: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
-	0,  // 87: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
-	0,  // 88: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
-	0,  // 89: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
-	25, // 90: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
-	25, // 91: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
-	25, // 92: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
-	0,  // 93: dfs.file.v1.Files.CreateFile:output_type -> dfs.file.v1.Empty
-	19, // 94: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
-	29, // 95: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
-	0,  // 96: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
-	21, // 97: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
-	21, // 98: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
-	0,  // 99: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
-	0,  // 100: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
-	0,  // 101: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
-	25, // 102: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
-	35, // 103: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
-	0,  // 104: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
-	0,  // 105: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
-	19, // 106: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
-	0,  // 107: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
-	20, // 108: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
-	0,  // 109: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
-	39, // 110: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
-	0,  // 111: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
-	40, // 112: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
-	40, // 113: dfs.file.v1.Files.StatFSAt:output_type -> dfs.file.v1.StatFSResponse
-	0,  // 114: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
-	42, // 115: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
-	75, // [75:116] is the sub-list for method output_type
-	34, // [34:75] is the sub-list for method input_type
+	11, // 50: dfs.file.v1.Files.LookupOpen:input_type -> dfs.file.v1.MakeRequest
+	11, // 51: dfs.file.v1.Files.Create:input_type -> dfs.file.v1.MakeRequest
+	11, // 52: dfs.file.v1.Files.Tmpfile:input_type -> dfs.file.v1.MakeRequest
+	12, // 53: dfs.file.v1.Files.CreateFile:input_type -> dfs.file.v1.CreateFileRequest
+	27, // 54: dfs.file.v1.Files.Read:input_type -> dfs.file.v1.ReadRequest
+	28, // 55: dfs.file.v1.Files.Write:input_type -> dfs.file.v1.WriteRequest
+	30, // 56: dfs.file.v1.Files.Allocate:input_type -> dfs.file.v1.RangeRequest
+	31, // 57: dfs.file.v1.Files.Seek:input_type -> dfs.file.v1.SeekRequest
+	32, // 58: dfs.file.v1.Files.CopyRange:input_type -> dfs.file.v1.CopyRequest
+	26, // 59: dfs.file.v1.Files.Fsync:input_type -> dfs.file.v1.HandleRequest
+	26, // 60: dfs.file.v1.Files.Flush:input_type -> dfs.file.v1.HandleRequest
+	26, // 61: dfs.file.v1.Files.Release:input_type -> dfs.file.v1.HandleRequest
+	8,  // 62: dfs.file.v1.Files.OpenDir:input_type -> dfs.file.v1.InodeRequest
+	33, // 63: dfs.file.v1.Files.ReadDir:input_type -> dfs.file.v1.ReadDirRequest
+	26, // 64: dfs.file.v1.Files.FsyncDir:input_type -> dfs.file.v1.HandleRequest
+	26, // 65: dfs.file.v1.Files.ReleaseDir:input_type -> dfs.file.v1.HandleRequest
+	36, // 66: dfs.file.v1.Files.GetXattr:input_type -> dfs.file.v1.XattrRequest
+	36, // 67: dfs.file.v1.Files.SetXattr:input_type -> dfs.file.v1.XattrRequest
+	8,  // 68: dfs.file.v1.Files.ListXattr:input_type -> dfs.file.v1.InodeRequest
+	36, // 69: dfs.file.v1.Files.RemoveXattr:input_type -> dfs.file.v1.XattrRequest
+	37, // 70: dfs.file.v1.Files.TestLock:input_type -> dfs.file.v1.LockRequest
+	37, // 71: dfs.file.v1.Files.SetLock:input_type -> dfs.file.v1.LockRequest
+	0,  // 72: dfs.file.v1.Files.StatFS:input_type -> dfs.file.v1.Empty
+	8,  // 73: dfs.file.v1.Files.StatFSAt:input_type -> dfs.file.v1.InodeRequest
+	0,  // 74: dfs.file.v1.Files.SyncAll:input_type -> dfs.file.v1.Empty
+	0,  // 75: dfs.file.v1.Files.ListSnapshots:input_type -> dfs.file.v1.Empty
+	2,  // 76: dfs.file.v1.Files.Attach:output_type -> dfs.file.v1.AttachResponse
+	4,  // 77: dfs.file.v1.Files.OpenSession:output_type -> dfs.file.v1.SessionResponse
+	0,  // 78: dfs.file.v1.Files.CloseSession:output_type -> dfs.file.v1.Empty
+	17, // 79: dfs.file.v1.Files.Lookup:output_type -> dfs.file.v1.EntryResponse
+	17, // 80: dfs.file.v1.Files.GetAttr:output_type -> dfs.file.v1.EntryResponse
+	17, // 81: dfs.file.v1.Files.SetAttr:output_type -> dfs.file.v1.EntryResponse
+	0,  // 82: dfs.file.v1.Files.Access:output_type -> dfs.file.v1.Empty
+	18, // 83: dfs.file.v1.Files.Readlink:output_type -> dfs.file.v1.TextResponse
+	17, // 84: dfs.file.v1.Files.Mknod:output_type -> dfs.file.v1.EntryResponse
+	17, // 85: dfs.file.v1.Files.Mkdir:output_type -> dfs.file.v1.EntryResponse
+	17, // 86: dfs.file.v1.Files.Symlink:output_type -> dfs.file.v1.EntryResponse
+	17, // 87: dfs.file.v1.Files.Link:output_type -> dfs.file.v1.EntryResponse
+	0,  // 88: dfs.file.v1.Files.Unlink:output_type -> dfs.file.v1.Empty
+	0,  // 89: dfs.file.v1.Files.Rmdir:output_type -> dfs.file.v1.Empty
+	0,  // 90: dfs.file.v1.Files.Rename:output_type -> dfs.file.v1.Empty
+	25, // 91: dfs.file.v1.Files.Open:output_type -> dfs.file.v1.OpenResponse
+	25, // 92: dfs.file.v1.Files.LookupOpen:output_type -> dfs.file.v1.OpenResponse
+	25, // 93: dfs.file.v1.Files.Create:output_type -> dfs.file.v1.OpenResponse
+	25, // 94: dfs.file.v1.Files.Tmpfile:output_type -> dfs.file.v1.OpenResponse
+	0,  // 95: dfs.file.v1.Files.CreateFile:output_type -> dfs.file.v1.Empty
+	19, // 96: dfs.file.v1.Files.Read:output_type -> dfs.file.v1.DataResponse
+	29, // 97: dfs.file.v1.Files.Write:output_type -> dfs.file.v1.WriteResponse
+	0,  // 98: dfs.file.v1.Files.Allocate:output_type -> dfs.file.v1.Empty
+	21, // 99: dfs.file.v1.Files.Seek:output_type -> dfs.file.v1.NumberResponse
+	21, // 100: dfs.file.v1.Files.CopyRange:output_type -> dfs.file.v1.NumberResponse
+	0,  // 101: dfs.file.v1.Files.Fsync:output_type -> dfs.file.v1.Empty
+	0,  // 102: dfs.file.v1.Files.Flush:output_type -> dfs.file.v1.Empty
+	0,  // 103: dfs.file.v1.Files.Release:output_type -> dfs.file.v1.Empty
+	25, // 104: dfs.file.v1.Files.OpenDir:output_type -> dfs.file.v1.OpenResponse
+	35, // 105: dfs.file.v1.Files.ReadDir:output_type -> dfs.file.v1.ReadDirResponse
+	0,  // 106: dfs.file.v1.Files.FsyncDir:output_type -> dfs.file.v1.Empty
+	0,  // 107: dfs.file.v1.Files.ReleaseDir:output_type -> dfs.file.v1.Empty
+	19, // 108: dfs.file.v1.Files.GetXattr:output_type -> dfs.file.v1.DataResponse
+	0,  // 109: dfs.file.v1.Files.SetXattr:output_type -> dfs.file.v1.Empty
+	20, // 110: dfs.file.v1.Files.ListXattr:output_type -> dfs.file.v1.NamesResponse
+	0,  // 111: dfs.file.v1.Files.RemoveXattr:output_type -> dfs.file.v1.Empty
+	39, // 112: dfs.file.v1.Files.TestLock:output_type -> dfs.file.v1.LockResponse
+	0,  // 113: dfs.file.v1.Files.SetLock:output_type -> dfs.file.v1.Empty
+	40, // 114: dfs.file.v1.Files.StatFS:output_type -> dfs.file.v1.StatFSResponse
+	40, // 115: dfs.file.v1.Files.StatFSAt:output_type -> dfs.file.v1.StatFSResponse
+	0,  // 116: dfs.file.v1.Files.SyncAll:output_type -> dfs.file.v1.Empty
+	42, // 117: dfs.file.v1.Files.ListSnapshots:output_type -> dfs.file.v1.SnapshotsResponse
+	76, // [76:118] is the sub-list for method output_type
+	34, // [34:76] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
 	34, // [34:34] is the sub-list for extension extendee
 	0,  // [0:34] is the sub-list for field type_name

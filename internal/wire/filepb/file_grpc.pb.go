@@ -39,6 +39,7 @@ const (
 	Files_Rmdir_FullMethodName         = "/dfs.file.v1.Files/Rmdir"
 	Files_Rename_FullMethodName        = "/dfs.file.v1.Files/Rename"
 	Files_Open_FullMethodName          = "/dfs.file.v1.Files/Open"
+	Files_LookupOpen_FullMethodName    = "/dfs.file.v1.Files/LookupOpen"
 	Files_Create_FullMethodName        = "/dfs.file.v1.Files/Create"
 	Files_Tmpfile_FullMethodName       = "/dfs.file.v1.Files/Tmpfile"
 	Files_CreateFile_FullMethodName    = "/dfs.file.v1.Files/CreateFile"
@@ -91,6 +92,9 @@ type FilesClient interface {
 	Rmdir(ctx context.Context, in *NameRequest, opts ...grpc.CallOption) (*Empty, error)
 	Rename(ctx context.Context, in *RenameRequest, opts ...grpc.CallOption) (*Empty, error)
 	Open(ctx context.Context, in *OpenRequest, opts ...grpc.CallOption) (*OpenResponse, error)
+	// LookupOpen looks a name up and opens it for reading, even a symbolic link. It takes caller, dir, name, client and
+	// number, and returns the attributes too.
+	LookupOpen(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error)
 	Create(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error)
 	Tmpfile(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error)
 	// CreateFile makes a new file with its content, or nothing.
@@ -292,6 +296,16 @@ func (c *filesClient) Open(ctx context.Context, in *OpenRequest, opts ...grpc.Ca
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(OpenResponse)
 	err := c.cc.Invoke(ctx, Files_Open_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *filesClient) LookupOpen(ctx context.Context, in *MakeRequest, opts ...grpc.CallOption) (*OpenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OpenResponse)
+	err := c.cc.Invoke(ctx, Files_LookupOpen_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -573,6 +587,9 @@ type FilesServer interface {
 	Rmdir(context.Context, *NameRequest) (*Empty, error)
 	Rename(context.Context, *RenameRequest) (*Empty, error)
 	Open(context.Context, *OpenRequest) (*OpenResponse, error)
+	// LookupOpen looks a name up and opens it for reading, even a symbolic link. It takes caller, dir, name, client and
+	// number, and returns the attributes too.
+	LookupOpen(context.Context, *MakeRequest) (*OpenResponse, error)
 	Create(context.Context, *MakeRequest) (*OpenResponse, error)
 	Tmpfile(context.Context, *MakeRequest) (*OpenResponse, error)
 	// CreateFile makes a new file with its content, or nothing.
@@ -658,6 +675,9 @@ func (UnimplementedFilesServer) Rename(context.Context, *RenameRequest) (*Empty,
 }
 func (UnimplementedFilesServer) Open(context.Context, *OpenRequest) (*OpenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Open not implemented")
+}
+func (UnimplementedFilesServer) LookupOpen(context.Context, *MakeRequest) (*OpenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method LookupOpen not implemented")
 }
 func (UnimplementedFilesServer) Create(context.Context, *MakeRequest) (*OpenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Create not implemented")
@@ -1032,6 +1052,24 @@ func _Files_Open_Handler(srv interface{}, ctx context.Context, dec func(interfac
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(FilesServer).Open(ctx, req.(*OpenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Files_LookupOpen_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MakeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FilesServer).LookupOpen(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Files_LookupOpen_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FilesServer).LookupOpen(ctx, req.(*MakeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1552,6 +1590,10 @@ var Files_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Open",
 			Handler:    _Files_Open_Handler,
+		},
+		{
+			MethodName: "LookupOpen",
+			Handler:    _Files_LookupOpen_Handler,
 		},
 		{
 			MethodName: "Create",
