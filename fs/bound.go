@@ -21,15 +21,20 @@ func (ss *session) bound(ctx context.Context) (context.Context, context.CancelFu
 	return ss.s.bound(ctx)
 }
 
-// boundTransfer is bound, but does not count the time in which data moves: the caller's own, or that for which moving
-// looks. moving may be nil.
+// boundTransfer is bound for a wait that a slow link may prolong. Time does not count while a transfer under the
+// returned context moves. A caller that waits for another task's transfer, as an fsync does for the log's, passes
+// moving: time then does not count either while moving reports true. Other callers pass nil.
 func (ss *session) boundTransfer(ctx context.Context, moving func(progress.Link) bool) (context.Context, context.CancelFunc) {
-	if ss.s.opts.QuorumWait < 0 {
+	boundAlready := moving == nil && ctx.Value(transferBoundKey{}) != nil
+	if ss.s.opts.QuorumWait < 0 || boundAlready {
 		return ctx, func() {}
 	}
 	b := &boundContext{Context: ctx, end: time.Now().Add(ss.s.opts.QuorumWait), link: ss.s.link, moving: moving}
 	return b, b.cancel
 }
+
+// transferBoundKey has a value below a boundTransfer without moving. A second one there could only end later.
+type transferBoundKey struct{}
 
 // clusterWaits is how the parts of a session wait for the cluster: they bound the wait, and pass its error through waited.
 type clusterWaits interface {
@@ -94,6 +99,9 @@ func (b *boundContext) Err() error { return b.get().Err() }
 
 // Value implements context.Context. What derives a context from this one asks for Done first, and then finds the one made.
 func (b *boundContext) Value(key any) any {
+	if key == (transferBoundKey{}) && b.link != nil && b.moving == nil {
+		return b
+	}
 	b.mu.Lock()
 	made := b.made
 	b.mu.Unlock()

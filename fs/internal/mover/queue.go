@@ -107,7 +107,8 @@ func (q *queue) age(now time.Time, writerWaits bool) {
 	}
 }
 
-// postpone makes no piece due. Those that have rested for postponedMax are left to the leader.
+// postpone takes all pieces off the list of those that are due, and age may put them back. It forgets those whose last
+// write is older than postponedMax, which leaves them to the leader's mover.
 func (q *queue) postpone() {
 	for _, o := range q.due {
 		p := q.pieces[o]
