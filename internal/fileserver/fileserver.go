@@ -147,6 +147,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	f := &FileServer{cluster: cl, opt: opt, lost: make(chan error, 1)}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.pool = dialPool(cl, &opt)
+	go f.pool.Prepare()
 	defer func() {
 		if err != nil {
 			f.pool.Close()

@@ -65,6 +65,17 @@ type Reader interface {
 	Get(ctx context.Context, reads []slot.Data) error
 }
 
+type sequentialKey struct{}
+
+// Sequential marks the context of a Get that is one of many for a sequential reader. Their rate counts, so from afar
+// they wait behind each other.
+func Sequential(ctx context.Context) context.Context {
+	return context.WithValue(ctx, sequentialKey{}, true)
+}
+
+// IsSequential reports whether ctx has the mark of Sequential.
+func IsSequential(ctx context.Context) bool { return ctx.Value(sequentialKey{}) != nil }
+
 // Client is the pool as one writer uses it. It is safe for concurrent use.
 type Client interface {
 	Reader

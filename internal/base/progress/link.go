@@ -24,6 +24,14 @@ type Link interface {
 // IsCrowded reports whether the client's own data has filled a queue on the link.
 func IsCrowded(l Link) bool { return l.Slack() > 0 && l.Busy() }
 
+// Distance returns the RoundTrip of a far link, and 0 for a near one.
+func Distance(l Link) time.Duration {
+	if !l.Far() {
+		return 0
+	}
+	return l.RoundTrip()
+}
+
 // FixedLink is a Link that never changes. The zero value is a fast and idle one.
 type FixedLink struct {
 	Distance          time.Duration // the RoundTrip

@@ -14,6 +14,9 @@ type TCPState struct {
 	RoundTrip                 time.Duration // smoothed, plus its mean deviation
 	LeastRoundTrip            time.Duration // of the last five minutes
 	SendBytesPerSecond        uint64        // the last rate that the link has limited, or a higher one since
+
+	PacketsSent, PacketsResent         uint32 // with data, so far
+	PacketsReceived, PacketsOutOfOrder uint32
 }
 
 const (

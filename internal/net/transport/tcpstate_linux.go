@@ -24,6 +24,10 @@ func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
 			RoundTrip:          time.Duration(info.Rtt+info.Rttvar) * time.Microsecond,
 			LeastRoundTrip:     time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond, // Rtt is 0 without a sample
 			SendBytesPerSecond: info.Delivery_rate,
+			PacketsSent:        info.Data_segs_out,
+			PacketsResent:      info.Total_retrans,
+			PacketsReceived:    info.Data_segs_in,
+			PacketsOutOfOrder:  info.Rcv_ooopack,
 		}
 	})
 	return state, ok

@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -35,6 +36,7 @@ type batch struct {
 	patience   time.Duration
 	background bool
 	reads      []*read // those that are not done
+	part       int     // its number in a spread read
 
 	failures []slot.DiskID // of all tries; guarded by failing
 
@@ -118,7 +120,7 @@ func (b *batch) askEach(ctx context.Context, sources []source) {
 // threads and processor caches then stay warm. Concurrent reads still spread, because best prefers an idle node.
 func (b *batch) rotation() int {
 	if len(b.reads) == 1 && isSmall(b.reads[0].Data) {
-		return b.client.rotation
+		return b.client.rotation + b.part
 	}
 	return b.client.rotation + b.reads[0].Slot/batchSlots
 }
@@ -191,8 +193,11 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 		blocks += int64(w.mask.Count())
 	}
 	p := b.client.peers.at(from.Address)
+	q.pipelined = b.client.peers.way.Far() && pool.IsSequential(ctx) && !b.client.peers.losses.down.Load()
 	p.outstanding.Add(blocks)
 	defer p.outstanding.Add(-blocks)
+	defer func(t time.Time, i int) {
+	}(time.Now(), b.client.peers.idleConns(p))
 	limit := p.gets
 	if b.background {
 		limit = p.others

@@ -11,7 +11,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/net/link"
-	"dfs/internal/net/mux"
 )
 
 // call is one request in progress, at its caller.
@@ -19,7 +18,9 @@ type call struct {
 	*conn
 	peers    *peers
 	peer     *peer
-	started  atomic.Bool // it no longer waits for a permit
+	place    *pipelinePlace // nil unless it is in a pipeline
+	started  atomic.Bool    // it no longer waits for a permit or its turn
+	probing  atomic.Bool    // it waits for the first byte on a connection that has rested
 	received atomic.Uint64
 	detach   func() bool // keeps the end of the call's context from closing the connection
 
@@ -44,6 +45,7 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 	caller := ctx
 	ctx, stop := watch(ctx, ps.patience(q), func() (own, shared uint64) { return c.progress(caller) })
 	defer stop()
+	defer c.leavePipeline(false)
 	var err error
 	if limit != nil {
 		if err = limit.acquire(ctx); err == nil {
@@ -54,9 +56,8 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 		err = c.start(ctx, q)
 	}
 	if err == nil {
-		if err = exchange(c); !c.detach() || err != nil || !ps.keep(p, c.conn) {
-			_ = c.socket.Close()
-		}
+		err = exchange(c)
+		c.finish(err)
 	}
 	if err == nil {
 		return nil
@@ -70,26 +71,51 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 	return err
 }
 
+// use gives the call a connection, which the end of ctx closes.
+func (c *call) use(ctx context.Context, carrier *conn) {
+	c.conn = carrier
+	c.carrier.Store(carrier)
+	c.detach = context.AfterFunc(ctx, func() { _ = carrier.socket.Close() })
+}
+
+// finish passes the connection on, keeps it or closes it.
+func (c *call) finish(err error) {
+	c.noteLosses()
+	usable := c.detach() && err == nil
+	if c.leavePipeline(usable) {
+		return
+	}
+	if !usable || !c.peers.keep(c.peer, c.conn) {
+		_ = c.socket.Close()
+	}
+}
+
 // start sends q and waits for the first byte of a reply. The node may have closed an idle connection, so only the
 // failure of a new connection counts.
 func (c *call) start(ctx context.Context, q request) error {
 	ps := c.peers
+	if q.pipelined {
+		c.enterPipeline(q.disk)
+		if c.place.previous != nil && c.follow(ctx, q) {
+			return nil
+		}
+	}
 	c.started.Store(true)
 	for began := time.Now(); ctx.Err() == nil; {
-		var hello []byte
-		if c.conn = ps.take(c.peer); c.conn == nil {
+		var greeting []byte
+		if c.conn = ps.takeFor(c.peer, q.pipelined); c.conn == nil {
 			socket, err := ps.dial(ctx, c.peer.address)
 			if err != nil {
 				return err
 			}
-			c.conn, hello = &conn{socket: socket, in: buffered(socket)}, append([]byte(mux.PoolMagic), version)
+			c.conn, greeting = &conn{socket: socket, in: buffered(socket)}, hello()
 		}
-		socket := c.socket
-		c.carrier.Store(c.conn)
-		c.detach = context.AfterFunc(ctx, func() { _ = socket.Close() })
-		_, err := socket.Write(slices.Concat(hello, q.encode()))
+		c.use(ctx, c.conn)
+		rested := c.hasRested()
+		_, err := c.socket.Write(slices.Concat(greeting, q.encode()))
 		if err == nil {
-			_, err = c.in.Peek(1)
+			c.place.noteSent(c.conn)
+			err = c.awaitReply(rested)
 		}
 		if err == nil {
 			delay := time.Since(began)
@@ -98,18 +124,38 @@ func (c *call) start(ctx context.Context, q request) error {
 			return nil
 		}
 		c.detach()
-		_ = socket.Close()
-		if hello != nil {
+		_ = c.socket.Close()
+		c.leavePipeline(false)
+		if greeting != nil {
 			return err
+		}
+		if rested && ctx.Err() == nil {
+			ps.closeIdle(c.peer)
 		}
 	}
 	return ctx.Err()
 }
 
+// awaitReply waits for the first byte. A connection that has rested gets only the time for a heartbeat. That time does
+// not count against the node, which may well reply on a new connection.
+func (c *call) awaitReply(rested bool) error {
+	if rested {
+		way := c.peers.way
+		c.probing.Store(true)
+		defer c.probing.Store(false)
+		// The read reports a closed socket.
+		_ = c.socket.SetReadDeadline(time.Now().Add(2*heartbeatEvery + way.RoundTrip() + way.Slack()))
+		defer func() { _ = c.socket.SetReadDeadline(time.Time{}) }()
+	}
+	_, err := c.in.Peek(1)
+	return err
+}
+
 // progress counts the bytes of replies, and the ticks at which the call has only waited for the link. It reports those
 // ticks to the caller's time-outs. A heartbeat is no such progress.
 func (c *call) progress(caller context.Context) (own, shared uint64) {
-	if c.waitsForLink() {
+	c.noteLosses()
+	if c.waitsForLink() || c.probing.Load() {
 		c.movingTicks++
 		progress.Moved(caller)
 	}

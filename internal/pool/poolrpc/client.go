@@ -35,6 +35,7 @@ type Client struct {
 	locations locationCache
 	suspects  suspects
 	slots     slotCache
+	spreading spreading
 	coder     *stripe.Coder
 	streams   atomic.Int32 // requests for several slots that are being received
 	reading   atomic.Int32 // calls of Get and TryGet in progress

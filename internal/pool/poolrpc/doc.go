@@ -4,7 +4,8 @@
 //
 // Data travels on pool connections to the node's port, apart from gRPC. A request names a disk by its random id, so a
 // node of another cluster can only refuse the request. Replies have the order of the requests. A Put may follow a Put
-// that has no reply yet, and every other request has the connection to itself. A failure of a Put ends the connection.
+// that has no reply yet, and so may a far client's sequential reads each other (pipeline.go). Every other request has
+// the connection to itself. A failure of a Put ends the connection.
 //
 // A Put passes along a chain of copies. Each node verifies a slot, forwards it and writes it. A node takes the next
 // address from its own table. It replies once its own disk and the rest of the chain have synced.

@@ -99,6 +99,7 @@ type request struct {
 	shard      slot.Shard    // of the copy on disk
 	patience   time.Duration // how long a node or a disk may make no progress
 	background bool
+	pipelined  bool // is not sent; see pipelinePlace
 
 	index uint64        // put: of the grant
 	slots int           // put: how many follow

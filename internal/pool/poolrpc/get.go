@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -33,10 +34,14 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 		}
 		last.reads = append(last.reads, &read{Data: d})
 	}
-	c.reading.Add(1)
+	alone := c.reading.Add(1) == 1
 	defer c.reading.Add(-1)
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
+	oneSlot := len(batches) == 1 && len(last.reads) == 1
+	if alone && oneSlot && c.peers.way.Far() && !pool.IsSequential(ctx) {
+		return c.getSpread(ctx, last)
+	}
 	if len(batches) == 1 {
 		return c.get(ctx, last)
 	}

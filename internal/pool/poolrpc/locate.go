@@ -18,6 +18,8 @@ const (
 	locationsMax  = 4096 // cached segments
 	locationsTTL  = time.Minute
 	locateTimeout = time.Second // for a member that need not be the leader
+	// preparedSegments hold up to 128 GiB. Each takes 0.1 to 2 KB of a reply.
+	preparedSegments = 128
 )
 
 // source is a copy to read from.
@@ -46,10 +48,21 @@ func locationOf(at *poolpb.Location) pool.Location {
 }
 
 // guessSources returns a segment's copies from the cache or from the nearest member. They may be stale, or none.
+// A far client does not wait for the renewal of an expired entry.
 func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []source {
 	if sources := c.locations.get(segment); sources != nil {
 		return sources
 	}
+	if c.peers.way.Far() {
+		if sources := c.locations.prolong(segment); sources != nil {
+			go c.askForSources(c.ctx, segment)
+			return sources
+		}
+	}
+	return c.askForSources(ctx, segment)
+}
+
+func (c *Client) askForSources(ctx context.Context, segment slot.SegmentID) []source {
 	for _, member := range c.cluster.ByNearness() {
 		attempt, cancel := context.WithTimeout(ctx, locateTimeout+c.cluster.Link().Slack())
 		reply, err := poolpb.NewPoolClient(member.Conn).Locate(attempt, &poolpb.LocateRequest{Segments: []uint64{uint64(segment)}})
@@ -63,6 +76,28 @@ func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []sou
 		}
 	}
 	return nil
+}
+
+// Prepare saves a far client's first read or write up to four round trips. It locates the newest segments, and begins
+// to open a connection to each of their nodes. It ignores errors, which a read would meet again, and ends with Close.
+func (c *Client) Prepare() {
+	ctx, cancel := context.WithTimeout(c.ctx, 2*askTimeout)
+	defer cancel()
+	if _, _, err := c.cluster.Leader(ctx); err != nil || !c.peers.way.Far() { // only a connection shows the distance
+		return
+	}
+	reply, _ := askLeader(ctx, c, poolpb.PoolClient.Locate, &poolpb.LocateRequest{Newest: preparedSegments})
+	for _, encoded := range reply.GetSegments() {
+		r := &fields.Reader{Rest: encoded}
+		if s := table.ReadSegment(r); !r.Bad {
+			_, _ = c.learnSegment(s, reply)
+		}
+	}
+	for _, at := range reply.GetDisks() {
+		if !at.GetDown() {
+			c.peers.openAhead(c.ctx, c.peers.at(at.GetAddress()), 1)
+		}
+	}
 }
 
 // locate asks the leader. It gives up in time for the caller to retry the copies that it knows.
@@ -87,6 +122,10 @@ func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (lo
 	if r.Bad || s.ID != segment {
 		return located{}, errors.New(errors.KindTooNew, "cannot decode segment %v: upgrade this binary", segment)
 	}
+	return c.learnSegment(s, reply)
+}
+
+func (c *Client) learnSegment(s *table.Segment, reply *poolpb.LocateResponse) (located, error) {
 	found := located{segment: s}
 	for _, listed := range s.Copies {
 		i := slices.IndexFunc(reply.GetDisks(), func(at *poolpb.Location) bool { return at.GetDisk() == uint64(listed.Disk) })
@@ -101,7 +140,7 @@ func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (lo
 		from.Shard, from.Incomplete = listed.Shard, !listed.Complete()
 		found.sources = append(found.sources, from)
 	}
-	c.locations.set(segment, found.sources)
+	c.locations.set(s.ID, found.sources)
 	return found, nil
 }
 
@@ -123,6 +162,17 @@ func (l *locationCache) get(segment slot.SegmentID) []source {
 		return e.sources
 	}
 	return nil
+}
+
+// prolong returns an entry even if it has expired, and makes it valid again.
+func (l *locationCache) prolong(segment slot.SegmentID) []source {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sources := l.entries[segment].sources
+	if sources != nil {
+		l.entries[segment] = cachedSources{sources, time.Now().Add(locationsTTL)}
+	}
+	return sources
 }
 
 // set replaces an entry. Nil invalidates the entry.

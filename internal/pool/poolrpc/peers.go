@@ -3,14 +3,15 @@ package poolrpc
 import (
 	"bufio"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
+	"dfs/internal/pool/slot"
 )
 
 const (
@@ -18,15 +19,16 @@ const (
 	peerGetsMax  = 16
 	peerOtherMax = 4 // pulls and summaries
 
-	idleMax  = 10 * time.Second // how long an unused connection is kept
-	delayMax = 2 * time.Second  // bounds peers.delay
+	delayMax = 2 * time.Second // bounds peers.delay
 )
 
 // peers has the connections to other nodes.
 type peers struct {
-	dial  transport.DialFunc
-	link  *link.Link
-	delay atomic.Int64 // a decaying maximum of the time from a request to its first reply
+	dial   transport.DialFunc
+	link   *link.Link
+	way    progress.Link // link, except in tests
+	delay  atomic.Int64  // a decaying maximum of the time from a request to its first reply
+	losses losses
 
 	mu        sync.Mutex
 	byAddress map[string]*peer
@@ -42,7 +44,13 @@ type peer struct {
 	quick        atomic.Bool               // the last reply began within quickReplyMax
 	received     atomic.Uint64             // bytes on all connections
 	outstanding  atomic.Int64              // blocks of the reads in progress
-	idle         []*conn                   // guarded by peers.mu; the most recently used is last
+
+	// Guarded by peers.mu:
+	idle       []*conn                        // the most recently used is last
+	lastPlaces map[slot.DiskID]*pipelinePlace // of each pipeline
+	pipelined  *conn                          // has carried the pipeline that ended last
+	opening    bool                           // the dials of openAhead are in progress
+	opensAfter time.Time                      // openAhead does nothing until then
 }
 
 // conn is the caller's end of a pool connection.
@@ -51,6 +59,7 @@ type conn struct {
 	in     *bufio.Reader
 	window receiveWindow
 	expiry *time.Timer // runs while the connection is idle
+	usedAt time.Time   // on the wall clock, which also counts a sleep of the machine
 }
 
 // buffered saves a plain connection a system call for each block. TLS has a buffer of its own.
@@ -63,7 +72,7 @@ func buffered(socket net.Conn) *bufio.Reader {
 
 // newPeers takes a dialer that adds its connections to the link.
 func newPeers(over *link.Link, dial transport.DialFunc) *peers {
-	return &peers{dial: transport.ForDisks(dial), link: over, byAddress: map[string]*peer{}}
+	return &peers{dial: transport.ForDisks(dial), link: over, way: over, byAddress: map[string]*peer{}}
 }
 
 func (ps *peers) at(address string) *peer {
@@ -71,7 +80,7 @@ func (ps *peers) at(address string) *peer {
 	defer ps.mu.Unlock()
 	p := ps.byAddress[address]
 	if p == nil {
-		p = &peer{address: address, sameHost: cluster.SameHost(address),
+		p = &peer{address: address, sameHost: cluster.SameHost(address), lastPlaces: map[slot.DiskID]*pipelinePlace{},
 			gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
 		ps.byAddress[address] = p
 	}
@@ -85,46 +94,6 @@ func (ps *peers) noteDelay(sample time.Duration) {
 // patience returns the request's patience plus twice the links' current delay.
 func (ps *peers) patience(q request) patienceFunc {
 	return func() time.Duration { return q.patience + 2*time.Duration(ps.delay.Load()) }
-}
-
-// take returns an idle connection, or nil.
-func (ps *peers) take(p *peer) *conn {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	last := len(p.idle) - 1
-	if last < 0 {
-		return nil
-	}
-	c := p.idle[last]
-	p.idle = slices.Delete(p.idle, last, last+1)
-	c.expiry.Stop()
-	return c
-}
-
-// keep makes a connection idle. It reports false after close.
-func (ps *peers) keep(p *peer, c *conn) bool {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if ps.closed {
-		return false
-	}
-	p.idle = append(p.idle, c)
-	c.expiry = time.AfterFunc(idleMax, func() {
-		ps.mu.Lock()
-		defer ps.mu.Unlock()
-		if i := slices.Index(p.idle, c); i >= 0 {
-			p.idle = slices.Delete(p.idle, i, i+1)
-			_ = c.socket.Close()
-		}
-	})
-	return true
-}
-
-// closeIdle is for a node that has lost one connection. The others would probably fail too, each after a wait.
-func (ps *peers) closeIdle(p *peer) {
-	for c := ps.take(p); c != nil; c = ps.take(p) {
-		_ = c.socket.Close()
-	}
 }
 
 func (ps *peers) close() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,7 @@ type served struct {
 	leave   func()       // frees the connection's place in the server; further calls do nothing
 
 	sending, receiving link.Watchdog // of a reply, and of a slot
+	stopHeartbeats     func()        // belongs to serve
 
 	onward       *pipes        // to the next copies
 	unanswered   permits       // one for each Put
@@ -74,11 +76,11 @@ func (c *served) serve() {
 		c.awaitClose()
 		return
 	}
-	c.server.serving.Go(func() {
-		defer cancel() // the caller has gone, so its request ends
-		c.sendHeartbeats(ctx)
-	})
+	c.startHeartbeats(ctx)
 	for !c.failed.Load() {
+		if c.awaitRequest(ctx) != nil {
+			return
+		}
 		f, err := readFrame(c.in, bodyBytesMax)
 		if err != nil || !c.begin() {
 			return
@@ -93,6 +95,23 @@ func (c *served) serve() {
 		}
 	}
 	c.awaitClose()
+}
+
+// awaitRequest waits for input. A connection that has been idle for stallMax stops its timers, so that it costs no
+// processor time while a far caller keeps it.
+func (c *served) awaitRequest(ctx context.Context) error {
+	_, err := c.in.Peek(1)
+	if !os.IsTimeout(err) || c.state.Load() != connIdle {
+		return err
+	}
+	c.stopHeartbeats()
+	c.readWatch.stop()
+	_ = c.socket.SetReadDeadline(time.Now().Add(keptIdleMax))
+	if _, err := c.in.Peek(1); err != nil {
+		return err
+	}
+	c.startHeartbeats(ctx)
+	return c.socket.SetReadDeadline(time.Now().Add(stallMax))
 }
 
 // begin counts a request. It reports false if the connection has been evicted.
@@ -140,6 +159,11 @@ func (c *served) damaged(q request) {
 	}
 }
 
+func (c *served) startHeartbeats(ctx context.Context) {
+	ctx, c.stopHeartbeats = context.WithCancel(ctx)
+	c.server.serving.Go(func() { c.sendHeartbeats(ctx) })
+}
+
 func (c *served) sendHeartbeats(ctx context.Context) {
 	ticks := time.Tick(heartbeatEvery)
 	for {
@@ -148,6 +172,7 @@ func (c *served) sendHeartbeats(ctx context.Context) {
 			return
 		case <-ticks:
 			if c.heartbeat() != nil {
+				c.cancel() // the caller has gone, so its request ends
 				return
 			}
 		}

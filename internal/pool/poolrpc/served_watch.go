@@ -7,11 +7,12 @@ import (
 )
 
 // readWatch guards the reads that run on a connection's own goroutine. Handing a read to another goroutine would cost
-// two wake-ups, and a timer for each read a third. So one timer runs from the connection's first read until its end.
+// two wake-ups, and a timer for each read a third. So one timer runs from a read until the connection ends or rests.
 //
 // If the disk hangs, the connection's goroutine is stuck in a system call. The watch then ends the connection in its place.
 type readWatch struct {
-	ctx     context.Context // ends with the connection, or when a read makes no progress; nil before the first read
+	ctx     context.Context // ends with the connection, or when a read makes no progress; nil while no timer runs
+	cancel  func()          // ends ctx, but not the connection
 	current atomic.Pointer[blockingRead]
 	steps   atomic.Uint64 // rises with each read, and with each tick between reads
 }
@@ -45,12 +46,24 @@ func (c *served) onDiskBlocking(ctx context.Context, r *blockingRead, read func(
 func (c *served) startReadWatch(parent context.Context) {
 	ctx, stop := watch(parent, c.readWatch.patience, c.readProgress)
 	c.readWatch.ctx = ctx
-	context.AfterFunc(ctx, func() {
+	detach := context.AfterFunc(ctx, func() {
 		stop()
 		if r := c.readWatch.current.Load(); r != nil {
 			c.abandon(r, context.Cause(ctx))
 		}
 	})
+	c.readWatch.cancel = func() {
+		detach()
+		stop()
+	}
+}
+
+// stop ends the timer until the next read.
+func (w *readWatch) stop() {
+	if w.ctx != nil {
+		w.cancel()
+		w.ctx = nil
+	}
 }
 
 func (w *readWatch) patience() time.Duration {
@@ -70,8 +83,8 @@ func (c *served) readProgress() (own, shared uint64) {
 	return own, own + c.server.completedOf(r.work)
 }
 
-// abandon ends the connection without the help of its goroutine. A caller sends nothing while it waits for a read. So
-// the socket has no unread input, and closing it does not destroy the last frame.
+// abandon ends the connection without the help of its goroutine. Only a pipeline sends requests while it waits for a
+// read. Closing the socket may then destroy the last frame, and the caller blames the same disk for the reset.
 func (c *served) abandon(r *blockingRead, cause error) {
 	r.release()
 	c.fail(r.work.disk, cause)

@@ -114,11 +114,15 @@ func (w *writer) chain(copies []pool.Location) []pool.Location {
 }
 
 // putStripes sends each few slots to another node, which cuts them into shards. That node sends more than it receives.
-// With long turns, writers would meet on one node's link while other links are idle.
+// With long turns, writers would meet on one node's link while other links are idle. A far writer stays with one
+// node, because each change of the connection would cost it a round trip, and often TCP's slow start.
 func (w *writer) putStripes(ctx context.Context, g pool.Grant, copies []pool.Location, slots []slot.Data) error {
 	var puts errgroup.Group
 	for turn := range slices.Chunk(slots, turnSlots) {
-		first := (w.rotation + int(w.turn.Add(1)%turns)) % len(copies)
+		first := w.rotation % len(copies)
+		if !w.peers.way.Far() || w.peers.losses.up.Load() {
+			first = (first + int(w.turn.Add(1)%turns)) % len(copies)
+		}
 		puts.Go(func() error { return w.put(ctx, frameStripe, g, slices.Concat(copies[first:], copies[:first]), turn) })
 	}
 	return puts.Wait()
@@ -132,6 +136,8 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 	for _, at := range order[1:] {
 		q.chain = append(q.chain, at.Disk)
 	}
+	defer func(t time.Time) {
+	}(time.Now())
 	produce := func(send sendFunc) error {
 		for _, d := range slots {
 			if err := send(encodeData(d)); err != nil {

@@ -1,0 +1,240 @@
+package poolrpc
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/net/transport"
+	"dfs/internal/pool"
+	"dfs/internal/pool/slot"
+)
+
+// farClient takes itself for 20 ms away from two data shards and their parity.
+type farClient struct {
+	*Client
+	w     *world
+	nodes []*testNode
+	slots []slot.Data
+	head  []slot.Data // 128 KiB
+
+	dials     atomic.Int32
+	forgotten atomic.Int32 // so many of the first connections carry no more requests
+}
+
+type forgettableConn struct {
+	net.Conn
+	number int32
+	client *farClient
+}
+
+func (c forgettableConn) Write(p []byte) (int, error) {
+	if c.number <= c.client.forgotten.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func fromAfar(t *testing.T, f func(*testing.T, *farClient)) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c := &farClient{w: w, nodes: w.newLayout(2, 1), head: pieces(0, 1, slot.Run(0, 32))}
+		c.slots = w.store(pieces(0, 16, slot.Full))
+		c.Client = w.client("far")
+		c.peers.way = progress.FixedLink{Distance: 20 * time.Millisecond}
+		dial := c.peers.dial
+		c.peers.dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := dial(ctx, address)
+			return forgettableConn{conn, c.dials.Add(1), c}, err
+		}
+		c.Prepare()
+		time.Sleep(time.Second)
+		f(t, c)
+	})
+}
+
+// readHead returns the number of requests that the first node has served for it.
+func (c *farClient) readHead() (requests int) {
+	c.w.locked(func() { c.nodes[0].reads = 0 })
+	must(c.w.t, readBack(c.w.t.Context(), c, c.head))
+	time.Sleep(time.Second) // for the dials in the background
+	c.w.locked(func() { requests = c.nodes[0].reads })
+	return requests
+}
+
+func (c *farClient) wantNoSuspects() {
+	if suspects := c.suspects.list(); len(suspects) > 0 {
+		c.w.t.Errorf("the disks %v are blamed", suspects)
+	}
+}
+
+func TestFarClientKeepsConnectionsForAnHour(t *testing.T) {
+	fromAfar(t, func(t *testing.T, c *farClient) {
+		c.readHead()
+		time.Sleep(keptIdleMax - time.Minute)
+		if requests, dials := c.readHead(), c.dials.Load(); requests != keptConns || dials != 2*keptConns+1 {
+			t.Errorf("%d requests after %d dials", requests, dials)
+		}
+		time.Sleep(keptIdleMax + idleMax)
+		synctest.Wait()
+		if left := len(c.nodes[0].server.conns); left > 0 {
+			t.Errorf("%d connections stay open", left)
+		}
+	})
+}
+
+func TestRestedConnectionGetsHeartbeatsAgain(t *testing.T) {
+	fromAfar(t, func(t *testing.T, c *farClient) {
+		time.Sleep(2 * stallMax)
+		c.nodes[0].delay("Summary", 2*patienceMax, nil)
+		_, err := c.Summary(t.Context(), c.nodes[0].Location, testSegment)
+		if err != nil || c.dials.Load() != 3 {
+			t.Errorf("%v after %d dials", err, c.dials.Load())
+		}
+	})
+}
+
+func TestLostIdleConnectionsBlameNoDisk(t *testing.T) {
+	for name, lose := range map[string]func(*farClient){
+		"in silence": func(c *farClient) { c.forgotten.Store(c.dials.Load()) },
+		"closed by the node": func(c *farClient) {
+			c.nodes[0].server.Close()
+			c.nodes[0].start()
+		},
+	} {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			for _, ctx := range []context.Context{t.Context(), pool.Sequential(t.Context())} {
+				c.readHead()
+				time.Sleep(time.Minute)
+				lose(c)
+				began := time.Now()
+				must(t, readBack(ctx, c, c.slots))
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("%s: the read took %v", name, took)
+				}
+				c.wantNoSuspects()
+			}
+		})
+	}
+}
+
+func TestFarClientRenewsLocationsInTheBackground(t *testing.T) {
+	fromAfar(t, func(t *testing.T, c *farClient) {
+		c.w.newLayout(3, 1)
+		time.Sleep(locationsTTL)
+		for _, want := range []int{3, 4} {
+			if got := len(c.guessSources(t.Context(), testSegment)); got != want {
+				t.Errorf("%d sources, want %d", got, want)
+			}
+			synctest.Wait()
+		}
+	})
+}
+
+func TestSlowLinkPausesSpreadReads(t *testing.T) {
+	fromAfar(t, func(t *testing.T, c *farClient) {
+		c.readHead()
+		c.w.locked(func() { c.w.rate = 1e6 })
+		for i, want := range []int{keptConns, keptConns, keptConns, 1} {
+			if got := c.readHead(); got != want {
+				t.Errorf("read %d took %d requests, want %d", i, got, want)
+			}
+		}
+	})
+}
+
+func TestSpreadReadOfScatteredBlocksWithoutANode(t *testing.T) {
+	fromAfar(t, func(t *testing.T, c *farClient) {
+		c.readHead()
+		c.nodes[1].setDead(true)
+		for _, mask := range []slot.Mask{slot.Full, 0xf0f0_5555_0000_ff01, slot.Run(1, 12)} {
+			must(t, readBack(t.Context(), c, pieces(3, 4, mask)))
+		}
+	})
+}
+
+func TestSequentialReadsShareAConnectionUnlessItIsLossy(t *testing.T) {
+	for _, outOfOrder := range []uint32{0, 100} {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			c.peers.losses.note(transport.TCPState{PacketsReceived: 1000, PacketsOutOfOrder: outOfOrder})
+			must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+			if shared := c.dials.Load() == 3; shared != (outOfOrder == 0) {
+				t.Errorf("%d dials with %d packets out of order", c.dials.Load(), outOfOrder)
+			}
+		})
+	}
+}
+
+func TestCancelledReadSparesItsPipeline(t *testing.T) {
+	const reads = 4
+	for cancelled := range reads {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			var running sync.WaitGroup
+			for i := range reads {
+				ctx, cancel := context.WithCancel(pool.Sequential(t.Context()))
+				t.Cleanup(cancel)
+				if i == cancelled {
+					time.AfterFunc(10*time.Millisecond, cancel)
+				}
+				running.Go(func() {
+					if err := readBack(ctx, c, c.slots[4*i:][:4]); (err != nil) != (i == cancelled) {
+						t.Errorf("read %d, with read %d cancelled: %v", i, cancelled, err)
+					}
+				})
+				time.Sleep(time.Millisecond)
+			}
+			running.Wait()
+			must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+			c.wantNoSuspects()
+		})
+	}
+}
+
+func TestPipelineSurvivesFaults(t *testing.T) {
+	for name, fault := range map[string]func(*testNode){
+		"a dead node":    func(n *testNode) { n.setDead(true) },
+		"a hung disk":    func(n *testNode) { n.delay("Read", time.Hour, nil) },
+		"a failing disk": func(n *testNode) { n.delay("Read", 0, errors.Of(errors.KindIO)) },
+		"rot":            func(n *testNode) { n.w.locked(func() { n.slots[9].Row(0)[0]++ }) },
+	} {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			began := time.Now()
+			time.AfterFunc(10*time.Millisecond, func() { fault(c.nodes[0]) })
+			if err := readBack(pool.Sequential(t.Context()), c, c.slots); err != nil || time.Since(began) > 2*time.Second {
+				t.Errorf("%s: %v after %v", name, err, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestFarWriterStaysWithOneNodeUnlessItLosesPackets(t *testing.T) {
+	for resent, want := range map[uint32]int{0: 1, 10: 3} {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			c.peers.losses.note(transport.TCPState{Acked: 1 << 20, PacketsSent: 1000, PacketsResent: resent})
+			writer := c.Writer(2, [16]byte{})
+			g, err := writer.Grant(t.Context(), 1, slot.PerSegment)
+			must(t, err)
+			var puts errgroup.Group
+			for range c.nodes {
+				puts.Go(func() error { return writer.Put(t.Context(), g, c.slots[:1]) })
+			}
+			must(t, puts.Wait())
+			used := 0
+			for _, n := range c.nodes {
+				if c.peers.at(n.Address).received.Load() > 0 {
+					used++
+				}
+			}
+			if used != want {
+				t.Errorf("%d nodes have replied, want %d", used, want)
+			}
+		})
+	}
+}
