@@ -15,6 +15,9 @@ const (
 	queueTimeMin, queueTimeMax, diskTimes = 170 * time.Millisecond, 600 * time.Millisecond, 5
 	// queueTimePerDisk lengthens the queue for wide stripes, whose Puts wait for the busiest of many links.
 	queueTimePerDisk = 45 * time.Millisecond
+	// queueRoundTrips lengthens it on a far link. A batch may wait for a grant, for its node to begin, for TCP's slow
+	// start and for its reply. Meanwhile the other batches must keep the link busy.
+	queueRoundTrips = 6
 	// batchesPerQueue is the most batches into which a full queue is divided.
 	batchesPerQueue = 6
 	// passingRoom is how far operations that pass the waiters may exceed the limit, at most.
@@ -29,7 +32,7 @@ type sizeLimit struct {
 	size, sizeMax int64
 	window        progress.Window // overrides size on a slow link
 	link          progress.Link
-	target        time.Duration // in which the queue should drain
+	target        time.Duration // in which the queue should drain on a near link
 	// shrunk is a quarter of the bytes that have left since the last delayed write, and is taken off the size. So after
 	// the end of a stream the queue empties, without stopping the other writers.
 	shrunk     int64
@@ -105,6 +108,10 @@ func (l *sizeLimit) arrive(bytes int64) { l.promised = max(0, l.promised-bytes) 
 // leave notes that an operation has left the queue, and wakes the waiters that fit now. An empty queue wakes them all.
 func (l *sizeLimit) leave(queued, bytes int64) {
 	l.shrunk += bytes / 4
+	l.wakeFitting(queued)
+}
+
+func (l *sizeLimit) wakeFitting(queued int64) {
 	for len(l.waiters) > 0 {
 		next := l.waiters[0]
 		next.admitted = l.promise(queued, next.bytes)
@@ -114,6 +121,17 @@ func (l *sizeLimit) leave(queued, bytes int64) {
 		close(next.woken)
 		l.waiters = l.waiters[1:]
 	}
+}
+
+// followLink wakes the waiters as soon as a far link has proved fast, which is several round trips before its first
+// batch leaves. It returns when to look again.
+func (l *sizeLimit) followLink(queued int64) time.Duration {
+	distance := progress.Distance(l.link)
+	if distance == 0 || l.window.Bytes() >= l.size {
+		return progress.Tick
+	}
+	l.wakeFitting(queued)
+	return min(distance, progress.Tick)
 }
 
 // dismiss makes all waiters ask again.
@@ -137,7 +155,8 @@ func (l *sizeLimit) resize(queued, batchBytes int64, took time.Duration, cost po
 	l.target = min(max(needed, queueTimeMin), queueTimeMax)
 	l.window.Note(batchBytes, queued, took-cost.DiskTime)
 	// If all batches of the queue miss the target by one fraction, they together correct half of that fraction.
-	miss := max(float64(l.target-took)/float64(l.target), -1)
+	target := min(l.target+queueRoundTrips*progress.Distance(l.link), progress.WindowTime)
+	miss := max(float64(target-took)/float64(target), -1)
 	step := int64(miss * float64(batchBytes) / 2)
 	if inUse := queued > l.size/2; inUse || step < 0 {
 		l.size = min(max(l.size+step, limitBytesMin), l.sizeMax)

@@ -158,7 +158,7 @@ func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 		return 0
 	}
 	if p.state >= urgent {
-		return min(untilGiveUp, progress.Tick)
+		return min(untilGiveUp, q.limit.followLink(q.Bytes()))
 	}
 
 	idle := now.Sub(p.lastWrite)
