@@ -81,7 +81,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	}
 	n.hints.noteRead(first, end-min(first, end))
 	streaming := ss.prefetch.beforeRead(ctx, h, n, in, off, off+uint64(len(dst)))
-	got, err := n.data.ReadAt(ctx, in, dst, off)
+	got, err := n.data.ReadAt(ss.prefetch.contextFor(ctx, h), in, dst, off)
 	if err != nil {
 		return 0, err
 	}

@@ -1,13 +1,16 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"runtime"
+	"time"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/lockserver"
 )
@@ -21,6 +24,12 @@ type prefetcher struct {
 const (
 	// readAheadMin is the first size of the window, in bytes. It doubles whenever the run is twice as long.
 	readAheadMin = 128 << 10
+	// readAheadDefault is its greatest size. A far link raises that up to readAheadFarMax.
+	readAheadDefault, readAheadFarMax = 4 << 20, 16 << 20
+	// headStartMax keeps the window within 8 times the run, which bounds what is read in vain.
+	headStartMax = 3
+	// Programs often read only the head of a file that has more than headOnlyBytesMin, such as a photo's preview.
+	headOnlyBytesMin = 1 << 20
 	// readAheadSlackMin is the least distance from the expected offset at which a read still counts as sequential.
 	readAheadSlackMin = 128 << 10
 )
@@ -31,6 +40,8 @@ type readWindow struct {
 	next      uint64 // the expected offset of the next read
 	requested uint64 // the end of what has been prefetched
 	size      uint64
+	// headStart is how often the size is doubled in advance. From afar, each step of its growth costs a round trip.
+	headStart int
 	// byPieces makes the prefetched range end with a piece. Each request for a part of a piece costs one operation on
 	// each disk with a data shard of that piece.
 	byPieces bool
@@ -44,7 +55,7 @@ func (w *readWindow) advance(off, end, fileSize, limit uint64) (from, to uint64)
 		return 0, 0
 	}
 	w.next = max(w.next, end)
-	w.size = min(max(uint64(1)<<bits.Len64((w.next-w.start)/2), readAheadMin), limit)
+	w.size = min(max(uint64(1)<<(bits.Len64((w.next-w.start)/2)+w.headStart), readAheadMin), limit)
 	step := max(min(w.size/2, contents.ReadRun*blockSize), 1) // a large window advances by whole chunks of the store
 	to = (w.next + w.size) / step * step
 	if w.byPieces {
@@ -63,16 +74,33 @@ func pieceEnd(off uint64) uint64   { return pieceStart(off + slot.PieceBytes - 1
 // they stream a file that is larger than the cache. The caller has locked n.
 func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *layout.Inode, off, end uint64) (streaming bool) {
 	cacheBytes := p.ss.cache.Limit() * blockSize
-	limit := min(p.ss.s.opts.ReadAheadBytes, cacheBytes/4)
+	distance := progress.Distance(p.ss.s.link)
+	lead := p.budget.leadFor(distance)
+	limit := min(cmp.Or(p.ss.s.opts.ReadAheadBytes, max(readAheadDefault, lead)), cacheBytes/4)
 	if limit <= 0 || end == off || off >= in.Size || in.Flags&layout.FlagInline != 0 {
 		return false
 	}
+	slow := p.budget.isSlow()
 	h.mu.Lock()
 	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
 	h.window.byPieces = byPieces
+	h.window.headStart = min(bits.Len64(uint64(distance/progress.FarRoundTrip)), headStartMax)
 	from, to := h.window.advance(off, end, in.Size, uint64(min(limit, p.budget.bytes())))
 	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
+	beginsRun := h.window.start == off
 	h.mu.Unlock()
+	if slow && beginsRun && !n.data.Cached(off/blockSize) {
+		p.budget.noteMiss(h)
+	}
+	delaysHead := (slow || distance > 0) && end <= readAheadMin && in.Size > headOnlyBytesMin
+	delaysOthers := slow && p.budget.othersWait(h)
+	if delaysHead || delaysOthers {
+		h.postponeReadAhead(from)
+		if delaysHead {
+			p.readPiece(ctx, n, off, end)
+		}
+		return streaming
+	}
 	splitsPiece := byPieces && from == end && end < min(pieceEnd(end), to)
 	if !splitsPiece || n.data.Cached((end-1)/blockSize) {
 		p.bytes(h, from, to)
@@ -81,8 +109,21 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	// The read itself misses the piece in which the prefetch begins, so one request fetches that piece for both.
 	border := min(pieceEnd(end), to)
 	p.bytes(h, border, to)
-	readPiece(ctx, n, max(off, pieceStart(end)), border)
+	p.readPiece(pool.Sequential(ctx), n, max(off, pieceStart(end)), border)
 	return streaming
+}
+
+// contextFor returns the context for the read through h that follows beforeRead.
+func (p *prefetcher) contextFor(ctx context.Context, h *handle) context.Context {
+	if !p.ss.s.link.Far() {
+		return ctx
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.window.size == 0 {
+		return ctx
+	}
+	return pool.Sequential(ctx)
 }
 
 // bytes reads the bytes [from, to) in the background. What the budget refuses is left for the next read through h.
@@ -90,21 +131,28 @@ func (p *prefetcher) bytes(h *handle, from, to uint64) {
 	for first, last := from/blockSize, (to+blockSize-1)/blockSize; from < to && first < last; {
 		count := min(contents.ReadRun-first%contents.ReadRun, last-first)
 		if !p.blocks(h.ino, first, count) {
-			h.mu.Lock()
-			h.window.requested = min(h.window.requested, first*blockSize)
-			h.mu.Unlock()
+			h.postponeReadAhead(first * blockSize)
 			return
 		}
 		first += count
 	}
 }
 
+// postponeReadAhead leaves the bytes from off on to the next read through h.
+func (h *handle) postponeReadAhead(off uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.window.requested = min(h.window.requested, off)
+}
+
 // readPiece reads the bytes [from, to) of one piece into the cache. Some of them may be damaged although the reader's
 // own are not, so it waits at most joinPatience.
-func readPiece(ctx context.Context, n *node, from, to uint64) {
+func (p *prefetcher) readPiece(ctx context.Context, n *node, from, to uint64) {
 	ctx, cancel := progress.WithTimeout(ctx, joinPatience)
 	defer cancel()
-	n.data.Prefetch(ctx, from/blockSize, (to+blockSize-1)/blockSize)
+	began := time.Now()
+	fetched := n.data.Prefetch(ctx, from/blockSize, (to+blockSize-1)/blockSize)
+	p.budget.note(int64(fetched)*blockSize, time.Since(began))
 }
 
 // blocks reads file data in the background if the inode's locks can be had without a wait. It gives up on damaged
@@ -138,7 +186,7 @@ func growStack() {
 
 // read is blocks in the foreground. It returns the number of blocks that it has fetched.
 func (p *prefetcher) read(ctx context.Context, n *node, first, count uint64) (fetched int) {
-	ctx, cancel := progress.WithTimeout(ctx, askPatience)
+	ctx, cancel := progress.WithTimeout(pool.Sequential(ctx), askPatience)
 	defer cancel()
 	p.ss.ifIdle(n, lockserver.Shared, func() {
 		if in := n.in.Load(); in != nil && in != freedInode { // only the inode says where the blocks are

@@ -4,12 +4,19 @@ import (
 	"sync"
 	"time"
 
+	"dfs/fs/internal/contents"
 	"dfs/internal/base/progress"
 	"dfs/internal/pool/slot"
 )
 
-// prefetchesMax bounds the background reads of one session.
-const prefetchesMax = 8
+const (
+	// prefetchesMax bounds the background reads of one session, unless a far link needs more to stay busy.
+	prefetchesMax = 8
+	// leadRoundTrips of data keep a link busy. While the read-ahead itself limits the rate, it grows by this factor.
+	leadRoundTrips = 3
+	// yieldFor is how long the read-ahead on a slow link pauses after another reader's miss.
+	yieldFor = 2 * progress.WindowTime
+)
 
 // readBudget keeps all read-ahead of a session within what the link brings in about a second. So a program's own reads
 // and a revoke wait no longer behind it. The zero value is ready for use, and is safe for concurrent use.
@@ -18,6 +25,10 @@ type readBudget struct {
 	window   progress.Window
 	reads    int
 	inFlight int64
+	lead     int // the last result of leadFor
+
+	missedBy *handle // the last reader that has waited for data that no read-ahead could have foreseen
+	missedAt time.Time
 }
 
 // bytes returns how far a reader may be ahead. With less than a piece, no read-ahead would measure the link again.
@@ -27,11 +38,51 @@ func (b *readBudget) bytes() int {
 	return max(int(b.window.Bytes()), slot.PieceBytes)
 }
 
+// note records a read that has needed no admission.
+func (b *readBudget) note(bytes int64, took time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if bytes > 0 && took < progress.WindowTime {
+		b.window.Note(bytes, bytes, took)
+	}
+}
+
+// leadFor returns how far a reader must be ahead to keep a link with that round trip busy.
+func (b *readBudget) leadFor(roundTrip time.Duration) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lead = int(min(b.window.BytesIn(leadRoundTrips*roundTrip), readAheadFarMax))
+	return b.lead
+}
+
+// isSlow reports whether the default read-ahead is known to take more than a second.
+func (b *readBudget) isSlow() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	moved := b.window.BytesIn(progress.WindowTime)
+	return moved > 0 && moved < readAheadDefault
+}
+
+// noteMiss records that h begins a run with data that is not cached.
+func (b *readBudget) noteMiss(h *handle) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.missedBy, b.missedAt = h, time.Now()
+}
+
+// othersWait reports whether a reader other than h has had such a miss lately. Its next one probably follows soon.
+func (b *readBudget) othersWait(h *handle) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.missedBy != h && time.Since(b.missedAt) < yieldFor
+}
+
 // begin admits a read of so many bytes, or returns nil. The caller passes the bytes that it has fetched to end.
 func (b *readBudget) begin(bytes int64) (end func(fetched int64)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.reads == prefetchesMax || b.inFlight >= b.window.Bytes() {
+	enough := b.reads >= max(prefetchesMax, b.lead/(contents.ReadRun*blockSize))
+	if enough || b.inFlight >= b.window.Bytes() {
 		return nil
 	}
 	b.reads++
