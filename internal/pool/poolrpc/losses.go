@@ -9,7 +9,8 @@ import (
 const (
 	// A link is lossy if it loses 1 packet in lostShare. The receiver then gets about 1 in outOfOrderShare out of order.
 	lostShare, outOfOrderShare = 300, 16
-	// judgedPacketsMin is how many packets a connection must have carried to tell.
+	// judgedPacketsMin is how many packets a connection must have carried to tell. An upload's first loss counts at
+	// once, because its whole queue is about to choose connections.
 	judgedPacketsMin = 200
 )
 
@@ -19,7 +20,7 @@ type losses struct{ up, down atomic.Bool }
 
 func (l *losses) note(s transport.TCPState) {
 	switch {
-	case max(s.PacketsSent, s.PacketsReceived) < judgedPacketsMin:
+	case max(s.PacketsSent, s.PacketsReceived) < judgedPacketsMin && s.PacketsResent == 0:
 	case s.Acked > s.Received:
 		l.up.Store(s.PacketsResent > s.PacketsSent/lostShare)
 	default:
