@@ -24,6 +24,8 @@ const (
 	unsavedBytesMax = 64 << 10
 	// rescuePoll is the time between two looks at a running rescue.
 	rescuePoll = 50 * time.Millisecond
+	// rescueGrace lets a rescue begin to send, after a flush has used up the whole wait.
+	rescueGrace = time.Second
 )
 
 func (s localServer) unsaved() away.Unsaved {
@@ -53,11 +55,15 @@ func unsavedAt(dir string) away.Unsaved {
 }
 
 // awaitRescue waits until no file waits for its rescue, or an attempt fails, or ctx ends. It returns the last state.
+// It reports progress to ctx while data is being sent.
 func awaitRescue(ctx context.Context, look func() away.Unsaved) away.Unsaved {
 	unsaved := look()
 	failures := unsaved.Rescue.Failures
 	for unsaved.Rescue.Waiting.Count > 0 && unsaved.Rescue.Failures == failures && retry.Sleep(ctx, rescuePoll) == nil {
 		unsaved = look()
+		if unsaved.Sending {
+			progress.Moved(ctx)
+		}
 	}
 	return unsaved
 }
@@ -122,12 +128,13 @@ func listFiles(files away.Files) string {
 // settle flushes the mount at dir, and lets a running rescue finish. Both together take at most wait, unless data is
 // still being sent. A session that ends during the flush starts a rescue, so the flush comes first.
 func settle(ctx context.Context, dir string, wait time.Duration) error {
-	rescuing, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
+	began := time.Now()
 	err := flush(ctx, dir, wait)
 	if isDead(err) {
 		return err
 	}
+	rescuing, cancel := progress.WithTimeout(ctx, max(wait-time.Since(began), min(wait, rescueGrace)))
+	defer cancel()
 	unsaved := awaitRescue(rescuing, func() away.Unsaved { return unsavedAt(dir) })
 	if err == nil && unsaved.Rescue.Waiting.Count == 0 {
 		return nil
@@ -153,7 +160,7 @@ func (m *Mount) isSending() bool { return m.fs.unsaved().Sending }
 // Time in which data moves does not count. The error names what is lost.
 func (m *Mount) finishRescue(began time.Time) error {
 	left := stopWait + m.flushing.Excused() - time.Since(began)
-	ctx, cancel := progress.WithTimeoutWhile(context.Background(), left, m.isSending)
+	ctx, cancel := progress.WithTimeout(context.Background(), left)
 	defer cancel()
 	waiting := awaitRescue(ctx, m.fs.unsaved).Rescue.Waiting
 	if waiting.Count == 0 {
