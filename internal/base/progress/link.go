@@ -7,7 +7,7 @@ const FarRoundTrip = 3 * time.Millisecond
 
 // Link is what a client's sockets show of its way to the nodes. The methods are quick, and safe for concurrent use.
 type Link interface {
-	// RoundTrip is the time to the farthest node and back, without queues. It is 0 if it is not known.
+	// RoundTrip is the time to the nearest node and back, without queues. It is 0 if it is not known.
 	RoundTrip() time.Duration
 	// Far reports whether even the nearest node is at least FarRoundTrip away. It is cheap enough for each read.
 	Far() bool

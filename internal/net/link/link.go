@@ -6,6 +6,7 @@ package link
 
 import (
 	"context"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -28,8 +29,8 @@ const (
 
 // Link is the sockets of one client. The zero value is ready for use, and is safe for concurrent use.
 type Link struct {
-	stateOf func(net.Conn) (transport.TCPState, bool) // transport.TCPStateOf, except in tests
-	far     atomic.Bool                               // at the last look that found a socket
+	stateOf   func(net.Conn) (transport.TCPState, bool) // transport.TCPStateOf, except in tests
+	roundTrip atomic.Int64                              // at the last look that found a socket
 
 	mu      sync.Mutex
 	sockets map[*net.TCPConn]*socket
@@ -51,7 +52,6 @@ type reading struct {
 	at          time.Time
 	sent, moved time.Time // when data last left, and when it last left or arrived
 	slack       time.Duration
-	roundTrip   time.Duration
 	sendsSlowly bool
 }
 
@@ -88,20 +88,17 @@ func (l *Link) add(conn net.Conn) {
 	}
 	l.pollLocked() // forgets the closed sockets
 	l.sockets[tcpOf(conn)] = &socket{TCPState: state}
-	l.reading.roundTrip = max(l.reading.roundTrip, state.LeastRoundTrip)
 	l.noteDistanceLocked()
 }
 
 // noteDistanceLocked goes by the quickest socket, because one that was opened behind a queue only seems far.
 func (l *Link) noteDistanceLocked() {
+	least := time.Duration(math.MaxInt64)
 	for _, s := range l.sockets {
-		if s.LeastRoundTrip < progress.FarRoundTrip {
-			l.far.Store(false)
-			return
-		}
+		least = min(least, s.LeastRoundTrip)
 	}
 	if len(l.sockets) > 0 {
-		l.far.Store(true)
+		l.roundTrip.Store(int64(least))
 	}
 }
 
@@ -123,10 +120,10 @@ func (l *Link) CloseWhenStuck(conn net.Conn, d time.Duration) {
 }
 
 // RoundTrip implements progress.Link.
-func (l *Link) RoundTrip() time.Duration { return l.read().roundTrip }
+func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
 // Far implements progress.Link.
-func (l *Link) Far() bool { return l.far.Load() }
+func (l *Link) Far() bool { return l.RoundTrip() >= progress.FarRoundTrip }
 
 // Slack implements progress.Link.
 func (l *Link) Slack() time.Duration { return l.read().slack }
@@ -160,7 +157,6 @@ func (l *Link) pollLocked() {
 	}
 	r.at = time.Now()
 	r.slack = 0
-	r.roundTrip = 0
 	var sendRate uint64
 	for conn, s := range l.sockets {
 		state, open := l.stateOf(conn)
@@ -197,7 +193,6 @@ func (r *reading) note(s *socket, state transport.TCPState) (sendRate uint64) {
 	}
 	s.TCPState = state
 	r.moved = later(r.moved, s.moved)
-	r.roundTrip = max(r.roundTrip, state.LeastRoundTrip)
 	if isCurrent := state.SinceAcked < transport.SlackMax; isCurrent {
 		r.slack = max(r.slack, state.Slack())
 	}

@@ -115,17 +115,18 @@ func TestWatchdogEndsSilenceAndTrickling(t *testing.T) {
 	}
 }
 
-func TestRoundTripIsThatOfTheFarthestOpenSocket(t *testing.T) {
+func TestRoundTripIsThatOfTheQuickestOpenSocket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, k, near, far := newLink()
 		*k[near] = transport.TCPState{LeastRoundTrip: time.Millisecond, RoundTrip: time.Second}
 		*k[far] = transport.TCPState{LeastRoundTrip: 20 * time.Millisecond}
-		for _, want := range []time.Duration{20 * time.Millisecond, time.Millisecond} {
+		for _, want := range []time.Duration{time.Millisecond, 20 * time.Millisecond} {
 			time.Sleep(pollEvery)
+			l.read()
 			if got := l.RoundTrip(); got != want {
 				t.Errorf("with %d sockets: %v, want %v", len(k), got, want)
 			}
-			delete(k, far)
+			delete(k, near)
 		}
 	})
 }
