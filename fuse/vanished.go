@@ -38,9 +38,15 @@ type vanished struct {
 	any atomic.Bool // there are tasks
 
 	mu    sync.Mutex
-	tasks map[uint32]time.Time // when it was, plus the time that it has waited since
-	kept  [keepMax]func()      // a ring of the releases of what is kept
-	next  int                  // the oldest in it
+	tasks map[uint32]staleTask
+	kept  [keepMax]func() // a ring of the releases of what is kept
+	next  int             // the oldest in it
+}
+
+// staleTask is when a task was answered with ESTALE, and how long it has waited for replies since.
+type staleTask struct {
+	met    time.Time
+	waited time.Duration
 }
 
 // met notes that a task is answered with ESTALE.
@@ -48,9 +54,9 @@ func (v *vanished) met(pid uint32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.tasks == nil || len(v.tasks) >= keepMax {
-		v.tasks = map[uint32]time.Time{}
+		v.tasks = map[uint32]staleTask{}
 	}
-	v.tasks[pid] = time.Now()
+	v.tasks[pid] = staleTask{met: time.Now()}
 	v.any.Store(true)
 }
 
@@ -61,8 +67,7 @@ func (v *vanished) lately(pid uint32) bool {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	at, ok := v.tasks[pid]
-	if ok && time.Since(at) < keepFor {
+	if task, ok := v.tasks[pid]; ok && time.Since(task.met) < min(keepFor+task.waited, keepForMax) {
 		return true
 	}
 	delete(v.tasks, pid)
@@ -77,8 +82,10 @@ func (v *vanished) waited(pid uint32, since time.Time) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if at, ok := v.tasks[pid]; ok && at.Before(since) { // the tasks of another name space are all 0, and their LOOKUPs overlap
-		v.tasks[pid] = at.Add(time.Since(since))
+	// The tasks of another name space are all 0, and their LOOKUPs overlap.
+	if task, ok := v.tasks[pid]; ok && task.met.Add(task.waited).Before(since) {
+		task.waited += time.Since(since)
+		v.tasks[pid] = task
 	}
 }
 
