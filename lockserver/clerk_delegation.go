@@ -127,17 +127,25 @@ func (f *clerkFiles) use(id LockID, out *ClientMsg) *fileUse {
 	if use := f.uses[id]; use != nil {
 		return use
 	}
-	for other, use := range f.uses {
-		if len(f.uses) < delegationsMax {
-			break
-		}
-		if use.ref != 0 {
+	if len(f.uses) >= delegationsMax {
+		other := f.replaceableUse()
+		if f.uses[other].ref != 0 {
 			out.Files = append(out.Files, FileRequest{Op: fileReturn, ID: other})
 		}
 		delete(f.uses, other)
 	}
 	f.uses[id] = &fileUse{}
 	return f.uses[id]
+}
+
+// replaceableUse prefers a file that was only opened, so that many opens displace no database's delegation.
+func (f *clerkFiles) replaceableUse() (id LockID) {
+	for id = range f.uses {
+		if use := f.uses[id]; use.requests == 0 && use.quietUntil.IsZero() {
+			break
+		}
+	}
+	return id
 }
 
 // delegationReplied takes r if it is the grant, the refusal or the recall of a delegation.

@@ -192,3 +192,14 @@ func TestFarWriterKeepsALockBeyondItsFirstRead(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+func TestOpensDisplaceNoUsedDelegation(t *testing.T) {
+	const database LockID = 1
+	files := clerkFiles{uses: map[LockID]*fileUse{database: {requests: delegateAfter, delegated: true}}}
+	for opened := range LockID(100 * delegationsMax) {
+		files.use(database+1+opened, new(ClientMsg))
+	}
+	if files.uses[database] == nil || len(files.uses) != delegationsMax {
+		t.Errorf("the database has the record %v, among %d", files.uses[database], len(files.uses))
+	}
+}
