@@ -156,8 +156,17 @@ func (f *farSite) fromNear(change func() error) error {
 	if err == nil {
 		err = cmp.Or(change(), durable.SyncDir(f.near.mnt), f.software.settle(f.site))
 	}
-	f.near.end(syscall.SIGTERM)
+	f.endMounts()
 	return err
+}
+
+// endMounts kills the clients of MooseFS, which take seconds to stop. They have sent each file when it was closed.
+func (f *farSite) endMounts() {
+	if f.system == systemMooseFS {
+		f.near.end(syscall.SIGKILL)
+		f.far.end(syscall.SIGKILL)
+	}
+	f.unmount()
 }
 
 // measureRow stores the round with the median time, for each round-trip time.
@@ -198,7 +207,7 @@ func (f *farSite) measureRound(row farRow, roundTrip time.Duration) (farSample, 
 	if err := f.far.link.SetLink(hop.Both(hop.Shape{BitsPerSecond: farLinkBits, Delay: roundTrip / 2})); err != nil {
 		return farSample{}, err
 	}
-	defer f.unmount()
+	defer f.endMounts()
 	defer f.c.network.Heal()
 	err := r.count(func() error { return f.software.mount(f.site, f.far) })
 	if err == nil && row.load != nil {

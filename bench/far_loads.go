@@ -67,14 +67,14 @@ func (r *farRound) changeSources(args ...string) error {
 // browse lists the folder, as a person does before opening a file in it.
 func (r *farRound) browse() error { return execute("ls", "-l", r.file("")) }
 
-// readStart reads the start of a file in calls as large as cp's, and compares it.
+// readStart reads the start of a file in large calls, and compares it.
 func readStart(path string, want []byte) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	buffer := make([]byte, cpCallBytes)
+	buffer := make([]byte, min(len(want), largestCallBytes))
 	for part := range slices.Chunk(want, len(buffer)) {
 		got := buffer[:len(part)]
 		if _, err := io.ReadFull(f, got); err != nil {
