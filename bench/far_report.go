@@ -65,7 +65,7 @@ func (r farReport) print(out io.Writer, rows []farRow) error {
 				s.timeCell(), r.trips(cell), r.slopeCell(cell), float64(s.linkBytes)/1e6, s.rateCell(), judgement)
 		}
 	}
-	fmt.Fprint(table, "\n", farLegend, "\n")
+	fmt.Fprintf(table, "\n%s\n", farLegend)
 	if err := table.Flush(); err != nil || len(missed) == 0 {
 		return err
 	}
