@@ -196,8 +196,6 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 	q.pipelined = b.client.peers.way.Far() && pool.IsSequential(ctx) && !b.client.peers.losses.down.Load()
 	p.outstanding.Add(blocks)
 	defer p.outstanding.Add(-blocks)
-	defer func(t time.Time, i int) {
-	}(time.Now(), b.client.peers.idleConns(p))
 	limit := p.gets
 	if b.background {
 		limit = p.others

@@ -20,7 +20,6 @@ type call struct {
 	peer     *peer
 	place    *pipelinePlace // nil unless it is in a pipeline
 	started  atomic.Bool    // it no longer waits for a permit or its turn
-	probing  atomic.Bool    // it waits for the first byte on a connection that has rested
 	received atomic.Uint64
 	detach   func() bool // keeps the end of the call's context from closing the connection
 
@@ -141,8 +140,8 @@ func (c *call) start(ctx context.Context, q request) error {
 func (c *call) awaitReply(rested bool) error {
 	if rested {
 		way := c.peers.way
-		c.probing.Store(true)
-		defer c.probing.Store(false)
+		c.peer.probes.Add(1)
+		defer c.peer.probes.Add(-1)
 		// The read reports a closed socket.
 		_ = c.socket.SetReadDeadline(time.Now().Add(2*heartbeatEvery + way.RoundTrip() + way.Slack()))
 		defer func() { _ = c.socket.SetReadDeadline(time.Time{}) }()
@@ -155,7 +154,8 @@ func (c *call) awaitReply(rested bool) error {
 // ticks to the caller's time-outs. A heartbeat is no such progress.
 func (c *call) progress(caller context.Context) (own, shared uint64) {
 	c.noteLosses()
-	if c.waitsForLink() || c.probing.Load() {
+	waitsForProbe := c.received.Load() == 0 && c.peer.probes.Load() > 0 // its own, or that of a call ahead of it
+	if c.waitsForLink() || waitsForProbe {
 		c.movingTicks++
 		progress.Moved(caller)
 	}

@@ -45,19 +45,23 @@ func (c forgettableConn) Write(p []byte) (int, error) {
 
 func fromAfar(t *testing.T, f func(*testing.T, *farClient)) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c := &farClient{w: w, nodes: w.newLayout(2, 1), head: pieces(0, 1, slot.Run(0, 32))}
-		c.slots = w.store(pieces(0, 16, slot.Full))
-		c.Client = w.client("far")
-		c.peers.way = progress.FixedLink{Distance: 20 * time.Millisecond}
-		dial := c.peers.dial
-		c.peers.dial = func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := dial(ctx, address)
-			return forgettableConn{conn, c.dials.Add(1), c}, err
-		}
-		c.Prepare()
-		time.Sleep(time.Second)
-		f(t, c)
+		f(t, newFarClient(w, progress.FixedLink{Distance: 20 * time.Millisecond}))
 	})
+}
+
+func newFarClient(w *world, way progress.Link) *farClient {
+	c := &farClient{w: w, nodes: w.newLayout(2, 1), head: pieces(0, 1, slot.Run(0, 32))}
+	c.slots = w.store(pieces(0, 16, slot.Full))
+	c.Client = w.client("far")
+	c.peers.way = way
+	dial := c.peers.dial
+	c.peers.dial = func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		return forgettableConn{conn, c.dials.Add(1), c}, err
+	}
+	c.Prepare()
+	time.Sleep(time.Second)
+	return c
 }
 
 // readHead returns the number of requests that the first node has served for it.
@@ -237,4 +241,14 @@ func TestFarWriterStaysWithOneNodeUnlessItLosesPackets(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReadsBehindALongProbeBlameNoDisk(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c := newFarClient(w, progress.FixedLink{Distance: 100 * time.Millisecond, Delay: time.Second})
+		time.Sleep(time.Minute)
+		c.forgotten.Store(c.dials.Load())
+		must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+		c.wantNoSuspects()
+	})
 }

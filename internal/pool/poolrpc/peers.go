@@ -44,6 +44,7 @@ type peer struct {
 	quick        atomic.Bool               // the last reply began within quickReplyMax
 	received     atomic.Uint64             // bytes on all connections
 	outstanding  atomic.Int64              // blocks of the reads in progress
+	probes       atomic.Int32              // calls that wait for the first byte on a connection that has rested
 
 	// Guarded by peers.mu:
 	idle       []*conn                        // the most recently used is last

@@ -136,8 +136,6 @@ func (w *writer) put(ctx context.Context, typ frameType, g pool.Grant, order []p
 	for _, at := range order[1:] {
 		q.chain = append(q.chain, at.Disk)
 	}
-	defer func(t time.Time) {
-	}(time.Now())
 	produce := func(send sendFunc) error {
 		for _, d := range slots {
 			if err := send(encodeData(d)); err != nil {
