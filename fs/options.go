@@ -24,8 +24,8 @@ type Options struct {
 	CacheBlocks int
 	// CacheInodes bounds the decoded inodes kept beside it (default 16384), open files not counted.
 	CacheInodes int
-	// ReadAheadBytes is the greatest read-ahead of one sequential reader (default 4 MiB, and up to 16 MiB if a far
-	// link needs it; negative: none).
+	// ReadAheadBytes is the greatest read-ahead of one sequential reader (default 4 MiB; negative: none).
+	// On dfs's own mounts, a far link may raise the default to 16 MiB.
 	ReadAheadBytes int
 	// QuorumWait bounds every wait for the cluster in one call; then EIO (default 60 s; negative: for ever).
 	QuorumWait time.Duration
@@ -64,6 +64,7 @@ func (o *Options) Validate() error {
 	o.CacheBytes = cmp.Or(o.CacheBytes, 256<<20)
 	o.CacheBlocks = cmp.Or(o.CacheBlocks, int(max(1, o.CacheBytes/blockSize)))
 	o.CacheInodes = cmp.Or(o.CacheInodes, 16384)
+	o.ReadAheadBytes = cmp.Or(o.ReadAheadBytes, readAheadDefault)
 	o.QuorumWait = cmp.Or(o.QuorumWait, 60*time.Second)
 	o.InodeBatch = cmp.Or(o.InodeBatch, 4096)
 	if o.InodeBatch > 1<<20 {

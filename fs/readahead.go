@@ -1,7 +1,6 @@
 package fs
 
 import (
-	"cmp"
 	"context"
 	"math/bits"
 	"runtime"
@@ -45,6 +44,8 @@ type readWindow struct {
 	// byPieces makes the prefetched range end with a piece. Each request for a part of a piece costs one operation on
 	// each disk with a data shard of that piece.
 	byPieces bool
+	// passesOthers keeps the first read of a run from waiting behind other readers' read-ahead.
+	passesOthers bool
 }
 
 // advance records a read of [off, end) and returns the bytes to prefetch, if from < to.
@@ -76,11 +77,15 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	cacheBytes := p.ss.cache.Limit() * blockSize
 	distance := progress.Distance(p.ss.s.link)
 	lead := p.budget.leadFor(distance)
-	limit := min(cmp.Or(p.ss.s.opts.ReadAheadBytes, max(readAheadDefault, lead)), cacheBytes/4)
+	limit := p.ss.s.opts.ReadAheadBytes
+	if limit == readAheadDefault {
+		limit = max(limit, lead)
+	}
+	limit = min(limit, cacheBytes/4)
 	if limit <= 0 || end == off || off >= in.Size || in.Flags&layout.FlagInline != 0 {
 		return false
 	}
-	slow := p.budget.isSlow()
+	slow, busy := p.budget.isSlow(distance), p.budget.isBusy()
 	h.mu.Lock()
 	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
 	h.window.byPieces = byPieces
@@ -88,6 +93,7 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	from, to := h.window.advance(off, end, in.Size, uint64(min(limit, p.budget.bytes())))
 	streaming = h.window.size == uint64(limit) && in.Size > uint64(cacheBytes)
 	beginsRun := h.window.start == off
+	h.window.passesOthers = beginsRun && busy
 	h.mu.Unlock()
 	if slow && beginsRun && !n.data.Cached(off/blockSize) {
 		p.budget.noteMiss(h)
@@ -109,7 +115,7 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	// The read itself misses the piece in which the prefetch begins, so one request fetches that piece for both.
 	border := min(pieceEnd(end), to)
 	p.bytes(h, border, to)
-	p.readPiece(pool.Sequential(ctx), n, max(off, pieceStart(end)), border)
+	p.readPiece(p.contextFor(ctx, h), n, max(off, pieceStart(end)), border)
 	return streaming
 }
 
@@ -120,7 +126,7 @@ func (p *prefetcher) contextFor(ctx context.Context, h *handle) context.Context 
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.window.size == 0 {
+	if h.window.size == 0 || h.window.passesOthers {
 		return ctx
 	}
 	return pool.Sequential(ctx)

@@ -16,6 +16,10 @@ const (
 	leadRoundTrips = 3
 	// yieldFor is how long the read-ahead on a slow link pauses after another reader's miss.
 	yieldFor = 2 * progress.WindowTime
+	// slowStartTrips is how long TCP takes for a piece on a new connection.
+	slowStartTrips = 5
+	// longestKept is how long a read counts as recent. A paused read-ahead then measures the link again.
+	longestKept = 30 * time.Second
 )
 
 // readBudget keeps all read-ahead of a session within what the link brings in about a second. So a program's own reads
@@ -26,6 +30,9 @@ type readBudget struct {
 	reads    int
 	inFlight int64
 	lead     int // the last result of leadFor
+
+	longest   time.Duration // of the recent reads
+	longestAt time.Time
 
 	missedBy *handle // the last reader that has waited for data that no read-ahead could have foreseen
 	missedAt time.Time
@@ -43,7 +50,7 @@ func (b *readBudget) note(bytes int64, took time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if bytes > 0 && took < progress.WindowTime {
-		b.window.Note(bytes, bytes, took)
+		b.noteLocked(bytes, bytes, took)
 	}
 }
 
@@ -55,12 +62,26 @@ func (b *readBudget) leadFor(roundTrip time.Duration) int {
 	return b.lead
 }
 
-// isSlow reports whether the default read-ahead is known to take more than a second.
-func (b *readBudget) isSlow() bool {
+// isSlow reports whether the default read-ahead is known to take more than a second. Only a long read proves that,
+// because a short one measures the round trip or a seek.
+func (b *readBudget) isSlow(roundTrip time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	moved := b.window.BytesIn(progress.WindowTime)
-	return moved > 0 && moved < readAheadDefault
+	isProven := b.longest > progress.Tick+slowStartTrips*roundTrip && time.Since(b.longestAt) < longestKept
+	return isProven && b.window.BytesIn(progress.WindowTime) < readAheadDefault
+}
+
+func (b *readBudget) isBusy() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.reads > 0
+}
+
+func (b *readBudget) noteLocked(bytes, queued int64, took time.Duration) {
+	b.window.Note(bytes, queued, took)
+	if took > b.longest || time.Since(b.longestAt) >= longestKept {
+		b.longest, b.longestAt = took, time.Now()
+	}
 }
 
 // noteMiss records that h begins a run with data that is not cached.
@@ -94,7 +115,7 @@ func (b *readBudget) begin(bytes int64) (end func(fetched int64)) {
 		b.reads--
 		b.inFlight -= bytes
 		if fetched > 0 {
-			b.window.Note(fetched, ahead+fetched, time.Since(began))
+			b.noteLocked(fetched, ahead+fetched, time.Since(began))
 		}
 	}
 }

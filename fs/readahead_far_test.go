@@ -8,6 +8,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
+	"dfs/internal/pool"
 )
 
 // withReaderBehind gives the test a new mount with that link, and a pooled file of 4 MiB.
@@ -45,7 +46,7 @@ func TestReadAheadYieldsOnASlowLink(t *testing.T) {
 	withReaderBehind(t, progress.FixedLink{}, func(t *testing.T, f *pooledFile) {
 		f.aheadAfter(0)
 		budget := &f.cur.Load().prefetch.budget
-		budget.window.Note(pieceBytes, pieceBytes, 2*time.Second)
+		budget.noteLocked(pieceBytes, pieceBytes, 2*time.Second)
 		other, _, err := f.Open(ctx, root, f.ino, syscall.O_RDONLY)
 		f.must(err)
 		f.read(other, blockSize, 15*pieceBytes)
@@ -67,4 +68,29 @@ func TestLeadFollowsRateAndRoundTrip(t *testing.T) {
 			t.Errorf("at %v: %d bytes, want %d", roundTrip, got, want)
 		}
 	}
+}
+
+func TestShortReadsDoNotMakeALinkSlow(t *testing.T) {
+	var budget readBudget
+	for _, took := range []time.Duration{2 * farTrip, 20 * farTrip} {
+		budget.note(64<<10, took)
+		if slow := budget.isSlow(farTrip); slow != (took > 2*farTrip) {
+			t.Errorf("after a read of %v: slow is %v", took, slow)
+		}
+	}
+}
+
+func TestFirstReadPassesAnotherFilesReadAhead(t *testing.T) {
+	withReaderBehind(t, progress.FixedLink{Distance: farTrip}, func(t *testing.T, f *pooledFile) {
+		prefetch := &f.cur.Load().prefetch
+		defer prefetch.budget.begin(blockSize)(0)
+		h, err := f.handles.get(f.h)
+		f.must(err)
+		for n, want := range []bool{false, true} {
+			f.aheadAfter(uint64(n))
+			if queues := pool.IsSequential(prefetch.contextFor(ctx, h)); queues != want {
+				t.Errorf("read %d joins the pipeline: %v", n, queues)
+			}
+		}
+	})
 }
