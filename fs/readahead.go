@@ -85,7 +85,8 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	if limit <= 0 || end == off || off >= in.Size || in.Flags&layout.FlagInline != 0 {
 		return false
 	}
-	slow, busy := p.budget.isSlow(distance), p.budget.isBusy()
+	slow := distance > 0 && p.budget.isSlow(distance) // nearby, the disks are the limit, and they need long reads
+	busy := p.budget.isBusy()
 	h.mu.Lock()
 	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
 	h.window.byPieces = byPieces
@@ -98,7 +99,7 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 	if slow && beginsRun && !n.data.Cached(off/blockSize) {
 		p.budget.noteMiss(h)
 	}
-	delaysHead := (slow || distance > 0) && end <= readAheadMin && in.Size > headOnlyBytesMin
+	delaysHead := distance > 0 && end <= readAheadMin && in.Size > headOnlyBytesMin
 	delaysOthers := slow && p.budget.othersWait(h)
 	if delaysHead || delaysOthers {
 		h.postponeReadAhead(from)

@@ -43,7 +43,7 @@ func TestFarReaderGetsTheHeadAloneAndThenMuch(t *testing.T) {
 }
 
 func TestReadAheadYieldsOnASlowLink(t *testing.T) {
-	withReaderBehind(t, progress.FixedLink{}, func(t *testing.T, f *pooledFile) {
+	withReaderBehind(t, progress.FixedLink{Distance: 20 * time.Millisecond}, func(t *testing.T, f *pooledFile) {
 		f.aheadAfter(0)
 		budget := &f.cur.Load().prefetch.budget
 		budget.noteLocked(pieceBytes, pieceBytes, 2*time.Second)
