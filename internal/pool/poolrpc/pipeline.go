@@ -7,9 +7,9 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// pipelinePlace is a read's place in a pipeline: the sequential reads of a far client from one disk, which follow each other on
-// one connection without waiting for replies. With a connection for each, those that begin behind a queue would leave
-// TCP's slow start early, and the reader would wait for the slowest while the link is idle.
+// pipelinePlace is a read's place in a pipeline: the sequential reads of a far client from one disk, which follow each
+// other on one connection without waiting for replies. With a connection for each, those that begin behind a queue
+// would leave TCP's slow start early, and the reader would wait for the slowest while the link is idle.
 //
 // If a read fails or is cancelled, those before it finish, and each one behind it starts again by itself.
 type pipelinePlace struct {
@@ -26,7 +26,8 @@ type pipelinePlace struct {
 func (c *call) enterPipeline(disk slot.DiskID) {
 	c.peers.mu.Lock()
 	defer c.peers.mu.Unlock()
-	c.place = &pipelinePlace{disk: disk, previous: c.peer.lastPlaces[disk], sent: make(chan struct{}), ended: make(chan struct{})}
+	c.place = &pipelinePlace{disk: disk, previous: c.peer.lastPlaces[disk],
+		sent: make(chan struct{}), ended: make(chan struct{})}
 	c.peer.lastPlaces[disk] = c.place
 }
 
