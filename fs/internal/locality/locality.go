@@ -237,6 +237,7 @@ func (t *Tracker) Miss(p Place, sliceWidth uint64, need Need) *Batch {
 	for _, q := range recent {
 		switch {
 		case q.Ino == 0 || q.Ino == p.Ino:
+		case q.Ino == p.Dir: // the steps of one path say nothing about their neighbours
 		case p.Dir != 0 && slice.has(q): // explains the miss without fetching the files of other directories
 			inSlice = true
 		case byNumber.has(q):
