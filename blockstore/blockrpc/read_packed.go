@@ -25,6 +25,9 @@ func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 	r := c.request(spans, minIndex)
 	via := c.beginRead(r.Blocks(), r.MinIndex)
 	defer c.endRead(via)
+	if c.cluster.Link().Far() {
+		via = route{} // each further connection would go through TCP's slow start
+	}
 	ask := func(ctx context.Context, cc *grpc.ClientConn, waitMillis uint32) (packedReply, error) {
 		request := requestToWire(r, waitMillis)
 		request.Packed = true
