@@ -225,7 +225,13 @@ func (m *mount) queue() wal.Log { return m.cur.Load().queue }
 
 // decorate makes the live session work through be, which wraps its backend.
 func (m *mount) decorate(be Backend) {
-	m.cur.Load().be = adaptBackend(be)
+	ss := m.cur.Load()
+	if m.isFar() { // waits for prefillInodes, which uses the old backend
+		ino, err := ss.newInode(ctx)
+		m.must(err)
+		ss.inodes.Return(ino)
+	}
+	ss.be = adaptBackend(be)
 }
 
 // usualKernel completes a fake Invalidator, so that the Server takes the paths of a mount.
