@@ -33,7 +33,6 @@ type folder struct {
 type document struct {
 	paths   []string // below the root; two if the outcome of its rename is unknown
 	content []byte
-	kept    int // bytes of the version before, to which it was appended
 
 	life       int           // of the mount that saved it
 	closed     time.Duration // 0 unless all its calls have succeeded
@@ -70,12 +69,16 @@ func (c client) directory(dir fs.Ino, name string) (fs.Ino, error) {
 	return e.Attr.Ino, err
 }
 
-// writeFile creates or opens a file, writes at off, and closes it without an fsync.
-func (c client) writeFile(dir fs.Ino, name string, flags uint32, data []byte, off int) error {
+// writeFile creates or opens a file, writes at its start, and closes it without an fsync.
+func (c client) writeFile(dir fs.Ino, name string, flags uint32, data []byte) error {
 	_, h, _, err := c.Create(c.process, kernel, dir, name, 0o644, rdwr|flags)
 	if err != nil {
 		return err
 	}
+	return c.writeAndClose(h, data, 0)
+}
+
+func (c client) writeAndClose(h fs.Handle, data []byte, off int) (err error) {
 	for request := range slices.Chunk(data, requestBytes) {
 		if _, err = c.Write(c.process, h, request, uint64(off), false); err != nil {
 			break
@@ -94,12 +97,17 @@ func (c client) readFile(dir fs.Ino, name string) (content []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	content, err = c.readAll(h)
+	return content, cmp.Or(err, c.Release(c.process, h))
+}
+
+func (c client) readAll(h fs.Handle) (content []byte, err error) {
 	buffer := make([]byte, 32<<10)
 	for n := len(buffer); n == len(buffer) && err == nil; {
 		n, err = c.Read(c.process, h, buffer, uint64(len(content)))
 		content = append(content, buffer[:n]...)
 	}
-	return content, cmp.Or(err, c.Release(c.process, h))
+	return content, err
 }
 
 // makeDurable succeeds if all earlier changes are durable or rescued.
@@ -197,7 +205,7 @@ func (f *folder) noteClosed(d *document) {
 // create writes a new file, or overwrites one in place.
 func (f *folder) create(c client, d *document, dir fs.Ino, dirPath, name string) error {
 	f.setPaths(d, path.Join(dirPath, name))
-	return c.writeFile(dir, name, syscall.O_TRUNC, d.content, 0)
+	return c.writeFile(dir, name, syscall.O_TRUNC, d.content)
 }
 
 func (f *folder) createInSubfolder(c client, d *document, dir fs.Ino, name string) error {
@@ -225,16 +233,20 @@ func (f *folder) replace(c client, d *document, dir fs.Ino, name string) error {
 	return nil
 }
 
-// extend appends to a file, so that a rescue needs the durable part.
+// extend appends to a file, so that a rescue needs the durable part. It reads and writes through one descriptor,
+// because a rival may rename the file in between.
 func (f *folder) extend(c client, d *document, dir fs.Ino, name string) error {
-	before, err := c.readFile(dir, name)
-	if err != nil && !errors.Is(err, errors.KindNotExist) {
+	_, h, _, err := c.Create(c.process, kernel, dir, name, 0o644, rdwr)
+	if err != nil {
 		return err
 	}
-	d.kept = len(before)
+	before, err := c.readAll(h)
+	if err != nil {
+		return cmp.Or(err, c.Release(c.process, h))
+	}
 	d.content = slices.Concat(before, d.content)
 	f.setPaths(d, path.Join(f.name, name))
-	return c.writeFile(dir, name, 0, d.content[d.kept:], d.kept)
+	return c.writeAndClose(h, d.content[len(before):], len(before))
 }
 
 // settle makes the closed documents of c's process due. From then on, a crash excuses no loss.

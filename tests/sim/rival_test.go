@@ -124,7 +124,7 @@ func (f *folder) meddleWith(c client, rng *rand.Rand, e entry, how meddling) err
 	f.mu.Unlock()
 	f.w.note("a rival destroys %s, with %d bytes", e.path, len(seen))
 	if how == rewritesFiles {
-		return c.writeFile(e.dir, e.name, syscall.O_TRUNC, f.w.newContent(rng, smallBytes), 0)
+		return c.writeFile(e.dir, e.name, syscall.O_TRUNC, f.w.newContent(rng, smallBytes))
 	}
 	return c.remove(e)
 }

@@ -104,7 +104,7 @@ const stampName = "stamp"
 func (j *journey) makeFiles(c client) (err error) {
 	j.locked = &lockedFile{file: file{name: "locked"}}
 	for _, name := range []string{j.locked.name, stampName} {
-		if err := c.writeFile(fs.RootIno, name, osync, j.w.newContent(j.rng, smallBytes), 0); err != nil {
+		if err := c.writeFile(fs.RootIno, name, osync, j.w.newContent(j.rng, smallBytes)); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (j *journey) makeFiles(c client) (err error) {
 	}
 	j.w.locks.files = append(j.w.locks.files, j.locked)
 	if j.w.pool != nil { // the checks at rest want data in the pool
-		return c.writeFile(fs.RootIno, "pooled", osync, make([]byte, streamBytesMax), 0)
+		return c.writeFile(fs.RootIno, "pooled", osync, make([]byte, streamBytesMax))
 	}
 	return nil
 }
@@ -283,7 +283,7 @@ func (j *journey) comeBack(s *tripState) {
 	j.w.note("%s is back", j.laptop.m.name)
 	began := time.Now()
 	c, _ := j.laptop.m.client()
-	err := c.writeFile(fs.RootIno, stampName, osync, twice(j.w.number()), 0)
+	err := c.writeFile(fs.RootIno, stampName, osync, twice(j.w.number()))
 	if took := time.Since(began); j.isCalm(s) && !s.flaps && (err != nil || took > returnMax) {
 		j.w.fail("the first synced write ends %v after the link's return: %v", took, err)
 	}
