@@ -39,7 +39,7 @@ type readWindow struct {
 	next      uint64 // the expected offset of the next read
 	requested uint64 // the end of what has been prefetched
 	size      uint64
-	// headStart is how often the size is doubled in advance. From afar, each step of its growth costs a round trip.
+	// headStart multiplies the size by 2^headStart. From afar, each doubling would otherwise cost a round trip.
 	headStart int
 	// byPieces makes the prefetched range end with a piece. Each request for a part of a piece costs one operation on
 	// each disk with a data shard of that piece.
@@ -76,17 +76,16 @@ func pieceEnd(off uint64) uint64   { return pieceStart(off + slot.PieceBytes - 1
 func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *layout.Inode, off, end uint64) (streaming bool) {
 	cacheBytes := p.ss.cache.Limit() * blockSize
 	distance := progress.Distance(p.ss.s.link)
-	lead := p.budget.leadFor(distance)
 	limit := p.ss.s.opts.ReadAheadBytes
 	if limit == readAheadDefault {
-		limit = max(limit, lead)
+		limit = max(limit, p.budget.leadFor(distance))
 	}
 	limit = min(limit, cacheBytes/4)
 	if limit <= 0 || end == off || off >= in.Size || in.Flags&layout.FlagInline != 0 {
 		return false
 	}
 	slow := distance > 0 && p.budget.isSlow(distance) // nearby, the disks are the limit, and they need long reads
-	busy := p.budget.isBusy()
+	busy := distance > 0 && p.budget.isBusy()
 	h.mu.Lock()
 	byPieces := in.MapPages > 0 && limit >= slot.PieceBytes
 	h.window.byPieces = byPieces
@@ -122,7 +121,7 @@ func (p *prefetcher) beforeRead(ctx context.Context, h *handle, n *node, in *lay
 
 // contextFor returns the context for the read through h that follows beforeRead.
 func (p *prefetcher) contextFor(ctx context.Context, h *handle) context.Context {
-	if !p.ss.s.link.Far() {
+	if !p.ss.s.isFar() {
 		return ctx
 	}
 	h.mu.Lock()
@@ -169,7 +168,7 @@ func (p *prefetcher) blocks(ino, first, count uint64) bool {
 	if ss.cache.Limit() < 4*contents.ReadRun {
 		return true // so small a cache would evict them before they are read
 	}
-	end := p.budget.begin(int64(count) * blockSize)
+	end := p.budget.begin(int64(count)*blockSize, progress.Distance(ss.s.link))
 	if end == nil {
 		return false
 	}

@@ -29,7 +29,6 @@ type readBudget struct {
 	window   progress.Window
 	reads    int
 	inFlight int64
-	lead     int // the last result of leadFor
 
 	longest   time.Duration // of the recent reads
 	longestAt time.Time
@@ -56,10 +55,12 @@ func (b *readBudget) note(bytes int64, took time.Duration) {
 
 // leadFor returns how far a reader must be ahead to keep a link with that round trip busy.
 func (b *readBudget) leadFor(roundTrip time.Duration) int {
+	if roundTrip == 0 {
+		return 0
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.lead = int(min(b.window.BytesIn(leadRoundTrips*roundTrip), readAheadFarMax))
-	return b.lead
+	return int(min(b.window.BytesIn(leadRoundTrips*roundTrip), readAheadFarMax))
 }
 
 // isSlow reports whether the default read-ahead is known to take more than a second. Only a long read proves that,
@@ -99,11 +100,11 @@ func (b *readBudget) othersWait(h *handle) bool {
 }
 
 // begin admits a read of so many bytes, or returns nil. The caller passes the bytes that it has fetched to end.
-func (b *readBudget) begin(bytes int64) (end func(fetched int64)) {
+func (b *readBudget) begin(bytes int64, roundTrip time.Duration) (end func(fetched int64)) {
+	readsMax := max(prefetchesMax, b.leadFor(roundTrip)/(contents.ReadRun*blockSize))
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	enough := b.reads >= max(prefetchesMax, b.lead/(contents.ReadRun*blockSize))
-	if enough || b.inFlight >= b.window.Bytes() {
+	if b.reads >= readsMax || b.inFlight >= b.window.Bytes() {
 		return nil
 	}
 	b.reads++

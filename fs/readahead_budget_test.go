@@ -20,7 +20,7 @@ func TestReadAheadFollowsTheLink(t *testing.T) {
 		// round admits all reads that it can, lets each take so long, and returns their number.
 		round := func(each time.Duration) int {
 			var ends []func(int64)
-			for end := budget.begin(slot.PieceBytes); end != nil; end = budget.begin(slot.PieceBytes) {
+			for end := budget.begin(slot.PieceBytes, 0); end != nil; end = budget.begin(slot.PieceBytes, 0) {
 				ends = append(ends, end)
 			}
 			for _, end := range ends {

@@ -83,7 +83,7 @@ func TestShortReadsDoNotMakeALinkSlow(t *testing.T) {
 func TestFirstReadPassesAnotherFilesReadAhead(t *testing.T) {
 	withReaderBehind(t, progress.FixedLink{Distance: farTrip}, func(t *testing.T, f *pooledFile) {
 		prefetch := &f.cur.Load().prefetch
-		defer prefetch.budget.begin(blockSize)(0)
+		defer prefetch.budget.begin(blockSize, 0)(0)
 		h, err := f.handles.get(f.h)
 		f.must(err)
 		for n, want := range []bool{false, true} {

@@ -37,7 +37,8 @@ type siblings struct {
 	ss      *session
 	tracker locality.Tracker
 	walks   locality.Walks
-	// lastIndex is the least index of the latest read of inodes. The next grants often carry no higher one.
+	// lastIndex is the log index that the latest read of inodes has demanded. A read ahead of its locks demands the
+	// same, because their grants often carry no higher index.
 	lastIndex atomic.Uint64
 
 	mu     sync.Mutex

@@ -39,6 +39,9 @@ func (s *siblings) beforeListing(dir uint64) {
 
 // listed passes the subdirectories among some entries of dir to its walk.
 func (s *siblings) listed(dir uint64, entries []DirEntry) {
+	if !s.ss.s.isFar() {
+		return
+	}
 	var subdirs []locality.Subdir
 	for _, e := range entries {
 		if ino := uint64(e.Ino); e.Type == syscall.S_IFDIR && e.Name != "." && e.Name != ".." {

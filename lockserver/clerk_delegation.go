@@ -5,6 +5,7 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/progress"
 )
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.
@@ -44,7 +45,7 @@ func (c *SessionClerk) wantsDelegationLocked(use *fileUse) bool {
 		return time.Now().After(use.quietUntil)
 	}
 	wasContested := !use.quietUntil.IsZero()
-	return !wasContested && time.Now().After(c.files.noEarlyUntil) && c.link.Far()
+	return !wasContested && time.Now().After(c.files.noEarlyUntil) && progress.IsFar(c.link)
 }
 
 func (c *SessionClerk) requestDelegationLocked(id LockID, use *fileUse) {

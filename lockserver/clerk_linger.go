@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 )
 
@@ -79,7 +80,7 @@ func (c *SessionClerk) leastHold(l *clerkLock) time.Duration {
 	switch part := l.waited / waitedPart; {
 	case l.mode != Exclusive:
 		return 0
-	case c.link.Far() && l.to == None:
+	case progress.IsFar(c.link) && l.to == None:
 		return min(farHoldTrips*c.link.RoundTrip(), farHoldMax)
 	case part < lingerStep:
 		return 0

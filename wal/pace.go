@@ -53,7 +53,7 @@ func (p *pace) fillsLink(bytes int64) bool {
 // flushesOnLink returns how many records may be in flight beyond Options.FlushesInFlight. A record to a far sink spends
 // most of its time on the link, so a Flush that waited for it would lose a round trip while the sink is idle.
 func (p *pace) flushesOnLink() int {
-	if p.link == nil || !p.link.Far() {
+	if p.link == nil || !progress.IsFar(p.link) {
 		return 0
 	}
 	return int(min(p.link.RoundTrip()/flushSpacing, flushesOnLinkMax))

@@ -334,7 +334,7 @@ type candidate struct {
 // nearest), the others; the leader first where the nearest is known to lag.
 func (c *caller) candidates(minIndex uint64, via route) []candidate {
 	leader := c.cluster.KnownLeader()
-	if c.cluster.Link().Far() {
+	if progress.IsFar(c.cluster.Link()) {
 		via = c.rd.routeFromAfar(via, leader, minIndex)
 	}
 	near := via.order(c.cluster.ByNearness())

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/packed"
+	"dfs/internal/base/progress"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -25,7 +26,7 @@ func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 	r := c.request(spans, minIndex)
 	via := c.beginRead(r.Blocks(), r.MinIndex)
 	defer c.endRead(via)
-	if c.cluster.Link().Far() {
+	if progress.IsFar(c.cluster.Link()) {
 		via = route{} // each further connection would go through TCP's slow start
 	}
 	ask := func(ctx context.Context, cc *grpc.ClientConn, waitMillis uint32) (packedReply, error) {

@@ -180,7 +180,7 @@ func (q *Queue) patienceLeft(age time.Duration, now time.Time) time.Duration {
 	var slack time.Duration
 	if age >= progress.Tick && age < progress.ExcusedMax {
 		slack = q.link.Slack()
-		if crowded := slack > 0 && q.link.Busy(); crowded || q.link.Sending() {
+		if progress.IsCrowded(q.link) || q.link.Sending() {
 			q.pending.excused = now
 		}
 	}

@@ -9,8 +9,6 @@ const FarRoundTrip = 3 * time.Millisecond
 type Link interface {
 	// RoundTrip is the time to the nearest node and back, without queues. It is 0 if it is not known.
 	RoundTrip() time.Duration
-	// Far reports whether even the nearest node is at least FarRoundTrip away. It is cheap enough for each read.
-	Far() bool
 	// Slack is how long a small request may now be held up by queues and lost packets. It is 0 on a local network.
 	Slack() time.Duration
 	// Sending reports whether an upload is moving.
@@ -24,9 +22,12 @@ type Link interface {
 // IsCrowded reports whether the client's own data has filled a queue on the link.
 func IsCrowded(l Link) bool { return l.Slack() > 0 && l.Busy() }
 
+// IsFar reports whether even the nearest node is at least FarRoundTrip away. It is cheap enough for each read.
+func IsFar(l Link) bool { return l.RoundTrip() >= FarRoundTrip }
+
 // Distance returns the RoundTrip of a far link, and 0 for a near one.
 func Distance(l Link) time.Duration {
-	if !l.Far() {
+	if !IsFar(l) {
 		return 0
 	}
 	return l.RoundTrip()
@@ -43,9 +44,6 @@ var _ Link = FixedLink{}
 
 // RoundTrip implements Link.
 func (l FixedLink) RoundTrip() time.Duration { return l.Distance }
-
-// Far implements Link.
-func (l FixedLink) Far() bool { return l.Distance >= FarRoundTrip }
 
 // Slack implements Link.
 func (l FixedLink) Slack() time.Duration { return l.Delay }

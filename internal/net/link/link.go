@@ -122,9 +122,6 @@ func (l *Link) CloseWhenStuck(conn net.Conn, d time.Duration) {
 // RoundTrip implements progress.Link.
 func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
-// Far implements progress.Link.
-func (l *Link) Far() bool { return l.RoundTrip() >= progress.FarRoundTrip }
-
 // Slack implements progress.Link.
 func (l *Link) Slack() time.Duration { return l.read().slack }
 

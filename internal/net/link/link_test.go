@@ -138,7 +138,7 @@ func TestOneNearSocketMakesALinkNear(t *testing.T) {
 		for _, want := range []bool{false, true} {
 			time.Sleep(pollEvery)
 			l.read()
-			if got := l.Far(); got != want {
+			if got := progress.IsFar(l); got != want {
 				t.Errorf("with %d sockets: Far is %v", len(k), got)
 			}
 			delete(k, near)

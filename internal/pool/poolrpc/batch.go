@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
@@ -193,7 +194,7 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 		blocks += int64(w.mask.Count())
 	}
 	p := b.client.peers.at(from.Address)
-	q.pipelined = b.client.peers.way.Far() && pool.IsSequential(ctx) && !b.client.peers.losses.down.Load()
+	q.pipelined = progress.IsFar(b.client.peers.way) && pool.IsSequential(ctx) && !b.client.peers.losses.down.Load()
 	p.outstanding.Add(blocks)
 	defer p.outstanding.Add(-blocks)
 	limit := p.gets

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
@@ -39,7 +40,7 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
 	oneSlot := len(batches) == 1 && len(last.reads) == 1
-	if alone && oneSlot && c.peers.way.Far() && !pool.IsSequential(ctx) {
+	if alone && oneSlot && progress.IsFar(c.peers.way) && !pool.IsSequential(ctx) {
 		return c.getSpread(ctx, last)
 	}
 	if len(batches) == 1 {

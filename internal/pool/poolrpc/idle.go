@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/internal/base/progress"
 	"dfs/internal/net/mux"
 	"dfs/internal/net/transport"
 )
@@ -67,7 +68,7 @@ func (ps *peers) expire(p *peer, c *conn) {
 	if i < 0 {
 		return
 	}
-	if ps.way.Far() && len(p.idle) <= keptConns && time.Since(c.usedAt) < keptIdleMax {
+	if progress.IsFar(ps.way) && len(p.idle) <= keptConns && time.Since(c.usedAt) < keptIdleMax {
 		c.expiry.Reset(idleMax)
 		return
 	}

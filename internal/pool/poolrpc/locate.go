@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -53,7 +54,7 @@ func (c *Client) guessSources(ctx context.Context, segment slot.SegmentID) []sou
 	if sources := c.locations.get(segment); sources != nil {
 		return sources
 	}
-	if c.peers.way.Far() {
+	if progress.IsFar(c.peers.way) {
 		if sources := c.locations.prolong(segment); sources != nil {
 			go c.askForSources(c.ctx, segment)
 			return sources
@@ -83,7 +84,8 @@ func (c *Client) askForSources(ctx context.Context, segment slot.SegmentID) []so
 func (c *Client) Prepare() {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*askTimeout)
 	defer cancel()
-	if _, _, err := c.cluster.Leader(ctx); err != nil || !c.peers.way.Far() { // only a connection shows the distance
+	// Only a connection shows the distance.
+	if _, _, err := c.cluster.Leader(ctx); err != nil || !progress.IsFar(c.peers.way) {
 		return
 	}
 	reply, _ := askLeader(ctx, c, poolpb.PoolClient.Locate, &poolpb.LocateRequest{Newest: preparedSegments})

@@ -3,6 +3,7 @@ package poolrpc
 import (
 	"sync/atomic"
 
+	"dfs/internal/base/progress"
 	"dfs/internal/net/transport"
 )
 
@@ -30,7 +31,7 @@ func (l *losses) note(s transport.TCPState) {
 
 // noteLosses runs at each tick of a call, and at its end.
 func (c *call) noteLosses() {
-	if carrier := c.carrier.Load(); carrier != nil && c.peers.way.Far() {
+	if carrier := c.carrier.Load(); carrier != nil && progress.IsFar(c.peers.way) {
 		state, _ := transport.TCPStateOf(carrier.socket) // the zero state tells nothing
 		c.peers.losses.note(state)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -120,7 +121,7 @@ func (w *writer) putStripes(ctx context.Context, g pool.Grant, copies []pool.Loc
 	var puts errgroup.Group
 	for turn := range slices.Chunk(slots, turnSlots) {
 		first := w.rotation % len(copies)
-		if !w.peers.way.Far() || w.peers.losses.up.Load() {
+		if !progress.IsFar(w.peers.way) || w.peers.losses.up.Load() {
 			first = (first + int(w.turn.Add(1)%turns)) % len(copies)
 		}
 		puts.Go(func() error { return w.put(ctx, frameStripe, g, slices.Concat(copies[first:], copies[:first]), turn) })
