@@ -34,11 +34,27 @@ type Reader interface {
 }
 
 // Results packs the blocks of a read. It leaves out a block that is cut short, so that Split reports the error.
-func Results(results []blockio.ReadResult) (out []byte) {
+func Results(results []blockio.ReadResult) []byte {
+	size := 0
 	for _, r := range results {
-		out = Append(out, r.Data[:len(r.Data)-len(r.Data)%blockio.BlockSize])
+		size += sizeOf(wholeBlocks(r.Data))
+	}
+	out := make([]byte, 0, size) // growing it would cost more than the second pass
+	for _, r := range results {
+		out = Append(out, wholeBlocks(r.Data))
 	}
 	return out
+}
+
+func wholeBlocks(data []byte) []byte { return data[:len(data)-len(data)%blockio.BlockSize] }
+
+// sizeOf returns the number of bytes that Append adds for data.
+func sizeOf(data []byte) (size int) {
+	scratch := make([]byte, 0, blockio.BlockSize+wordBytes)
+	for block := range slices.Chunk(data, blockio.BlockSize) {
+		size += len(Append(scratch, block))
+	}
+	return size
 }
 
 // Append appends the packed form of data, which consists of whole blocks.

@@ -73,3 +73,12 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 		expect.Error(t, err, errors.KindCorrupt, "packed block")
 	}
 }
+
+func TestResultsAllocatesOnlyItsResult(t *testing.T) {
+	results := []blockio.ReadResult{{Data: bytes.Repeat([]byte{1}, 1<<20)}, {Data: make([]byte, 1<<20)}}
+	var out []byte
+	allocations := testing.AllocsPerRun(10, func() { out = Results(results) })
+	if allocations != 1 || cap(out) != len(out) {
+		t.Errorf("%v allocations, and room for %d bytes instead of %d", allocations, cap(out), len(out))
+	}
+}
