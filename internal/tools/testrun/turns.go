@@ -4,7 +4,7 @@ import "slices"
 
 // turns is the number of groups into which the long tests are dealt. A commit runs one group, so that the long run
 // stays within its budget. Raise the number when the run outgrows that budget.
-const turns = 6
+const turns = 8
 
 // releaseSuite checks the compatibility promises, so all its tests run at every commit.
 const releaseSuite = suitePrefix + "release"
