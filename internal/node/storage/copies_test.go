@@ -187,12 +187,13 @@ func TestThePeriodicScrubKeepsItsPosition(t *testing.T) {
 		a, b := r.node("a"), r.node("b")
 		first, second := ref(r.fill(a, b), 0), ref(r.fill(a, b), 2)
 		intact := func(ref slot.Ref) bool { return a.disk.CountBlock(block(ref)) == 1 }
-		restartAfter := func(days time.Duration) {
+		restartAfter := func(days time.Duration, damaged ...slot.Ref) {
 			a.Close()
 			b.Close()
-			a.disk.RotBlock(block(first))
-			a.disk.RotBlock(block(second))
 			time.Sleep(days * 24 * time.Hour)
+			for _, ref := range damaged {
+				a.disk.RotBlock(block(ref))
+			}
 			r.start(b)
 			r.start(a)
 		}
@@ -200,18 +201,19 @@ func TestThePeriodicScrubKeepsItsPosition(t *testing.T) {
 		a.options.Machine = &pooltest.Wrapped{Machine: a.mounts, Wrap: func(name string, f disk.File) disk.File {
 			return slowFile{f, func() { readsSecond.Store(strings.HasPrefix(name, second.Segment.String())) }}
 		}}
-		hasLeftFirst := func() bool { return intact(first) && readsSecond.Load() }
+		// The pass begins without damage, because a node that starts also verifies the slots that it has reported.
 		restartAfter(24)
-		for end := time.Now().Add(5 * time.Minute); !hasLeftFirst(); time.Sleep(300 * time.Millisecond) {
+		readsSecond.Store(false)
+		for end := time.Now().Add(5 * time.Minute); !readsSecond.Load(); time.Sleep(300 * time.Millisecond) {
 			if time.Now().After(end) {
 				r.Fatal("no scrub has begun")
 			}
 		}
-		restartAfter(0)
+		restartAfter(1, first, second)
 		if time.Sleep(5 * time.Minute); intact(first) || !intact(second) || a.Reports()[0].ScrubbedUnix == 0 {
 			r.Fatalf("the pass did not go on with the second copy: %v", a.Reports())
 		}
-		restartAfter(24)
+		restartAfter(24, first, second)
 		if time.Sleep(5 * time.Minute); !intact(first) || !intact(second) {
 			r.Fatal("the next pass has left damage")
 		}
