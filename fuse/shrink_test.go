@@ -51,8 +51,13 @@ func TestShrunkWhileReading(t *testing.T) {
 			return readFirst(fd)
 		},
 	} {
-		t.Run(name, func(t *testing.T) { testShrunkWhileReading(t, read) })
+		t.Run(name, func(t *testing.T) { testShrunkWhileReading(t, read, (*conn).DropAttr) })
 	}
+}
+
+// Knows invalidates the attributes too. A LOOKUP of the file calls Knows to have its own reply discarded.
+func TestShrunkWhileReadingBesideALookup(t *testing.T) {
+	testShrunkWhileReading(t, readFirst, func(c *conn, ino fs.Ino) { c.Knows(ino) })
 }
 
 func readFirst(fd int) (string, error) {
@@ -61,7 +66,7 @@ func readFirst(fd int) (string, error) {
 	return string(b[:max(n, 0)]), err
 }
 
-func testShrunkWhileReading(t *testing.T, read func(fd int) (string, error)) {
+func testShrunkWhileReading(t *testing.T, read func(fd int) (string, error), invalidate func(*conn, fs.Ino)) {
 	f := &shrinkingFS{reading: make(chan struct{}), free: make(chan struct{})}
 	f.version = 15000
 	m := mountFakeWith(t, f, Options{})
@@ -79,7 +84,7 @@ func testShrunkWhileReading(t *testing.T, read func(fd int) (string, error)) {
 		got, err = read(fd)
 	}()
 	<-f.reading
-	m.conn.DropAttr(1007)
+	invalidate(m.conn, 1007)
 	f.mu.Lock()
 	f.version = 3
 	f.mu.Unlock()

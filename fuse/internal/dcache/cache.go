@@ -76,6 +76,13 @@ func (c *Cache) DropAttrOnce(ino uint64) {
 	c.kernel.InvalidateInode(ino, -1, 0)
 }
 
+// Knows reports whether the kernel has ino. It asks by invalidating the attributes, so the requests in flight are marked
+// as for a drop. A directory stays stable, because nothing has changed.
+func (c *Cache) Knows(ino uint64) bool {
+	c.markRequests(ino)
+	return c.kernel.InvalidateInode(ino, -1, 0)
+}
+
 // DropNames makes the kernel look up every name of dir again. The package comment shows its steps.
 func (c *Cache) DropNames(dir uint64) {
 	t := c.Take(dir)

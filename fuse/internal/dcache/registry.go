@@ -180,7 +180,21 @@ func (r *Registry) repliedSince(t time.Time) (inos, dirs map[uint64]bool) {
 	return inos, dirs
 }
 
-// drop marks the attributes of ino as dropped for all requests in flight.
+// markRequests marks the attributes of ino as dropped for all requests in flight.
+func (r *Registry) markRequests(ino uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.markRequestsLocked(ino)
+}
+
+func (r *Registry) markRequestsLocked(ino uint64) {
+	r.drops++
+	if len(r.active) > 0 {
+		r.dropped[ino] = r.drops
+	}
+}
+
+// drop is markRequests for an inode that may change.
 func (r *Registry) drop(ino uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,10 +202,7 @@ func (r *Registry) drop(ino uint64) {
 }
 
 func (r *Registry) dropLocked(ino uint64) {
-	r.drops++
-	if len(r.active) > 0 {
-		r.dropped[ino] = r.drops
-	}
+	r.markRequestsLocked(ino)
 	if d := r.states[ino]; d != nil {
 		d.watched = false
 		d.changed(time.Now())
