@@ -13,6 +13,10 @@ import (
 // alongMax is the largest number of blocks that are read together with an inode.
 const alongMax = 64
 
+// broughtHeadBlocks is how many of a file's first blocks come with a far mount's grant. Those blocks fit into TCP's
+// first window.
+const broughtHeadBlocks = 3
+
 // bringSlackMax is the link's slack from which no data comes with a grant, because keep-alives would wait behind it.
 const bringSlackMax = time.Second
 
@@ -27,6 +31,15 @@ func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Re
 	if staysLoaded || u.exclusive && n.hints.inBlocks.Load() {
 		return h.ss.be.Clerk.Acquire(ctx, req)
 	}
+	b, err := h.ss.be.Clerk.AcquireReading(ctx, req, h.spansToBring(n, u)...)
+	if b != nil {
+		n.brought.Store(b)
+	}
+	return err
+}
+
+// spansToBring lists the inode's block, and the blocks that will probably be read next.
+func (h handOver) spansToBring(n *node, u use) []blockstore.ReadSpan {
 	var first, count uint64
 	switch {
 	case h.ss.s.link.Slack() >= bringSlackMax:
@@ -35,11 +48,11 @@ func (h handOver) acquire(ctx context.Context, n *node, u use, req lockserver.Re
 	case h.ss.s.isFar():
 		first, count = n.hints.likelyMetadata()
 	}
-	b, err := h.ss.be.Clerk.AcquireReading(ctx, req, alongSpans(n.ino, first, count)...)
-	if b != nil {
-		n.brought.Store(b)
+	spans := alongSpans(n.ino, first, count)
+	if isFile := first == firstMapPage; isFile && !u.exclusive {
+		spans = append(spans, blockstore.ReadSpan{VDisk: n.ino, Count: broughtHeadBlocks})
 	}
-	return err
+	return spans
 }
 
 // loadBrought caches what came with the grant and returns the inode. The caller has n pinned and locked. It returns nil
@@ -110,14 +123,15 @@ func alongSpans(ino, first, count uint64) []blockstore.ReadSpan {
 	return spans
 }
 
-// keepAlong caches the reply to alongSpans.
+// keepAlong caches the reply to alongSpans or spansToBring.
 func (h handOver) keepAlong(n *node, spans []blockstore.ReadSpan, res []blockstore.ReadResult) (*layout.Inode, error) {
 	in, err := h.ss.decodeInode(n.ino, res[0].Data)
 	if err != nil {
 		return nil, err
 	}
-	if len(spans) > 1 {
-		n.data.Offer(in, spans[1].Block, spans[1].Count, func(i int, frame []byte) { copy(frame, res[1].Data[i*blockSize:]) })
+	for i, span := range spans[1:] {
+		data := res[1+i].Data
+		n.data.Offer(in, span.Block, span.Count, func(block int, frame []byte) { copy(frame, data[block*blockSize:]) })
 	}
 	n.loaded(in)
 	return n.found(in)

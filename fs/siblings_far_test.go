@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -126,6 +127,28 @@ func TestEachStepOfAPathTakesOneTripFromAfar(t *testing.T) {
 			}
 			m.attr(m.lookup(dir, "file0200").Attr.Ino)
 		})
+	})
+}
+
+func TestSmallFileComesWithItsLookupFromAfar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1<<20)
+		creator, content := w.mount(Options{}), strings.Repeat("note", 1500)
+		_, written := creator.create(RootIno, "f")
+		creator.write(written, content, 0)
+		creator.must(creator.SyncAll(ctx))
+		m := w.delayedMount(Options{})
+		var h Handle
+		wantTripsAtMost(t, 1, "the lookup and the read", func() {
+			h, _ = m.open(m.lookup(RootIno, "f").Attr.Ino, syscall.O_RDONLY)
+			if m.read(h, 3*blockSize, 0) != content {
+				t.Error("the file has other contents")
+			}
+		})
+		creator.write(written, "more", 2*blockSize)
+		if got := m.read(h, blockSize, 2*blockSize); got != "more" {
+			t.Errorf("read %q from a block that was beyond the end", got)
+		}
 	})
 }
 

@@ -74,11 +74,13 @@ func InVDisk(in *layout.Inode) bool { return !inline(in) && in.Blocks > 0 && in.
 // It caches only those that are the contents or their map. fill copies block i into a frame.
 func (f *File) Offer(in *layout.Inode, first, count uint64, fill func(i int, frame []byte)) {
 	isWanted := InVDisk(in)
-	if filemap.IsPage(first) {
-		isWanted = in.MapPages > 0
-	}
-	if in.IsDir() {
+	switch {
+	case in.IsDir():
 		count = min(count, max(in.Dir.Buckets, first)-first)
+	case filemap.IsPage(first):
+		isWanted = in.MapPages > 0
+	default:
+		count = min(count, max(blocksFor(in.Size), first)-first)
 	}
 	if !isWanted {
 		return

@@ -23,7 +23,10 @@ func TestOfferCachesOnlyContents(t *testing.T) {
 	}
 
 	in := &layout.Inode{Blocks: 2, Size: 2 * blockSize}
-	f.Offer(in, 0, 2, block)
+	f.Offer(in, 0, 3, block)
+	if f.Cached(2) {
+		t.Error("a block beyond the end was cached")
+	}
 	got := make([]byte, 2)
 	if _, err := f.ReadAt(t.Context(), in, got, blockSize-1); err != nil || string(got) != "ab" {
 		t.Fatalf("read %q across the offered blocks: %v", got, err)
