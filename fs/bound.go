@@ -33,8 +33,8 @@ func (ss *session) boundTransfer(ctx context.Context, moving func(progress.Link)
 	return b, b.cancel
 }
 
-// transferBoundKey marks a context that boundTransfer has bounded with a nil moving. A nested bound of that kind would
-// end later than the outer one, so it is left out.
+// transferBoundKey marks a context that boundTransfer has bounded with nil for its argument moving. A nested bound of
+// that kind would end later than the outer one, so it is left out.
 type transferBoundKey struct{}
 
 // clusterWaits is how the parts of a session wait for the cluster: they bound the wait, and pass its error through waited.

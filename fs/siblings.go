@@ -37,8 +37,8 @@ type siblings struct {
 	ss      *session
 	tracker locality.Tracker
 	walks   locality.Walks
-	// lastIndex is the log index that the latest read of inodes has demanded. A read ahead of its locks demands the
-	// same, because their grants often carry no higher index.
+	// lastIndex is the log index that the latest read of inodes has demanded. A read that is sent before its locks
+	// are granted demands the same index, because the grants often carry no higher one.
 	lastIndex atomic.Uint64
 
 	mu     sync.Mutex
