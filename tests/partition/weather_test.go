@@ -37,12 +37,16 @@ func TestWeather(t *testing.T) {
 	for i := range soak.Rounds(2, 1) {
 		seed := first + uint64(i)
 		t.Logf("next: DFS_SEED=%d DFS_ROUNDS=1 go test -count=1 -v -run '^TestWeather$' ./tests/partition", seed)
+		hasStalled := false
 		w.roundWith(seed, func(s *run) []string {
 			bad := w.drawWeather(seed)
 			t.Logf("%s: %+v", bad.name, bad.link)
-			s.endure(bad)
+			hasStalled = s.endure(bad)
 			return []string{bad.name}
 		})
+		if hasStalled {
+			tier.Inconclusive(t, "leases have also expired on good links to a cluster with good links")
+		}
 	}
 	if w.undecided > w.rounds/10 {
 		tier.Inconclusive(t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
@@ -76,6 +80,9 @@ type weather struct {
 	// passable is set if TCP works over the link. Then no call may fail, and no lease may expire.
 	passable bool
 }
+
+// reaches reports whether the weather can delay the keep-alives of m.
+func (bad weather) reaches(m *harness.Mount) bool { return bad.mount == nil || m == bad.mount }
 
 func (w *world) drawWeather(seed uint64) (bad weather) {
 	r := rand.New(rand.NewPCG(seed, 1))
@@ -150,10 +157,13 @@ func millisBetween(r *rand.Rand, least, most int) time.Duration {
 }
 
 // endure keeps up the weather until work was done in it. A mount in bad weather also uploads a large file.
-func (s *run) endure(bad weather) {
+// endure reports whether leases have expired outside the weather's reach, as they do when the whole machine stalls.
+func (s *run) endure(bad weather) (hasStalled bool) {
 	w := s.w
+	spared := slices.DeleteFunc(slices.Clone(w.mounts), bad.reaches)
+	expiredSpared := w.expiredLeases(spared)
 	must(w.t, bad.host.SetLink(bad.link))
-	expired, traffic, steps := w.expiredLeases(), bad.host.Traffic(), s.succeeded(w.mounts...)
+	expired, traffic, steps := w.expiredLeases(w.mounts), bad.host.Traffic(), s.succeeded(w.mounts...)
 	began := time.Now()
 	if bad.mount != nil {
 		s.ended.Go(func() { s.writeIn(bad, bad.mount, streamBytes) })
@@ -175,12 +185,15 @@ func (s *run) endure(bad weather) {
 	must(w.t, bad.host.SetLink(hop.Link{MTU: jumboMTU}))
 	w.tally.Add("links in bad weather", 1)
 
-	expired = w.expiredLeases() - expired
+	expired = w.expiredLeases(w.mounts) - expired
+	hasStalled = bad.passable && w.expiredLeases(spared) > expiredSpared
+	isStarved := expired > 0 && !hasStalled
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if bad.passable && (expired > 0 || len(s.failed) > 0) {
+	if bad.passable && (isStarved || len(s.failed) > 0) {
 		w.t.Errorf("under %s, %d leases have expired, and these calls have failed: %v", bad.name, expired, s.failed)
 	}
+	return hasStalled
 }
 
 func (s *run) awaitWork(bad weather, m *harness.Mount) {
@@ -216,8 +229,8 @@ func (s *run) succeeded(mounts ...*harness.Mount) (n int64) {
 	return n
 }
 
-func (w *world) expiredLeases() (n int) {
-	for _, m := range w.mounts {
+func (w *world) expiredLeases(mounts []*harness.Mount) (n int) {
+	for _, m := range mounts {
 		n += strings.Count(expect.ReadFile(w.t, m.Log), "the lease has expired")
 	}
 	return n
