@@ -170,7 +170,13 @@ func (e ext4) unmount() {
 	}
 }
 
+// awaitDetached is a script that waits until no loop device has the image $0. The tests' own clock is virtual.
+const awaitDetached = `while [ -n "$(losetup -j "$0")" ]; do sleep 0.1; done`
+
+// mountAt first waits for the end of the image's last mount, which another process may still hold. Until
+// then, a new mount would share the old one's keys.
 func (e ext4) mountAt(dir string) ext4 {
+	smalldisk.Run(e.t, "timeout", "120", "sh", "-c", awaitDetached, e.image)
 	smalldisk.Run(e.t, "mount", "-o", "loop", e.image, dir)
 	e.t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	return ext4{e.t, dir, e.image}
