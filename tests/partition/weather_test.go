@@ -45,7 +45,7 @@ func TestWeather(t *testing.T) {
 			return []string{bad.name}
 		})
 		if hasStalled {
-			tier.Inconclusive(t, "leases have also expired on good links to a cluster with good links")
+			tier.Inconclusive(t, "mounts with good links lost their leases too; the machine may have stalled")
 		}
 	}
 	if w.undecided > w.rounds/10 {
