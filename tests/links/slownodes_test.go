@@ -3,6 +3,7 @@ package links
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,38 @@ func countInNodeLogs(t *testing.T, c *testcluster.Cluster, text string) (count i
 	return count
 }
 
+// awaitLogCompaction waits until no node defers compaction, as the leader does after a node has joined by copying.
+func awaitLogCompaction(t *testing.T, c *testcluster.Cluster) {
+	type node struct{ Details struct{ LogKept bool } }
+	harness.Eventually(t, 3*time.Minute, "compaction to resume", func() bool {
+		status := testcluster.Query[struct{ Nodes []node }](t, c, "status")
+		return !slices.ContainsFunc(status.Nodes, func(n node) bool { return n.Details.LogKept })
+	})
+}
+
+// writeUntilOnlyACopyHelps repeats write until the leader has cut its present log, and a checkpoint covers the last
+// write. A follower would get a write after that checkpoint twice: in its copy, and through the log.
+func writeUntilOnlyACopyHelps(t *testing.T, c *testcluster.Cluster, write func()) {
+	leader := c.WaitLeader()
+	missed := c.StatusOf(leader).Applied + 1
+	harness.Eventually(t, time.Minute, "the log to be cut", func() bool {
+		write()
+		return c.StatusOf(leader).Details.FirstLogIndex > missed
+	})
+	written, writtenAt := c.StatusOf(leader).Applied, time.Now()
+	harness.Eventually(t, time.Minute, "a checkpoint after the last write", func() bool {
+		if c.StatusOf(leader).Details.CheckpointIndex >= written {
+			return true
+		}
+		// A checkpoint in the middle of a write may leave too little log for another checkpoint.
+		if time.Since(writtenAt) > 3*time.Second {
+			write()
+			written, writtenAt = c.StatusOf(leader).Applied, time.Now()
+		}
+		return false
+	})
+}
+
 // A follower returns behind 256 kbit/s. What it has missed takes longer than any time-out, and crosses the link once.
 func TestSlowFollowerCatchesUp(t *testing.T) {
 	tier.Long(t)
@@ -37,15 +70,19 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 			t.Parallel()
 			c := testcluster.Start(t, testcluster.Options{Hosts: true, NoPool: true, Mounts: 1, NodeFlags: way.flags})
 			defer c.Network.Heal()
+			awaitLogCompaction(t, c)
 			m, leader, follower := c.Mounts[0], c.WaitLeader(), c.Followers()[0]
 			follower.Kill()
-			missed := c.StatusOf(leader).Applied + 1
-			harness.Eventually(t, time.Minute, "the log to be cut", func() bool {
+			write := func() {
 				must(t, os.RemoveAll(m.Path("file")))
 				harness.WriteRandom(t, m.Path("file"), "file", 1, way.bytes)
 				m.Sync()
-				return !way.copies || c.StatusOf(leader).Details.FirstLogIndex > missed
-			})
+			}
+			if way.copies {
+				writeUntilOnlyACopyHelps(t, c, write)
+			} else {
+				write()
+			}
 			goal, reigns := c.StatusOf(leader).Applied, countInNodeLogs(t, c, "this node leads")
 
 			must(t, follower.Host.SetLink(hop.Both(hop.Shape{BitsPerSecond: 256e3})))
@@ -68,7 +105,7 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 			cost := float64(crossed) / float64(way.bytes)
 			t.Logf("caught up after %.0f s, with %.2f bytes for each byte", time.Since(began).Seconds(), cost)
 			if cost >= 2 {
-				t.Error("the data was sent again")
+				t.Errorf("the data was sent again; the follower's status: %+v", status.Details)
 			}
 			if pulled := status.Details.CatchUp.ChunksPulled; way.copies != (pulled > 0) {
 				t.Errorf("the follower has copied %d chunks", pulled)
