@@ -341,6 +341,7 @@ func (p pair) testSubdirectoryMount(t *testing.T) {
 // tmpfs has the same inode number.
 func (p pair) testCoveredMount(t *testing.T) {
 	s := p.newStory(t, "touch ../precious")
+	s.watch("..") // a change in an unwatched directory is not replayed
 	harness.Eventually(t, patience, "the helper to close its descriptors", func() bool {
 		out, _ := exec.Command("ls", "-l", fmt.Sprintf("/proc/%d/fd", helperOf(t, p.notified))).Output()
 		return !strings.Contains(string(out), " -> "+p.notified.Dir+"\n")
