@@ -106,8 +106,21 @@ func (c *conn) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse
 	}
 	c.noteOwner(r.ino, &e.Attr)
 	fillAttr(&e.Attr, &out.Attr) // with timeout 0: the kernel takes them without a look at their age (see package dcache)
+	if c.opt.Uncached {
+		outdateMtime(&out.Attr)
+	}
 	return gofuse.OK
 }
+
+// outdateMtime changes the mtime in a thin mount's reply to SETATTR by a nanosecond, so that the next stat(2) finds
+// another mtime. That stat returns the true one. Without this change:
+//
+//  1. sendfile(2) fills the page cache in spite of direct I/O, and another mount then overwrites the file.
+//  2. fuse_do_setattr stores the reply's mtime, and keeps the pages.
+//  3. No later reply has a new mtime, so FUSE_AUTO_INVAL_DATA never removes the stale pages.
+//
+// DropData could deadlock here, because a truncation blocks the write-back of dirty pages until its reply.
+func outdateMtime(a *gofuse.Attr) { a.Mtimensec ^= 1 }
 
 // takesBack reports whether a truncation is the kernel's own. After a write with O_DIRECT, or an asynchronous one, that was to make the file
 // longer and failed it truncates the file to the size that it knows, which others may have changed since. It looks like an ftruncate(2).

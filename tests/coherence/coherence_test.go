@@ -89,6 +89,7 @@ func (w *world) runDivided(t *testing.T) {
 	w.mounts = append(w.mounts, thin)
 	beside := &world{share: w.share, mounts: w.mounts, dirs: []string{w.dirs[0], thin.Dir}}
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
+	beside.run(t, "setattr", 0.005, 3*time.Minute, testSendfileAfterSetAttr)
 	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, beside.testLockAfterClose)
 }
 
