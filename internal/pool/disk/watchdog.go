@@ -8,6 +8,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/runtimer"
 )
 
 // HangAfter is how long a call may take before its disk counts as hanging. A sleeping disk needs up to 20 s to spin up.
@@ -24,9 +25,10 @@ func HangError(path string) error {
 
 // watchdog runs a disk's calls, and releases their callers when the disk hangs.
 type watchdog struct {
-	hangErr error
-	places  chan struct{}
-	calls   sync.WaitGroup
+	hangAfter time.Duration
+	hangErr   error
+	places    chan struct{}
+	calls     sync.WaitGroup
 
 	mu               sync.Mutex
 	stopped          bool
@@ -37,7 +39,8 @@ type watchdog struct {
 }
 
 func newWatchdog(path string) *watchdog {
-	return &watchdog{hangErr: HangError(path), places: make(chan struct{}, callsMax), hung: make(chan struct{})}
+	return &watchdog{hangAfter: HangAfter, hangErr: HangError(path),
+		places: make(chan struct{}, callsMax), hung: make(chan struct{})}
 }
 
 type mayBlockKey struct{}
@@ -82,7 +85,7 @@ func (w *watchdog) watch(f func() error) error {
 		return errors.New(errors.KindUnavailable, "the pool disk is closed")
 	}
 	defer w.calls.Done()
-	timer := time.AfterFunc(HangAfter, func() { w.addOverdue(1) })
+	timer := runtimer.AfterFunc(w.hangAfter, func() { w.addOverdue(1) })
 	err := f()
 	if !timer.Stop() {
 		w.addOverdue(-1)

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"dfs/internal/base/runtimer"
 )
 
 // startWait bounds the start of a helper, whose program may have to be read from a busy disk.
@@ -42,7 +44,7 @@ func Start(args []string) (*Process, error) {
 		return nil, err
 	}
 	p := &Process{cmd: cmd, calls: gob.NewEncoder(in), results: gob.NewDecoder(out), ended: make(chan struct{})}
-	defer time.AfterFunc(startWait, p.Kill).Stop()
+	defer runtimer.AfterFunc(startWait, p.Kill).Stop()
 	var thread uint32
 	err = p.results.Decode(&thread)
 	p.thread.Store(thread)

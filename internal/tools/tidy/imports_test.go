@@ -64,7 +64,7 @@ var directions = []direction{
 	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
 	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
 		allow: append(internal("base/activity", "base/boottime", "base/compat", "base/errors", "base/escape", "base/feed",
-			"base/keepopen", "base/receipt", "base/retry", "replay"), "dfs/fs$", "dfs/fuse/internal")},
+			"base/keepopen", "base/receipt", "base/retry", "base/runtimer", "replay"), "dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("net/cluster", "client/config", "base/compat", "base/errors", "base/bytime",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},

@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/runtimer"
 )
 
 // Device is what an Applier drives.
@@ -94,16 +95,16 @@ const deviceDeadline = 5 * time.Minute
 
 // watch stops the replica unless the returned timer is stopped in time. A leader with hung block files and a working
 // log would otherwise stay leader and serve nothing.
-func (a *Applier) watch() *time.Timer {
-	return time.AfterFunc(deviceDeadline, func() {
+func (a *Applier) watch(deadline time.Duration) *runtimer.Timer {
+	return runtimer.AfterFunc(deadline, func() {
 		a.Die(errors.New(errors.KindTimeout, "the block files have taken nothing for %v: the disk hangs; check it, "+
-			"then start this node again or replace it", deviceDeadline))
+			"then start this node again or replace it", deadline))
 	})
 }
 
 // Apply applies one entry and returns its result.
 func (a *Applier) Apply(l *raft.Log) *blockstore.Result {
-	defer a.watch().Stop()
+	defer a.watch(deviceDeadline).Stop()
 	entered := a.gate.enter(l.Index, &a.exclusive)
 	if !entered || a.dead.Load() != nil {
 		if entered {

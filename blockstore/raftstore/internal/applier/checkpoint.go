@@ -18,7 +18,7 @@ type Checkpoint struct {
 // BeginCheckpoint starts a checkpoint at the applied index. It must run between two calls of Apply.
 // KindBusy means that an earlier checkpoint is unfinished.
 func (a *Applier) BeginCheckpoint() (*Checkpoint, error) {
-	defer a.watch().Stop()
+	defer a.watch(deviceDeadline).Stop()
 	c := &Checkpoint{applier: a}
 	index, finish, err := a.checkpointDevice(c)
 	if err != nil {

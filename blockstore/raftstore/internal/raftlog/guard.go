@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"context"
 	stderrors "errors"
 	"sync"
 	"time"
@@ -10,7 +9,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/retry"
+	"dfs/internal/base/runtimer"
 )
 
 // GuardOptions configures a guarded store.
@@ -71,12 +70,12 @@ func (g *guard) call(op string, harmless func(error) bool, f func() error) error
 	if err := g.state(); err != nil {
 		return err
 	}
-	cancel := afterRunning(g.deadline, func() {
+	timer := runtimer.AfterFunc(g.deadline, func() {
 		g.fail(errors.New(errors.KindTimeout, "%s: %s has not returned for %v: the disk hangs, and this node must not "+
 			"go on as if it did not", g.what, op, g.deadline))
 	})
 	err := f()
-	cancel()
+	timer.Stop()
 	if err != nil && (harmless == nil || !harmless(err)) {
 		g.fail(errors.New(errors.KindOf(err), "%s: %s failed, this node cannot go on: %w", g.what, op, err))
 		return err
@@ -85,25 +84,6 @@ func (g *guard) call(op string, harmless func(error) bool, f func() error) error
 		return late
 	}
 	return err
-}
-
-// afterRunning calls f once this process has run for d. It counts d in steps, so a stop of the process or of its virtual
-// machine counts as one step, however long that stop is.
-func afterRunning(d time.Duration, f func()) (cancel func()) {
-	const steps = 30
-	ctx, endCount := context.WithCancel(context.Background())
-	firstStep := time.AfterFunc(d/steps+d%steps, func() {
-		for range steps - 1 {
-			if retry.Sleep(ctx, d/steps) != nil {
-				return
-			}
-		}
-		f()
-	})
-	return func() {
-		firstStep.Stop()
-		endCount()
-	}
 }
 
 func isLogNotFound(err error) bool { return stderrors.Is(err, raft.ErrLogNotFound) }
