@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
@@ -30,13 +31,18 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 	if err := h.mayAllocate(off, length, mode); err != nil {
 		return err
 	}
-	a := &allocation{from: off, to: off + length, at: off, mode: mode} // again, it goes on where it was: others may have written before that
+	a := &allocation{from: off, to: off + length, at: off, mode: mode, by: h.opener} // again, it goes on where it was: others may have written before that
 	if part, ok := partDone(ctx); ok {
 		a.at = max(a.at, part.At)
 	}
 	err = s.doThrough(ctx, h, func(ss *session) error {
 		if err := h.takeLostWrite(); err != nil {
 			return err
+		}
+		if mode&(fallocPunchHole|fallocZeroRange) != 0 {
+			if err := ss.guardBytes(h.ino, a.at, a.to); err != nil {
+				return err
+			}
 		}
 		err := a.allocateSteps(ctx, ss, h)
 		if err != nil && !isSessionEnd(err) {
@@ -68,6 +74,7 @@ type allocation struct {
 	pooled   bool // the blocks count against the pool
 	large    bool // beyond the session's credit, so other mounts must see it at once
 	room     admission
+	by       rescue.User
 }
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
@@ -192,6 +199,7 @@ func (h *handle) mayAllocate(off, length uint64, mode uint32) error {
 func (a *allocation) allocateStep(ctx context.Context, ss *session, n *node, end uint64, killPriv bool) error {
 	t := ss.newTx()
 	defer t.done()
+	t.noted.by = a.by
 	t.completion = completion{state: layout.ClientPart, at: end}
 	if end == a.to {
 		t.completes(completion{})

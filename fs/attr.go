@@ -223,6 +223,9 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		}
 	}
 	err = s.doThrough(ctx, hd, func(ss *session) error {
+		if err := ss.guardSetAttr(ctx, uint64(ino), hd, a); err != nil {
+			return err
+		}
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
 		}
@@ -268,7 +271,7 @@ func (ss *session) setAttr(ctx context.Context, c *Caller, n *node, a SetAttr) e
 		if a.TakesBack {
 			size = min(max(size, n.kept.Load()), n.in.Load().Size)
 		}
-		return ss.truncate(ctx, n, size, completion{state: layout.ClientDone}, func(t *tx, _ *layout.Inode) error { return ss.applyAttr(ctx, c, t, n, a) })
+		return ss.truncate(ctx, c, n, size, completion{state: layout.ClientDone}, func(t *tx, _ *layout.Inode) error { return ss.applyAttr(ctx, c, t, n, a) })
 	}
 	t := ss.newTx()
 	defer t.done()
@@ -344,6 +347,9 @@ func (ss *session) applyAttr(ctx context.Context, c *Caller, t *tx, n *node, a S
 		in.Mtime = now
 	} else if a.Mtime != nil {
 		in.Mtime = layout.TimeOf(*a.Mtime)
+	}
+	if chown || a.Mode != nil {
+		return t.noteAccess(ctx, n)
 	}
 	return nil
 }

@@ -238,7 +238,7 @@ func (ss *session) makeIn(ctx context.Context, t *tx, dir, n *node, k making) (*
 		t.addOrphan(n.ino, layout.OrphanUnlinked)
 		return in, nil
 	}
-	t.noteName(n, entryAt{}, entryAt{dir.ino, k.name})
+	t.noteName(k.c, n, entryAt{}, entryAt{dir.ino, k.name})
 	d := t.dir(ctx, dir)
 	if err := d.Insert(k.name, n.ino, k.mode&typeMask); err != nil {
 		return nil, err
@@ -342,7 +342,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		t := ss.newTx()
 		defer t.done()
 		t.completes(completion{})
-		t.noteName(n, entryAt{}, entryAt{dn.ino, name})
+		t.noteName(c, n, entryAt{}, entryAt{dn.ino, name})
 		if err := ss.link(ctx, c, t, dn, n, name); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
@@ -29,6 +30,7 @@ type handle struct {
 	killPriv bool
 	kernel   bool        // a kernel has it open: else a thin client
 	isUsed   atomic.Bool // see noteUse
+	opener   rescue.User
 
 	mu     sync.Mutex
 	ss     *session // whose node is n
@@ -139,7 +141,7 @@ func (t *handleTable) init() {
 
 // add makes a handle. The caller holds the inode's lock, so nobody decides meanwhile that it is not open.
 func (t *handleTable) add(ss *session, c *Caller, ino uint64, flags uint32, dir, direct bool) *handle {
-	h := &handle{ino: ino, flags: flags, dir: dir, direct: direct}
+	h := &handle{ino: ino, flags: flags, dir: dir, direct: direct, opener: c.user()}
 	if c != nil {
 		h.check, h.killPriv, h.kernel = c.Check, c.UID != 0, c.Kernel
 	}
@@ -261,6 +263,9 @@ func (t *handleTable) each(f func(*handle)) {
 // Open opens a file; O_TRUNC truncates it.
 func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id Handle, info OpenInfo, err error) {
 	err = s.do(ctx, func(ss *session) error {
+		if err := ss.guardOpen(ctx, uint64(ino), flags); err != nil {
+			return err
+		}
 		u := shared(uint64(ino))
 		if flags&syscall.O_TRUNC != 0 {
 			if err := ss.admit(ctx, admitSmall); err != nil {
@@ -282,7 +287,7 @@ func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id
 			return err
 		}
 		if flags&syscall.O_TRUNC != 0 && in.IsRegular() {
-			err := ss.truncate(ctx, n, 0, completion{state: layout.ClientDone, ino: n.ino}, func(_ *tx, in *layout.Inode) error {
+			err := ss.truncate(ctx, c, n, 0, completion{state: layout.ClientDone, ino: n.ino}, func(_ *tx, in *layout.Inode) error {
 				if c != nil && c.KillPriv {
 					in.Mode = c.clearSetID(in)
 				}

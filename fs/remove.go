@@ -48,6 +48,9 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	child := e.Ino
+	if err := ss.guardName(ctx, dir, child); err != nil {
+		return false, err
+	}
 	if first {
 		ss.siblings.beforeChange(ctx, dir, e)
 	}
@@ -81,7 +84,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	// it overtakes finds no name, rightly.
 	later := ss.dropLink(ctx, t, n, d.In, c, rmdir)
 	t.completes(completion{})
-	t.noteName(n, entryAt{dir, name}, entryAt{})
+	t.noteName(c, n, entryAt{dir, name}, entryAt{})
 	if err := t.commit(ctx); err != nil {
 		return false, err
 	}

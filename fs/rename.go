@@ -136,7 +136,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	return false, ss.answer(ctx, true)
 }
 
-// renamePeek finds which inodes are concerned.
+// renamePeek finds which inodes are concerned, and asks the guard about them.
 func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	e, err := ss.peek(ctx, r.c, r.dir, r.name)
 	if err != nil {
@@ -149,7 +149,10 @@ func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 		e, err = layout.Entry{}, nil
 	}
 	r.victim, r.victimDir = e.Ino, isDirType(e.Type)
-	return err
+	if err != nil {
+		return err
+	}
+	return ss.guardRename(ctx, r)
 }
 
 func isDirType(t uint32) bool { return t&typeMask == 0o040000 }
@@ -241,9 +244,6 @@ func (ss *session) renameRecheck(ctx context.Context, p *pins, r *renaming) (aga
 func (ss *session) renameCheck(ctx context.Context, r *renaming) error {
 	if r.child == r.victim && !r.noReplace {
 		return nil // nothing will change, so vfs_rename checks no permission
-	}
-	if r.hasWaited && ss.s.untold.has(r.child) { // the rest of a temporary file must not replace the whole old one
-		return errLost()
 	}
 	din, ndin, in := r.dn.in.Load(), r.ndn.in.Load(), r.cn.in.Load()
 	if err := ss.checkDirWrite(ctx, r.c, r.dn, din); err != nil {

@@ -45,6 +45,30 @@ func (s *Server) DirtyFiles() (files away.Files) {
 	return files
 }
 
+// noted is what the journal learns of an operation, beside its inodes.
+type noted struct {
+	by                 rescue.User
+	names              []nameChange
+	access             *rescue.AccessChange
+	truncates          bool
+	writeOff, writeEnd uint64 // of a write that is no append
+}
+
+func (c *Caller) user() rescue.User {
+	if c == nil {
+		return rescue.Unknown
+	}
+	return rescue.User{UID: c.UID, GID: c.GID}
+}
+
+// noteWrite tells the journal of a write to the bytes [off, end).
+func (t *tx) noteWrite(w *writing, off, end uint64) {
+	t.noted.by = w.by
+	if !w.atEnd {
+		t.noted.writeOff, t.noted.writeEnd = off, end
+	}
+}
+
 // nameChange is a name that an operation gives to an inode, or takes from it. A rename does both.
 type nameChange struct {
 	n        *node
@@ -52,20 +76,21 @@ type nameChange struct {
 }
 
 // noteName tells the journal of a name. from or to may be zero.
-func (t *tx) noteName(n *node, from, to entryAt) {
+func (t *tx) noteName(c *Caller, n *node, from, to entryAt) {
 	if t.ss.journal != nil {
-		t.names = append(t.names, nameChange{n, from, to})
+		t.noted.by = c.user()
+		t.noted.names = append(t.noted.names, nameChange{n, from, to})
 	}
 }
 
 // noteRename is noteName for all that a rename moves or replaces.
 func (t *tx) noteRename(r *renaming) {
 	from, to := entryAt{r.dir, r.name}, entryAt{r.newDir, r.newName}
-	t.noteName(r.cn, from, to)
+	t.noteName(r.c, r.cn, from, to)
 	if r.exch {
-		t.noteName(r.vn, to, from)
+		t.noteName(r.c, r.vn, to, from)
 	} else if r.vn != nil {
-		t.noteName(r.vn, to, entryAt{})
+		t.noteName(r.c, r.vn, to, entryAt{})
 	}
 }
 
@@ -77,23 +102,26 @@ func (t *tx) swapAndNote(ctx context.Context) {
 		t.swap()
 		return
 	}
-	var room [2]rescue.Change
+	var room [4]rescue.Change
 	changes := room[:0]
+	isExempt := clientRequestOf(ctx) != nil || isRescue(ctx)
 	for _, ti := range t.inodes {
-		if !ti.new.IsRegular() {
-			continue
-		}
-		c := rescue.Change{Old: ti.old, New: ti.new, Modifies: ti.n == t.modified}
-		c.Exempt = clientRequestOf(ctx) != nil || isRescue(ctx)
-		if c.Modifies {
+		c := rescue.Change{Old: ti.old, New: ti.new, Exempt: isExempt, By: t.noted.by, Access: t.noted.access}
+		if ti.n == t.modified {
+			c.Modifies = true
 			c.Cleared = t.blocks.Cleared(&ti.n.data)
+			c.Truncates = t.noted.truncates
+			c.WriteOff, c.WriteEnd = t.noted.writeOff, t.noted.writeEnd
 		}
-		for _, name := range t.names {
+		for _, name := range t.noted.names {
 			if name.n == ti.n {
 				c.Unlinked, c.Linked = name.from.entry(), name.to.entry()
 			}
 		}
 		changes = append(changes, c)
+	}
+	if g := t.ss.s.guard(); g != nil && t.ss.ctx.Err() == nil { // a change that is lost already lifts no guard
+		g.Note(changes)
 	}
 	t.ss.journal.Note(t.gen, changes, t.swap)
 }

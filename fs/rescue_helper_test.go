@@ -178,13 +178,18 @@ func (m *mount) files(dir Ino) map[string]Ino {
 }
 
 func (m *mount) contentsOf(ino Ino) (data string) {
-	m.withOpen(ino, func(h Handle) { data = m.read(h, int(min(m.attr(ino).Size, 64<<20)), 0) })
+	m.openAs(root, ino, syscall.O_RDONLY, func(h Handle) { data = m.read(h, int(min(m.attr(ino).Size, 64<<20)), 0) })
 	return data
 }
 
 func (m *mount) withOpen(ino Ino, f func(Handle)) {
 	m.t.Helper()
-	h, _, err := m.Open(ctx, root, ino, syscall.O_RDWR|syscall.O_NOATIME)
+	m.openAs(root, ino, syscall.O_RDWR, f)
+}
+
+func (m *mount) openAs(c *Caller, ino Ino, flags uint32, f func(Handle)) {
+	m.t.Helper()
+	h, _, err := m.Open(ctx, c, ino, flags|syscall.O_NOATIME)
 	m.must(err)
 	f(h)
 	m.must(m.Release(ctx, h))

@@ -92,7 +92,9 @@ func TestRescueChoosesFiles(t *testing.T) {
 		l.writeAt(inos["edited"], "E", 0)
 		l.must(l.Rename(ctx, root, RootIno, "dir", RootIno, "renamed", 0))
 		l.fence()
-		wantFiles(t, l.comeBack(), map[string]string{"renamed/replaced": "temp", "second name": "linked", "renamed/edited": "Edited"})
+		rescued := l.comeBack()
+		takeNote(t, rescued, "/dir", "/renamed")
+		wantFiles(t, rescued, map[string]string{"renamed/replaced": "temp", "second name": "linked", "renamed/edited": "Edited"})
 		if got := l.contentsOf(l.resolve("dir/replaced").Ino); got != "replaced" {
 			t.Errorf("the tree is no prefix of the changes: %q", got)
 		}

@@ -94,6 +94,10 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		ss.end(err)
 		return err
 	}
+	if err := ss.redoNarrowings(ctx); err != nil {
+		ss.end(err)
+		return err
+	}
 	ss.mover.Active() // so that the first write knows of the pool
 	s.resume(ctx, ss)
 	ss.prefillInodes()

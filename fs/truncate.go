@@ -28,7 +28,7 @@ type freeingAt struct {
 //
 // A large one goes in steps: the first record sets the size and FlagTruncating and puts the inode on the orphan list; the following ones
 // free a window each; the last one clears the flag and the list.
-func (ss *session) truncate(ctx context.Context, n *node, size uint64, means completion, change func(t *tx, in *layout.Inode) error) error {
+func (ss *session) truncate(ctx context.Context, c *Caller, n *node, size uint64, means completion, change func(t *tx, in *layout.Inode) error) error {
 	if size > layout.MaxFileSize {
 		return errors.Of(errors.KindFileTooBig)
 	}
@@ -38,6 +38,7 @@ func (ss *session) truncate(ctx context.Context, n *node, size uint64, means com
 	t := ss.newTx()
 	defer t.done()
 	t.completion = means
+	t.noted = noted{by: c.user(), truncates: true}
 	e, err := t.modify(ctx, n, false)
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ type tx struct {
 	stream     direct.Write
 	bill       allowance.Bill
 	modified   *node // the file whose contents it changes, if any
-	names      []nameChange
+	noted      noted
 }
 
 type txInode struct {

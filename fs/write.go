@@ -9,6 +9,7 @@ import (
 
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
@@ -58,6 +59,7 @@ type writing struct {
 	isOld    bool   // of a write-back: its pages may date from an earlier session
 	before   []byte // the part of the piece that was written before a wait for room
 	room     admission
+	by       rescue.User
 
 	stalePages pagecoherence.Invalidation // of pages that lack the write
 }
@@ -67,12 +69,16 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 		return 0, errors.Of(errors.KindBadHandle)
 	}
 	at = off
+	w.by = h.opener
 	live := s.cur.Load()
 	for done := 0; done < len(data) || done == 0; {
 		piece := data[done:min(len(data), done+writeHold)]
 		var start uint64
 		err := s.doThrough(ctx, h, func(ss *session) (err error) {
 			if err := h.tellLostWrite(off, w); err != nil {
+				return err
+			}
+			if err := ss.guardWrite(h.ino, off, len(data), &w); err != nil {
 				return err
 			}
 			h.hold(ss)
@@ -346,6 +352,7 @@ func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, re
 		}
 		end := done+step == len(data) && !w.part
 		t := ss.newTx()
+		t.noteWrite(&w, at, at+uint64(step))
 		t.needed = w.room.promised()
 		t.past = w.kind == IODirect && w.copied == 0 && !(w.atEnd && end)
 		switch {

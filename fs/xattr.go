@@ -131,6 +131,11 @@ func (s *Server) changeXattr(ctx context.Context, c *Caller, ino Ino, name strin
 			if err := change(ss, t, n, e); err != nil {
 				return err
 			}
+			if isACL(name) {
+				if err := t.noteAccess(ctx, n); err != nil {
+					return err
+				}
+			}
 			ss.stampChange(e, false)
 			t.completes(completion{})
 			if err := t.commit(ctx); err != nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"dfs/internal/base/away"
-	"dfs/internal/base/errors"
 )
 
 const (
@@ -23,6 +22,7 @@ const (
 // progress is what the attempts to rescue a file have found. Only the running worker uses it.
 type progress struct {
 	saved       saved
+	hasContents bool // the cluster's inode has all of them
 	failedReads int
 	full        error  // of the last copy that did not fit
 	fitBytes    uint64 // that this copy had written
@@ -31,13 +31,15 @@ type progress struct {
 // saved describes a whole copy whose link was attempted.
 type saved struct {
 	ino                uint64
+	at                 Entry
 	folder, path, mark string
 }
 
 // worker rescues files in one session.
 type worker struct {
 	Session
-	entries map[uint64]Entry // of the directories that oldPath has asked for; zero if one is gone
+	guard   *Guard
+	entries map[uint64]Entry // of the directories that fullPath has asked for; zero if one is gone
 	in, out []byte           // of chunkBytes
 }
 
@@ -53,6 +55,9 @@ func (w *worker) rescue(ctx context.Context, f *file) error {
 		}
 		f.saved = saved{}
 	}
+	if f.isNote() {
+		return w.writeNote(ctx, f)
+	}
 	inPlace, err := w.isInPlace(ctx, f)
 	if err == nil && inPlace {
 		return nil
@@ -64,17 +69,25 @@ func (w *worker) rescue(ctx context.Context, f *file) error {
 }
 
 // isInPlace reports whether the cluster has all that the file seemed to have lost.
-func (w *worker) isInPlace(ctx context.Context, f *file) (bool, error) {
+func (w *worker) isInPlace(ctx context.Context, f *file) (_ bool, err error) {
+	f.hasContents, err = w.hasContents(ctx, f)
+	if !f.hasContents {
+		return false, err
+	}
 	for _, e := range f.links {
 		if in, err := w.Lookup(ctx, e); err != nil || in.Ino != f.in.Ino {
 			return false, err
 		}
 	}
+	return true, nil
+}
+
+func (w *worker) hasContents(ctx context.Context, f *file) (bool, error) {
 	if f.complete == 0 {
 		return true, nil
 	}
 	in, err := w.Inode(ctx, f.in.Ino)
-	if err != nil || !slices.Contains(f.versions[f.complete:], versionOf(in)) {
+	if err != nil || !slices.Contains(f.versions[f.complete:], w.guard.versionOf(f, in)) {
 		return false, err
 	}
 	// Another mount's change can have the same times, if both were derived from a time that is ahead of the clocks.
@@ -91,7 +104,7 @@ func (w *worker) isInPlace(ctx context.Context, f *file) (bool, error) {
 }
 
 func (w *worker) save(ctx context.Context, f *file) error {
-	home, err := w.home(ctx, privateTo(f.in))
+	home, err := w.home(ctx, f.writer.private())
 	if err != nil {
 		return err
 	}
@@ -100,15 +113,14 @@ func (w *worker) save(ctx context.Context, f *file) error {
 			return f.full
 		}
 	}
-	const kept = 0o1777
-	target, err := w.Create(ctx, home.ino, Owner{UID: f.in.UID, GID: f.in.GID, Mode: f.in.Mode & kept})
+	target, err := w.Create(ctx, home.ino, Owner{UID: f.in.UID, GID: f.in.GID, Mode: f.copyMode()})
 	if err != nil {
 		return err
 	}
 	defer target.Close(ctx)
 	c := copying{worker: w, f: f, target: target, pending: w.out[:0]}
 	err = c.run(ctx)
-	if errors.Is(err, errors.KindNoSpace) || errors.Is(err, errors.KindQuota) {
+	if isNoRoom(err) {
 		f.full, f.fitBytes = err, c.written
 	}
 	if err != nil {
@@ -170,9 +182,9 @@ func (c *copying) addDurable(ctx context.Context, s span) error {
 			c.f.failedReads++
 			return err
 		}
-		if !slices.Contains(c.f.versions, versionOf(d.Inode)) {
+		if !slices.Contains(c.f.versions, c.guard.versionOf(c.f, d.Inode)) {
 			c.mark = away.ChangedMark
-			if d.Inode.UID != c.f.in.UID { // what the new owner has written is not for the copy's owner
+			if !c.f.mayShow(d.Inode) {
 				return nil
 			}
 		}

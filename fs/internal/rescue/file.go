@@ -24,7 +24,9 @@ type file struct {
 	parts  []part // in ascending order
 	xattrs map[string][]byte
 	loss   *loss
-	bytes  int64 // of memory
+	bytes  int64  // of memory
+	writer User   // whose folder gets the copy
+	moves  []Move // of a note
 
 	links    []Entry   // the names that it may have lost
 	versions []version // that the cluster may have, oldest first
@@ -32,6 +34,7 @@ type file struct {
 	complete int
 
 	progress
+	source source
 }
 
 // part is a span of a file, and its bytes. Without them, it belongs to the durable part.

@@ -14,10 +14,10 @@ import (
 // nothing. Each directory is judged by its inode, and then used by its number. One that does not fit is left alone, and
 // the next name is tried.
 
-// loss is the end of one session. Its files go into one folder for each owner.
+// loss is the end of one session. Its files go into one folder for each writer.
 type loss struct {
 	name    string            // date, time and host
-	folders map[uint32]folder // by owner; they may have been lost or moved since
+	folders map[uint32]folder // by writer; they may have been lost or moved since
 }
 
 // folder is a directory of the rescue.
@@ -28,9 +28,6 @@ type folder struct {
 }
 
 func (d folder) child(ino uint64, name string) folder { return folder{ino, name, d.path + "/" + name} }
-
-// privateTo returns the attributes of the directories that hold a file's copy.
-func privateTo(in *layout.Inode) Owner { return Owner{UID: in.UID, GID: in.GID, Mode: 0o700} }
 
 // owns reports whether in is a directory of o that denies these permissions. The group's bits also bound an ACL.
 func (o Owner) owns(in *layout.Inode, denied uint32) bool {
@@ -116,11 +113,11 @@ func (w *worker) descend(ctx context.Context, dir folder, names []string, o Owne
 	return dir, nil
 }
 
-// oldPath returns the names of a file's path. The cluster supplies those of the directories that the writer did not know.
-func (w *worker) oldPath(ctx context.Context, f *file) ([]string, error) {
-	top, names := f.path.names()
+// fullPath returns the names of a path. The cluster supplies those of the directories that the writer did not know.
+func (w *worker) fullPath(ctx context.Context, p *place) ([]string, error) {
+	top, names := p.names()
 	if len(names) == 0 {
-		return []string{f.path.String()}, nil
+		return []string{p.String()}, nil
 	}
 	for top != layout.RootIno {
 		e, known := w.entries[top]
@@ -143,23 +140,23 @@ func (w *worker) oldPath(ctx context.Context, f *file) ([]string, error) {
 
 // link gives a whole copy its name.
 func (w *worker) link(ctx context.Context, f *file, c Copy, home folder, mark string) error {
-	names, err := w.oldPath(ctx, f)
+	names, err := w.fullPath(ctx, f.path)
 	if err != nil {
 		return err
 	}
-	top, err := w.folderOf(ctx, f.loss, home, privateTo(f.in))
+	top, err := w.folderOf(ctx, f.loss, home, f.writer.private())
 	if err != nil {
 		return err
 	}
 	last := len(names) - 1
-	dir, err := w.descend(ctx, top, names[:last], privateTo(f.in))
+	dir, err := w.descend(ctx, top, names[:last], f.writer.private())
 	if err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
 		name := marked(names[last], mark, try)
-		f.saved = saved{ino: c.Ino(), folder: top.path, path: dir.path + "/" + name, mark: mark}
-		if err := c.Link(ctx, Entry{dir.ino, name}); !errors.Is(err, errors.KindExist) {
+		f.saved = saved{ino: c.Ino(), at: Entry{dir.ino, name}, folder: top.path, path: dir.path + "/" + name, mark: mark}
+		if err := c.Link(ctx, f.saved.at); !errors.Is(err, errors.KindExist) {
 			return err
 		}
 	}
@@ -171,4 +168,8 @@ func isGone(err error) bool {
 
 func isDamage(err error) bool {
 	return errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindForeign)
+}
+
+func isNoRoom(err error) bool {
+	return errors.Is(err, errors.KindNoSpace) || errors.Is(err, errors.KindQuota)
 }

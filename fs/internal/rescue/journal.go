@@ -14,7 +14,7 @@ type Entry struct {
 	Name string
 }
 
-// Change is what one operation does to one regular file.
+// Change is what one operation does to one inode.
 type Change struct {
 	Old, New *layout.Inode // never changed again; Old is nil for a new file
 	Modifies bool          // it changes the contents
@@ -22,7 +22,14 @@ type Change struct {
 	Linked   Entry         // the name that it adds, or zero
 	Unlinked Entry         // the name that it removes, or zero
 	Exempt   bool          // its loss is no reason for a rescue
+	By       User
+	Access   *AccessChange // or nil
+
+	Truncates          bool
+	WriteOff, WriteEnd uint64 // of a write that is no append
 }
+
+func (c Change) isMove() bool { return c.Linked != Entry{} && c.Unlinked != Entry{} }
 
 // version tells the states of a file apart. It leaves out Inode.Change, which also rises when data moves to the pool.
 type version struct {
@@ -51,9 +58,10 @@ type link struct {
 
 // history is the changes of one file that may not be durable.
 type history struct {
-	in    *layout.Inode // after the last one
-	steps []step
-	links []link
+	in      *layout.Inode // after the last one
+	steps   []step
+	links   []link
+	writers []writer // the latest one last
 }
 
 // forget drops what is durable.
@@ -64,12 +72,18 @@ func (h *history) forget(durable wal.Gen) {
 	for len(h.links) > 0 && h.links[0].gen <= durable {
 		h.links = h.links[1:]
 	}
+	for len(h.writers) > 0 && h.writers[0].gen <= durable {
+		h.writers = h.writers[1:]
+	}
 }
 
 // needsRescue reports whether the loss of all steps would cost the file contents or a name.
 func (h *history) needsRescue() bool {
-	modifies := slices.ContainsFunc(h.steps, func(s step) bool { return s.modifies })
-	return h.in.Nlink > 0 && (modifies || len(h.links) > 0)
+	return h.in.Nlink > 0 && (h.modifies() || len(h.links) > 0)
+}
+
+func (h *history) modifies() bool {
+	return slices.ContainsFunc(h.steps, func(s step) bool { return s.modifies })
 }
 
 func (h *history) add(gen wal.Gen, c Change) {
@@ -83,7 +97,10 @@ func (h *history) add(gen wal.Gen, c Change) {
 	h.in = c.New
 	s := &h.steps[len(h.steps)-1]
 	s.after = versionOf(c.New)
-	s.modifies = s.modifies || !c.Exempt && (c.Modifies || c.Old == nil)
+	if !c.Exempt && (c.Modifies || c.Old == nil) {
+		s.modifies = true
+		h.noteWriter(gen, c)
+	}
 	for _, blocks := range c.Cleared {
 		if blocks.Block < layout.DataBlocksMax {
 			s.clear(span{blocks.Block * blockSize, min(blocks.Block+blocks.Count, layout.DataBlocksMax) * blockSize})
@@ -97,6 +114,7 @@ func (h *history) add(gen wal.Gen, c Change) {
 	}
 	if c.Linked != (Entry{}) && !c.Exempt {
 		h.links = append(h.links, link{c.Linked, gen})
+		h.noteWriter(gen, c)
 	}
 }
 
@@ -106,14 +124,16 @@ func (s *step) clear(bytes span) {
 	}
 }
 
-// Journal holds one session's changes of regular files until they are durable. So the log's limit bounds it. It is safe
-// for concurrent use.
+// Journal holds one session's changes until they are durable. So the log's limit bounds it. It is safe for
+// concurrent use.
 type Journal struct {
 	durable func() wal.Gen
 
-	mu    sync.Mutex
-	files map[uint64]*history // nil once Rescuer.Take has them
-	order []stepOf            // oldest first
+	mu     sync.Mutex
+	files  map[uint64]*history // nil once Rescuer.Take has them
+	order  []stepOf            // oldest first
+	moves  []moveStep          // of all but regular files, oldest first
+	access []accessStep        // oldest first
 }
 
 // stepOf identifies a step.
@@ -138,6 +158,15 @@ func (j *Journal) Note(gen wal.Gen, changes []Change, apply func()) {
 	}
 	j.forget(j.durable())
 	for _, c := range changes {
+		if c.Access != nil && !c.Exempt {
+			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Mtime})
+		}
+		if !c.New.IsRegular() {
+			if c.Unlinked != (Entry{}) && !c.Exempt {
+				j.moves = append(j.moves, moveStep{gen, c.New.Ino, c.Unlinked, c.Linked, c.By.orOwner(c.New)})
+			}
+			continue
+		}
 		h := j.files[c.New.Ino]
 		if h == nil {
 			h = &history{}
@@ -152,6 +181,12 @@ func (j *Journal) Note(gen wal.Gen, changes []Change, apply func()) {
 }
 
 func (j *Journal) forget(durable wal.Gen) {
+	for len(j.moves) > 0 && j.moves[0].gen <= durable {
+		j.moves = j.moves[1:]
+	}
+	for len(j.access) > 0 && j.access[0].gen <= durable {
+		j.access = j.access[1:]
+	}
 	for len(j.order) > 0 && j.order[0].gen <= durable {
 		ino := j.order[0].ino
 		j.order = j.order[1:]
@@ -163,6 +198,9 @@ func (j *Journal) forget(durable wal.Gen) {
 		}
 	}
 }
+
+// close makes the Journal drop all changes, also later ones. The caller holds j.mu.
+func (j *Journal) close() { j.files, j.order, j.moves, j.access = nil, nil, nil, nil }
 
 // atRisk returns the files that need a rescue if nothing after durable is applied. The caller holds j.mu.
 func (j *Journal) atRisk(durable wal.Gen) (files []*history) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/blockcache"
+	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -40,14 +41,17 @@ type Rescuer struct {
 	HeldBytesMax int64
 	// Names supplies the paths that a session does not know.
 	Names FormerNames
+	// Guard protects the data that the losses have put at risk.
+	Guard Guard
 
 	host      string
 	log       *slog.Logger
 	heldBytes atomic.Int64 // changes under mu
 
-	mu      sync.Mutex
-	waiting []*file // in the order of their rescue
-	state   away.RescueState
+	mu         sync.Mutex
+	waiting    []*file // in the order of their rescue
+	narrowings []Narrowing
+	state      away.RescueState
 }
 
 // New returns a Rescuer without files.
@@ -78,7 +82,9 @@ func (r *Rescuer) Take(e Ended) {
 	defer j.mu.Unlock()
 	durable := e.Cache.Freeze()
 	lost := j.atRisk(durable)
-	j.files, j.order = nil, nil
+	defer j.close()
+	r.Guard.sessionEnded()
+	r.narrowings = append(r.narrowings, lostNarrowings(j.access, durable)...)
 	if r.IsFull() { // no change of this session has been acknowledged before it was durable
 		return
 	}
@@ -97,10 +103,30 @@ func (r *Rescuer) Take(e Ended) {
 		} else {
 			f.path = paths.of(f.in.Ino)
 		}
-		r.waiting = append(r.waiting, f)
-		r.heldBytes.Add(f.bytes)
+		for _, user := range h.recipients() {
+			forUser := *f
+			forUser.writer = user
+			r.hold(&forUser)
+		}
+	}
+	for _, h := range j.files {
+		if mayGetName := h.in.Flags&layout.FlagOrphan != 0; mayGetName && h.modifies() {
+			r.Guard.addPartial(h.in.Ino, h.in.Size, l)
+		}
+	}
+	for user, moves := range lostMoves(j.moves, durable, paths) {
+		f := newNote(user, moves, e.At)
+		f.loss = l
+		r.hold(f)
 	}
 	slices.SortStableFunc(r.waiting, func(a, b *file) int { return cmp.Compare(a.in.Size, b.in.Size) })
+}
+
+// hold adds a waiting file. The caller holds r.mu.
+func (r *Rescuer) hold(f *file) {
+	r.waiting = append(r.waiting, f)
+	r.heldBytes.Add(f.bytes)
+	r.Guard.add(f)
 }
 
 // Inodes returns the inode numbers of the waiting files.
@@ -136,7 +162,8 @@ func (r *Rescuer) Run(ctx context.Context, s Session) {
 	if len(r.files()) == 0 {
 		return
 	}
-	w := &worker{Session: s, entries: map[uint64]Entry{}, in: make([]byte, chunkBytes), out: make([]byte, chunkBytes)}
+	w := &worker{Session: s, guard: &r.Guard, entries: map[uint64]Entry{},
+		in: make([]byte, chunkBytes), out: make([]byte, chunkBytes)}
 	backoff := retry.Backoff{Min: pauseMin, Max: pauseMax}
 	for {
 		err := r.attempt(ctx, w)
@@ -161,6 +188,7 @@ func (r *Rescuer) attempt(ctx context.Context, w *worker) (failure error) {
 			if isUnreachable := errors.Is(err, errors.KindSessionEnded) || ctx.Err() != nil; isUnreachable {
 				return cmp.Or(err, ctx.Err())
 			}
+			r.Guard.setStalled(files[0], isNoRoom(err))
 			if err == nil {
 				batch = append(batch, files[0])
 				bytes += files[0].in.Size
@@ -182,8 +210,13 @@ func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]
 	folder := ""
 	for _, f := range batch {
 		done[f] = true
-		rescued[f.saved.folder]++
+		r.Guard.finish(f)
 		folder = cmp.Or(f.saved.folder, folder)
+		if !f.isNote() {
+			rescued[f.saved.folder]++
+		} else if f.saved.ino != 0 {
+			r.log.WarnContext(loglimit.Exempt(ctx), "moves were undone: make them again", "list", f.saved.path)
+		}
 		if f.saved.mark != "" {
 			r.log.WarnContext(ctx, "a rescued file may differ from what was written: check it", "file", f.saved.path)
 		}

@@ -19,6 +19,9 @@ const (
 	IncompleteMark = "incomplete"
 )
 
+// MovesNote is the name of the file, in a rescue's folder, that lists the undone moves of directories.
+const MovesNote = "undone moves.txt"
+
 // RescueOptions make a file server rescue the files whose changes an ended session has lost.
 type RescueOptions struct {
 	// Host is part of the name of each rescue's folder.

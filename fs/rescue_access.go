@@ -1,0 +1,114 @@
+package fs
+
+import (
+	"cmp"
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"dfs/fs/internal/rescue"
+	"dfs/fs/layout"
+	"dfs/internal/base/damage"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
+)
+
+// A lost chmod 700 would expose whatever is saved in that directory next. So the next session makes each lost change
+// that narrowed access again, before it takes calls.
+
+// noteAccess tells the journal what the tx has done to the owner, the mode or the ACLs of n, its only inode.
+func (t *tx) noteAccess(ctx context.Context, n *node) error {
+	if t.ss.journal == nil {
+		return nil
+	}
+	unchanged := t.ss.newTx()
+	defer unchanged.done()
+	old, oldErr := rescue.AccessOf(n.in.Load(), unchanged.vdisk(ctx, n))
+	changed, err := rescue.AccessOf(t.edit(n), t.vdisk(ctx, n))
+	if err := cmp.Or(oldErr, err); err != nil && !isDamage(err) { // a damaged ACL must stay replaceable
+		return err
+	}
+	t.noted.access = &rescue.AccessChange{Old: old, New: changed}
+	return nil
+}
+
+// redoNarrowings fails only if the cluster does not answer. The next session then tries again.
+func (ss *session) redoNarrowings(ctx context.Context) error {
+	if ss.journal == nil {
+		return nil
+	}
+	narrowings := ss.s.rescuer.Narrowings()
+	if len(narrowings) == 0 {
+		return nil
+	}
+	if !ss.enter() {
+		return errors.Of(errors.KindSessionEnded)
+	}
+	defer ss.leave()
+	g, gctx := errgroup.WithContext(damage.Report(ctx))
+	g.SetLimit(claimsAtOnce)
+	for _, lost := range narrowings {
+		g.Go(func() error {
+			switch err := ss.redoNarrowing(gctx, lost); {
+			case err == nil, errors.Is(err, errors.KindStale):
+			case isDamage(err), errors.Is(err, errors.KindNoSpace), errors.Is(err, errors.KindQuota):
+				ss.s.log.Error("a change of permissions is lost: make it again",
+					"file", rescue.Path(lost.Ino, ss.lastEntry), "cause", err)
+			default:
+				return err
+			}
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	ss.s.rescuer.ForgetNarrowings(len(narrowings))
+	return nil
+}
+
+func (ss *session) redoNarrowing(ctx context.Context, lost rescue.Narrowing) error {
+	if err := ss.admit(ctx, admitSmall); err != nil {
+		return err
+	}
+	return ss.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
+		t := ss.newTx()
+		defer t.done()
+		t.needed = true
+		now, err := rescue.AccessOf(in, t.vdisk(ctx, n))
+		if err != nil {
+			return err
+		}
+		access, isDue := lost.Redo(in, now)
+		if !isDue {
+			return nil
+		}
+		if err := t.setAccess(ctx, n, access); err != nil {
+			return err
+		}
+		if err := t.commit(ctx); err != nil {
+			return err
+		}
+		ss.announceChange(feed.Attrib, n)
+		ss.s.log.Info("a lost change of permissions was made again", "file", rescue.Path(n.ino, ss.lastEntry))
+		return nil
+	})
+}
+
+func (t *tx) setAccess(ctx context.Context, n *node, a rescue.Access) error {
+	in, blocks := t.edit(n), t.vdisk(ctx, n)
+	if in.UID != a.UID || in.GID != a.GID {
+		if err := dropCapability(ctx, t, n, in); err != nil {
+			return err
+		}
+	}
+	if err := setACL(nil, t, n, in, blocks, layout.XattrACLAccess, a.ACL.Encode(), 0); err != nil {
+		return err
+	}
+	if err := setACL(nil, t, n, in, blocks, layout.XattrACLDefault, a.DefaultACL.Encode(), 0); err != nil {
+		return err
+	}
+	in.UID, in.GID, in.Mode = a.UID, a.GID, a.Mode
+	t.ss.stampChange(in, false)
+	return t.noteAccess(ctx, n)
+}
