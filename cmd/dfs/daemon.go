@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -125,6 +126,7 @@ func newReadiness() *readiness {
 		return &readiness{}
 	}
 	_ = os.Unsetenv(readyVariable)
+	signal.Ignore(syscall.SIGHUP) // the end of a login sends it; children ignore it too
 	syscall.CloseOnExec(3)
 	_ = os.Chdir("/") // which is always there
 	return &readiness{pipe: os.NewFile(3, "ready")}
@@ -132,6 +134,14 @@ func newReadiness() *readiness {
 
 // daemon tells whether somebody waits for this process to get ready.
 func (r *readiness) daemon() bool { return r.pipe != nil }
+
+// logOutput returns standard error. In the background that is a file, which nobody else rotates.
+func (r *readiness) logOutput() io.Writer {
+	if r.daemon() {
+		return &loglimit.File{To: os.Stderr}
+	}
+	return os.Stderr
+}
 
 // warn passes one line of warning on to the user. It must come before ready.
 func (r *readiness) warn(text string) {
@@ -173,15 +183,19 @@ func (r *readiness) say(s string) {
 
 // newLogger logs to standard error at the level named (debug, info, warn, error), as text or json.
 func newLogger(level, format string) (*slog.Logger, error) {
+	return newLoggerTo(os.Stderr, level, format)
+}
+
+func newLoggerTo(out io.Writer, level, format string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, usageError{fmt.Errorf("--log-level %q: want debug, info, warn or error", level)}
 	}
 	switch options := (&slog.HandlerOptions{Level: l}); format {
 	case "text":
-		return slog.New(loglimit.New(slog.NewTextHandler(os.Stderr, options))), nil
+		return slog.New(loglimit.New(slog.NewTextHandler(out, options))), nil
 	case "json":
-		return slog.New(loglimit.New(slog.NewJSONHandler(escape.JSONWriter{To: os.Stderr}, options))), nil
+		return slog.New(loglimit.New(slog.NewJSONHandler(escape.JSONWriter{To: out}, options))), nil
 	}
 	return nil, usageError{fmt.Errorf("--log-format %q: want text or json", format)}
 }

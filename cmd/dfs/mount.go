@@ -150,7 +150,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		defer line.Close() // the nodes of dfs dev end after this process
 	}
 	ready := newReadiness()
-	log, err := newLogger(f.logLevel, f.logFormat)
+	log, err := newLoggerTo(ready.logOutput(), f.logLevel, f.logFormat)
 	if err != nil {
 		return ready.failed(err)
 	}
@@ -162,6 +162,21 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 	}
 	if !f.foreground && !ready.daemon() {
 		return background(ctx, os.Args[1:], cmp.Or(f.logFile, mounting.DefaultLog(c.Dir)), out)
+	}
+	return f.serve(catchFatalSignals(ctx), ready, log)
+}
+
+// serve runs the mount in this process.
+func (f *mountFlags) serve(ctx context.Context, ready *readiness, log *slog.Logger) error {
+	c := f.config
+	c.Warn = func(text string) {
+		log.Warn(text)
+		ready.warn(text)
+	}
+	if ready.daemon() {
+		if err := systemd.LeaveLogin(ctx, c.Dir); err != nil {
+			c.Warn("this mount may end with the login that started it; use fstab or dfs-mount@.service: " + err.Error())
+		}
 	}
 	if err := serveDebug(f.debug); err != nil {
 		return ready.failed(err)
@@ -175,10 +190,6 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		gcpace.Limit(c.Memory.RuntimeBytes(c.CacheBytes))
 		log.Info("the default sizes follow the cgroup's memory limit",
 			"limit_bytes", int64(c.Memory), "cache_bytes", c.CacheBytes)
-	}
-	c.Warn = func(text string) {
-		log.Warn(text)
-		ready.warn(text)
 	}
 	m, err := mounting.Start(ctx, c, log)
 	if err != nil {

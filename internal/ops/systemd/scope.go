@@ -1,0 +1,117 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/retry"
+)
+
+const (
+	// scopeWait bounds the start of a scope, and scopePoll is the time between two looks at it.
+	scopeWait, scopePoll = 5 * time.Second, 5 * time.Millisecond
+	// scopeStopWait is TimeoutStopSec of dfs-mount@.service.
+	scopeStopWait = 150 * time.Second
+)
+
+// manager is an instance of systemd, as busctl's flag.
+type manager string
+
+const (
+	noManager     manager = ""
+	systemManager manager = "--system"
+	userManager   manager = "--user"
+)
+
+// LeaveLogin moves the process of the mount at dir from its login into a scope of its own, which logind does not stop.
+// Children that start later follow. Outside a login, and without systemd, it does nothing.
+func LeaveLogin(ctx context.Context, dir string) error {
+	to := managerAfterLogin(ownGroup(), os.Geteuid() == 0, lingers())
+	if to == noManager || !sharesPIDs() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, scopeWait)
+	defer cancel()
+	scope := fmt.Sprintf("dfs-mount-%d.scope", os.Getpid())
+	if err := run(ctx, startScope(to, scope, dir)...); err != nil {
+		return err
+	}
+	for path.Base(ownGroup()) != scope {
+		if retry.Sleep(ctx, scopePoll) != nil {
+			return errors.New(errors.KindTimeout, "systemd has not started %s within %v", scope, scopeWait)
+		}
+	}
+	return nil
+}
+
+// managerAfterLogin returns the manager under which a process of a control group outlives its login. Unless a user
+// lingers, that user's manager ends with the last login, whereas most systems let a login's own processes stay.
+func managerAfterLogin(group string, isRoot, lingers bool) manager {
+	isRootsService := strings.Contains(group, "/user@0.service/") && path.Ext(group) == ".service"
+	switch {
+	case !strings.HasPrefix(group, "/user.slice/"), isRootsService:
+		return noManager
+	case isRoot:
+		return systemManager
+	case lingers && strings.HasPrefix(path.Base(group), "session-"):
+		return userManager
+	}
+	return noManager
+}
+
+// startScope returns the command that puts this process into a new scope. A shutdown stops root's scope as it does
+// dfs-mount@.service: after the logins, and before the network and the node.
+func startScope(m manager, scope, dir string) []string {
+	properties := [][]string{
+		{"PIDs", "au", "1", strconv.Itoa(os.Getpid())},
+		{"Description", "s", "dfs mount at " + escape.Line(dir)},
+		{"CollectMode", "s", "inactive-or-failed"},
+		{"TimeoutStopUSec", "t", fmt.Sprint(scopeStopWait.Microseconds())},
+		{"After", "as", "5", "local-fs.target", "network.target", "network-online.target", "remote-fs-pre.target", Unit},
+		{"Before", "as", "2", "remote-fs.target", "systemd-user-sessions.service"},
+	}
+	// With ignore-dependencies, the scope does not wait for a node that is still starting.
+	words := []string{"busctl", string(m), "call", "--", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
+		"org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "ignore-dependencies",
+		strconv.Itoa(len(properties))}
+	for _, property := range properties {
+		words = append(words, property...)
+	}
+	return append(words, "0")
+}
+
+// ownGroup returns the control group in which systemd keeps this process, or "".
+func ownGroup() string {
+	text, _ := os.ReadFile("/proc/self/cgroup")
+	for line := range strings.Lines(string(text)) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(fields) == 3 && (fields[1] == "" || fields[1] == "name=systemd") {
+			return fields[2]
+		}
+	}
+	return ""
+}
+
+// sharesPIDs reports whether systemd runs in this PID namespace. Elsewhere this process's number means another process.
+func sharesPIDs() bool {
+	self, _ := os.Readlink("/proc/self")
+	first, _ := os.ReadFile("/proc/1/comm")
+	return booted() && self == strconv.Itoa(os.Getpid()) && string(first) == "systemd\n"
+}
+
+func lingers() bool {
+	account, err := user.Current()
+	if err != nil {
+		return false
+	}
+	_, err = os.Stat("/var/lib/systemd/linger/" + account.Username)
+	return err == nil
+}

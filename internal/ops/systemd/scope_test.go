@@ -1,0 +1,26 @@
+package systemd
+
+import "testing"
+
+func TestOnlyALoginIsLeft(t *testing.T) {
+	const ssh = "/user.slice/user-1000.slice/session-4.scope"
+	const terminal = "/user.slice/user-1000.slice/user@1000.service/app.slice/konsole.service"
+	for _, c := range []struct {
+		group           string
+		isRoot, lingers bool
+		want            manager
+	}{
+		{group: ssh, isRoot: true, want: systemManager},
+		{group: terminal, isRoot: true, want: systemManager},
+		{group: ssh, lingers: true, want: userManager},
+		{group: ssh},
+		{group: terminal, lingers: true},
+		{group: "/user.slice/user-0.slice/user@0.service/app.slice/files.service", isRoot: true},
+		{group: "/system.slice/mnt-dfs.mount", isRoot: true},
+		{group: "", isRoot: true},
+	} {
+		if got := managerAfterLogin(c.group, c.isRoot, c.lingers); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
