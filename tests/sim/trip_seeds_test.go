@@ -35,11 +35,12 @@ const (
 	cameAndWent       event = "short returns"
 	rivalTimed        event = "rivals timed"
 	rescueInterrupted event = "rescues interrupted"
+	choreRefused      event = "calls refused after an undone change"
 )
 
 var (
 	// commonEvents are those that the further seeds must reach.
-	commonEvents = []event{inPlace, rescuedWhole, sessionWentOn, sessionFenced, rivalTimed}
+	commonEvents = []event{inPlace, rescuedWhole, sessionWentOn, sessionFenced, rivalTimed, choreRefused}
 	rareEvents   = []event{rescuedMarked, overwritten, sessionLapsed, returnWon, returnLost, cameAndWent, rescueInterrupted}
 )
 
@@ -134,7 +135,7 @@ func TestEachEndOfAGap(t *testing.T) {
 		{gap: gap, meddles: rewritesFiles},
 		{gap: gap, meddles: removesFolder, takesLock: true, sleeps: true, rivalAfter: rivalAfter},
 		{gap: gap, takesLock: true, isDelegated: true},
-	}, sessionWentOn, sessionLapsed, sessionFenced, rescuedWhole, rivalTimed)
+	}, sessionWentOn, sessionLapsed, sessionFenced, rescuedWhole, rivalTimed, choreRefused)
 }
 
 // TestReturnsAtTheLastMoment races returns with fences and with lapses.

@@ -122,6 +122,7 @@ func (j *journey) makeFiles(c client) (err error) {
 type tripState struct {
 	trip
 	folder *folder
+	chores *chores
 	hold   *fileHold
 	term   uint64
 	errors int // world.errors before it
@@ -152,6 +153,7 @@ func (j *journey) run(t trip, f *folder) {
 	j.startUpset(s, &others)
 	j.stayAway(s)
 	j.comeBack(s)
+	j.laptop.on(func(c client, _ int) { s.chores.finish(c) })
 	close(end)
 	others.Wait()
 	j.w.join(&programs)
@@ -159,8 +161,11 @@ func (j *journey) run(t trip, f *folder) {
 }
 
 // prepare leaves the laptop with durable documents, dirty ones, a shared lock and a file lock.
-func (j *journey) prepare(c client, s *tripState) error {
+func (j *journey) prepare(c client, s *tripState) (err error) {
 	f := s.folder
+	if s.chores, err = j.w.newChores(j.rivalClient(), j.rng, f.name); err != nil {
+		return err
+	}
 	if _, err := c.directory(fs.RootIno, f.name); err != nil {
 		return err
 	}
@@ -186,6 +191,9 @@ func (j *journey) prepare(c client, s *tripState) error {
 	j.laptop.closeKept() // an open file that loses a change fails the locked descriptors of its directory
 	// The fsync of that write may still have reported a loss of the trip before.
 	s.term, s.errors = j.w.term(), j.w.errorCount()
+	if err := s.chores.begin(c); err != nil {
+		return err
+	}
 	for range 4 {
 		if err := f.save(c, j.rng); err != nil {
 			return err
@@ -359,6 +367,7 @@ func (j *journey) judge(s *tripState) {
 	j.readShared(j.laptop)
 	j.judgeLock(s)
 	entries := s.folder.checkPromise(j.rival.m)
+	w.await("the files of the chores", j.rival.m, func(c client) error { return s.chores.check(c, entries) })
 	isRescued := func(e entry) bool { return strings.HasPrefix(e.path, away.RescueFolder+"/") }
 	i := slices.IndexFunc(entries, func(e entry) bool { return isRescued(e) && !e.isDir })
 	if i >= 0 && j.isCalm(s) && !s.hasFence() {
