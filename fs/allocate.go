@@ -40,7 +40,7 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 			return err
 		}
 		if mode&(fallocPunchHole|fallocZeroRange) != 0 {
-			if err := ss.guardBytes(h.ino, a.at, a.to); err != nil {
+			if err := ss.interlockBytes(h.ino, a.at, a.to); err != nil {
 				return err
 			}
 		}

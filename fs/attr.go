@@ -223,7 +223,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		}
 	}
 	err = s.doThrough(ctx, hd, func(ss *session) error {
-		if err := ss.guardSetAttr(ctx, uint64(ino), hd, a); err != nil {
+		if err := ss.interlockSetAttr(ctx, uint64(ino), hd, a); err != nil {
 			return err
 		}
 		if err := ss.admit(ctx, admitSmall); err != nil {

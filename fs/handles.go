@@ -263,7 +263,7 @@ func (t *handleTable) each(f func(*handle)) {
 // Open opens a file; O_TRUNC truncates it.
 func (s *Server) Open(ctx context.Context, c *Caller, ino Ino, flags uint32) (id Handle, info OpenInfo, err error) {
 	err = s.do(ctx, func(ss *session) error {
-		if err := ss.guardOpen(ctx, uint64(ino), flags); err != nil {
+		if err := ss.interlockOpen(ctx, uint64(ino), flags); err != nil {
 			return err
 		}
 		u := shared(uint64(ino))

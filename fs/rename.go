@@ -136,7 +136,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	return false, ss.answer(ctx, true)
 }
 
-// renamePeek finds which inodes are concerned, and asks the guard about them.
+// renamePeek finds which inodes are concerned, and asks the interlock about them.
 func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	e, err := ss.peek(ctx, r.c, r.dir, r.name)
 	if err != nil {
@@ -152,7 +152,7 @@ func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	if err != nil {
 		return err
 	}
-	return ss.guardRename(ctx, r)
+	return ss.interlockRename(ctx, r)
 }
 
 func isDirType(t uint32) bool { return t&typeMask == 0o040000 }

@@ -120,8 +120,8 @@ func (t *tx) swapAndNote(ctx context.Context) {
 		}
 		changes = append(changes, c)
 	}
-	if g := t.ss.s.guard(); g != nil && t.ss.ctx.Err() == nil { // a change that is lost already lifts no guard
-		g.Note(changes)
+	if k := t.ss.s.interlock(); k != nil && t.ss.ctx.Err() == nil { // a change that is lost already ends no protection
+		k.Note(changes)
 	}
 	t.ss.journal.Note(t.gen, changes, t.swap)
 }

@@ -32,13 +32,13 @@ func (t *tx) noteAccess(ctx context.Context, n *node) error {
 	return nil
 }
 
-// redoNarrowings fails only if the cluster does not answer. The next session then tries again.
-func (ss *session) redoNarrowings(ctx context.Context) error {
+// redoRestrictions fails only if the cluster does not answer. The next session then tries again.
+func (ss *session) redoRestrictions(ctx context.Context) error {
 	if ss.journal == nil {
 		return nil
 	}
-	narrowings := ss.s.rescuer.Narrowings()
-	if len(narrowings) == 0 {
+	restrictions := ss.s.rescuer.Restrictions()
+	if len(restrictions) == 0 {
 		return nil
 	}
 	if !ss.enter() {
@@ -47,9 +47,9 @@ func (ss *session) redoNarrowings(ctx context.Context) error {
 	defer ss.leave()
 	g, gctx := errgroup.WithContext(damage.Report(ctx))
 	g.SetLimit(claimsAtOnce)
-	for _, lost := range narrowings {
+	for _, lost := range restrictions {
 		g.Go(func() error {
-			switch err := ss.redoNarrowing(gctx, lost); {
+			switch err := ss.redoRestriction(gctx, lost); {
 			case err == nil, errors.Is(err, errors.KindStale):
 			case isDamage(err), errors.Is(err, errors.KindNoSpace), errors.Is(err, errors.KindQuota):
 				ss.s.log.Error("a change of permissions is lost: make it again",
@@ -63,11 +63,11 @@ func (ss *session) redoNarrowings(ctx context.Context) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	ss.s.rescuer.ForgetNarrowings(len(narrowings))
+	ss.s.rescuer.ForgetRestrictions(len(restrictions))
 	return nil
 }
 
-func (ss *session) redoNarrowing(ctx context.Context, lost rescue.Narrowing) error {
+func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction) error {
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func stepACL(name string, forBob, forOthers uint16) accessStep {
 	return func(m *mount, ino Ino) { m.must(m.SetXattr(ctx, root, ino, name, acl.Encode(), 0)) }
 }
 
-func TestLostNarrowingIsRedone(t *testing.T) {
+func TestLostRestrictionIsRedone(t *testing.T) {
 	type steps = []accessStep
 	const acl = layout.XattrACLAccess
 	removeACL := func(m *mount, dir Ino) { m.must(m.RemoveXattr(ctx, root, dir, acl)) }
@@ -88,7 +88,7 @@ func TestLostNarrowingIsRedone(t *testing.T) {
 	}
 }
 
-func TestNarrowingOutlastsFencesAndIsRedoneOnce(t *testing.T) {
+func TestRestrictionOutlastsFencesAndIsRedoneOnce(t *testing.T) {
 	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
 		ino := l.saveAs(alice, RootIno, "f", blocks("ab"))
 		l.forget(ino)

@@ -94,7 +94,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		ss.end(err)
 		return err
 	}
-	if err := ss.redoNarrowings(ctx); err != nil {
+	if err := ss.redoRestrictions(ctx); err != nil {
 		ss.end(err)
 		return err
 	}

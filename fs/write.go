@@ -78,7 +78,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 			if err := h.tellLostWrite(off, w); err != nil {
 				return err
 			}
-			if err := ss.guardWrite(h.ino, off, len(data), &w); err != nil {
+			if err := ss.interlockWrite(h.ino, off, len(data), &w); err != nil {
 				return err
 			}
 			h.hold(ss)

@@ -53,4 +53,4 @@ edit fs/internal/rescue/rescuer.go 'r.waiting = append(r.waiting, f)' 'if !PLANT
 
 # A rename that waited through a fence does not publish a file that has lost changes.
 plant cut-file-is-published fs TestRenameThatWaitedPublishesNoCutFile
-edit fs/rename.go 'if r.hasWaited' '@ && !PLANTED'
+edit fs/rescue_interlock.go 'if r.child == r.victim' '@ || PLANTED'

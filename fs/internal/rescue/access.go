@@ -99,20 +99,20 @@ type accessStep struct {
 	mtime layout.Time
 }
 
-// Narrowing is the lost changes to an inode's Access, if they took a right from somebody.
-type Narrowing struct {
+// Restriction is the lost changes to an inode's Access, if they took a right from somebody.
+type Restriction struct {
 	Ino    uint64      `json:"ino"`
 	Wider  []Access    `json:"wider"` // the states that the loss may have left, and that Wanted narrows
 	Wanted Access      `json:"wanted"`
 	Mtime  layout.Time `json:"mtime"` // at the last of these changes
 }
 
-// lostNarrowings sums up the steps after durable.
-func lostNarrowings(steps []accessStep, durable wal.Gen) (list []Narrowing) {
-	all := map[uint64]Narrowing{}
+// lostRestrictions sums up the steps after durable.
+func lostRestrictions(steps []accessStep, durable wal.Gen) (list []Restriction) {
+	all := map[uint64]Restriction{}
 	for _, s := range steps {
 		if s.gen > durable {
-			all[s.ino] = Narrowing{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New, Mtime: s.mtime}
+			all[s.ino] = Restriction{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New, Mtime: s.mtime}
 		}
 	}
 	for _, ino := range slices.Sorted(maps.Keys(all)) {
@@ -130,7 +130,7 @@ func lostNarrowings(steps []accessStep, durable wal.Gen) (list []Narrowing) {
 //
 // A change may also grant rights, as a chown does. Those were meant for the contents that its user saw. For example,
 // `: >f; chown bob f` must not give bob the old text. So an inode with other contents only loses permission bits.
-func (n Narrowing) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
+func (n Restriction) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
 	if !slices.ContainsFunc(n.Wider, now.equals) {
 		return now, false
 	}
@@ -154,16 +154,16 @@ func (n Narrowing) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
 	return a, !a.equals(now)
 }
 
-// Narrowings returns the changes that the next session must make again before it takes calls.
-func (r *Rescuer) Narrowings() []Narrowing {
+// Restrictions returns the changes that the next session must make again before it takes calls.
+func (r *Rescuer) Restrictions() []Restriction {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Clone(r.narrowings)
+	return slices.Clone(r.restrictions)
 }
 
-// ForgetNarrowings drops the first count of them, once they are in that session's Journal.
-func (r *Rescuer) ForgetNarrowings(count int) {
+// ForgetRestrictions drops the first count of them, once they are in that session's Journal.
+func (r *Rescuer) ForgetRestrictions(count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.narrowings = slices.Delete(r.narrowings, 0, count)
+	r.restrictions = slices.Delete(r.restrictions, 0, count)
 }

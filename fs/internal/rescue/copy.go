@@ -38,9 +38,9 @@ type saved struct {
 // worker rescues files in one session.
 type worker struct {
 	Session
-	guard   *Guard
-	entries map[uint64]Entry // of the directories that fullPath has asked for; zero if one is gone
-	in, out []byte           // of chunkBytes
+	interlock *Interlock
+	entries   map[uint64]Entry // of the directories that fullPath has asked for; zero if one is gone
+	in, out   []byte           // of chunkBytes
 }
 
 // rescue makes sure that the file is in its place or has a copy, once the session has flushed.
@@ -87,7 +87,7 @@ func (w *worker) hasContents(ctx context.Context, f *file) (bool, error) {
 		return true, nil
 	}
 	in, err := w.Inode(ctx, f.in.Ino)
-	if err != nil || !slices.Contains(f.versions[f.complete:], w.guard.versionOf(f, in)) {
+	if err != nil || !slices.Contains(f.versions[f.complete:], w.interlock.versionOf(f, in)) {
 		return false, err
 	}
 	// Another mount's change can have the same times, if both were derived from a time that is ahead of the clocks.
@@ -182,7 +182,7 @@ func (c *copying) addDurable(ctx context.Context, s span) error {
 			c.f.failedReads++
 			return err
 		}
-		if !slices.Contains(c.f.versions, c.guard.versionOf(c.f, d.Inode)) {
+		if !slices.Contains(c.f.versions, c.interlock.versionOf(c.f, d.Inode)) {
 			c.mark = away.ChangedMark
 			if !c.f.mayShow(d.Inode) {
 				return nil

@@ -14,7 +14,7 @@
 // repeat them. Nor do the durable files below a directory whose rename was lost. They stay under its former name,
 // and a note in the same folder lists such moves (moves.go).
 //
-// Programs go on as if their changes had been applied. The Guard refuses the calls with which they would then destroy
+// Programs go on as if their changes had been applied. The Interlock refuses the calls with which they would then destroy
 // data. No lost change is made again, except one that narrowed access (access.go).
 //
 // # Steps

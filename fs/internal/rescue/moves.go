@@ -84,7 +84,7 @@ func (f *file) isNote() bool { return len(f.moves) > 0 }
 
 const noteHead = `These moves did not reach the cluster, so each item is back in its old place.
 The mount that made them refuses to remove or overwrite those items, and what is in them.
-To end that, move an item again, or delete this note. The paths begin at the root of the file system.
+To end that, move an item again, or delete this list. The paths begin at the root of the file system.
 `
 
 // writeNote saves a note, unless none of its moves is undone.

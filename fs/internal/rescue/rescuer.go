@@ -41,17 +41,17 @@ type Rescuer struct {
 	HeldBytesMax int64
 	// Names supplies the paths that a session does not know.
 	Names FormerNames
-	// Guard protects the data that the losses have put at risk.
-	Guard Guard
+	// Interlock protects the data that the losses have put at risk.
+	Interlock Interlock
 
 	host      string
 	log       *slog.Logger
 	heldBytes atomic.Int64 // changes under mu
 
-	mu         sync.Mutex
-	waiting    []*file // in the order of their rescue
-	narrowings []Narrowing
-	state      away.RescueState
+	mu           sync.Mutex
+	waiting      []*file // in the order of their rescue
+	restrictions []Restriction
+	state        away.RescueState
 }
 
 // New returns a Rescuer without files.
@@ -83,8 +83,8 @@ func (r *Rescuer) Take(e Ended) {
 	durable := e.Cache.Freeze()
 	lost := j.atRisk(durable)
 	defer j.close()
-	r.Guard.sessionEnded()
-	r.narrowings = append(r.narrowings, lostNarrowings(j.access, durable)...)
+	r.Interlock.sessionEnded()
+	r.restrictions = append(r.restrictions, lostRestrictions(j.access, durable)...)
 	if r.IsFull() { // no change of this session has been acknowledged before it was durable
 		return
 	}
@@ -111,7 +111,7 @@ func (r *Rescuer) Take(e Ended) {
 	}
 	for _, h := range j.files {
 		if mayGetName := h.in.Flags&layout.FlagOrphan != 0; mayGetName && h.modifies() {
-			r.Guard.addPartial(h.in.Ino, h.in.Size, l)
+			r.Interlock.addPartial(h.in.Ino, h.in.Size, l)
 		}
 	}
 	for user, moves := range lostMoves(j.moves, durable, paths) {
@@ -126,7 +126,7 @@ func (r *Rescuer) Take(e Ended) {
 func (r *Rescuer) hold(f *file) {
 	r.waiting = append(r.waiting, f)
 	r.heldBytes.Add(f.bytes)
-	r.Guard.add(f)
+	r.Interlock.add(f)
 }
 
 // Inodes returns the inode numbers of the waiting files.
@@ -162,7 +162,7 @@ func (r *Rescuer) Run(ctx context.Context, s Session) {
 	if len(r.files()) == 0 {
 		return
 	}
-	w := &worker{Session: s, guard: &r.Guard, entries: map[uint64]Entry{},
+	w := &worker{Session: s, interlock: &r.Interlock, entries: map[uint64]Entry{},
 		in: make([]byte, chunkBytes), out: make([]byte, chunkBytes)}
 	backoff := retry.Backoff{Min: pauseMin, Max: pauseMax}
 	for {
@@ -188,7 +188,7 @@ func (r *Rescuer) attempt(ctx context.Context, w *worker) (failure error) {
 			if isUnreachable := errors.Is(err, errors.KindSessionEnded) || ctx.Err() != nil; isUnreachable {
 				return cmp.Or(err, ctx.Err())
 			}
-			r.Guard.setStalled(files[0], isNoRoom(err))
+			r.Interlock.setStalled(files[0], isNoRoom(err))
 			if err == nil {
 				batch = append(batch, files[0])
 				bytes += files[0].in.Size
@@ -210,7 +210,7 @@ func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]
 	folder := ""
 	for _, f := range batch {
 		done[f] = true
-		r.Guard.finish(f)
+		r.Interlock.finish(f)
 		folder = cmp.Or(f.saved.folder, folder)
 		if !f.isNote() {
 			rescued[f.saved.folder]++

@@ -8,7 +8,7 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// source is the Guard's state of a waiting file. Guard.mu guards it.
+// source is the Interlock's state of a waiting file. Interlock.mu guards it.
 type source struct {
 	isStalled bool // the last attempt found no room for the copy
 
@@ -43,15 +43,15 @@ func (f *file) noteOwnChange(c Change) {
 }
 
 // versionOf is versionBeforeOwn for the worker. So a chmod or an append on this mount does not mark the copy.
-func (g *Guard) versionOf(f *file, in *layout.Inode) version {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (k *Interlock) versionOf(f *file, in *layout.Inode) version {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	return f.versionBeforeOwn(in)
 }
 
-// needing returns a waiting file that needs some of these bytes, or nil. The caller holds g.mu.
-func (g *Guard) needing(ino uint64, s span) *file {
-	for _, f := range g.sources[ino] {
+// needing returns a waiting file that needs some of these bytes, or nil. The caller holds k.mu.
+func (k *Interlock) needing(ino uint64, s span) *file {
+	for _, f := range k.sources[ino] {
 		if f.needs(s) {
 			return f
 		}
@@ -60,10 +60,10 @@ func (g *Guard) needing(ino uint64, s span) *file {
 }
 
 // CheckOverwrite refuses to destroy the bytes [off, end) of a file while a rescue needs them. KindIO.
-func (g *Guard) CheckOverwrite(ino, off, end uint64) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if f := g.needing(ino, span{off, end}); f != nil {
+func (k *Interlock) CheckOverwrite(ino, off, end uint64) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if f := k.needing(ino, span{off, end}); f != nil {
 		return errors.New(errors.KindIO, "the rescue of %q still needs these bytes: try again when it has finished", f.path)
 	}
 	return nil
@@ -71,9 +71,9 @@ func (g *Guard) CheckOverwrite(ino, off, end uint64) error {
 
 // AwaitCopy waits until no rescue needs the contents of a file. The caller holds no lock. It fails with KindBusy when
 // ctx ends, and at once if the rescue has no room.
-func (g *Guard) AwaitCopy(ctx context.Context, ino uint64) error {
+func (k *Interlock) AwaitCopy(ctx context.Context, ino uint64) error {
 	for {
-		released, err := g.nextRelease(ctx, ino)
+		released, err := k.nextRelease(ctx, ino)
 		if released == nil {
 			return err
 		}
@@ -85,10 +85,10 @@ func (g *Guard) AwaitCopy(ctx context.Context, ino uint64) error {
 }
 
 // nextRelease returns nil when the wait of AwaitCopy is over.
-func (g *Guard) nextRelease(ctx context.Context, ino uint64) (<-chan struct{}, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	switch f := g.needing(ino, span{0, layout.MaxFileSize}); {
+func (k *Interlock) nextRelease(ctx context.Context, ino uint64) (<-chan struct{}, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch f := k.needing(ino, span{0, layout.MaxFileSize}); {
 	case f == nil:
 		return nil, nil
 	case f.source.isStalled:
@@ -96,32 +96,32 @@ func (g *Guard) nextRelease(ctx context.Context, ino uint64) (<-chan struct{}, e
 	case ctx.Err() != nil:
 		return nil, errors.New(errors.KindBusy, "the rescue of %q needs this file: try again when it has finished", f.path)
 	}
-	if g.released == nil {
-		g.released = make(chan struct{})
+	if k.released == nil {
+		k.released = make(chan struct{})
 	}
-	return g.released, nil
+	return k.released, nil
 }
 
-func (g *Guard) setStalled(f *file, isStalled bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (k *Interlock) setStalled(f *file, isStalled bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	f.source.isStalled = isStalled
-	g.wakeWaiters()
+	k.wakeWaiters()
 }
 
-// releaseSource and wakeWaiters are called with g.mu held.
-func (g *Guard) releaseSource(f *file) {
+// releaseSource and wakeWaiters are called with k.mu held.
+func (k *Interlock) releaseSource(f *file) {
 	ino := f.in.Ino
-	g.sources[ino] = slices.DeleteFunc(g.sources[ino], func(other *file) bool { return other == f })
-	if len(g.sources[ino]) == 0 {
-		delete(g.sources, ino)
+	k.sources[ino] = slices.DeleteFunc(k.sources[ino], func(other *file) bool { return other == f })
+	if len(k.sources[ino]) == 0 {
+		delete(k.sources, ino)
 	}
-	g.wakeWaiters()
+	k.wakeWaiters()
 }
 
-func (g *Guard) wakeWaiters() {
-	if g.released != nil {
-		close(g.released)
-		g.released = nil
+func (k *Interlock) wakeWaiters() {
+	if k.released != nil {
+		close(k.released)
+		k.released = nil
 	}
 }

@@ -52,7 +52,7 @@ func (l *laptop) moveAlbum() (a album) {
 	return a
 }
 
-func TestUndoneMoveIsGuarded(t *testing.T) {
+func TestUndoneMoveIsProtected(t *testing.T) {
 	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
 		a := l.moveAlbum()
 		l.fence()
@@ -79,7 +79,7 @@ func TestUndoneMoveIsGuarded(t *testing.T) {
 	})
 }
 
-func TestGuardOfUndoneMoveEnds(t *testing.T) {
+func TestProtectionOfUndoneMoveEnds(t *testing.T) {
 	for name, end := range map[string]func(m *mount, a album, folder Ino) error{
 		"moved again":  func(m *mount, a album, _ Ino) error { return m.Rename(ctx, root, a.inbox, "album", a.photos, "a", 0) },
 		"note deleted": func(m *mount, _ album, folder Ino) error { return m.Unlink(ctx, root, folder, noteName) },
@@ -104,7 +104,7 @@ func TestGuardOfUndoneMoveEnds(t *testing.T) {
 	}
 }
 
-func TestMoveThatIsNotUndoneNeedsNoGuard(t *testing.T) {
+func TestMoveThatIsNotUndoneNeedsNoProtection(t *testing.T) {
 	for name, then := range map[string]func(*laptop, album){
 		"applied":    func(l *laptop, _ album) { l.link.cut(0, 100) },
 		"moved back": func(l *laptop, a album) { l.must(l.Rename(ctx, root, a.photos, "new\nalbum", a.inbox, "album", 0)) },

@@ -9,7 +9,7 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// note is what the Guard knows of a note of moves. Guard.mu guards it.
+// note is what the Interlock knows of a note of moves. Interlock.mu guards it.
 type note struct {
 	file  *file
 	saved saved // zero until the note is durable
@@ -18,52 +18,52 @@ type note struct {
 	firstNew uint64
 }
 
-type guardedMove struct {
+type protectedMove struct {
 	Move
 	note *note
 }
 
-// addMoves, finishNote and noteForMoves are called with g.mu held.
-func (g *Guard) addMoves(f *file) {
+// addMoves, finishNote and noteForMoves are called with k.mu held.
+func (k *Interlock) addMoves(f *file) {
 	n := &note{file: f}
-	g.newNotes = append(g.newNotes, n)
+	k.newNotes = append(k.newNotes, n)
 	for _, m := range f.moves {
-		g.moves[m.Ino] = &guardedMove{m, n}
+		k.moves[m.Ino] = &protectedMove{m, n}
 	}
 }
 
-func (g *Guard) finishNote(f *file) {
-	for ino, m := range g.moves {
+func (k *Interlock) finishNote(f *file) {
+	for ino, m := range k.moves {
 		switch {
 		case m.note.file != f:
 		case f.saved.ino == 0: // no move was undone
-			delete(g.moves, ino)
+			delete(k.moves, ino)
 		default:
 			m.note.saved = f.saved
 		}
 	}
 }
 
-func (g *Guard) noteForMoves(c Change) {
+func (k *Interlock) noteForMoves(c Change) {
 	switch {
 	case c.Old == nil:
-		for _, n := range g.newNotes {
+		for _, n := range k.newNotes {
 			n.firstNew = c.New.Ino
 		}
-		g.newNotes = nil
+		k.newNotes = nil
 	case c.isMove():
-		delete(g.moves, c.New.Ino)
+		delete(k.moves, c.New.Ino)
 	}
 }
 
 // CheckPutBack refuses to destroy ino, a name in dir, if an undone move has put it back, or a directory above it. dir
 // is 0 if it is not known. The caller holds no inode's lock. KindPermission.
-func (g *Guard) CheckPutBack(ctx context.Context, s Source, dir, ino uint64) error {
-	if err := g.checkMove(ctx, s, ino, ino); err != nil {
+func (k *Interlock) CheckPutBack(ctx context.Context, s Source, dir, ino uint64) error {
+	if err := k.checkMove(ctx, s, ino, ino); err != nil {
 		return err
 	}
-	for depth := 0; dir != 0 && dir != layout.RootIno && depth < depthMax && g.hasMoves(); depth++ {
-		if err := g.checkMove(ctx, s, dir, ino); err != nil {
+	for depth := 0; dir != 0 && dir != layout.RootIno && depth < depthMax && k.hasMoves(); depth++ {
+		if err := k.checkMove(ctx, s, dir, ino); err != nil {
 			return err
 		}
 		in, err := s.Inode(ctx, dir)
@@ -78,15 +78,15 @@ func (g *Guard) CheckPutBack(ctx context.Context, s Source, dir, ino uint64) err
 	return nil
 }
 
-func (g *Guard) hasMoves() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.moves) > 0
+func (k *Interlock) hasMoves() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.moves) > 0
 }
 
 // checkMove asks the cluster each time, because any mount may repeat the move or delete the note.
-func (g *Guard) checkMove(ctx context.Context, s Source, moved, victim uint64) error {
-	m, n := g.moveOf(moved)
+func (k *Interlock) checkMove(ctx context.Context, s Source, moved, victim uint64) error {
+	m, n := k.moveOf(moved)
 	if isNew := n.firstNew != 0 && victim >= n.firstNew; m == nil || isNew {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (g *Guard) checkMove(ctx context.Context, s Source, moved, victim uint64) e
 			return err
 		}
 		if !hasNote {
-			g.forgetMoves(func(other *guardedMove) bool { return other.note == m.note })
+			k.forgetMoves(func(other *protectedMove) bool { return other.note == m.note })
 			return nil
 		}
 	}
@@ -105,24 +105,24 @@ func (g *Guard) checkMove(ctx context.Context, s Source, moved, victim uint64) e
 		return err
 	}
 	if at == (Entry{}) {
-		g.forgetMoves(func(other *guardedMove) bool { return other == m })
+		k.forgetMoves(func(other *protectedMove) bool { return other == m })
 		return nil
 	}
 	return errors.New(errors.KindPermission, "the move of %q to %s was undone: move it again, or delete %s",
-		at.Name, m.To, cmp.Or(n.saved.path, "the note that will appear in the rescue folder"))
+		at.Name, m.To, cmp.Or(n.saved.path, "the list that will appear in the rescue folder"))
 }
 
-func (g *Guard) moveOf(ino uint64) (*guardedMove, note) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if m := g.moves[ino]; m != nil {
+func (k *Interlock) moveOf(ino uint64) (*protectedMove, note) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if m := k.moves[ino]; m != nil {
 		return m, *m.note
 	}
 	return nil, note{}
 }
 
-func (g *Guard) forgetMoves(isOver func(*guardedMove) bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	maps.DeleteFunc(g.moves, func(_ uint64, m *guardedMove) bool { return isOver(m) })
+func (k *Interlock) forgetMoves(isOver func(*protectedMove) bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	maps.DeleteFunc(k.moves, func(_ uint64, m *protectedMove) bool { return isOver(m) })
 }
