@@ -18,7 +18,7 @@ func TestUserGoesOnAfterAFence(t *testing.T) {
 	for path, content := range map[string]string{"inbox/album/beach": "sand", "inbox/film": film, "letters/doc": "old"} {
 		s.writeSynced(s.desktop, path, content)
 	}
-	s.WaitPooled(int64(len(film)))
+	s.WaitPooled(len(film))
 	// The rehearsal takes the locks.
 	root.do(t, s.laptop, `mv inbox/album inbox/film photos/; mv photos/* inbox/; : >letters/doc.tmp`)
 	s.laptop.Sync()
