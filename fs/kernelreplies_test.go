@@ -175,6 +175,43 @@ func TestLookupBringsNoNewSizeOfAnOpenFile(t *testing.T) {
 	}
 }
 
+// A discard would also hit the replies that bring a reader the smaller size, and the reader would get zeros.
+func TestLookupOfAShrunkFileDiscardsNothing(t *testing.T) {
+	const starved = 500 * time.Millisecond
+	for name, lookUp := range map[string]func(ctx context.Context, f *openFile) error{
+		"under the lock": func(ctx context.Context, f *openFile) error { return errorOf(f.Lookup(ctx, byKernel, RootIno, "f")) },
+		"overtaken by the lock": func(ctx context.Context, f *openFile) error {
+			return errorOf(f.cur.Load().childLoose(ctx, entryAt{uint64(RootIno), "f"}, uint64(f.ino), 0))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOpenFile(t, func(t *testing.T, f *openFile) {
+				f.must(errorOf(f.other.SetAttr(ctx, root, f.ino, 0, SetAttr{Size: new(uint64(3))})))
+				f.must(errorOf(f.GetAttr(ctx, &Caller{Kernel: true, UsesSize: true}, f.ino)))
+				f.must(lookUp(starvedFor(starved), f))
+				if f.kernel.discards != 0 {
+					t.Error("the kernel was made to discard the reader's size")
+				}
+				if took := f.grow(100); took < starved {
+					t.Errorf("the file has grown after %v, so the late reply may cut its pages", took)
+				}
+			})
+		})
+	}
+}
+
+func TestUnlockedLookupOfAShrunkFileIsDiscarded(t *testing.T) {
+	withOpenFile(t, func(t *testing.T, f *openFile) {
+		f.must(errorOf(f.other.SetAttr(ctx, root, f.ino, 0, SetAttr{Size: new(uint64(3))})))
+		f.other.leave(RootIno)
+		f.lookup(RootIno, "f")
+		if f.kernel.discards != 1 {
+			t.Errorf("%d discards of a size that may be old, want 1", f.kernel.discards)
+		}
+		f.other.mustReturn()
+	})
+}
+
 func TestLookupOfAnOpenDirectoryIsKept(t *testing.T) {
 	withOpenFile(t, func(t *testing.T, f *openFile) {
 		dir := f.mustEntry(f.Mkdir(ctx, byKernel, RootIno, "d", 0o755))

@@ -241,14 +241,39 @@ func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Ent
 	} else if isSessionEnd(err) || ctx.Err() != nil {
 		return e, false, err
 	}
-	in, err := ss.loadLoose(ctx, child, nameIndex)
+	e, err = ss.childLoose(ctx, entryAt{dir, name}, child, nameIndex)
 	if errors.Is(err, errors.KindStale) {
 		return e, true, nil // removed meanwhile
 	}
 	if err != nil {
 		return e, false, err
 	}
-	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable)}, false, ss.answer(ctx, false)
+	return e, false, ss.answer(ctx, false)
+}
+
+// childLoose answers about an inode without waiting for its lock. That can make the kernel discard all replies in flight,
+// so it must precede the first reply under the lock. If the lock has arrived during the read, the answer uses it.
+func (ss *session) childLoose(ctx context.Context, at entryAt, ino, minIndex uint64) (e Entry, err error) {
+	n := ss.node(ino)
+	defer ss.put(n)
+	in, err := ss.loadLoose(ctx, ino, minIndex)
+	if err != nil {
+		return e, err
+	}
+	var isLoaded bool
+	n.kernel.DelayReplies(func() {
+		isLoaded = n.in.Load() != nil
+		if !isLoaded {
+			e.Attr = n.replyAttr(ctx, in, pagecoherence.Unlocked)
+		}
+	})
+	if !isLoaded {
+		return e, nil
+	}
+	if held, ok, err := ss.childHeld(ctx, at, ino); ok || err != nil {
+		return held, err
+	}
+	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Unlocked)}, nil // the lock is being revoked
 }
 
 // loadLoose returns an inode without its lock, at or after minIndex: from here while it is here, because the lock may only be on its way out, and the store

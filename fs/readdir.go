@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"dfs/fs/internal/locality"
-	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
@@ -184,11 +183,5 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 		})
 		return e, err
 	}
-	in, err := ss.loadLoose(ctx, ino, dirIndex)
-	if err != nil {
-		return Entry{}, err
-	}
-	n := ss.node(ino)
-	defer ss.put(n)
-	return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable)}, nil
+	return ss.childLoose(ctx, at, ino, dirIndex)
 }

@@ -114,17 +114,11 @@ func (p *pausing) finish(t *testing.T) {
 
 var namesLostFile = regexp.MustCompile(`msg="unsaved changes of a file could not be applied; the file will be rescued" file="/round0-\d/dirty \(inode `)
 
-// shrunkFiles has a file for each of the looks, which run at once. If two tasks use one file at the same instant, the
-// kernel may give one of them the size from before a truncation (docs/internals/fuse-limits.md).
-var shrunkFiles = []string{"f", "g", "h"}
-
 // round reports whether the stop lost data.
 func (p *pausing) round(t *testing.T, dir string) bool {
 	a, b := p.a, p.b
 	must(t, os.Mkdir(a.Path(dir), 0o777))
-	for _, name := range shrunkFiles {
-		must(t, os.WriteFile(a.Path(dir, name), bytes.Repeat([]byte("old"), 5000), 0o666))
-	}
+	must(t, os.WriteFile(a.Path(dir, "f"), bytes.Repeat([]byte("old"), 5000), 0o666))
 	must(t, os.WriteFile(a.Path(dir, "dirty"), []byte("durable"), 0o666))
 	a.Sync()
 	f, err := os.OpenFile(a.Path(dir, "dirty"), os.O_RDWR, 0)
@@ -138,13 +132,11 @@ func (p *pausing) round(t *testing.T, dir string) bool {
 	warmDir := openViewRO(t, a.Path(dir))
 	defer warmDir.Close()
 	for range 3 {
-		for _, name := range shrunkFiles {
-			_, err := os.ReadFile(a.Path(dir, name))
-			must(t, err)
-			_ = statText(a.Path(dir, name))
-		}
+		_, err := os.ReadFile(a.Path(dir, "f"))
+		must(t, err)
 		_ = namesOf(warmDir)
 		_ = statText(a.Path(dir, "absent"))
+		_ = statText(a.Path(dir, "f"))
 	}
 	locked, err := os.OpenFile(a.Path(dir, "locked"), os.O_CREATE|os.O_RDWR, 0o666)
 	must(t, err)
@@ -156,9 +148,7 @@ func (p *pausing) round(t *testing.T, dir string) bool {
 	p.writeAndStop(t, f)
 
 	began := time.Now()
-	for _, name := range shrunkFiles {
-		must(t, os.WriteFile(b.Path(dir, name), []byte("new"), 0o666))
-	}
+	must(t, os.WriteFile(b.Path(dir, "f"), []byte("new"), 0o666))
 	must(t, os.WriteFile(b.Path(dir, "absent"), []byte("there"), 0o666))
 	waited := time.Since(began)
 	t.Logf("another mount waited %v for what a stopped one with a lease of %v held", waited.Round(time.Millisecond), p.lease)
@@ -297,12 +287,12 @@ func stoppedLooks(a *harness.Mount, dir string, warm, warmDir *os.File) map[stri
 			return fmt.Sprint(st.Size)
 		}
 	}
-	const names = "[absent dirty f g h locked other]"
+	const names = "[absent dirty f locked other]"
 	return map[string]stoppedLook{
-		"read":                         {func() string { return firstBytes(a.Path(dir, "g")) }, "new"},
+		"read":                         {func() string { return firstBytes(a.Path(dir, "f")) }, "new"},
 		"read of an open file":         {func() string { return firstBytesOf(warm) }, "new"},
 		"absent":                       {func() string { return firstBytes(a.Path(dir, "absent")) }, "there"},
-		"stat":                         {size("h"), "3"},
+		"stat":                         {size("f"), "3"},
 		"stat of the absent":           {size("absent"), "5"},
 		"readdir of an open directory": {func() string { return namesOf(warmDir) }, names},
 		"readdir": {func() string {

@@ -14,7 +14,8 @@
 //   - A large file keeps its pages across this mount's own writes (ownwrites.go).
 //
 // A File is safe for concurrent use. Its mutexes are leaves of the file server's lock order: none is held during a call
-// to the kernel or a wait for the cluster.
+// to the kernel or a wait for the cluster. The exception is that of DelayReplies, which covers notifications that wait
+// for no request.
 //
 // # A revoke
 //

@@ -1,6 +1,9 @@
 package pagecoherence
 
-import "sync/atomic"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // Invalidator removes things from the kernel's caches. The file server's Invalidator states what each call waits for.
 type Invalidator interface {
@@ -41,6 +44,7 @@ type File struct {
 	size      sizeState
 	receipts  receiptList
 	ownWrites ownWrites
+	replying  sync.RWMutex // see DelayReplies
 
 	// The kernel may have cached these since the last revoke.
 	pages, names, attrs atomic.Bool

@@ -16,6 +16,13 @@ import (
 //
 // One rule prevents that: before a reply shows the kernel anything beyond its size, a notification raises that size.
 // The notification changes no page. A reply that can still change the size is awaited by the next revoke (receipts.go).
+//
+// Only a reply can lower the size, and DiscardReplies hits all replies in flight. So a LOOKUP of a file that has shrunk
+// must not use it while the lock is held:
+//
+//  1. A reader's GETATTR and its short READ both bring the smaller size.
+//  2. Other tasks look the file up, and the kernel discards both sizes (fuse_change_attributes, fuse_read_update_size).
+//  3. The reader gets the new bytes, and then zeros up to the old size.
 
 // ReplyKind says how the kernel treats the attributes in a reply.
 type ReplyKind uint8
@@ -26,9 +33,11 @@ const (
 	Checked ReplyKind = iota
 	// Needed is Checked for a reply that must not be discarded, because it may bring new permissions.
 	Needed
-	// Dispensable is Checked for a LOOKUP or READDIRPLUS, which may lack the file's lock. If such a reply could change
-	// the size, the kernel is made to discard it, and sends a GETATTR when it needs one.
+	// Dispensable is Checked for a LOOKUP or READDIRPLUS. If the file has grown, the kernel is made to discard the reply,
+	// and sends a GETATTR when it needs one. If the file has shrunk, the reply is Needed.
 	Dispensable
+	// Unlocked is Dispensable without the file's lock. Its size may be old, so it is discarded after a shrink too.
+	Unlocked
 	// Watched is Checked for a request of the replay's helper. Its reply must not outlive the lock, because a late one
 	// makes the kernel discard the newer reply to a program.
 	Watched
@@ -49,10 +58,14 @@ type Reply struct {
 
 func (r Reply) isForced() bool { return r.Kind == Forced || r.Kind == Zeroing }
 
-// BeforeReply applies the rule to a reply. The caller holds the file's lock, unless the reply is Dispensable.
+// BeforeReply applies the rule to a reply. The caller holds the file's lock, unless the reply is Unlocked.
 func (f *File) BeforeReply(ctx context.Context, r Reply) {
 	if f.kernel.Invalidator == nil {
 		return
+	}
+	if r.Kind != Unlocked {
+		f.replying.RLock()
+		defer f.replying.RUnlock()
 	}
 	if !r.isForced() {
 		f.discardDuringUnlink()
@@ -61,6 +74,13 @@ func (f *File) BeforeReply(ctx context.Context, r Reply) {
 	if resizes || r.isForced() || r.Kind == Watched {
 		f.receipts.add(awaited{receipt: receipt.Of(ctx), zeroes: resizes || r.Kind == Zeroing})
 	}
+}
+
+// DelayReplies runs prepare while BeforeFill and BeforeReply wait, except for an Unlocked reply.
+func (f *File) DelayReplies(prepare func()) {
+	f.replying.Lock()
+	defer f.replying.Unlock()
+	prepare()
 }
 
 // prepareSize raises the size for a reply, and reports whether that reply can still change the size.
@@ -74,7 +94,10 @@ func (f *File) prepareSize(r Reply) (resizes bool) {
 	isExact := least == r.Size && most == r.Size
 	matters := r.isForced() || !isExact && f.kernel.IsOpen(f.ino)
 	f.size.note(r.Size)
-	if matters && r.Kind == Dispensable {
+	if r.Kind == Dispensable && f.Shrunk() {
+		r.Kind = Needed
+	}
+	if matters && (r.Kind == Dispensable || r.Kind == Unlocked) {
 		f.kernel.DiscardReplies(f.ino)
 		return false
 	}
@@ -100,6 +123,8 @@ func (f *File) OpenReturned() { f.size.setOpening(false) }
 
 // BeforeFill applies the rule to a READ that fills the pages of r. The caller holds the file's lock.
 func (f *File) BeforeFill(r Span, size uint64) {
+	f.replying.RLock()
+	defer f.replying.RUnlock()
 	least, _ := f.size.bounds()
 	if min(size, f.kernel.PageSize.Pages(r).To) <= least {
 		return
