@@ -25,6 +25,9 @@ func (c *conn) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse
 		return c.status(r, err)
 	}
 	c.fillAttrOut(r, &e, out)
+	if r.caller.UsesSize {
+		c.cache.SizeReplied(in.Pid)
+	}
 	return gofuse.OK
 }
 

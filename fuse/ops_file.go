@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/fuse/internal/dcache"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
 )
@@ -72,8 +73,9 @@ func (c *conn) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofu
 	if err != nil {
 		return nil, c.status(r, err)
 	}
+	read := dcache.Read{Ino: in.NodeId, PID: in.Pid, Mark: r.mark, Since: r.since, IsOnePage: len(buf) <= os.Getpagesize()}
 	if n < len(buf) && readKind(in) == fs.IOPages && !c.opt.Uncached && c.fs.Shrunk(fs.Ino(in.NodeId)) &&
-		c.cache.RefuseShortRead(r.mark, in.NodeId, r.since, len(buf) <= os.Getpagesize()) {
+		c.cache.RefuseShortRead(read) {
 		// From an answer that ends early the kernel learns that the file is shorter than it knew, but not if anything of the inode was dropped
 		// since the question: the reader would be shown this content, and zeros up to the old size. This one is of a readahead; what
 		// it fails to bring is asked for once more.

@@ -70,10 +70,10 @@ func (c *Cache) DropAttr(ino uint64) {
 	}
 }
 
-// DropAttrOnce is DropAttr without the wait.
-func (c *Cache) DropAttrOnce(ino uint64) {
+// DropAttrOnce is DropAttr without the wait. It reports whether the kernel has the inode.
+func (c *Cache) DropAttrOnce(ino uint64) (known bool) {
 	c.drop(ino)
-	c.kernel.InvalidateInode(ino, -1, 0)
+	return c.kernel.InvalidateInode(ino, -1, 0)
 }
 
 // Knows reports whether the kernel has ino. It asks by invalidating the attributes, so the requests in flight are marked

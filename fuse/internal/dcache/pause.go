@@ -1,6 +1,9 @@
 package dcache
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // queuedFor is how long after a pause requests may arrive that were queued in the kernel before the pause ended.
 const queuedFor = time.Second
@@ -11,14 +14,29 @@ type pause struct {
 	mark    Mark // taken before the pause; it counts as a request in flight, so that later drops are remembered
 	hasMark bool
 	end     time.Time // zero: there was no pause
+	// readers has the tasks that got a file's size soon after the pause, each with the mark at that reply.
+	readers map[uint32]Mark
 }
 
-// earliestMark returns the earliest mark at which the kernel may have sent a request that began at mark and at since.
-func (p *pause) earliestMark(mark Mark, since time.Time) Mark {
-	if p.hasMark && since.Sub(p.end) < queuedFor {
-		return min(mark, p.mark)
+// earliestMark returns the earliest mark at which the kernel may have sent a READ.
+func (p *pause) earliestMark(read Read) Mark {
+	if !p.hasMark || read.Since.Sub(p.end) >= queuedFor {
+		return read.Mark
 	}
-	return mark
+	if replied, ok := p.readers[read.PID]; ok && read.IsOnePage {
+		return min(read.Mark, replied)
+	}
+	return min(read.Mark, p.mark)
+}
+
+// SizeReplied records the reply to the GETATTR that begins a task's read(2). That task's READ was not queued during the
+// pause. A needless refusal could reach the program, because the page that a raise has left is read without a retry.
+func (r *Registry) SizeReplied(pid uint32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.pause.end) < queuedFor {
+		r.pause.readers[pid] = r.drops
+	}
 }
 
 // Heartbeat records that the process is running. The next pause is taken to begin here.
@@ -42,6 +60,7 @@ func (r *Registry) pauseEnded() {
 	defer r.mu.Unlock()
 	r.lastLoss = time.Now()
 	r.pause.end = r.lastLoss
+	r.pause.readers = map[uint32]Mark{}
 }
 
 // ResumeAfterStop invalidates what the replies from stoppedAt on have named. The process was stopped since then.
@@ -71,18 +90,16 @@ func (c *Cache) invalidateRepeatedly(inos, dirs map[uint64]bool) {
 		c.keep(dir, t) // a revoke must not overtake their expiry
 		names[dir] = t.Names
 	}
-	attrs := func() {
+	// If the kernel has an inode, it discards the late reply. A repetition would only discard newer sizes.
+	maps.DeleteFunc(inos, func(ino uint64, _ bool) bool { return c.DropAttrOnce(ino) })
+	all := func() {
 		for ino := range inos {
 			c.DropAttrOnce(ino)
 		}
-	}
-	all := func() {
-		attrs()
 		for dir, list := range names {
 			c.expire(dir, list, func() bool { return false })
 		}
 	}
-	attrs()
 	go all() // expiring a name may wait for requests
 	for _, d := range expireAgain {
 		time.AfterFunc(d, all)

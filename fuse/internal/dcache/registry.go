@@ -120,20 +120,29 @@ func (r *Registry) AttrTimeout(mark Mark, ino uint64, ttl time.Duration) time.Du
 	return ttl
 }
 
-// RefuseShortRead reports whether a READ that ended at the end of the file must fail, so that the kernel retries it. The
-// request began at mark and at the time since.
+// Read is a READ that fills pages.
+type Read struct {
+	Ino       uint64
+	PID       uint32
+	Mark      Mark      // at its arrival
+	Since     time.Time // its arrival
+	IsOnePage bool
+}
+
+// RefuseShortRead reports whether a READ that ended at the end of the file must fail, so that the kernel retries it.
 //
 // fuse_read_update_size ignores the shorter size if the inode was invalidated during the READ, so such a READ is refused.
 // But the retry reads one page, and a program would see its failure. So a READ of one page is served if it arrived within
 // retryQuiet of a refusal, however long it then took.
-func (r *Registry) RefuseShortRead(mark Mark, ino uint64, since time.Time, onePage bool) bool {
+func (r *Registry) RefuseShortRead(read Read) bool {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.dropped[ino] <= r.pause.earliestMark(mark, since) || onePage && since.Sub(r.refused[ino]) < retryQuiet {
+	isRetry := read.IsOnePage && read.Since.Sub(r.refused[read.Ino]) < retryQuiet
+	if isRetry || r.dropped[read.Ino] <= r.pause.earliestMark(read) {
 		return false
 	}
-	r.refused[ino] = now
+	r.refused[read.Ino] = now
 	return true
 }
 

@@ -263,18 +263,18 @@ func TestRetryIsNotRefused(t *testing.T) {
 		return mark
 	}
 	began := time.Now()
-	if !l.RefuseShortRead(drops(), 5, began, true) {
+	if !l.RefuseShortRead(Read{Mark: drops(), Ino: 5, Since: began, IsOnePage: true}) {
 		t.Fatal("something was dropped since the question, and it is not asked again")
 	}
 	l.refused[5] = began.Add(-time.Second)
 	l.Sweep(began)
-	if l.RefuseShortRead(drops(), 5, began.Add(-950*time.Millisecond), true) {
+	if l.RefuseShortRead(Read{Mark: drops(), Ino: 5, Since: began.Add(-950 * time.Millisecond), IsOnePage: true}) {
 		t.Error("what was asked 50 ms after such an answer is to be asked again, as its answer took a second")
 	}
-	if !l.RefuseShortRead(drops(), 5, began, true) {
+	if !l.RefuseShortRead(Read{Mark: drops(), Ino: 5, Since: began, IsOnePage: true}) {
 		t.Error("what was asked a second after such an answer is not to be asked again")
 	}
-	if !l.RefuseShortRead(drops(), 5, time.Now(), false) {
+	if !l.RefuseShortRead(Read{Mark: drops(), Ino: 5, Since: time.Now(), IsOnePage: false}) {
 		t.Error("a READ of several pages counts as a retry, although only a readahead is that long")
 	}
 }
