@@ -90,7 +90,11 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 			return err
 		}
 		ss.announceChange(feed.Attrib, n)
-		ss.s.log.Info("a lost change of permissions was made again", "file", rescue.Path(n.ino, ss.lastEntry))
+		if path := rescue.Path(n.ino, ss.lastEntry); access.Equals(lost.Wanted) {
+			ss.s.log.Info("a lost change of permissions was made again", "file", path)
+		} else {
+			ss.s.log.Warn("only a part of a lost change of permissions was made again: check it, and repeat it", "file", path)
+		}
 		return nil
 	})
 }

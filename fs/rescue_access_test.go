@@ -63,7 +63,8 @@ func TestLostRestrictionIsRedone(t *testing.T) {
 		"wider ACL":         {lost: steps{stepACL(acl, 5, 0)}, want: "1000:100 750"},
 		"taken back":        {lost: steps{stepChmod(0o700), stepChmod(0o750)}, want: "1000:100 750"},
 		"changed meanwhile": {lost: steps{stepChmod(0o700)}, rival: steps{stepChmod(0o775)}, want: "1000:100 775 bob"},
-		"other contents":    {lost: steps{removeSecret, stepChown(bob.UID, bob.GID)}, want: "1000:100 700"},
+		"other contents":    {lost: steps{removeSecret, stepChown(bob.UID, bob.GID)}, rival: steps{addFile}, want: "1000:100 700"},
+		"lost new file":     {lost: steps{addFile, stepChown(1000, 7)}, want: "1000:7 750"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
@@ -120,6 +121,9 @@ func TestRescueGoesToTheWriter(t *testing.T) {
 	copyAsRoot := func(m *mount, _ Ino) {
 		stepChown(alice.UID, alice.GID)(m, m.saveAs(root, m.resolve("private").Ino, "f", "text"))
 	}
+	renameAs := func(c *Caller) accessStep {
+		return func(m *mount, _ Ino) { m.must(m.Rename(ctx, c, RootIno, "f", RootIno, "f.1", 0)) }
+	}
 	moveAsRoot := func(m *mount, _ Ino) { m.must(m.Rename(ctx, root, RootIno, "f", m.resolve("private").Ino, "f", 0)) }
 	for name, c := range map[string]struct {
 		lost    []accessStep
@@ -127,6 +131,8 @@ func TestRescueGoesToTheWriter(t *testing.T) {
 	}{
 		"root copies":    {[]accessStep{copyAsRoot}, "[0]"},
 		"root moves":     {[]accessStep{appendAs(alice), moveAsRoot, appendAs(root)}, "[0]"},
+		"root rotates":   {[]accessStep{appendAs(alice), renameAs(root)}, "[1000]"},
+		"unknown mover":  {[]accessStep{appendAs(root), renameAs(nil)}, "[0]"},
 		"bob appends":    {[]accessStep{appendAs(bob)}, "[1001]"},
 		"three append":   {[]accessStep{appendAs(alice), appendAs(bob), appendAs(root)}, "[1000 1001]"},
 		"unknown caller": {[]accessStep{appendAs(&Caller{UID: ^uint32(0), GID: ^uint32(0)})}, "[1000]"},

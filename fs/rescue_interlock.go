@@ -25,11 +25,9 @@ func (ss *session) interlockName(ctx context.Context, dir, ino uint64) error {
 	if k == nil {
 		return nil
 	}
-	err := k.CheckPutBack(ctx, &rescueSession{s: ss.s}, dir, ino)
+	err := k.AwaitCopy(ctx, ino)
 	if err == nil {
-		bctx, cancel := ss.bound(ctx)
-		defer cancel()
-		err = k.AwaitCopy(bctx, ino)
+		err = k.CheckPutBack(ctx, &rescueSession{s: ss.s}, dir, ino)
 	}
 	if errors.Is(err, errors.KindPermission) || errors.Is(err, errors.KindBusy) {
 		ss.s.log.Warn("refused to remove or overwrite a file", "file", ss.path(ino), "cause", err)
@@ -95,7 +93,7 @@ func (ss *session) interlockRename(ctx context.Context, r *renaming) error {
 	if replaces && isPartial || r.hasWaited && ss.s.untold.has(r.child) {
 		return errLost()
 	}
-	if replaces {
+	if replaces && !r.exch {
 		return ss.interlockName(ctx, r.newDir, r.victim)
 	}
 	return nil

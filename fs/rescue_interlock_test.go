@@ -4,8 +4,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"dfs/fs/layout"
 	"dfs/internal/testing/expect"
 )
 
@@ -192,6 +194,47 @@ func TestSourceOfStalledRescueStaysWhole(t *testing.T) {
 	})
 }
 
+// The copy needs nothing from the cluster, but a crash before it is durable would lose the file.
+func TestMovedFileStaysUntilItsCopyIsDurable(t *testing.T) {
+	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
+		l.saveAs(root, RootIno, "f", "text")
+		l.leave()
+		l.must(l.Rename(ctx, root, RootIno, "f", RootIno, "moved", 0))
+		l.fence()
+		l.resume(0, 0)
+		want(t, "the removal", l.Unlink(ctx, root, RootIno, "f"), syscall.EBUSY)
+		l.fence()
+		wantFiles(t, l.comeBack(), map[string]string{"moved": "text"})
+	})
+}
+
+func TestMovedFileOutlastsIncompleteCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLaptop(newWorld(t, roomy), Options{})
+		ino, _, _ := l.moveFilm()
+		l.w.disk.Rot(layout.DataAddr(uint64(ino), 300))
+		l.resume(-1, 0)
+		want(t, "the removal", l.Unlink(ctx, root, RootIno, "film"), syscall.EPERM)
+		l.rescued()
+		l.must(l.Unlink(ctx, root, l.resolve(l.RescueState().Folder).Ino, "moved (incomplete)"))
+		l.must(l.Unlink(ctx, root, RootIno, "film"))
+	})
+}
+
+func TestUndoneExchangeCanBeRepeated(t *testing.T) {
+	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
+		l.mkdirAs(root, RootIno, "new", 0o755)
+		l.mkdirAs(root, RootIno, "live", 0o755)
+		l.leave()
+		l.must(l.Rename(ctx, root, RootIno, "new", RootIno, "live", renameExchange))
+		l.fence()
+		l.comeBack()
+		want(t, "the removal", l.Rmdir(ctx, root, RootIno, "new"), syscall.EPERM)
+		l.must(l.Rename(ctx, root, RootIno, "new", RootIno, "live", renameExchange))
+		l.must(l.Rmdir(ctx, root, RootIno, "new"))
+	})
+}
+
 func TestFileThatLostContentsReplacesNoOther(t *testing.T) {
 	write := func(flags uint32, text string) func(*laptop, Ino) {
 		return func(l *laptop, ino Ino) {
@@ -234,4 +277,23 @@ func TestFileThatLostContentsReplacesNoOther(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFileThatLostStoresReplacesNoOther(t *testing.T) {
+	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
+		l.saveAs(root, RootIno, "doc", "old")
+		l.withOpen(l.saveAs(root, RootIno, "doc.tmp", blocks(".")), func(h Handle) {
+			l.leave()
+			l.fence()
+			written := make(chan error)
+			go func() {
+				_, err := l.WriteIO(ctx, h, []byte(blocks("n")), 0, IOWriteBack, false, false)
+				written <- err
+			}()
+			synctest.Wait()
+			l.comeBack()
+			want(t, "the write-back", <-written, syscall.EIO)
+		})
+		want(t, "the rename", l.Rename(ctx, root, RootIno, "doc.tmp", RootIno, "doc", 0), syscall.EIO)
+	})
 }

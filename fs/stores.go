@@ -92,6 +92,9 @@ func (w *writing) checkOld(ss *session, ino uint64) error {
 
 // oldStoresFailed is called after a failed write-back of old pages.
 func (s *Server) oldStoresFailed(ino uint64) {
+	if s.rescuer != nil {
+		s.rescuer.Interlock.NoteLostStores(ino)
+	}
 	if isListed, _ := s.oldStores.state(nil, ino); !isListed {
 		return
 	}

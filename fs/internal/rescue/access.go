@@ -33,7 +33,8 @@ func AccessOf(in *layout.Inode, b layout.Blocks) (a Access, err error) {
 	return a, err
 }
 
-func (a Access) equals(b Access) bool {
+// Equals reports whether a and b are the same.
+func (a Access) Equals(b Access) bool {
 	return a.UID == b.UID && a.GID == b.GID && a.Mode == b.Mode &&
 		slices.Equal(a.ACL, b.ACL) && slices.Equal(a.DefaultACL, b.DefaultACL)
 }
@@ -94,9 +95,10 @@ type AccessChange struct{ Old, New Access }
 // accessStep is an AccessChange in the Journal.
 type accessStep struct {
 	*AccessChange
-	gen   wal.Gen
-	ino   uint64
-	mtime layout.Time
+	gen         wal.Gen
+	ino         uint64
+	mtime       layout.Time
+	lastRemoval wal.Gen // before it
 }
 
 // Restriction is the lost changes to an inode's Access, if they took a right from somebody.
@@ -105,6 +107,8 @@ type Restriction struct {
 	Wider  []Access    `json:"wider"` // the states that the loss may have left, and that Wanted narrows
 	Wanted Access      `json:"wanted"`
 	Mtime  layout.Time `json:"mtime"` // at the last of these changes
+	// FollowsRemoval says that an earlier removal, move or truncation is lost too, anywhere in the tree.
+	FollowsRemoval bool `json:"follows_removal,omitempty"`
 }
 
 // lostRestrictions sums up the steps after durable.
@@ -112,7 +116,8 @@ func lostRestrictions(steps []accessStep, durable wal.Gen) (list []Restriction) 
 	all := map[uint64]Restriction{}
 	for _, s := range steps {
 		if s.gen > durable {
-			all[s.ino] = Restriction{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New, Mtime: s.mtime}
+			all[s.ino] = Restriction{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New, Mtime: s.mtime,
+				FollowsRemoval: s.lastRemoval > durable}
 		}
 	}
 	for _, ino := range slices.Sorted(maps.Keys(all)) {
@@ -131,11 +136,14 @@ func lostRestrictions(steps []accessStep, durable wal.Gen) (list []Restriction) 
 // A change may also grant rights, as a chown does. Those were meant for the contents that its user saw. For example,
 // `: >f; chown bob f` must not give bob the old text. So an inode with other contents only loses permission bits.
 func (n Restriction) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
-	if !slices.ContainsFunc(n.Wider, now.equals) {
+	if !slices.ContainsFunc(n.Wider, now.Equals) {
 		return now, false
 	}
-	hasNewerNames := in.IsDir() && n.Mtime.Before(in.Mtime)
-	if in.Mtime == n.Mtime || hasNewerNames {
+	hasOtherContents := in.Mtime != n.Mtime
+	if in.IsDir() {
+		hasOtherContents = n.FollowsRemoval
+	}
+	if !hasOtherContents {
 		a = n.Wanted
 		if in.IsRegular() && (a.UID != now.UID || a.GID != now.GID || a.Mode&^now.Mode&setID != 0) {
 			a.Mode &^= setID // a writer can forge the mtime
@@ -145,13 +153,17 @@ func (n Restriction) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
 	a = now
 	a.DefaultACL = n.Wanted.DefaultACL
 	a.Mode = now.Mode&n.Wanted.Mode | n.Wanted.Mode&syscall.S_ISVTX
-	if a.GID != n.Wanted.GID || narrowsACL(n.Wanted.entries(), a.entries().Chmod(a.Mode)) {
+	if narrowsACL(n.Wanted.entries(), a.entries().Chmod(a.Mode)) {
 		a.Mode &^= 0o077
+	}
+	if a.GID != n.Wanted.GID {
+		common := a.Mode >> 3 & a.Mode & 7
+		a.Mode = a.Mode&^0o077 | common<<3 | common
 	}
 	if a.ACL != nil {
 		a.ACL = a.ACL.Chmod(a.Mode)
 	}
-	return a, !a.equals(now)
+	return a, true
 }
 
 // Restrictions returns the changes that the next session must make again before it takes calls.

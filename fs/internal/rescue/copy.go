@@ -22,7 +22,8 @@ const (
 // progress is what the attempts to rescue a file have found. Only the running worker uses it.
 type progress struct {
 	saved       saved
-	hasContents bool // the cluster's inode has all of them
+	hasContents bool            // the cluster's inode has all of them
+	undone      map[uint64]bool // the moves that a note lists
 	failedReads int
 	full        error  // of the last copy that did not fit
 	fitBytes    uint64 // that this copy had written

@@ -3,6 +3,8 @@ package rescue
 import (
 	"sync"
 	"sync/atomic"
+
+	"dfs/internal/base/away"
 )
 
 // partialsMax is the number of files with lost contents from which the next loss makes the Interlock forget them.
@@ -29,7 +31,7 @@ type partial struct {
 	rewritten uint64 // bytes from its start
 }
 
-// IsActive reports whether there has been a loss. Until then, no other method needs to be called.
+// IsActive reports whether there has been a loss. Until then, the Interlock refuses nothing.
 func (k *Interlock) IsActive() bool { return k.isActive.Load() }
 
 // activate is called with k.mu held.
@@ -79,6 +81,9 @@ func (k *Interlock) finish(f *file) {
 		return
 	}
 	k.releaseSource(f)
+	if f.saved.mark == away.IncompleteMark && len(f.links) > 0 { // a missing disk may return; the copy serves as the note
+		k.moves[f.in.Ino] = &protectedMove{note: &note{saved: f.saved}}
+	}
 	if p := k.partials[f.in.Ino]; p != nil && p.loss == f.loss && f.hasContents {
 		delete(k.partials, f.in.Ino)
 	}
@@ -93,6 +98,9 @@ func (k *Interlock) addPartial(ino, size uint64, l *loss) {
 	}
 	k.partials[ino] = &partial{loss: l, size: size}
 }
+
+// NoteLostStores is for a file whose mapping could not be written back. No Journal has seen those changes.
+func (k *Interlock) NoteLostStores(ino uint64) { k.addPartial(ino, 0, nil) }
 
 // IsPartial reports whether a file has lost contents, and has not been written anew.
 func (k *Interlock) IsPartial(ino uint64) bool {

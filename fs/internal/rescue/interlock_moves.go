@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"dfs/fs/layout"
+	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 )
 
@@ -36,7 +37,7 @@ func (k *Interlock) finishNote(f *file) {
 	for ino, m := range k.moves {
 		switch {
 		case m.note.file != f:
-		case f.saved.ino == 0: // no move was undone
+		case !f.undone[ino]:
 			delete(k.moves, ino)
 		default:
 			m.note.saved = f.saved
@@ -99,6 +100,10 @@ func (k *Interlock) checkMove(ctx context.Context, s Source, moved, victim uint6
 			k.forgetMoves(func(other *protectedMove) bool { return other.note == m.note })
 			return nil
 		}
+	}
+	if n.saved.mark == away.IncompleteMark {
+		return errors.New(errors.KindPermission, "the file's move was undone, and its copy is incomplete: move it again, "+
+			"or delete %s", n.saved.path)
 	}
 	at, err := m.putBackAt(ctx, s)
 	if err != nil {

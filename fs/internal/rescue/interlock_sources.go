@@ -3,10 +3,14 @@ package rescue
 import (
 	"context"
 	"slices"
+	"time"
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 )
+
+// copyWait bounds a call's wait for a copy. The kernel keeps the directory of a removal locked meanwhile.
+const copyWait = 10 * time.Second
 
 // source is the Interlock's state of a waiting file. Interlock.mu guards it.
 type source struct {
@@ -49,12 +53,16 @@ func (k *Interlock) versionOf(f *file, in *layout.Inode) version {
 	return f.versionBeforeOwn(in)
 }
 
-// needing returns a waiting file that needs some of these bytes, or nil. The caller holds k.mu.
-func (k *Interlock) needing(ino uint64, s span) *file {
-	for _, f := range k.sources[ino] {
-		if f.needs(s) {
-			return f
-		}
+// needsSource also holds for a moved file that is wholly in memory: its source is the only durable form of its data.
+func (f *file) needsSource() bool {
+	hasMovedData := len(f.links) > 0 && f.versions[0].size > 0
+	return hasMovedData || f.needs(span{0, layout.MaxFileSize})
+}
+
+// findSource returns a waiting file of the inode that matches, or nil. The caller holds k.mu.
+func (k *Interlock) findSource(ino uint64, matches func(*file) bool) *file {
+	if i := slices.IndexFunc(k.sources[ino], matches); i >= 0 {
+		return k.sources[ino][i]
 	}
 	return nil
 }
@@ -63,15 +71,17 @@ func (k *Interlock) needing(ino uint64, s span) *file {
 func (k *Interlock) CheckOverwrite(ino, off, end uint64) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if f := k.needing(ino, span{off, end}); f != nil {
+	if f := k.findSource(ino, func(f *file) bool { return f.needs(span{off, end}) }); f != nil {
 		return errors.New(errors.KindIO, "the rescue of %q still needs these bytes: try again when it has finished", f.path)
 	}
 	return nil
 }
 
-// AwaitCopy waits until no rescue needs the contents of a file. The caller holds no lock. It fails with KindBusy when
-// ctx ends, and at once if the rescue has no room.
+// AwaitCopy waits until no rescue needs the contents of a file. The caller holds no lock. It fails with KindBusy after
+// copyWait, and at once if the rescue has no room.
 func (k *Interlock) AwaitCopy(ctx context.Context, ino uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, copyWait)
+	defer cancel()
 	for {
 		released, err := k.nextRelease(ctx, ino)
 		if released == nil {
@@ -88,11 +98,12 @@ func (k *Interlock) AwaitCopy(ctx context.Context, ino uint64) error {
 func (k *Interlock) nextRelease(ctx context.Context, ino uint64) (<-chan struct{}, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	switch f := k.needing(ino, span{0, layout.MaxFileSize}); {
+	switch f := k.findSource(ino, (*file).needsSource); {
 	case f == nil:
 		return nil, nil
 	case f.source.isStalled:
-		return nil, errors.New(errors.KindBusy, "the rescue of %q needs this file, and has no room: remove other files", f.path)
+		return nil, errors.New(errors.KindBusy, "the rescue of %q needs this file, and has no room: make room, or "+
+			"remove the file through another mount, which gives up its contents", f.path)
 	case ctx.Err() != nil:
 		return nil, errors.New(errors.KindBusy, "the rescue of %q needs this file: try again when it has finished", f.path)
 	}

@@ -134,6 +134,8 @@ type Journal struct {
 	order  []stepOf            // oldest first
 	moves  []moveStep          // of all but regular files, oldest first
 	access []accessStep        // oldest first
+
+	lastRemoval wal.Gen // of a name, or by a truncation
 }
 
 // stepOf identifies a step.
@@ -159,7 +161,10 @@ func (j *Journal) Note(gen wal.Gen, changes []Change, apply func()) {
 	j.forget(j.durable())
 	for _, c := range changes {
 		if c.Access != nil && !c.Exempt {
-			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Mtime})
+			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Mtime, j.lastRemoval})
+		}
+		if c.Unlinked != (Entry{}) || c.Truncates {
+			j.lastRemoval = gen
 		}
 		if !c.New.IsRegular() {
 			if c.Unlinked != (Entry{}) && !c.Exempt {

@@ -90,6 +90,7 @@ To end that, move an item again, or delete this list. The paths begin at the roo
 // writeNote saves a note, unless none of its moves is undone.
 func (w *worker) writeNote(ctx context.Context, f *file) error {
 	text := []byte(noteHead)
+	f.undone = map[uint64]bool{}
 	for _, m := range f.moves {
 		e, err := m.putBackAt(ctx, w)
 		if err != nil {
@@ -98,13 +99,14 @@ func (w *worker) writeNote(ctx context.Context, f *file) error {
 		if e == (Entry{}) {
 			continue
 		}
+		f.undone[m.Ino] = true
 		names, err := w.fullPath(ctx, &place{ino: m.Ino, name: e.Name, parent: &place{ino: e.Dir}})
 		if err != nil {
 			return err
 		}
 		text = fmt.Appendf(text, "\nis at:        /%s\nwas moved to: %s\n", escape.Name(strings.Join(names, "/")), m.To)
 	}
-	if len(text) == len(noteHead) {
+	if len(f.undone) == 0 {
 		return nil
 	}
 	in := *f.in

@@ -38,7 +38,10 @@ type writer struct {
 // noteWriter is for a change of the contents, or a new name.
 func (h *history) noteWriter(gen wal.Gen, c Change) {
 	by := c.By.orOwner(c.New)
-	if c.isMove() { // the earlier writers may have no access to the new place
+	if c.By.UID == Unknown.UID && len(h.writers) > 0 { // the last writer is a better guess than the owner
+		by = h.writers[len(h.writers)-1].User
+	}
+	if c.isMove() && c.Linked.Dir != c.Unlinked.Dir { // the earlier writers may have no access to the new place
 		h.writers = h.writers[:0]
 	}
 	h.writers = slices.DeleteFunc(h.writers, func(w writer) bool { return w.UID == by.UID })
