@@ -49,7 +49,8 @@ type conn struct {
 
 	mu       sync.Mutex
 	inflight map[*inflight]struct{}
-	ended    bool // the kernel has closed the connection
+	ended    bool        // the kernel has closed the connection
+	sleep    *waitBudget // nil unless the machine is about to sleep
 
 	boot   func() time.Duration // CLOCK_BOOTTIME
 	waking sync.Mutex           // held over a look
@@ -81,6 +82,8 @@ type inflight struct {
 	receipts  *receiptTable
 	checked   *checkedTask // the caller's task with Options.IDMap, and otherwise nil
 	isCounted bool         // by the replay
+
+	canceledBySleep atomic.Bool
 }
 
 func newConn(fsys fs.FileSystem, n *notifier, opt Options) *conn {
@@ -123,6 +126,9 @@ func (c *conn) begin(cancel <-chan struct{}, h *gofuse.InHeader, op string) *inf
 	if c.ended {
 		r.abandon()
 	}
+	if c.sleep != nil {
+		c.sleep.enforce(r)
+	}
 	c.mu.Unlock()
 	return r
 }
@@ -139,10 +145,12 @@ func (c *conn) disconnect() {
 
 // abandon cancels a request that nobody waits for any more. A RELEASE goes on, because its caller never waited.
 func (r *inflight) abandon() {
-	if r.op != "release" && r.op != "releasedir" {
+	if !r.isRelease() {
 		r.stop()
 	}
 }
+
+func (r *inflight) isRelease() bool { return r.op == "release" || r.op == "releasedir" }
 
 func (c *conn) end(r *inflight) {
 	if c.opt.Uncached && r.op != opLookup { // lookup does this on every mount
@@ -162,6 +170,10 @@ func (c *conn) status(r *inflight, err error) gofuse.Status {
 	}
 	no := errors.Errno(err)
 	switch no {
+	case syscall.EINTR:
+		if r.canceledBySleep.Load() {
+			no = r.sleepErrno()
+		}
 	case syscall.EIO:
 		c.log.Warn("fuse: an operation failed", "op", r.op, "ino", r.ino, "error", err)
 	case syscall.ESTALE:

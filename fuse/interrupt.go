@@ -8,7 +8,7 @@ import (
 // request is the context of one FUSE request. It is done when the caller is
 // being killed (SIGKILL pending), or, for a blocking lock request, at any interrupt.
 // Other interrupts are ignored: programs with interval timers get FUSE_INTERRUPT all the
-// time, and a stat that fails with EINTR breaks them.
+// time, and a stat that fails with EINTR breaks them. A sleep of the machine ends it too (sleep.go).
 //
 // Nothing is started for a request: the connection's watcher calls poll now and then, for those that wait.
 type request struct {

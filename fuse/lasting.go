@@ -14,13 +14,16 @@ func (c *conn) lasting(r *inflight, change func() error) error {
 	if c.opt.MountFlags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) == 0 || c.opt.Uncached {
 		return change()
 	}
+	if r.canceledBySleep.Load() {
+		return r.Err()
+	}
 	h, err := c.fs.OpenDir(r, &r.caller, fs.Ino(r.ino)) // before: so it is told if the session ends in between and the change is lost
 	if err != nil {
 		return err
 	}
 	if err = change(); err == nil {
 		// Not FsyncDir: that would also tell of what was lost before.
-		if err = c.fs.SyncAll(r); r.Err() != nil {
+		if err = c.fs.SyncAll(r); r.Err() != nil && !r.canceledBySleep.Load() {
 			err = nil // who is being killed takes no answer, but the kernel has to know of the change
 		}
 	}

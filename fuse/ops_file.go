@@ -85,7 +85,7 @@ func (c *conn) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofu
 }
 
 func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
-	r := c.begin(cancel, &in.InHeader, "write")
+	r := c.begin(cancel, &in.InHeader, writeOp(in))
 	defer c.end(r)
 	atEnd := in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0
 	killPriv := in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0

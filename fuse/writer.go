@@ -3,6 +3,7 @@ package fuse
 import (
 	"dfs/fs"
 	"dfs/internal/base/receipt"
+	"dfs/internal/base/sleep"
 )
 
 // Value implements context.Context. It names the caller of a request to the calls that take none, see fs.WriterKey. It
@@ -11,6 +12,8 @@ func (r *inflight) Value(key any) any {
 	switch key.(type) {
 	case fs.WriterKey:
 		return &r.caller
+	case sleep.CanceledKey:
+		return r.canceledBySleep.Load()
 	case receipt.Key:
 		return receipt.Receipt(r.receipts.issue(r.pid, r.unique).State)
 	}

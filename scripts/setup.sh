@@ -185,6 +185,7 @@ fi
 if [ "$purpose" = test ] || [ "$purpose" = long ]; then
 	need git git # the program, for a workload
 	need sqlite3 sqlite3
+	need dbus-daemon dbus-daemon # the program, without the system bus
 	need qemu-io qemu-utils
 	need xz xz-utils
 	need python3 python3

@@ -5,12 +5,15 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/sleep"
 	"dfs/internal/wire/filepb"
 )
 
 const (
 	// unlockWait bounds the undoing of a canceled lock request.
 	unlockWait = 5 * time.Second
+	// unlockWaitBeforeSleep replaces it when the machine is about to sleep.
+	unlockWaitBeforeSleep = time.Second
 	// lockWaitsMax is how many calls of one client may wait for a lock on a node. A connection carries 1024 calls
 	// (cluster.ServerOptions). If all of them were such waits, the client could not release any lock.
 	lockWaitsMax = 512
@@ -20,13 +23,16 @@ const (
 
 // SetLock sets or releases a file lock. Without wait, a conflict is KindAgain. The lock lives on the node in use.
 func (o *Open) SetLock(ctx context.Context, l *filepb.Lock, wait bool) (err error) {
+	if sleep.HasCanceled(ctx) && l.GetType() != Unlock { // nothing is sent, so there is nothing to undo
+		return errors.New(errors.KindInterrupted, "setting a file lock: the machine is about to sleep")
+	}
 	if wait {
 		err = o.waitLock(ctx, l)
 	} else {
 		err = o.requestLock(ctx, l, false)
 	}
 	if err != nil && ctx.Err() != nil {
-		o.restoreLocks(l)
+		o.restoreLocks(ctx, l)
 	}
 	return err
 }
@@ -76,8 +82,12 @@ func (o *Open) requestLock(ctx context.Context, l *filepb.Lock, wait bool) error
 
 // restoreLocks undoes a canceled request for l, which the node may have granted. The owner keeps the locks that it held
 // before, or later calls report them as lost.
-func (o *Open) restoreLocks(l *filepb.Lock) {
-	ctx, cancel := context.WithTimeout(context.Background(), unlockWait)
+func (o *Open) restoreLocks(canceled context.Context, l *filepb.Lock) {
+	wait := unlockWait
+	if sleep.HasCanceled(canceled) {
+		wait = unlockWaitBeforeSleep
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	before := []*filepb.Lock{l}
 	if l.GetType() != Unlock {

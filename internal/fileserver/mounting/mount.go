@@ -111,6 +111,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	}
 	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
 	fsys.SetKernel(kernel, routes.Node)
+	go watchSleeps(kernel, log)
 	warnings := append(fsys.warnings(c), notify.warnings...)
 	return &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log}, nil
 }
