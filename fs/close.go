@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 )
 
 // closeReapWait bounds how long Close goes on freeing unlinked files. The leader frees the rest, see Collector.
@@ -14,7 +15,7 @@ const closeReapWait = 2 * time.Second
 // and makes all other changes durable. With nothing dirty it returns at once, whether or not the cluster answers.
 func (s *Server) SyncMount(ctx context.Context) error {
 	if ss := s.cur.Load(); ss != nil { // only a live session has dirty data
-		if err := ss.flush(ctx, 0); err != nil {
+		if err := ss.flushChanges(ctx); err != nil {
 			return err
 		}
 	}
@@ -22,6 +23,27 @@ func (s *Server) SyncMount(ctx context.Context) error {
 		return errLost()
 	}
 	return nil
+}
+
+// flushChanges is flush for the whole mount. In a gap it does not wait for records whose loss costs nothing, such as
+// those that move durable data to the pool.
+func (ss *session) flushChanges(ctx context.Context) error {
+	if ss.be.Away == nil {
+		return ss.flush(ctx, 0)
+	}
+	needed, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	defer progress.Follow(needed, func() bool {
+		if !ss.inContact() && len(ss.lostInodes()) == 0 {
+			giveUp()
+		}
+		return false
+	})()
+	err := ss.flush(needed, 0)
+	if hasGivenUp := needed.Err() != nil && ctx.Err() == nil; hasGivenUp {
+		return nil
+	}
+	return err
 }
 
 // Close flushes everything, gives unused space back and stops background work. The clerk, which revokes its locks
@@ -42,6 +64,7 @@ func (s *Server) Close(ctx context.Context) error {
 		cancel()
 	}
 	s.markClosed(ss)
+	ss.isClosed.Store(true)
 	ss.stop(errors.New(errors.KindUnavailable, "the file server is closed"))
 	if reachable {
 		err = ss.deleteEmptyOrphanList()
@@ -50,6 +73,7 @@ func (s *Server) Close(ctx context.Context) error {
 		err = ss.be.Log.Flush(ctx, 0)
 	}
 	s.leftNoOrphans.Store(err == nil && !ss.orph.hasPages())
+	ss.keepLost()
 	go ss.freeCache()
 	return err
 }

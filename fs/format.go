@@ -38,6 +38,7 @@ func (ss *session) format(ctx context.Context) (err error) {
 	if _, err := rand.Read(super.UUID[:]); err != nil {
 		return err
 	}
+	ss.fileSystem = super.UUID
 	o := &ss.s.opts
 	root := &layout.Inode{Ino: layout.RootIno, Mode: syscall.S_IFDIR | o.RootMode, UID: o.RootUID, GID: o.RootGID}
 	root.NewDir(layout.RootIno, randomSeed())
@@ -68,7 +69,11 @@ func (ss *session) readSuper(ctx context.Context) (*layout.Super, error) {
 	if err != nil {
 		return nil, err
 	}
-	return layout.DecodeSuper(block)
+	super, err := layout.DecodeSuper(block)
+	if err == nil {
+		ss.fileSystem = super.UUID
+	}
+	return super, err
 }
 
 func randomSeed() uint64 {

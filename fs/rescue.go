@@ -143,7 +143,7 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 // flushOrAwaitEnd makes all changes durable. If it meets a fence, it returns only when RescueState counts the lost files.
 // The store may refuse a record before the clerk learns of that fence, and a process that stops would not wait for them.
 func (ss *session) flushOrAwaitEnd(ctx context.Context) error {
-	err := ss.flush(ctx, 0)
+	err := ss.flushChanges(ctx)
 	if ss.journal != nil && isSessionEnd(stderrors.Unwrap(err)) {
 		_ = ss.s.awaitEnd(ctx, ss) // err says more
 	}
@@ -210,7 +210,9 @@ func (ss *session) startRescue() {
 		return
 	}
 	ss.spawn(func(ctx context.Context) {
-		ss.s.rescuer.Run(context.WithValue(ctx, rescueKey{}, true), &rescueSession{s: ss.s, changed: map[uint64]bool{}})
+		for again := true; again; again = ss.awaitUnsent(ctx) {
+			ss.s.rescuer.Run(context.WithValue(ctx, rescueKey{}, true), &rescueSession{s: ss.s, changed: map[uint64]bool{}})
+		}
 	})
 }
 

@@ -63,6 +63,7 @@ type Server struct {
 	outage  outage
 	link    progress.Link
 	rescuer *rescue.Rescuer // nil without EnableRescue
+	spool   *rescue.Spool   // nil without EnableUnsent
 
 	// resuming is held from resume's last look at the descriptors until the session takes calls: see sessionForUnlock.
 	resuming  sync.Mutex
@@ -94,6 +95,7 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 		ss.end(err)
 		return err
 	}
+	ss.loadUnsent()
 	if err := ss.redoRestrictions(ctx); err != nil {
 		ss.end(err)
 		return err
@@ -103,8 +105,8 @@ func (s *Server) Attach(ctx context.Context, be Backend) error {
 	ss.prefillInodes()
 	if resumed {
 		ss.spawn(ss.sweeper.claimOpen)
-		ss.startRescue()
 	}
+	ss.startRescue()
 	if s.opts.OrphanInterval > 0 {
 		ss.spawn(ss.sweeper.run)
 	}
@@ -304,6 +306,9 @@ func (ss *session) waited(ctx context.Context, err error, what string) error {
 // operation that has committed passes that, and gets EIO if the session is over, unless a lapse has saved the change.
 func (ss *session) answer(ctx context.Context, committed bool) error {
 	if committed {
+		if ss.journal != nil && ss.isClosed.Load() {
+			return errors.New(errors.KindIO, "the mount has ended before the change was durable")
+		}
 		if err := ss.flushIfUnrescuable(ctx); err != nil {
 			return err
 		}

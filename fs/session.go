@@ -29,6 +29,7 @@ type session struct {
 
 	// superIndex is the least index of every read. A restore writes all blocks under the superblock's lock alone.
 	superIndex atomic.Uint64
+	fileSystem [16]byte // the superblock's UUID; format sets it
 
 	cache  *blockcache.Cache
 	nodes  nodeTable
@@ -58,6 +59,7 @@ type session struct {
 	hasLapsed  bool       // guarded by commitMu: nothing is committed any more
 	hasResumed bool       // guarded by Server.resuming: it has taken calls
 
+	isClosed    atomic.Bool // a change may miss the last flush and SaveUnsent, so none is acknowledged
 	hasSavedAll atomic.Bool // flushLapsed has succeeded
 }
 

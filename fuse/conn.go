@@ -69,15 +69,16 @@ const (
 // inflight is a request being answered.
 type inflight struct {
 	request
-	caller fs.Caller
-	task   procfs.Task
-	unique uint64 // the kernel's number of it
-	mark   dcache.Mark
-	op     string
-	ino    uint64
-	also   uint64 // another directory that it concerns
-	parked bool   // it waits at a gate; guarded by conn.mu
-	since  time.Time
+	caller  fs.Caller
+	task    procfs.Task
+	unique  uint64 // the kernel's number of it
+	mark    dcache.Mark
+	op      string
+	ino     uint64
+	also    uint64 // another directory that it concerns
+	parked  bool   // it waits at a gate; guarded by conn.mu
+	since   time.Time
+	stalled time.Duration // only conn.stuck uses it
 
 	receipts  *receiptTable
 	checked   *checkedTask // the caller's task with Options.IDMap, and otherwise nil

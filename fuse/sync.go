@@ -60,7 +60,7 @@ func (c syncingConn) syncAll(ctx context.Context) error {
 }
 
 func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr string, dest []byte) (uint32, gofuse.Status) {
-	if attr != syncAttribute && attr != activity.UnsavedAttribute {
+	if attr != syncAttribute && attr != activity.UnsavedAttribute && attr != activity.EndAttribute {
 		return c.conn.GetXAttr(cancel, h, attr, dest)
 	}
 	if uid, _ := idsOf(h); uid != 0 && int(uid) != os.Geteuid() {
@@ -68,6 +68,9 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 	}
 	if attr == activity.UnsavedAttribute {
 		return c.unsaved(dest)
+	}
+	if attr == activity.EndAttribute {
+		return 0, c.awaitExit(cancel, h)
 	}
 	c.opt.Monitor.Log.EndReaders(logReaderWait) // an unmount follows
 	if c.opt.Uncached {
@@ -77,6 +80,18 @@ func (c syncingConn) GetXAttr(cancel <-chan struct{}, h *gofuse.InHeader, attr s
 	r := c.begin(cancel, h, "sync")
 	defer c.end(r)
 	return 0, c.status(r, c.fs.SyncMount(r))
+}
+
+// awaitExit asks the mount's process to end, and keeps the caller waiting for that.
+func (c syncingConn) awaitExit(cancel <-chan struct{}, h *gofuse.InHeader) gofuse.Status {
+	if c.opt.Monitor.End == nil {
+		return gofuse.ENOTSUP
+	}
+	r := c.begin(cancel, h, "end")
+	defer c.end(r)
+	c.opt.Monitor.End()
+	<-r.Done()
+	return gofuse.EINTR
 }
 
 // unsaved replies with activity.UnsavedAttribute.

@@ -36,6 +36,9 @@ func (c *conn) watch(ctx context.Context, abort func()) {
 		if c.opt.StuckAfter > 0 && !aborted && c.stuck() {
 			aborted = true
 			abort()
+			if stuck := c.opt.Monitor.Stuck; stuck != nil {
+				stuck()
+			}
 		}
 	}
 }
@@ -91,14 +94,20 @@ func (c *conn) interrupts() {
 	}
 }
 
-// stuck reports whether a request is older than StuckAfter, and logs it.
+// stuck is called at each tick. It reports whether a request has taken longer than StuckAfter, and logs it. It counts
+// ticks, so a pause of the process is only one. A tick without a lease does not count: requests then wait for the
+// cluster, or for each other.
 func (c *conn) stuck() bool {
+	if !c.opt.Uncached && c.fs.LeaseLeft() <= 0 {
+		return false
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := range c.inflight {
-		if age := time.Since(r.since); age > c.opt.StuckAfter && !r.anySignal {
+		r.stalled += watchTick
+		if r.stalled > c.opt.StuckAfter && !r.anySignal {
 			c.log.Error("fuse: a request is stuck; the mount is aborted so that its callers get errors",
-				"op", r.op, "ino", r.ino, "age", age, "pid", r.pid)
+				"op", r.op, "ino", r.ino, "age", time.Since(r.since), "pid", r.pid)
 			return true
 		}
 	}

@@ -92,7 +92,7 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	durationVar(flags, &c.Wait, "wait", 30*time.Second, "how long to wait for the cluster")
 	durationVar(flags, &c.Lease, "lease", 0, "how long the mount keeps its locks without contact, from 1s to 2m (default: the cluster's, 10s)")
 	durationVar(flags, &c.QuorumWait, "quorum-wait", time.Minute, "how long a call waits for a majority of the nodes before it fails with EIO; 0: forever")
-	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "abort the mount if a request takes longer than this; 0: never")
+	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "abort the mount if a request takes this much longer than --quorum-wait; 0: never")
 	flags.StringVar(&f.logFile, "log", "", "log file of a background mount (default: /var/log/dfs/…, or ~/.local/state/dfs/… for users)")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "text or json")
@@ -101,6 +101,8 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.BlockDevice, "blkdev", false, "mount as fuseblk.dfs on a loop device, so that sync(2) waits until everything is durable (root, Linux 6.18)")
 	flags.BoolVar(&c.IDMap, "idmap", false, "allow views with mapped ids, as containers make them (full mounts, Linux 6.12)")
 	flags.BoolVar(&c.Notify, "notify", false, "make inotify report the changes of other mounts and of shares too (full mounts)")
+	flags.BoolVar(&c.DiscardUnsent, "discard-unsent", false,
+		"lose the files that the mount cannot send before it ends, instead of saving them on this machine")
 	flags.BoolVar(&f.sloppy, "sloppy", false, "ignore unknown mount options, as mount -s does")
 	_ = flags.MarkHidden("sloppy")
 	flags.BoolVar(&c.Trace, "trace", false, "log every request of the kernel")

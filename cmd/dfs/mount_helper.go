@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/fileserver/mounting"
+	"dfs/internal/ops/systemd"
 )
 
 // exitUmountFailed is the exit code of umount(8) for a failed unmount. umount(8) passes its helper's code on.
@@ -84,12 +85,13 @@ func newUmountHelper(name string) *cobra.Command {
 	readOnly := c.Flags().BoolP("read-only", "r", false, "if the mount is in use, remount it read-only")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		how := mounting.SystemUnmount{Wait: time.Minute, Lazy: *lazy, Force: *force, ReadOnly: *readOnly}
+		how.AtShutdown = systemd.IsShuttingDown(c.Context())
 		if *lazy || *force {
 			how.Wait = hurriedFlushWait
 		}
 		err := how.Run(c.Context(), args[0])
 		if stderrors.Is(err, mounting.ErrUnflushed) {
-			err = fmt.Errorf("%w; see `dfs status`, try again, or give up what is not flushed with umount -f", err)
+			err = fmt.Errorf("%w; see `dfs status`, try again, or leave the unsent files to the next mount with umount -f", err)
 		}
 		if err != nil {
 			return &childError{code: exitUmountFailed, text: err.Error()}

@@ -23,13 +23,13 @@ the error names their files. umount(8) does the same once dfs install-helpers ha
 		RunE: func(c *cobra.Command, args []string) error {
 			err := mounting.Unmount(c.Context(), args[0], opt)
 			if stderrors.Is(err, mounting.ErrUnflushed) {
-				return fmt.Errorf("%w; see `dfs status`, try again, or give up what is not flushed with --force", err)
+				return fmt.Errorf("%w; see `dfs status`, try again, or leave the unsent files to the next mount with --force", err)
 			}
 			return err
 		},
 	}
 	durationVar(c.Flags(), &opt.Wait, "wait", time.Minute, "how long to wait for the flush and a running rescue")
 	c.Flags().BoolVar(&opt.Lazy, "lazy", false, "detach a mount that is in use; it ends when no program uses it")
-	c.Flags().BoolVar(&opt.Force, "force", false, "unmount even if the flush fails; unsynced data may be lost")
+	c.Flags().BoolVar(&opt.Force, "force", false, "unmount even if the flush fails; the next mount rescues the unsent files")
 	return c
 }

@@ -33,6 +33,9 @@ const reopenPause = 500 * time.Millisecond
 // closeWait bounds the end of a session that nobody waits for any more.
 const closeWait = 20 * time.Second
 
+// leftWait is how long Close waits for the clean-up of earlier sessions.
+const leftWait = 5 * time.Second
+
 // idleFlush is how soon after its last change a file server sends what is dirty.
 const idleFlush = 50 * time.Millisecond
 
@@ -57,6 +60,8 @@ type Options struct {
 	SessionFile string
 	// MayBeAbsent lets the session outlast a gap in the link: see package away.
 	MayBeAbsent bool
+	// Unsent allows SaveUnsent, and may be nil. It needs MayBeAbsent.
+	Unsent *away.UnsentOptions
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock func() time.Duration
 
@@ -171,6 +176,9 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
 		f.EnableRescue(away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax})
+	}
+	if opt.Unsent != nil {
+		f.EnableUnsent(*opt.Unsent)
 	}
 	if f.views, err = newViews(cl, o); err != nil {
 		return nil, err
@@ -386,7 +394,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	err = cmp.Or(err, now.log.Close())
 	now.store.Close()
 	f.pool.Close()
-	f.awaitLeft(closing)
+	f.awaitLeft()
 	if f.file != nil {
 		f.file.close(err == nil && ended)
 	}
@@ -394,7 +402,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 }
 
 // awaitLeft waits for the ends of sessions that were over before, which may wait for a kernel that does not answer any more.
-func (f *FileServer) awaitLeft(ctx context.Context) {
+func (f *FileServer) awaitLeft() {
 	left := make(chan struct{})
 	go func() {
 		f.leaving.Wait()
@@ -402,7 +410,7 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 	}()
 	select {
 	case <-left:
-	case <-ctx.Done():
+	case <-time.After(leftWait):
 		f.opt.Logger.Warn("could not finish cleaning up an ended session: the kernel does not reply to cache invalidations")
 	}
 }

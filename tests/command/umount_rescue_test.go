@@ -62,8 +62,8 @@ func TestDetachedMountRescues(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Nodes: 1})
-	m, node := c.Mount(), c.Nodes[0]
-	expect.WriteFile(t, m.Path("old"), "durable") // the mount now has inode numbers and space
+	m, node := c.Mount("--discard-unsent"), c.Nodes[0] // or the next mount would do the rescue
+	expect.WriteFile(t, m.Path("old"), "durable")      // the mount now has inode numbers and space
 	m.Sync()
 	session := fmt.Sprint(sessionOf(t, c, m).ID)
 

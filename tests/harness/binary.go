@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"dfs/internal/base/hostfile/unsent"
 )
 
 // binaryPrefix begins the name of the directory, in that for temporary files, of a test process's dfs; its pid ends it.
@@ -33,6 +35,7 @@ func Main(m *testing.M) {
 		os.Exit(0)
 	}
 	IgnoreMachineConfig()
+	_ = os.Setenv(unsent.Variable, filepath.Join(binaryDir(os.Getpid()), "unsent")) // fails only for an invalid name
 	code := m.Run()
 	_ = os.RemoveAll(binaryDir(os.Getpid()))
 	os.Exit(code)

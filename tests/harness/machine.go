@@ -39,7 +39,7 @@ func NewMachine(t *testing.T, network *Network, name string, system Image) *Mach
 	}
 	m := &Machine{Host: network.Host(name), System: system, Disks: map[string]Image{}, dir: t.TempDir(), scripts: scripts}
 	m.env = []string{"PATH=" + filepath.Dir(Binary(t)) + ":" + scripts + ":" + os.Getenv("PATH"),
-		"HOME=/run/home", "XDG_CONFIG_HOME=", "XDG_DATA_HOME=", "DFS_CONFIG="}
+		"HOME=/run/home", "XDG_CONFIG_HOME=", "XDG_DATA_HOME=", "DFS_CONFIG=", "DFS_UNSENT_DIR="}
 	watchForCrash(t, m.NodeLog())
 	t.Cleanup(func() {
 		if _, err := os.Stat(m.NodeLog()); err == nil && tier.Unsuccessful(t) {

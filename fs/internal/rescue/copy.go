@@ -162,13 +162,14 @@ func (c *copying) run(ctx context.Context) error {
 	return c.target.Finish(ctx, c.f.in)
 }
 
-// addDurable copies a span from the cluster. It reads through the file's inode, whose number is never reused, and under
-// its lock. So it cannot see the blocks of another file.
+// addDurable copies a span from the cluster. It reads through the file's inode, and under its lock.
+// So it cannot see the blocks of another file.
 func (c *copying) addDurable(ctx context.Context, s span) error {
 	for s.off < s.end {
 		d, err := c.Read(ctx, c.f.in.Ino, c.in, s.off, s.end)
+		isAnotherFile := d.Inode != nil && d.Inode.Btime != c.f.in.Btime // a restore reuses the numbers after its backup
 		switch {
-		case isGone(err):
+		case isGone(err), isAnotherFile:
 			c.mark = away.ChangedMark
 			return nil
 		case err == nil:

@@ -2,7 +2,7 @@
 //
 // # Contract
 //
-// While the process lives, a regular file that has lost contents or a name ends up whole in its place, or as a copy in
+// Unless the process crashes, a regular file that has lost contents or a name ends up whole in its place, or as a copy in
 //
 //	/dfs-rescued/<uid>/<date time host>/<old path>
 //
@@ -29,6 +29,8 @@
 //     Then it links the copy. The log keeps the order of operations, so a copy with a name is whole.
 //  5. It flushes, and only then forgets the file. If that session ends too, the next one looks whether the copy has its
 //     name, and otherwise starts again. The rescue's own operations are never rescued.
+//
+// What still waits when the mount ends passes to the next mount, through the local disk (spool.go, bundle.go).
 //
 // # Changes by others
 //

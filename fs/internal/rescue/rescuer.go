@@ -252,7 +252,7 @@ func (r *Rescuer) noteResult(err error) {
 	r.state.Failures++
 	if cause := err.Error(); cause != r.state.Cause {
 		r.state.Cause = cause
-		r.log.Error("files cannot be rescued yet; they stay in memory while this mount tries again, so do not end it",
+		r.log.Error("files cannot be rescued yet; they stay in memory while this mount tries again",
 			"files", len(r.waiting), "bytes", r.heldBytes.Load(), "cause", cause)
 	}
 }

@@ -14,6 +14,10 @@ import (
 // root and the mount's user can read it.
 const UnsavedAttribute = "system.dfs.unsaved"
 
+// EndAttribute is an extended attribute whose reading ends the mount. The call fails when the mount's process exits. Only
+// root and the mount's user can read it.
+const EndAttribute = "system.dfs.end"
+
 // Monitor is the record of one mount. It is safe for concurrent use.
 type Monitor struct {
 	// Log is the access log.
@@ -24,6 +28,8 @@ type Monitor struct {
 	DirtyBytes func() uint64
 	// Unsaved returns the value of UnsavedAttribute. It may be nil.
 	Unsaved func() ([]byte, error)
+	// End is called for EndAttribute, and Stuck when the mount has aborted its own connection. Both may be nil.
+	End, Stuck func()
 
 	started       time.Time
 	read, written atomic.Uint64

@@ -47,11 +47,17 @@ type RescueState struct {
 	Folder string `json:"folder,omitempty"`
 }
 
-// Unsaved is what the end of a mount's process would lose.
+// Unsaved is what a crash of a mount's process would lose.
 type Unsaved struct {
 	// Dirty are the files that have contents or a name which the live session has not made durable.
 	Dirty  Files       `json:"dirty"`
 	Rescue RescueState `json:"rescue"`
 	// Sending says that dirty data is crossing the link.
 	Sending bool `json:"sending,omitempty"`
+	// InContact says that the leader answers.
+	InContact bool `json:"in_contact,omitempty"`
+	// LacksSession says that the last session has ended, and the next one has not begun.
+	LacksSession bool `json:"lacks_session,omitempty"`
+	// EndsOnRequest says that the mount knows activity.EndAttribute. Those up to release 0.6 do not.
+	EndsOnRequest bool `json:"ends_on_request,omitempty"`
 }

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
+	"dfs/internal/fileserver/mounting"
 	"dfs/internal/ops/household"
 	"dfs/internal/ops/setup"
 )
@@ -73,6 +74,7 @@ func Run(ctx context.Context, s Subject) *Report {
 	m.checkKernel(r.check("kernel"))
 	m.checkFUSE(r.check("fuse"))
 	m.checkHelpers(r.check("helpers"))
+	checkUnsent(r.check("unsent"), mounting.UnsentDirs())
 	isVault := checkDataDir(ctx, r.check("disk"), s.Data, configured)
 	if isVault || setup.IsEncrypted(s.Config) {
 		checkCipher(r.check("encryption"), vault.LacksAES())

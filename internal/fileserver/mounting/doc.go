@@ -3,5 +3,5 @@
 // which mount(8) and umount(8) call dfs.
 //
 // An unmount that returns nil has made everything durable that was written through the mount, unless it was forced or the
-// mount's process was dead already.
+// mount's process was dead already. A mount that ends with unsent files saves them for the next one (end.go).
 package mounting

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const systemStateDir = "/var/lib/dfs"
+
 // DefaultLog returns the log file of a background mount at dir.
 func DefaultLog(dir string) string {
 	name := FileName(dir, ".log")
@@ -25,7 +27,7 @@ func LogDir() string { return stateDir("/var/log/dfs") }
 
 // sessionFile returns the file in which a mount at dir remembers its session across a crash, or "" if it has none.
 func sessionFile(dir string) string {
-	if parent := stateDir("/var/lib/dfs"); parent != "" {
+	if parent := stateDir(systemStateDir); parent != "" {
 		return filepath.Join(parent, FileName(dir, ".json"))
 	}
 	return ""
@@ -37,6 +39,14 @@ func stateDir(systemDir string) string {
 	if os.Geteuid() == 0 && canWrite(systemDir) {
 		return systemDir
 	}
+	if dir := userStateDir(); dir != "" && canWrite(dir) {
+		return dir
+	}
+	return ""
+}
+
+// userStateDir returns "" for a user without a home directory.
+func userStateDir() string {
 	home, err := os.UserHomeDir()
 	if err != nil { // mount(8) clears HOME when a user calls it
 		account, err := user.Current()
@@ -45,11 +55,10 @@ func stateDir(systemDir string) string {
 		}
 		home = account.HomeDir
 	}
-	dir := filepath.Join(home, ".local", "state", "dfs")
-	if _, err := os.Stat(home); err != nil || !canWrite(dir) {
+	if _, err := os.Stat(home); err != nil {
 		return ""
 	}
-	return dir
+	return filepath.Join(home, ".local", "state", "dfs")
 }
 
 // canWrite reports whether files can be made in dir, after making dir if it is missing.

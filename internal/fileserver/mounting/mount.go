@@ -3,10 +3,11 @@ package mounting
 import (
 	"cmp"
 	"context"
-	stderrors "errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,7 +18,6 @@ import (
 	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
-	"dfs/internal/base/progress"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/fileserver"
@@ -25,9 +25,6 @@ import (
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/net/cluster"
 )
-
-// stopWait bounds each flush at the end of a mount, without the time in which its data moves.
-const stopWait = time.Minute
 
 // Config says what to mount, and how.
 type Config struct {
@@ -45,6 +42,8 @@ type Config struct {
 	IDMap       bool
 	Trace       bool
 	Guard       []string // see fuse.Options
+
+	DiscardUnsent bool // write no file's data to the local disk when the mount ends
 
 	Notify       bool     // raise inotify's events for the changes of other file servers; see CheckNotify
 	ReplayHelper []string // see replay.Options
@@ -72,24 +71,29 @@ type Mount struct {
 	monitor *activity.Monitor
 	log     *slog.Logger
 
-	flushing progress.Meter // of the flushes at the end
+	requests  endRequests
+	unsentDir string // "": unsent files are lost
+	isThin    bool
 }
 
 // Start connects to the cluster and mounts it. The caller must call Wait.
 func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
-	if c.QuorumWait == 0 {
-		c.QuorumWait, c.StuckAfter = -1, 0 // a request that may wait for ever is never stuck
-	}
+	c.StuckAfter = c.stuckAfter()
+	c.QuorumWait = cmp.Or(c.QuorumWait, -1)
 	fsys, err := c.openOnceClocksAgree(ctx, log)
 	if err != nil {
 		log.Debug("the mount has failed", "error", err)
 		return nil, c.explain(ctx, err)
 	}
+	unsentDir, unsentWarnings := c.unsentOptions().SaveTo, c.unsentWarnings() // before the mount covers anything
 	var kernel *fuse.Mount
 	var notify notifying
 	monitor := activity.NewMonitor()
 	monitor.LogNode = uint64(router.AccessLogNode)
 	fsys.setMonitor(monitor)
+	requests := endRequests{stuck: make(chan struct{}), shutdown: make(chan struct{})}
+	monitor.Stuck = func() { close(requests.stuck) }
+	monitor.End = sync.OnceFunc(func() { close(requests.shutdown) })
 	routes, err := c.route(ctx, fsys, monitor)
 	if err != nil {
 		err = c.explain(ctx, err)
@@ -112,8 +116,17 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
 	fsys.SetKernel(kernel, routes.Node)
 	go watchSleeps(kernel, log)
-	warnings := append(fsys.warnings(c), notify.warnings...)
-	return &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log}, nil
+	warnings := slices.Concat(fsys.warnings(c), notify.warnings, unsentWarnings)
+	return &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log,
+		requests: requests, unsentDir: unsentDir, isThin: c.Thin}, nil
+}
+
+// stuckAfter leaves a request its wait for the cluster. One that may wait for ever is never stuck.
+func (c Config) stuckAfter() time.Duration {
+	if c.QuorumWait == 0 || c.StuckAfter == 0 {
+		return 0
+	}
+	return c.QuorumWait + c.StuckAfter
 }
 
 // Connected reports whether the mount has a valid lease. A thin mount has no lease, and asks a node instead.
@@ -168,9 +181,11 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		return nil, err
 	}
 	finishCheck := c.checkAdvertised(ctx, cl)
+	unsent := c.unsentOptions()
+	unsent.Cluster = cl.ID
 	server, err := fileserver.Open(ctx, cl, c.Memory.fit(fileserver.Options{
 		Name: name, TTL: c.Lease, MayBeAbsent: true, Logger: log,
-		SessionFile: sessionFile(c.Dir),
+		SessionFile: sessionFile(c.Dir), Unsent: &unsent,
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},
 	}))
@@ -195,61 +210,4 @@ func (s localServer) warnings(c Config) (list []string) {
 			" is missing: run `dfs install-helpers` as root, or unmount with `dfs umount`")
 	}
 	return list
-}
-
-// Wait returns when the mount has ended and everything is flushed. When ctx ends, Wait ends the mount itself.
-func (m *Mount) Wait(ctx context.Context) error {
-	defer m.kernel.Discharge()
-	defer m.notify.close()
-	var began time.Time
-	select {
-	case <-m.kernel.Done():
-		began = time.Now()
-		if m.kernel.Aborted() {
-			// The kernel may still answer from its caches, which nothing can invalidate now. So the session is not closed:
-			// its locks are freed when the lease, and with it every cache timeout, has run out.
-			m.log.Warn("the connection to the kernel was aborted; this mount's locks are freed when its lease ends",
-				"dir", m.kernel.Dir())
-			return stderrors.Join(m.flush(), m.finishRescue(began))
-		}
-	case <-ctx.Done():
-		began = time.Now()
-		unflushed := m.flush()
-		m.detach()
-		if unflushed != nil {
-			return stderrors.Join(unflushed, m.finishRescue(began))
-		}
-	}
-	unflushed := m.flushDirtyFiles()
-	unsaved := stderrors.Join(unflushed, m.finishRescue(began))
-	m.notify.close() // before its connection, whose end it would report
-	deadline := time.Now().Add(stopWait)
-	if unflushed != nil { // Close would only wait for the same data again
-		deadline = began.Add(stopWait)
-	}
-	closing, cancel := context.WithDeadline(context.Background(), deadline)
-	defer cancel()
-	if err := m.fs.Close(closing); err != nil {
-		return errors.New(errors.KindOf(err), "%s: the end of the mount: %w", m.kernel.Dir(), stderrors.Join(err, unsaved))
-	}
-	return unsaved
-}
-
-func (m *Mount) flush() error {
-	ctx, cancel := progress.WithTimeoutWhile(m.flushing.Attach(context.Background()), stopWait, m.isSending)
-	defer cancel()
-	if err := m.fs.SyncAll(ctx); err != nil {
-		return errors.New(errors.KindOf(err), "%s: not everything could be flushed: %w", m.kernel.Dir(), err)
-	}
-	return nil
-}
-
-// detach unmounts, unless the mount is in use. A mount in use stays and fails every call once this process has ended.
-// Otherwise the programs that use it would write to the directory below without noticing.
-func (m *Mount) detach() {
-	dir := m.kernel.Dir()
-	if err := m.kernel.Unmount(false); err != nil && fuse.Mounted(dir) {
-		m.log.Warn("stopping without an unmount: every access to the mount point will fail until it is unmounted",
-			"dir", dir, "cause", err, "next", "dfs umount "+dir)
-	}
 }

@@ -26,6 +26,7 @@ type fileSystem interface {
 	router.Source
 	// Close flushes and ends the session. The error says what could not be flushed.
 	Close(ctx context.Context) error
+	SaveUnsent() away.Unsent
 	SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino)
 	setMonitor(m *activity.Monitor)
 	subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) notifying
@@ -64,6 +65,7 @@ type thinClient struct{ *filerpc.Remote }
 
 func (thinClient) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
 func (thinClient) SetEnding(fs.Handle, feed.Ending)                          {}
+func (thinClient) SaveUnsent() away.Unsent                                   { return away.Unsent{} }
 func (thinClient) VoidKernel()                                               {}
 func (thinClient) Shrunk(fs.Ino) bool                                        { return true }
 func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }

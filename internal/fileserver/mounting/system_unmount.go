@@ -18,6 +18,8 @@ type SystemUnmount struct {
 	Lazy     bool          // -l: detach in any case
 	Force    bool          // -f: if a plain unmount fails, fail all waiting calls and detach
 	ReadOnly bool          // -r: remount a busy mount read-only
+
+	AtShutdown bool // the machine is shutting down
 }
 
 // Run unmounts dir. A failed flush is an error even if Lazy or Force has detached the mount.
@@ -26,7 +28,11 @@ func (u SystemUnmount) Run(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	err = Unmount(ctx, dir, UnmountOptions{Wait: u.Wait, Lazy: u.Lazy && !u.Force})
+	unmount := Unmount
+	if u.AtShutdown && fuse.Mounted(dir) && unsavedAt(dir).EndsOnRequest {
+		unmount = unmountAtShutdown
+	}
+	err = unmount(ctx, dir, UnmountOptions{Wait: u.Wait, Lazy: u.Lazy && !u.Force})
 	unflushed, busy := stderrors.Is(err, ErrUnflushed), errors.Is(err, errors.KindBusy)
 	files := ""
 	if unsaved, ok := stderrors.AsType[*unsavedError](err); ok && unsaved.files() != "" {
@@ -50,7 +56,8 @@ func (u SystemUnmount) Run(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.New(errors.KindIO, "%s is detached, but flushing it failed: its last changes may be lost%s; see `dfs status`", dir, files)
+	return errors.New(errors.KindIO, "%s is detached, but flushing it failed: "+
+		"its process tries to save the unsent files%s; see `dfs doctor`", dir, files)
 }
 
 // remountReadOnly is Remount that keeps the other flags.

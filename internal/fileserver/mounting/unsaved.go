@@ -29,7 +29,8 @@ const (
 )
 
 func (s localServer) unsaved() away.Unsaved {
-	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending()}
+	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending(),
+		InContact: s.Clerk().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true}
 }
 
 func (thinClient) unsaved() away.Unsaved { return away.Unsaved{} }
@@ -101,16 +102,16 @@ func (e *unsavedError) Error() string {
 func (e *unsavedError) files() string {
 	var parts []string
 	if dirty := e.unsaved.Dirty; dirty.Count > 0 {
-		parts = append(parts, "only this machine has the changes to "+listFiles(dirty))
+		parts = append(parts, "only this machine has the changes to "+ListFiles(dirty))
 	}
 	if waiting := e.unsaved.Rescue.Waiting; waiting.Count > 0 {
-		parts = append(parts, "only this machine has the unrescued changes to "+listFiles(waiting))
+		parts = append(parts, "only this machine has the unrescued changes to "+ListFiles(waiting))
 	}
 	return strings.Join(parts, "; ")
 }
 
-// listFiles returns, for example: 7 files ("/a", "/b" and 5 more).
-func listFiles(files away.Files) string {
+// ListFiles returns, for example: 7 files ("/a", "/b" and 5 more).
+func ListFiles(files away.Files) string {
 	var quoted []string
 	for _, path := range files.First {
 		quoted = append(quoted, `"`+escape.Name(path)+`"`)
@@ -144,27 +145,4 @@ func settle(ctx context.Context, dir string, wait time.Duration) error {
 		kind = errors.KindOf(err)
 	}
 	return errors.New(kind, "%w", &unsavedError{err, unsaved})
-}
-
-// flushDirtyFiles precedes Close, which flushes too, but opens no session for a rescue if it meets a fence.
-func (m *Mount) flushDirtyFiles() error {
-	if m.fs.unsaved().Dirty.Count == 0 {
-		return nil
-	}
-	return m.flush()
-}
-
-func (m *Mount) isSending() bool { return m.fs.unsaved().Sending }
-
-// finishRescue lets a running rescue finish before the mount's process ends, until stopWait after the stop began.
-// Time in which data moves does not count. The error names what is lost.
-func (m *Mount) finishRescue(began time.Time) error {
-	left := stopWait + m.flushing.Excused() - time.Since(began)
-	ctx, cancel := progress.WithTimeout(context.Background(), left)
-	defer cancel()
-	waiting := awaitRescue(ctx, m.fs.unsaved).Rescue.Waiting
-	if waiting.Count == 0 {
-		return nil
-	}
-	return errors.New(errors.KindIO, "%s: the changes to %s could not be rescued, and are lost", m.kernel.Dir(), listFiles(waiting))
 }

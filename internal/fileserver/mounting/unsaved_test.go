@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/fuse"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
@@ -93,11 +92,11 @@ func TestStopWaitsForARescueThatMoves(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c.files.began = time.Now()
-			m := &Mount{kernel: &fuse.Mount{}, fs: c.files}
+			m := &ending{Mount: &Mount{fs: c.files}, began: c.files.began, sending: t.Context()}
 			if err := m.flush(); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
-			err := m.finishRescue(c.files.began)
+			err := m.finishRescue()
 			took, isLost := time.Since(c.files.began).Round(time.Second), c.files.rescues == never
 			if took != c.takes || (err != nil) != isLost {
 				t.Errorf("%s: the stop took %v, want %v: %v", name, took, c.takes, err)

@@ -1,0 +1,245 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+	"sync"
+
+	"dfs/internal/base/away"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/unsent"
+	"dfs/internal/base/loglimit"
+)
+
+// Spool carries a Rescuer's files from a mount that ends to the next one, in bundles of package unsent. It deletes a
+// bundle only when all that it holds is durable in its own cluster, or in a newer bundle. So a crash during the rescue
+// costs nothing, but some files may get a second copy. It is safe for concurrent use.
+type Spool struct {
+	r    *Rescuer
+	opts away.UnsentOptions
+
+	mu       sync.Mutex
+	origin   unsent.Origin
+	loaded   []*loadedBundle
+	passed   map[string]bool // the paths of the bundles that need no second look
+	reported map[string]bool // those of unreadable ones
+	hasSaved bool
+}
+
+// loadedBundle is a locked bundle whose files the Rescuer has got.
+type loadedBundle struct {
+	*unsent.Bundle
+	losses          map[string]*loss
+	bytes           int64 // of memory
+	hasRestrictions bool
+	hasDamage       bool
+}
+
+func (b *loadedBundle) has(f *file) bool { return b.losses[f.loss.name] == f.loss }
+
+// NewSpool returns a Spool that has loaded nothing.
+func NewSpool(r *Rescuer, opts away.UnsentOptions) *Spool {
+	return &Spool{r: r, opts: opts, passed: map[string]bool{}, reported: map[string]bool{}}
+}
+
+// Load gives the Rescuer the bundles of a file system that no other mount has taken. Once they take as much memory as
+// the Rescuer's own files may, it leaves the others for a later call.
+func (s *Spool) Load(fileSystem string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if origin := (unsent.Origin{Cluster: s.opts.Cluster(), FileSystem: fileSystem}); origin != s.origin {
+		s.origin = origin
+		clear(s.passed)
+	}
+	for _, e := range unsent.List(s.opts.LoadFrom) {
+		if s.hasSaved || s.loadedBytes() >= s.r.HeldBytesMax {
+			return
+		}
+		if e.IsDamaged || s.passed[e.Path] || slices.Contains(e.CopiedTo, s.origin.Cluster) {
+			continue
+		}
+		if b := s.take(e); b != nil {
+			s.passed[e.Path] = true
+			s.loaded = append(s.loaded, s.read(b))
+		}
+	}
+}
+
+func (s *Spool) loadedBytes() (sum int64) {
+	for _, b := range s.loaded {
+		sum += b.bytes
+	}
+	return sum
+}
+
+// take opens and locks a bundle, or returns nil.
+func (s *Spool) take(e unsent.Entry) *unsent.Bundle {
+	b, err := e.Open()
+	if err != nil {
+		if !s.reported[e.Path] && !os.IsNotExist(err) {
+			s.r.log.Warn("cannot read a bundle of unsent files: see dfs doctor", "bundle", e.Path, "cause", err)
+		}
+		s.reported[e.Path] = true
+		return nil
+	}
+	if isForeign := !s.owns(b) && b.FileSystem != s.origin.FileSystem; isForeign {
+		s.passed[e.Path] = true
+	} else if b.Lock() == nil {
+		return b
+	}
+	b.Close()
+	return nil
+}
+
+// owns is false in a cluster that was restored or recovered from the bundle's own.
+func (s *Spool) owns(b *unsent.Bundle) bool { return b.Cluster == s.origin.Cluster }
+
+func (s *Spool) read(from *unsent.Bundle) *loadedBundle {
+	b := &loadedBundle{Bundle: from, losses: map[string]*loss{}}
+	var changes storedChanges
+	if err := b.JSON(&changes); err != nil {
+		b.hasDamage = true
+		s.r.log.Error("a bundle is damaged: changes of permissions may be lost", "bundle", b.Path, "cause", err)
+	}
+	if !s.owns(from) && len(changes.Restrictions) > 0 { // their inode numbers may belong to other files here
+		s.r.log.Warn("changes of permissions are not repeated in a restored cluster", "files", len(changes.Restrictions))
+		changes.Restrictions = nil
+	}
+	b.hasRestrictions = len(changes.Restrictions) > 0
+	var files []*file
+	for _, path := range b.Paths {
+		f, err := readFile(b.Reader, b.losses)
+		if err != nil {
+			b.hasDamage = true
+			s.logLost(path, errors.New(errors.KindCorrupt, "%s: %w", b.Path, err))
+			continue
+		}
+		b.bytes += f.bytes
+		f.bytes = 0 // the Rescuer must not become full within a session
+		files = append(files, f)
+	}
+	s.r.log.Info("rescuing the files that an earlier mount could not send", "bundle", b.Path, "files", len(files))
+	s.r.mu.Lock()
+	defer s.r.mu.Unlock()
+	s.r.restrictions = append(s.r.restrictions, changes.Restrictions...)
+	for _, f := range files {
+		s.r.hold(f)
+	}
+	return b
+}
+
+func (s *Spool) logLost(path string, cause error) {
+	s.r.log.ErrorContext(loglimit.Exempt(context.Background()), "the unsent changes of a file are lost",
+		"file", path, "cause", cause)
+}
+
+// HasLoaded reports whether Finish has anything to look at.
+func (s *Spool) HasLoaded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.loaded) > 0
+}
+
+// Finish retires the bundles that have no waiting file. The caller has made their restrictions durable.
+func (s *Spool) Finish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	waiting := s.r.files()
+	var left []*loadedBundle
+	for _, b := range s.loaded {
+		if slices.ContainsFunc(waiting, b.has) {
+			left = append(left, b)
+			continue
+		}
+		s.retire(b)
+		b.Close()
+	}
+	s.loaded = left
+}
+
+// retire keeps later mounts of this cluster from loading a bundle.
+func (s *Spool) retire(b *loadedBundle) {
+	var err error
+	switch {
+	case !s.owns(b.Bundle): // this may be a trial of a backup, while the bundle's own cluster lives
+		err = b.NoteCopy(s.origin.Cluster)
+	case b.hasDamage:
+		err = b.SetAside()
+	default:
+		err = b.Remove()
+	}
+	if err != nil {
+		s.r.log.Warn("a rescued bundle stays, so the next mount rescues it again", "bundle", b.Path, "cause", err)
+	}
+}
+
+// Save writes what the Rescuer still holds to the disk, and logs each file that it loses. The last session must have
+// ended. The Spool loads nothing afterwards.
+func (s *Spool) Save() (left away.Unsent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hasSaved = true
+	waiting := s.r.files()
+	fresh := slices.Clone(waiting)
+	for _, b := range s.loaded {
+		fresh = slices.DeleteFunc(fresh, b.has)
+	}
+	slices.SortStableFunc(fresh, func(a, b *file) int { return cmp.Compare(a.bytes, b.bytes) }) // for a disk that fills up
+	whole := 0
+	if restrictions := s.r.Restrictions(); len(fresh) > 0 || len(restrictions) > 0 {
+		left.Bundle, whole, left.Failure = s.write(storedChanges{restrictions}, fresh)
+	}
+	left.Saved, left.Lost = summary(fresh[:whole]), summary(fresh[whole:])
+	for _, f := range fresh[whole:] {
+		s.logLost(f.path.String(), left.Failure)
+	}
+	for _, b := range s.loaded {
+		if mayHaveOnlyCopy := b.hasRestrictions && left.Failure != nil; !mayHaveOnlyCopy {
+			s.shrink(b, slices.DeleteFunc(slices.Clone(waiting), func(f *file) bool { return !b.has(f) }))
+		}
+		b.Close()
+	}
+	s.loaded = nil
+	return left
+}
+
+// shrink replaces a bundle by one with only its waiting files, so that the others get no second copy.
+func (s *Spool) shrink(b *loadedBundle, waiting []*file) {
+	if len(waiting) > 0 {
+		if isUntouched := len(waiting) == len(b.Paths) && !b.hasRestrictions; isUntouched || !s.owns(b.Bundle) {
+			return
+		}
+		if path, _, err := s.write(storedChanges{}, waiting); err != nil {
+			_ = os.Remove(path) // the old bundle has all of it
+			return
+		}
+	}
+	s.retire(b)
+}
+
+// write makes a bundle. After an error, its first files may still be whole and durable.
+func (s *Spool) write(changes storedChanges, files []*file) (path string, whole int, _ error) {
+	if s.opts.SaveTo == "" {
+		return "", 0, errors.New(errors.KindIO, "the mount has the option discard-unsent, or no state directory")
+	}
+	to, err := unsent.Create(s.opts.SaveTo)
+	if err != nil {
+		return "", 0, err
+	}
+	defer to.Close()
+	whole, err = writeBundle(to, s.origin, changes, files)
+	if err := unsent.Sync(to); err != nil {
+		return to.Name(), 0, err
+	}
+	return to.Name(), whole, err
+}
+
+func summary(files []*file) away.Files {
+	list := away.Files{Count: len(files)}
+	for _, f := range files[:min(len(files), NamesMax)] {
+		list.First = append(list.First, f.path.String())
+	}
+	return list
+}

@@ -1,0 +1,74 @@
+package fs
+
+import (
+	"context"
+	"encoding/hex"
+	"maps"
+	"time"
+
+	"dfs/fs/internal/rescue"
+	"dfs/internal/base/away"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+)
+
+// unsentPoll is the time between two looks for new bundles. After a forced unmount, the next mount may start before
+// the old process has saved.
+const unsentPoll = 10 * time.Second
+
+// For dfs's own packages: EnableUnsent makes the Server rescue what earlier mounts have saved, and allows SaveUnsent.
+// Call it after EnableRescue, and before the first Attach.
+func (s *Server) EnableUnsent(opts away.UnsentOptions) { s.spool = rescue.NewSpool(s.rescuer, opts) }
+
+// For dfs's own packages: SaveUnsent stops the Server, and writes the files that the cluster may lack to the local disk.
+// It does not wait for the cluster. Call it once, before or after Close.
+func (s *Server) SaveUnsent() away.Unsent {
+	s.markClosed(nil) // no later session begins
+	s.mu.Lock()
+	ss := s.ss
+	s.mu.Unlock()
+	ss.isClosed.Store(true)
+	ss.end(errors.New(errors.KindUnavailable, "the file server is closed"))
+	s.markClosed(ss)
+	ss.keepLost()
+	var others map[uint64]bool
+	if !ss.lost.Load() { // or SessionEnded has named them
+		others = ss.lostInodes()
+		waiting := s.awaitingRescue()
+		maps.DeleteFunc(others, func(ino uint64, _ bool) bool { return waiting[ino] })
+	}
+	left := s.spool.Save()
+	left.Others = len(others)
+	ss.tellLost(others)
+	return left
+}
+
+func (ss *session) loadUnsent() {
+	if ss.s.spool != nil {
+		ss.s.spool.Load(hex.EncodeToString(ss.fileSystem[:]))
+	}
+}
+
+// awaitUnsent follows a rescue. It retires the rescued bundles, and later loads new ones. It reports whether the
+// session should look for files to rescue again.
+func (ss *session) awaitUnsent(ctx context.Context) bool {
+	spool, rescuer := ss.s.spool, ss.s.rescuer
+	if spool == nil {
+		return false
+	}
+	if spool.HasLoaded() && len(rescuer.Restrictions()) == 0 && ss.flush(ctx, 0) == nil && ctx.Err() == nil {
+		spool.Finish()
+	}
+	if retry.Sleep(ctx, unsentPoll) != nil {
+		return false
+	}
+	if !ss.inContact() { // another mount may do better
+		return true
+	}
+	ss.loadUnsent()
+	if len(rescuer.Restrictions()) > 0 {
+		_ = ss.redoRestrictions(ctx) // they stay for the next turn
+		ss.s.VoidKernel()
+	}
+	return true
+}

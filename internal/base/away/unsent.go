@@ -1,0 +1,22 @@
+package away
+
+// UnsentOptions let the files that wait for a rescue outlast their mount, on its machine's disk.
+type UnsentOptions struct {
+	// SaveTo is the directory for this mount's files. If it is "", they are lost.
+	SaveTo string
+	// LoadFrom are the directories whose files this mount rescues.
+	LoadFrom []string
+	// Cluster returns the cluster's id, once a session is open.
+	Cluster func() string
+}
+
+// Unsent is what a mount could not send before it ended.
+type Unsent struct {
+	Saved  Files
+	Bundle string // the local file that has Saved
+	Lost   Files
+	// Failure says why something could not be saved.
+	Failure error
+	// Others counts the inodes whose changes get no copy, such as directories.
+	Others int
+}

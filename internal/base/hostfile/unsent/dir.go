@@ -1,0 +1,151 @@
+package unsent
+
+import (
+	"cmp"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/durable"
+)
+
+// Variable names the environment variable that replaces the default directory of bundles.
+const Variable = "DFS_UNSENT_DIR"
+
+const (
+	suffix        = ".unsent"
+	damagedSuffix = ".damaged"
+	// copiedInfix and a cluster's id follow a bundle's name in that of an empty file: see Bundle.NoteCopy.
+	copiedInfix = ".copied-to-"
+)
+
+// Entry is a bundle in its directory.
+type Entry struct {
+	Path string
+	// IsDamaged says that a mount has rescued what it could read, and has set the bundle aside.
+	IsDamaged bool
+	// CopiedTo has the clusters, other than its own, that have got its files.
+	CopiedTo []string
+}
+
+// List returns the bundles in some directories. It leaves out empty ones, which their writers may not have locked yet.
+func List(dirs []string) (list []Entry) {
+	for _, dir := range dirs {
+		files, _ := os.ReadDir(dir) // it is missing until the first bundle
+		for _, file := range files {
+			name := file.Name()
+			info, err := file.Info()
+			if err != nil || info.Size() == 0 || !slices.Contains([]string{suffix, damagedSuffix}, filepath.Ext(name)) {
+				continue
+			}
+			e := Entry{Path: filepath.Join(dir, name), IsDamaged: filepath.Ext(name) == damagedSuffix}
+			for _, other := range files {
+				if cluster, ok := strings.CutPrefix(other.Name(), name+copiedInfix); ok {
+					e.CopiedTo = append(e.CopiedTo, cluster)
+				}
+			}
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// Create makes and locks an empty bundle, which only this user can read.
+func Create(dir string) (*os.File, error) {
+	const parentMode = 0o755 // a node's user must reach its own directory there
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(dir), parentMode), os.MkdirAll(dir, 0o700)); err != nil {
+		return nil, err
+	}
+	f, err := os.CreateTemp(dir, time.Now().UTC().Format("20060102-150405-*")+suffix)
+	if err != nil {
+		return nil, err
+	}
+	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX) // a disk without locks still keeps the data
+	return f, nil
+}
+
+// Sync makes a new bundle durable, with its name and the directories that Create may have made.
+func Sync(f *os.File) error {
+	dir := filepath.Dir(f.Name())
+	err := cmp.Or(f.Sync(), durable.SyncDir(dir))
+	for dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		_ = durable.SyncDir(dir) // one that this user cannot open is not new
+	}
+	return err
+}
+
+// Bundle is an open bundle.
+type Bundle struct {
+	Entry
+	*Reader
+	file *os.File
+}
+
+// Open reads the header of a bundle. It refuses one that another user could have written, because a rescue believes the
+// owners in it.
+func (e Entry) Open() (*Bundle, error) {
+	f, err := os.OpenFile(e.Path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	b := &Bundle{Entry: e, file: f}
+	if err := b.readHeader(); err != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+func (b *Bundle) readHeader() error {
+	info, err := b.file.Stat()
+	if err != nil {
+		return err
+	}
+	if int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || info.Mode()&0o022 != 0 {
+		return errors.New(errors.KindPermission, "another user owns it, or may write it")
+	}
+	if _, err := b.file.Seek(0, 0); err != nil {
+		return err
+	}
+	b.Reader, err = NewReader(b.file, info.Size())
+	return err
+}
+
+// Lock takes the bundle until Close. It fails if another process has it, or has removed it since Open.
+func (b *Bundle) Lock() error {
+	if err := syscall.Flock(int(b.file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(b.Path); err != nil { // names are never used again
+		return err
+	}
+	return b.readHeader() // its writer may have added frames
+}
+
+// Close gives the bundle up.
+func (b *Bundle) Close() { _ = b.file.Close() }
+
+// Remove deletes a locked bundle.
+func (b *Bundle) Remove() error {
+	if err := os.Remove(b.Path); err != nil {
+		return err
+	}
+	for _, cluster := range b.CopiedTo {
+		_ = os.Remove(b.Path + copiedInfix + cluster) // it is empty, and means nothing without the bundle
+	}
+	return durable.SyncDir(filepath.Dir(b.Path))
+}
+
+// SetAside keeps a damaged bundle, under a name that no mount loads.
+func (b *Bundle) SetAside() error { return os.Rename(b.Path, b.Path+damagedSuffix) }
+
+// NoteCopy records that another cluster than its own has got the bundle's files.
+func (b *Bundle) NoteCopy(cluster string) error {
+	return os.WriteFile(b.Path+copiedInfix+url.PathEscape(cluster), nil, 0o600)
+}

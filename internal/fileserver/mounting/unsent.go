@@ -1,0 +1,66 @@
+package mounting
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/away"
+	"dfs/internal/base/hostfile/unsent"
+)
+
+// roomBytesMin is the free space from which a mount relies on the local disk: twice the usual limit of dirty data.
+const roomBytesMin = 64 << 20
+
+// UnsentDirs returns the directories in which this user's mounts may have saved unsent files, the preferred one first.
+func UnsentDirs() (dirs []string) {
+	if dir := os.Getenv(unsent.Variable); filepath.IsAbs(dir) {
+		return []string{dir}
+	}
+	if os.Geteuid() == 0 {
+		dirs = append(dirs, filepath.Join(systemStateDir, "unsent"))
+	}
+	if dir := userStateDir(); dir != "" {
+		dirs = append(dirs, filepath.Join(dir, "unsent"))
+	}
+	return dirs
+}
+
+// rescuesUnsent reports whether the mount takes up what earlier mounts have saved.
+func (c Config) rescuesUnsent() bool { return !c.Thin && c.Flags&unix.MS_RDONLY == 0 }
+
+func (c Config) unsentOptions() (opts away.UnsentOptions) {
+	dirs := slices.DeleteFunc(UnsentDirs(), func(dir string) bool {
+		return strings.HasPrefix(dir+"/", c.Dir+"/") // a mount never touches itself
+	})
+	if c.rescuesUnsent() {
+		opts.LoadFrom = dirs
+	}
+	if !c.DiscardUnsent && len(dirs) > 0 {
+		opts.SaveTo = dirs[max(0, slices.IndexFunc(dirs, canWrite))]
+	}
+	return opts
+}
+
+func (c Config) unsentWarnings() []string {
+	isWaiting := func(e unsent.Entry) bool { return !e.IsDamaged }
+	if c.rescuesUnsent() || !slices.ContainsFunc(unsent.List(UnsentDirs()), isWaiting) {
+		return nil
+	}
+	return []string{"this machine holds unsent files, which a thin or read-only mount does not rescue: see `dfs doctor`"}
+}
+
+// hasRoom reports whether unsent files are likely to fit into dir, which may be missing or "".
+func hasRoom(dir string) bool {
+	if dir == "" || !canWrite(dir) {
+		return false
+	}
+	var disk unix.Statfs_t
+	for unix.Statfs(dir, &disk) == unix.ENOENT && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return disk.Bavail*uint64(disk.Bsize) >= roomBytesMin
+}
