@@ -28,7 +28,8 @@ var (
 	Release03 = newRelease("0.3", "57b2533a04763edb9680093a00da9bb599b71828")
 	Release04 = newRelease("0.4", "bc62a6f93856d91d3fac22b7b87d658a2cdfe421")
 	Release05 = newRelease("0.5", "6edcdb179aa5949baa0b7d7744ce1071653a6961")
-	Releases  = []Release{Release01, Release02, Release03, Release04, Release05}
+	Release06 = newRelease("0.6", "dfe29e150da5e2aecc94ea8e626d04985ec0cba7")
+	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06}
 )
 
 func newRelease(version, commit string) Release {

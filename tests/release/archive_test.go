@@ -16,13 +16,14 @@ import (
 // archivedDir stands for a site's directory in an archive of openSite.
 const archivedDir = "/archived-site"
 
-// The numbers for the storedAddresses of the archives of 0.4 and 0.5. The lower ones belong to older archives.
+// The numbers for the storedAddresses of the archives of 0.4 to 0.6. The lower ones belong to older archives.
 const (
 	paritySite = 6 + iota
 	conversionSite
 	householdSite
 	pageSite
 	encryptedSite
+	absenceSite
 )
 
 // lifetimeFiles has the files for longLivedRelease, by the release's version.

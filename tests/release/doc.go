@@ -14,6 +14,7 @@
 // has a pool with its disks, a storage node, quotas, jobs, notifications, and a plain and an encrypted repository.
 // Release 0.4 has three: a pool with parity, a pool in mid-conversion, and accounts with a share's state.
 // Release 0.5 has two: the images of encrypted stores and pool disks with their keys, and what the page leaves behind.
+// That of 0.6 has a rescued file and the mark of a lapsed session.
 //
 // # The wire
 //

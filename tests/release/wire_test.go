@@ -133,7 +133,9 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 // The test is slow, so release 0.5 has the shorter TestMixedUnlock instead.
 func TestMixedCluster(t *testing.T) {
 	tier.Long(t)
-	releases := []harness.Release{harness.Release01, harness.Release02, harness.Release03, harness.Release04}
+	releases := []harness.Release{
+		harness.Release01, harness.Release02, harness.Release03, harness.Release04, harness.Release06,
+	}
 	bothWays(t, releases, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
