@@ -37,7 +37,7 @@ func (c Config) explain(ctx context.Context, err error) error {
 			text = fmt.Sprintf("%s (%s)", c.describeOutage(c.survey(ctx)), statusAdvice(c.Target))
 		}
 	}
-	return errors.New(kind, "cannot mount %s: %s", c.Source, text)
+	return errors.New(kind, "cannot mount %s: %s", c.name(), text)
 }
 
 // reply is what the survey found at one address.

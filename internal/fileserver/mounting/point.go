@@ -3,7 +3,16 @@ package mounting
 import (
 	"os"
 	"path/filepath"
+	"strings"
 )
+
+// name is what an error calls the mount: its source, or its mount point if the source names no cluster.
+func (c Config) name() string {
+	if cluster, _, _ := strings.Cut(c.Source, ":/"); cluster == "none" || cluster == "" {
+		return c.Dir
+	}
+	return c.Source
+}
 
 // linksMax is how many symbolic links the path of a mount point may lead through, as in Linux.
 const linksMax = 40

@@ -33,3 +33,12 @@ func TestMountPoint(t *testing.T) {
 		t.Errorf("/: %s %v", got, err)
 	}
 }
+
+func TestFailedMountHasAName(t *testing.T) {
+	for source, want := range map[string]string{"none": "/mnt/dfs", "none:/a": "/mnt/dfs", ":/a": "/mnt/dfs", "none:1": "none:1"} {
+		err := Config{Source: source, Dir: "/mnt/dfs"}.explain(t.Context(), os.ErrPermission)
+		if err.Error() != "cannot mount "+want+": permission denied" {
+			t.Errorf("%s: %v, want the name %s", source, err, want)
+		}
+	}
+}
