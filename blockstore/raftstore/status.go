@@ -60,6 +60,7 @@ type Status struct {
 	Stats              *Stats      `json:",omitempty"` // the first release reports none
 	CertificateExpires time.Time   `json:",omitzero"`  // set by the host of a node that uses TLS
 	Clock              time.Time   `json:",omitzero"`  // the node's time when it began this report
+	Shutdown           string      `json:",omitempty"` // of the machine: "begun", then "waiting" for mounts; set by the host
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.

@@ -19,6 +19,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
+	"dfs/internal/node/shutdown"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/ops/backup/repo/unattended"
@@ -134,6 +135,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 		return usageError{err}
 	}
 	opt.Logger = log
+	opt.Machine = shutdown.NewMachine(systemd.NodeMachineShutsDown)
 	if err := serveDebug(f.debug); err != nil {
 		return err
 	}
@@ -198,7 +200,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	if configured != nil {
 		go setup.Attend(ctx, running.Replica(), configured, log)
 	}
-	return awaitStop(ctx, fatal, running.Close, log)
+	return awaitStop(ctx, fatal, running, log)
 }
 
 // options parses the flags. It asks neither the network nor the disk.

@@ -49,7 +49,7 @@ func serveStorage(ctx context.Context, opt node.Options, configured *config.Conf
 		}
 		return systemd.Health{Serving: true, Summary: fmt.Sprintf("storage node %s reports to the leader", opt.ID)}
 	}, log)
-	return awaitStop(ctx, fatal, running.Close, log)
+	return awaitStop(ctx, fatal, running, log)
 }
 
 // awaitStorage describes a storage node that has joined, and waits until the leader has its disks if it runs.

@@ -23,15 +23,22 @@ func healthOf(s raftstore.Status) systemd.Health {
 	return systemd.Health{Serving: true, Summary: fmt.Sprintf("node %s follows %s", s.Node, s.Leader)}
 }
 
+// runningNode is a member or a storage node.
+type runningNode interface {
+	AwaitMounts(context.Context)
+	Close(context.Context) error
+}
+
 // awaitStop closes a node once ctx ends. After a fatal error it returns at once.
-func awaitStop(ctx context.Context, fatal <-chan error, closeNode func(context.Context) error, log *slog.Logger) error {
+func awaitStop(ctx context.Context, fatal <-chan error, running runningNode, log *slog.Logger) error {
 	select {
 	case <-ctx.Done():
 		log.Info("stopping")
 	case err := <-fatal:
 		return err
 	}
+	running.AwaitMounts(context.Background())
 	stop, stopped := context.WithTimeout(context.Background(), serverStopWait)
 	defer stopped()
-	return closeNode(stop)
+	return running.Close(stop)
 }

@@ -25,6 +25,7 @@ import (
 	"dfs/internal/node/quotas"
 	"dfs/internal/node/reservations"
 	"dfs/internal/node/sessions"
+	"dfs/internal/node/shutdown"
 	"dfs/internal/node/snapshots"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
@@ -36,6 +37,7 @@ import (
 // group is a node's part in one Raft group: the device, the replica on it, and the lock service.
 type group struct {
 	log     *slog.Logger
+	machine *shutdown.Machine
 	device  *device.Device
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
@@ -57,7 +59,7 @@ type group struct {
 
 // openGroup opens the data directory and registers the group's services with h. After an error nothing stays open.
 func openGroup(opt *Options, h *host) (*group, error) {
-	g := &group{log: opt.Logger}
+	g := &group{log: opt.Logger, machine: opt.Machine}
 	err := g.openReplica(opt, h.mux)
 	if err == nil {
 		err = g.openIssuer(opt, h)

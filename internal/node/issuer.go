@@ -9,6 +9,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/node/encryption"
 	"dfs/internal/node/issuer"
+	"dfs/internal/node/shutdown"
 )
 
 // openIssuer makes h accept only enrolled keys, and serve enrolments. That takes a credentials directory, so a plain
@@ -32,7 +33,7 @@ func (g *group) adminNode() blockrpc.AdminNode {
 	if g.issuer == nil {
 		return g.replica
 	}
-	return enrolledNode{Node: g.replica, issuer: g.issuer, creds: g.creds, encryption: g.encryption}
+	return enrolledNode{Node: g.replica, issuer: g.issuer, creds: g.creds, encryption: g.encryption, machine: g.machine}
 }
 
 // enrolledNode is a replica with a certificate. It revokes the keys of the members that it removes.
@@ -41,6 +42,7 @@ type enrolledNode struct {
 	issuer     *issuer.Issuer
 	creds      *pki.Credentials
 	encryption *encryption.Service // may be nil
+	machine    *shutdown.Machine
 }
 
 func (n enrolledNode) AddNonvoter(ctx context.Context, id blockstore.NodeID, addr string) error {
@@ -57,6 +59,7 @@ func (n enrolledNode) Remove(ctx context.Context, id blockstore.NodeID) error {
 
 func (n enrolledNode) Status() raftstore.Status {
 	s := n.Node.Status()
+	s.Shutdown = string(n.machine.Stage())
 	s.CertificateExpires = n.creds.Material().Certificate.NotAfter
 	return s
 }

@@ -17,8 +17,10 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
+	"dfs/internal/node/shutdown"
 	"dfs/internal/node/storage"
 	"dfs/internal/node/unlock"
 	"dfs/internal/observe/web"
@@ -66,6 +68,8 @@ type Options struct {
 
 	// Host is what the node stands on; the zero value is this machine.
 	Host Host
+	// Machine tells the node of a shutdown. It may be nil.
+	Machine *shutdown.Machine
 
 	Logger *slog.Logger
 	// Fatal is called once when this node must stop (a failed disk, an entry it cannot decode, a listener that ended).
@@ -113,6 +117,7 @@ type Node struct {
 	group *group
 	files *fileService
 	disks *storage.Service
+	dial  cluster.Dialer
 }
 
 // Start opens the data directory and starts serving. It returns once the node listens, which is
@@ -137,7 +142,7 @@ func Start(opt Options) (*Node, error) {
 		h.close(context.Background())
 		return nil, opt.disk.Explain(err)
 	}
-	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers)}
+	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers), dial: opt.Host.Dial}
 	h.each(n.files.rpc.Register)
 	web.RegisterVisitors(h, opt.Credentials, n.Admit)
 	if n.disks, err = openDisks(&opt, h, g.peers, g.replica.Applied); err != nil {
