@@ -15,7 +15,7 @@ func addCommands(root *cobra.Command) {
 		newAdoptDiskCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
 	group("Run, mount and share:",
 		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
-		newShareCommand())
+		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())
 	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand())
 	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
 	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())

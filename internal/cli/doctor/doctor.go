@@ -16,6 +16,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/ops/household"
+	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
 )
 
@@ -60,6 +61,7 @@ type Subject struct {
 	ClusterErr error  // why there is no connection to a cluster that was named
 	Data       string // a directory on the data disk; the default is that of a configured node
 	Share      *household.Health
+	Mounts     []mountpoint.State
 	Plain      advice.Cluster // completes the suggested commands
 }
 
@@ -75,6 +77,9 @@ func Run(ctx context.Context, s Subject) *Report {
 	m.checkFUSE(r.check("fuse"))
 	m.checkHelpers(r.check("helpers"))
 	checkUnsent(r.check("unsent"), mounting.UnsentDirs())
+	for _, state := range s.Mounts {
+		checkMount(r.check("mounts"), state)
+	}
 	isVault := checkDataDir(ctx, r.check("disk"), s.Data, configured)
 	if isVault || setup.IsEncrypted(s.Config) {
 		checkCipher(r.check("encryption"), vault.LacksAES())

@@ -22,6 +22,29 @@ const SystemFile = "/etc/fstab"
 type entry struct {
 	source, point string
 	isBind        bool
+	fsType        string
+	options       []string
+}
+
+// Line is a mount point and its options.
+type Line struct {
+	Point   string // absolute
+	options []string
+}
+
+// HasAny reports whether the line has one of these options.
+func (l Line) HasAny(options ...string) bool {
+	return slices.ContainsFunc(l.options, func(option string) bool { return slices.Contains(options, option) })
+}
+
+// OfTypes returns the lines for these types of file system, from a file in the format of fstab(5).
+func OfTypes(file string, types ...string) (lines []Line) {
+	for _, e := range read(file) {
+		if slices.Contains(types, e.fsType) && filepath.IsAbs(e.point) {
+			lines = append(lines, Line{Point: e.point, options: e.options})
+		}
+	}
+	return lines
 }
 
 func (e entry) covers(path string) bool { return strings.HasPrefix(path+"/", e.point+"/") }
@@ -120,19 +143,24 @@ func differ(a, b string) bool {
 	return firstErr == nil && secondErr == nil && !os.SameFile(first, second)
 }
 
+var unescaper = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
 // read returns no entries for an unreadable file.
 func read(file string) (entries []entry) {
 	text, _ := os.ReadFile(file)
-	path := func(column string) string { return filepath.Clean(strings.ReplaceAll(column, `\040`, " ")) }
+	path := func(column string) string { return filepath.Clean(unescaper.Replace(column)) }
 	for line := range strings.Lines(string(text)) {
 		columns := strings.Fields(line)
 		if len(columns) < 2 || columns[0][0] == '#' {
 			continue
 		}
 		e := entry{source: path(columns[0]), point: path(columns[1])}
+		if len(columns) > 2 {
+			e.fsType = columns[2]
+		}
 		if len(columns) > 3 {
-			options := strings.Split(columns[3], ",")
-			e.isBind = slices.Contains(options, "bind") || slices.Contains(options, "rbind")
+			e.options = strings.Split(columns[3], ",")
+			e.isBind = slices.Contains(e.options, "bind") || slices.Contains(e.options, "rbind")
 		}
 		entries = append(entries, e)
 	}
