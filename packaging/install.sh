@@ -26,7 +26,8 @@ helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
-	for name in dfs{,-sandbox}.service dfs-{mount,retry,share}@.service dfs-{running,mounted}.target; do
+	for name in dfs{,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service dfs-{running,mounted}.target \
+		dfs-mount-points.{service,path}; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
 	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"
@@ -92,7 +93,8 @@ install)
 	;;
 uninstall)
 	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
-		systemctl stop dfs.service dfs-{mount,retry,share}'@*.service' 'dfs-*.target'
+		systemctl stop dfs.service dfs-{mount,restart,retry,share}'@*.service' 'dfs-*.target' dfs-{shutdown,mount-points}'.*'
+		"$program" protect-mount-points --undo || true # an earlier release lacks the command
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
 		link=$destdir$helperdir/$name
@@ -109,6 +111,7 @@ uninstall)
 esac
 if systemd_sees_us; then
 	systemctl daemon-reload
+	[ "$1" != install ] || systemctl start dfs-mount-points.{path,service}
 	# A unit that an earlier release has started lacks the target that orders its shutdown.
 	if systemctl --quiet is-active dfs.service 'dfs-mount@*.service'; then
 		systemctl --no-block start dfs-running.target dfs-mounted.target

@@ -46,13 +46,23 @@ func TestFstabGenerator(t *testing.T) {
 none /mnt/manual dfs _netdev,noauto 0 0
 none /mnt/lazy dfs x-systemd.automount,_netdev 0 0
 none /mnt/early dfs defaults 0 0
+none /mnt/mine dfs noauto,user 0 0
 #none /mnt/comment dfs _netdev 0 0
 host:/ /mnt/other nfs _netdev 0 0
 `)
 	run(t, "/", "env", "SYSTEMD_FSTAB="+fstab, packaging+"/systemd/dfs-fstab-generator", units)
 	const unit = `mnt-my\x20files.mount`
-	compareTrees(t, listTree(t, units), map[string]string{
+	link := "-> " + packaging + "/system/"
+	want := map[string]string{
 		"/" + unit + ".d/dfs.conf":                               "-rw-r--r--",
-		"/remote-fs.target.wants/dfs-retry@" + unit + ".service": "-> " + packaging + "/system/dfs-retry@.service",
-	})
+		"/remote-fs.target.wants/dfs-retry@" + unit + ".service": link + "dfs-retry@.service",
+		"/basic.target.wants/dfs-mount-points.service":           link + "dfs-mount-points.service",
+		"/paths.target.wants/dfs-mount-points.path":              link + "dfs-mount-points.path",
+		"/mnt-mine.mount.wants/dfs-mount-points.service":         link + "dfs-mount-points.service",
+	}
+	for _, name := range []string{`mnt-my\x20files`, "mnt-manual", "mnt-lazy", "mnt-early"} {
+		want["/"+name+".mount.wants/dfs-mount-points.service"] = link + "dfs-mount-points.service"
+		want["/"+name+".mount.wants/dfs-restart@"+name+".service"] = link + "dfs-restart@.service"
+	}
+	compareTrees(t, listTree(t, units), want)
 }
