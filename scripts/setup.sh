@@ -224,6 +224,7 @@ fi
 if [ "$purpose" = boxes ]; then
 	need systemd-nspawn systemd-container
 	need pgrep procps
+	need ssh openssh-client
 	need mkfs.xfs xfsprogs
 fi
 if [ "$purpose" = vm ] || [ "$purpose" = boxes ]; then

@@ -63,7 +63,7 @@ vault_target='sftp://me@vault/~/dfs'
 back_up_to_vault() {
 	install_system vault
 	power_on vault
-	on vault "useradd --create-home me && chpasswd <<<me:$password && systemctl start ssh"
+	on vault "useradd --create-home me && chpasswd <<<me:$password"
 	on box1 'rm -rf .ssh'
 	follow docs/guides/backup.md 'Backup and restore' box1
 	on box1 'cat backup.key' | on desk 'cat >backup.key'

@@ -20,6 +20,21 @@ make_network() {
 	done
 }
 
+# make_login_key prepares the logins of on. All machines have the host key of the base image.
+make_login_key() {
+	ssh-keygen -q -t ed25519 -N '' -f "$out/run/login"
+	echo "127.0.0.1 $(<"$out/base/etc/ssh/ssh_host_ed25519_key.pub")" >"$out/run/known_hosts"
+	cat >"$out/run/ssh_config" <<-CONFIG
+		BatchMode yes
+		IdentityAgent none
+		IdentityFile "$out/run/login"
+		UserKnownHostsFile "$out/run/known_hosts"
+		UpdateHostKeys no
+		KexAlgorithms curve25519-sha256
+		LogLevel error
+	CONFIG
+}
+
 # install_system NAME gives a machine a fresh Debian, with the package in root's home directory.
 install_system() {
 	local root=$out/run/$1 layer name
@@ -35,6 +50,9 @@ install_system() {
 	printf '#!/bin/sh\ncase $1 in *yes/no*) echo yes ;; *) echo %s ;; esac\n' "$password" >"$root/usr/bin/ssh-askpass"
 	chmod +x "$root/usr/bin/ssh-askpass"
 	systemctl --quiet --root "$root" mask timers.target e2scrub_reap.service console-getty.service
+	cp "$out/run/login.pub" "$root/etc/ssh/root.keys" # steps replace root's .ssh
+	echo 'AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/%u.keys' >"$root/etc/ssh/sshd_config.d/keys.conf"
+	systemctl --quiet --root "$root" enable ssh
 	printf '%s\n' 'quiet "2";' 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/quiet"
 	cp "$out"/run/dfs_*.deb "$root/root"
 }
@@ -81,15 +99,17 @@ add_disk() {
 power_on() {
 	local name
 	for name; do
+		ip -netns "$name" link set eth0 up
 		(
 			echo $BASHPID >"$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")/cgroup.procs"
 			exec systemd-nspawn --boot --directory "$out/run/$name" --register no --keep-unit --link-journal no \
 				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" --bind /dev/fuse \
+				--capability CAP_NET_ADMIN \
 				--system-call-filter open_by_handle_at # for the NFS server
 		) >>"$out/logs/$name.console" 2>&1 &
 		nspawn[$name]=$!
 	done
-	for name; do eventually on "$name" 'systemctl is-active systemd-user-sessions'; done
+	for name; do eventually on "$name" 'systemctl is-active systemd-user-sessions && printenv XDG_SESSION_ID'; done
 }
 
 power_off() {
@@ -112,15 +132,11 @@ pull_plug() {
 
 init_of() { pgrep --parent "${nspawn[$1]}" --exact systemd; }
 
-# on NAME SCRIPT runs a script as root, in a scope as a login would. The script has no terminal, so prompts read its input.
+# on NAME SCRIPT runs a script in a login of root, through sshd, PAM and logind. It connects to the machine's loopback
+# address, which works without the link. The script has no terminal, so prompts read its input.
 on() {
-	local init
-	init=$(init_of "$1") || return
-	(
-		echo $BASHPID >"/sys/fs/cgroup$(sed -n 's/^0:://p' "/proc/$init/cgroup")/cgroup.procs"
-		exec timeout 5m nsenter --all --target "$init" env -i -C /root HOME=/root PATH=/usr/sbin:/usr/bin \
-			USER=root EDITOR=true SSH_ASKPASS_REQUIRE=force setsid --wait systemd-run --quiet --scope bash -e -o pipefail -c "$2"
-	)
+	timeout 5m nsenter --net="/run/netns/$1" ssh -F "$out/run/ssh_config" root@127.0.0.1 \
+		"EDITOR=true SSH_ASKPASS_REQUIRE=force exec bash -e -o pipefail -c ${2@Q}"
 }
 
 eventually() {

@@ -8,7 +8,8 @@
 # The base image is kept in out/boxes/base. After a failure, each machine's journal is in out/boxes/logs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-known="notify backup shares household reboot recipes watching disk reinstall pool disaster mirror readme encryption"
+known="notify backup shares household reboot recipes watching disk reinstall pool disaster mirror readme"
+known+=" laptop shutdown mountpoint encryption"
 steps=${STEPS:-$known}
 for step in $steps; do
 	[[ " $known " == *" $step "* ]] || { echo "STEPS: unknown step $step; known are: $known" >&2; exit 2; }

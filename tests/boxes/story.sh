@@ -4,7 +4,7 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-for part in machines manual notify backup shares household recipes pool disaster encryption; do
+for part in machines manual notify backup shares household recipes pool disaster shutdown mountpoint encryption; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
@@ -12,6 +12,18 @@ trap '[ $BASH_SUBSHELL != 0 ] || { echo "FAILED in ${FUNCNAME[*]:-}, lines $LINE
 trap 'exit 1' INT TERM
 
 say() { echo "---- $SECONDS s: $*"; }
+
+misses=0
+
+# figure TEXT VALUE LIMIT prints a measurement. One above its limit fails the story at its end, so that a run shows all.
+figure() {
+	local verdict=ok
+	if ! [ "$2" -le "$3" ]; then
+		verdict=MISSED
+		misses=$((misses + 1))
+	fi
+	printf '%-6s %s: %s (limit: %s)\n' $verdict "$@" | tee -a "$out/logs/figures"
+}
 
 voters="box1 box2 box3"
 
@@ -49,6 +61,7 @@ mount_and_back_up() {
 first_steps() {
 	say "the README's lines, without its disks"
 	make_network
+	make_login_key
 	join_boxes
 	mount_and_back_up
 }
@@ -60,7 +73,7 @@ step_readme() {
 	pull_plug "${!nspawn[@]}"
 	voters="box1 box2 box3"
 	join_boxes
-	for name in $voters; do pool_disk "$name" /srv/disk1; done
+	for name in $voters; do disk_in_fstab "$name" /srv/disk1; done
 	follow README.md 'Add the disks'
 	mount_and_back_up
 	on box1 'dfs pool status --wait-idle --wait 2m'
@@ -154,5 +167,7 @@ for step; do
 	check_cluster
 done
 say "done"
+[ ! -e "$out/logs/figures" ] || cat "$out/logs/figures"
+[ $misses = 0 ]
 power_off desk
 power_off "${!nspawn[@]}"
