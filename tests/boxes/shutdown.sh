@@ -128,8 +128,8 @@ shut_laptop_down() {
 	on desk 'rm -rf /mnt/dfs/{inbox,dfs-rescued}'
 }
 
-# start_app WAY NAME SECONDS starts a program that takes so long to stop, and then saves its photos. It runs in a login
-# if the mount was made by hand, and else as a service.
+# start_app KIND NAME SECONDS starts a program that takes so long to stop, and then saves its photos. KIND is login, or
+# the way of the mount that a service is ordered after.
 start_app() {
 	make_photos "$2" 10 200K
 	on "$2" "mkdir -p /mnt/app/saved/$2 && rm -f stamp && cat >app" <<-APP
@@ -137,7 +137,7 @@ start_app() {
 		trap 'trap "" TERM; sleep $3; cp photos/* /mnt/app/saved/$2; rm -r photos; date +%s%3N >stamp; exit' TERM
 		while :; do sleep 1 & wait; done
 	APP
-	if [ "$1" = hand ]; then
+	if [ "$1" = login ]; then
 		on "$2" 'setsid --fork bash app &>app.log'
 	else
 		on "$2" "systemd-run --quiet --unit app --same-dir --property After=$(unit_of "$1" /mnt/app) bash app"
@@ -160,14 +160,14 @@ step_shutdown() {
 	say "all boxes and the desktop shut down together"
 	start_app unit box1 0
 	start_app fstab box2 5
-	start_app hand "$third" 2
+	start_app login "$third" 2
 	on desk 'date +%s%3N >stamp'
 	shut_boxes_down 'all machines' 30000 box1 box2 "$third" desk
 
 	say "all boxes shut down, one app is slow, and the desktop keeps its mount"
-	start_app unit box1 30
-	start_app fstab box2 0
-	start_app hand "$third" 0
+	start_app login box1 30
+	start_app login box2 2
+	start_app login "$third" 0
 	shut_boxes_down 'all boxes' 30000 box1 box2 "$third"
 	for name in $voters; do remove_mount "${way[$name]}" "$name" /mnt/app; done
 }

@@ -76,7 +76,7 @@ func startScope(m manager, scope, dir string) []string {
 		{"CollectMode", "s", "inactive-or-failed"},
 		{"TimeoutStopUSec", "t", fmt.Sprint(scopeStopWait.Microseconds())},
 		{"After", "as", "5", "local-fs.target", "network.target", "network-online.target", "remote-fs-pre.target", Unit},
-		{"Before", "as", "2", "remote-fs.target", "systemd-user-sessions.service"},
+		{"Before", "as", "3", "remote-fs.target", "systemd-user-sessions.service", "systemd-logind.service"},
 	}
 	// With ignore-dependencies, the scope does not wait for a node that is still starting.
 	words := []string{"busctl", string(m), "call", "--", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
