@@ -132,9 +132,9 @@ shut_laptop_down() {
 # the way of the mount that a service is ordered after.
 start_app() {
 	make_photos "$2" 10 200K
-	on "$2" "mkdir -p /mnt/app/saved/$2 && rm -f stamp && cat >app" <<-APP
+	on "$2" "mkdir -p /mnt/app/saved/$2 && rm -rf stamp memory && mv photos memory && cat >app" <<-APP
 		trap '' HUP
-		trap 'trap "" TERM; sleep $3; cp photos/* /mnt/app/saved/$2; rm -r photos; date +%s%3N >stamp; exit' TERM
+		trap 'trap "" TERM; sleep $3; cp memory/* /mnt/app/saved/$2; date +%s%3N >stamp; exit' TERM
 		while :; do sleep 1 & wait; done
 	APP
 	if [ "$1" = login ]; then
