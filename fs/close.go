@@ -26,7 +26,7 @@ func (s *Server) SyncMount(ctx context.Context) error {
 }
 
 // flushChanges is flush for the whole mount. In a gap it does not wait for records whose loss costs nothing, such as
-// those that move durable data to the pool.
+// the pool's bookkeeping.
 func (ss *session) flushChanges(ctx context.Context) error {
 	if ss.be.Away == nil {
 		return ss.flush(ctx, 0)

@@ -128,7 +128,7 @@ func TestWaitForTheLinkIsNotStuck(t *testing.T) {
 	expect.Content(t, s.laptop.Path("letter"), "unsent")
 }
 
-// TestEndWithNothingUnsent cuts the link while durable photos are still moving to the pool.
+// TestEndWithNothingUnsent cuts the link when the photos are durable. The pool's bookkeeping then waits in the log.
 func TestEndWithNothingUnsent(t *testing.T) {
 	tier.Long(t)
 	s := startSite(t, "photos")
@@ -137,6 +137,7 @@ func TestEndWithNothingUnsent(t *testing.T) {
 	must(t, photos.mv.Wait())
 	s.laptop.Sync()
 	s.cutLink()
+	s.awaitSession(lockstate.Absent)
 	s.laptop.Process().Signal(syscall.SIGTERM)
 	s.awaitExit()
 	if log := harness.Tail(s.laptop.Log, 9); s.laptop.Process().ExitCode() != 0 || strings.Contains(log, "kernel does not") {

@@ -113,7 +113,11 @@ func (e *ending) flush() error {
 	}
 	ctx, cancel := progress.WithTimeoutWhile(e.flushing.Attach(e.sending), e.patience(), e.isMoving)
 	defer cancel()
-	if err := e.fs.SyncAll(ctx); err != nil {
+	err := e.fs.SyncAll(ctx)
+	if err != nil && e.sending.Err() != nil {
+		err = errors.New(errors.KindTimeout, "not finished within %v", saveBy)
+	}
+	if err != nil {
 		return errors.New(errors.KindOf(err), "not everything could be flushed: %w", err)
 	}
 	return nil
