@@ -16,7 +16,7 @@
 // Idle, a Cluster runs no goroutine of its own: member list and
 // latencies are refreshed on use, at most every RefreshEvery.
 //
-// Lock order: Cluster.mu is the only lock; nothing is called with it held.
+// Lock order: only the lock of a redialer is taken with Cluster.mu held.
 package cluster
 
 import (
@@ -114,6 +114,8 @@ type Cluster struct {
 	round        *round // a search under way
 	refreshed    time.Time
 	reached      bool // a node has answered
+
+	linkBack chan struct{} // see cutOff
 }
 
 // Target is a node that may be called.
@@ -133,7 +135,7 @@ func Dial(addrs []string, o Options) (*Cluster, error) {
 	if err := checkAddrs(addrs); err != nil {
 		return nil, err
 	}
-	c := &Cluster{opts: o, id: o.ClusterID, nodes: make(map[string]*node)}
+	c := &Cluster{opts: o, id: o.ClusterID, nodes: make(map[string]*node), linkBack: make(chan struct{})}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	for _, addr := range addrs {
 		n, err := c.addLocked(addr)

@@ -38,6 +38,7 @@ type Conn struct {
 	bulkSocket, controlSocket atomic.Pointer[net.Conn] // the latest
 	partner                   atomic.Pointer[net.Conn] // the controlSocket when bulkSocket was opened
 	backlog                   backlog
+	bulkDials, controlDials   *redialer
 }
 
 // ConnOptions of NewConn.
@@ -50,13 +51,15 @@ type ConnOptions struct {
 	OpensEarly bool
 	// GRPC adds to DialOptions, and BulkGRPC adds to that for the bulk connection.
 	GRPC, BulkGRPC []grpc.DialOption
+
+	onReachable func() // is called when a dial reaches a node that was unreachable; may be nil
 }
 
 // NewConn connects to nothing yet.
 func NewConn(addr string, opt ConnOptions) (_ *Conn, err error) {
-	c := &Conn{opt: opt}
+	c := &Conn{opt: opt, bulkDials: newRedialer(), controlDials: newRedialer()}
 	c.bulkSocket.Store(new(net.Conn))
-	common := append(DialOptions(nil, nil), opt.GRPC...)
+	common := slices.Concat(DialOptions(nil, nil), []grpc.DialOption{withoutBackoff()}, opt.GRPC)
 	c.bulk, err = grpc.NewClient(DialTarget(addr), slices.Concat(common, opt.BulkGRPC, []grpc.DialOption{
 		grpc.WithContextDialer(c.dialBulk),
 		grpc.WithIdleTimeout(0),
@@ -79,26 +82,27 @@ func (c *Conn) Bulk() *grpc.ClientConn { return c.bulk }
 // Close closes both connections.
 func (c *Conn) Close() error { return stderrors.Join(c.ClientConn.Close(), c.bulk.Close()) }
 
-// ResetConnectBackoff ends the pause between two dials of either connection.
-func (c *Conn) ResetConnectBackoff() {
-	c.ClientConn.ResetConnectBackoff()
-	c.bulk.ResetConnectBackoff()
-}
-
 // dialControl also closes the bulk connection, unless that has just heard from the node. What has broken the one, such as
 // a new address, has probably broken the other.
 func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
+	if err := c.controlDials.wait(ctx, c.ClientConn, 0); err != nil {
+		return nil, err
+	}
 	bulk := *c.bulkSocket.Load()
 	if state, open := transport.TCPStateOf(bulk); open && min(state.SinceAcked, state.SinceReceived) >= connectWait {
 		_ = bulk.Close()
 	}
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
+	isBack := c.controlDials.note(err)
+	if isBack && c.opt.onReachable != nil {
+		c.opt.onReachable()
+	}
 	if err != nil {
 		return nil, err
 	}
 	c.controlSocket.Store(&conn)
 	transport.RetransmitSteadily(conn)
-	c.bulk.ResetConnectBackoff()
+	c.bulkDials.wake()
 	if c.opt.OpensEarly {
 		c.bulk.Connect()
 	}
@@ -109,7 +113,15 @@ func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
 	if survivor := c.partner.Swap(nil); survivor != nil {
 		_ = (*survivor).Close()
 	}
+	var pauseMin time.Duration
+	if c.controlDials.isUnreachable() {
+		pauseMin = unreachableWait
+	}
+	if err := c.bulkDials.wait(ctx, c.bulk, pauseMin); err != nil {
+		return nil, err
+	}
 	conn, err := dialOver(ctx, c.opt.Link, c.opt.Dialer, addr)
+	c.bulkDials.note(err)
 	if err == nil {
 		transport.LimitUnsent(conn)
 		c.bulkSocket.Store(&conn)

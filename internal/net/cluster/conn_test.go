@@ -3,12 +3,16 @@ package cluster
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"dfs/internal/base/errors"
+	"dfs/internal/net/link"
 	"dfs/internal/testing/expect"
 )
 
@@ -79,6 +83,27 @@ func TestEarlyConnectionsAreCheckedBeforeTheirFirstCall(t *testing.T) {
 		}
 		if waited := time.Since(start); waited > 0 {
 			t.Errorf("the first calls would wait %v for their checks", waited)
+		}
+	})
+}
+
+// This test needs the race detector. gRPC's ResetConnectBackoff reads a map that a first connect writes.
+func TestBothConnectionsOpenAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := three(t)
+		defer f.close()
+		for range 100 {
+			c := expect.Value(NewConn("a:1", ConnOptions{Link: new(link.Link), Dialer: f.dial, IsBulk: isBulkCall}))
+			var calls sync.WaitGroup
+			for _, conn := range []*grpc.ClientConn{c.ClientConn, c.Bulk()} {
+				calls.Go(func() {
+					if _, err := Ask(t.Context(), conn); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			calls.Wait()
+			expect.NoError(t, c.Close())
 		}
 	})
 }

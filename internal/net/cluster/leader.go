@@ -76,7 +76,7 @@ func (c *Cluster) Leader(ctx context.Context) (*grpc.ClientConn, membership.Lead
 		if c.knowsLeader() {
 			continue
 		}
-		if backoff.Wait(ctx) != nil {
+		if c.pauseSearch(ctx, &backoff) != nil {
 			return nil, membership.Leadership{}, c.noLeader(ctx, start)
 		}
 	}
@@ -239,7 +239,6 @@ func (a *asking) askAll() {
 
 func (a *asking) ask(n *node) {
 	a.search.Ask(n, func() answer {
-		n.redialIfUnreachable()
 		start := time.Now()
 		info, err := Ask(a.ctx, n.conn)
 		return answer{n, info, time.Since(start), err}

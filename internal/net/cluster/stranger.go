@@ -30,7 +30,7 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		return err
 	}
 	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly,
-		GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(checked)}}
+		GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(checked)}, onReachable: c.noteReachable}
 }
 
 // checkAhead checks both of n's connections in the background, which saves their first calls a round trip.

@@ -1,21 +1,50 @@
 package cluster
 
 import (
-	stderrors "errors"
-	"net"
-	"syscall"
+	"context"
+	"time"
+
+	"dfs/internal/base/retry"
 )
 
-// redialIfUnreachable ends gRPC's pause between two dials if the last one found no way to the node. That pause would
-// add a second to the end of each gap in the link. It stays for a node that refuses, because only such a node is
-// burdened by dials.
-func (n *node) redialIfUnreachable() {
-	if err := n.watch.lastDial.Load(); err != nil && isUnreachable(*err) {
-		n.conn.ResetConnectBackoff()
+// unreachableWait is the pause of whatever cannot succeed before a control connection's dial does. That dial ends it.
+const unreachableWait = 5 * time.Second
+
+// pauseSearch waits between two rounds. While no node is reachable, a round would only cost processor time.
+func (c *Cluster) pauseSearch(ctx context.Context, backoff *retry.Backoff) error {
+	if back, isCutOff := c.cutOff(); isCutOff {
+		select {
+		case <-back:
+		case <-time.After(unreachableWait):
+		case <-c.ctx.Done():
+		case <-ctx.Done():
+		}
+		backoff.Reset()
 	}
+	return backoff.Wait(ctx)
 }
 
-func isUnreachable(dialErr error) bool {
-	op, ok := stderrors.AsType[*net.OpError](dialErr)
-	return ok && op.Op == "dial" && !stderrors.Is(op, syscall.ECONNREFUSED)
+// cutOff reports whether no node is reachable. If so, back is closed when that ends.
+func (c *Cluster) cutOff() (back <-chan struct{}, isCutOff bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		if isAsked := n.static || c.usableLocked(n); isAsked && !n.conn.controlDials.isUnreachable() {
+			return nil, false
+		}
+	}
+	return c.linkBack, true
+}
+
+// noteReachable follows the dial that reaches a node again. The way to the others is then probably back too.
+func (c *Cluster) noteReachable() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		if n.conn.controlDials.isUnreachable() {
+			n.conn.controlDials.wake()
+		}
+	}
+	close(c.linkBack)
+	c.linkBack = make(chan struct{})
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"dfs/internal/testing/expect"
 )
 
 // searchThroughGap fails all dials for the length of a gap. It returns their number, and how long after the gap a
@@ -49,4 +51,44 @@ func TestPausesBetweenRefusedDials(t *testing.T) {
 	if dials, _ := searchThroughGap(t, time.Minute, syscall.ECONNREFUSED); dials > 90 {
 		t.Errorf("a node that refuses got %d dials in a minute", dials)
 	}
+}
+
+func TestRestsWithoutANetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := three(t)
+		defer f.close()
+		back := time.Now().Add(10 * time.Minute)
+		var dials atomic.Int64
+		dial := func(ctx context.Context, addr string) (net.Conn, error) {
+			if time.Now().Before(back) {
+				dials.Add(1)
+				return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ENETUNREACH}
+			}
+			return f.dial(ctx, addr)
+		}
+		c := expect.Value(Dial([]string{"a:1", "b:1", "c:1"}, Options{Dialer: dial}))
+		defer c.Close()
+		for _, n := range c.nodes {
+			n.conn.Bulk().Connect()
+		}
+		questions := make(chan int, 1)
+		time.AfterFunc(time.Until(back), func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			questions <- c.nodes["a:1"].fails
+		})
+		_, _, err := c.Leader(t.Context())
+		expect.NoError(t, err)
+		if asked := <-questions; dials.Load() > 5*600 || asked > 600 {
+			t.Errorf("%d dials, and %d questions to each node, in 600 s", dials.Load(), asked)
+		}
+		if delay := time.Since(back); delay > 1500*time.Millisecond {
+			t.Errorf("the leader is found %v after the gap", delay)
+		}
+		time.Sleep(backoffMin)
+		for _, n := range c.nodes {
+			_, err := Ask(t.Context(), n.conn.Bulk())
+			expect.NoError(t, err)
+		}
+	})
 }
