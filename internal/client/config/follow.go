@@ -48,7 +48,7 @@ func (t *Target) RememberMembers(addrs []string) {
 }
 
 // learnMembers waits for a leader, since a node without one may have been removed long ago, and stores the member list
-// and the addresses of its host names.
+// and the addresses of its host names. It does not wait for a network.
 func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, followEvery)
 	defer cancel()
@@ -57,6 +57,9 @@ func (t *Target) learnMembers(ctx context.Context, seeds []string) error {
 		return err
 	}
 	defer nodes.Close()
+	if err := nodes.Refresh(ctx); err != nil || nodes.IsCutOff() {
+		return err
+	}
 	if _, _, err := nodes.Leader(ctx); err != nil {
 		return err
 	}

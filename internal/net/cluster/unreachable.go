@@ -24,7 +24,13 @@ func (c *Cluster) pauseSearch(ctx context.Context, backoff *retry.Backoff) error
 	return backoff.Wait(ctx)
 }
 
-// cutOff reports whether no node is reachable. If so, back is closed when that ends.
+// IsCutOff reports whether the last dials have found no way to any node.
+func (c *Cluster) IsCutOff() bool {
+	_, isCutOff := c.cutOff()
+	return isCutOff
+}
+
+// cutOff is IsCutOff with a channel that is closed when a node is reachable again.
 func (c *Cluster) cutOff() (back <-chan struct{}, isCutOff bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -72,7 +72,10 @@ func TestRestsWithoutANetwork(t *testing.T) {
 			n.conn.Bulk().Connect()
 		}
 		questions := make(chan int, 1)
-		time.AfterFunc(time.Until(back), func() {
+		time.AfterFunc(time.Until(back)-time.Millisecond, func() {
+			if !c.IsCutOff() {
+				t.Error("a node counts as reachable")
+			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			questions <- c.nodes["a:1"].fails
