@@ -114,7 +114,7 @@ func (r *resolver) lookUpAll(ctx context.Context, list []string) hosts {
 			if ips, err := r.refresh(ctx, name); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				found[name] = slices.SortedFunc(slices.Values(ips), netip.Addr.Compare)
+				found[name] = slices.SortedFunc(slices.Values(r.worthStoring(name, ips)), netip.Addr.Compare)
 			}
 		})
 	}

@@ -36,13 +36,14 @@ type resolver struct {
 	lookup  func(ctx context.Context, host string) ([]netip.Addr, error)
 	running singleflight.Group
 
-	mu     sync.Mutex
-	good   hosts
-	stored hosts // by earlier processes
+	mu       sync.Mutex
+	good     hosts
+	stored   hosts // by earlier processes
+	verified hosts // that last passed TLS
 }
 
 func newResolver(lookup func(ctx context.Context, host string) ([]netip.Addr, error)) *resolver {
-	return &resolver{lookup: lookup, good: hosts{}, stored: hosts{}}
+	return &resolver{lookup: lookup, good: hosts{}, stored: hosts{}, verified: hosts{}}
 }
 
 // resolve returns at least one address, or an error.
@@ -102,7 +103,7 @@ func (r *resolver) lastGood(name string) []netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.good[name] == nil && r.stored[name] != nil {
-		r.keep(name, r.stored[name])
+		r.good.put(name, r.stored[name])
 	}
 	return r.good[name]
 }
@@ -117,19 +118,19 @@ func (r *resolver) refresh(ctx context.Context, name string) ([]netip.Addr, erro
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.keep(name, ips)
+	r.good.put(name, ips)
 	return ips, nil
 }
 
-// keep sets the last good addresses of a name. The caller holds mu.
-func (r *resolver) keep(name string, ips []netip.Addr) {
-	if r.good[name] == nil && len(r.good) >= namesMax {
-		for other := range r.good {
-			delete(r.good, other)
+// put sets the addresses of a name. It forgets another name if there are too many.
+func (h hosts) put(name string, ips []netip.Addr) {
+	if h[name] == nil && len(h) >= namesMax {
+		for other := range h {
+			delete(h, other)
 			break
 		}
 	}
-	r.good[name] = ips
+	h[name] = ips
 }
 
 // lookup asks the system's resolver and, while that is silent, the later name servers. Only the system's resolver

@@ -33,6 +33,7 @@ var (
 type echoNode struct {
 	ca       *pki.CA
 	guard    *Guard
+	listener net.Listener
 	addr     string
 	admit    atomic.Pointer[Admit]
 	asked    atomic.Int64
@@ -53,14 +54,17 @@ func startEchoNode(t *testing.T, ca *pki.CA, id pki.Identity) *echoNode {
 		_, _ = fmt.Fprint(c, read)
 	}})
 	t.Cleanup(func() { l.Close(); n.guard.Close() })
+	n.listener = l
 	n.addr = l.Addr().String()
-	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			n.admitted.Add(1)
-			go func() { _, _ = io.Copy(conn, conn); conn.Close() }()
-		}
-	}()
+	go n.serve(l)
 	return n
+}
+
+func (n *echoNode) serve(l net.Listener) {
+	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		n.admitted.Add(1)
+		go func() { _, _ = io.Copy(conn, conn); conn.Close() }()
+	}
 }
 
 func (n *echoNode) setAdmit(admit Admit) { n.admit.Store(&admit) }

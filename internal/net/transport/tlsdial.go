@@ -71,6 +71,12 @@ func verifyPeer(chain []*x509.Certificate, creds *pki.Credentials) (pki.Peer, er
 }
 
 func dialTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
+	return names.dialVerified(ctx, addr, func(ctx context.Context, addr string) (*Conn, error) {
+		return connectTLS(ctx, dial, creds, addr)
+	})
+}
+
+func connectTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
 	for attempt := 1; ; attempt++ {
 		raw, err := dial(ctx, addr)
 		if err != nil {

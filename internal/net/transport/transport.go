@@ -20,6 +20,7 @@
 //   - A lookup outlives the dial that started it. Concurrent dials share it, and the next dial uses its result.
 //   - If a name server is silent for nextServerAfter, the next one is asked as well.
 //   - The last good addresses of a name are kept. Every dial refreshes them, but waits at most refreshWait for that.
+//   - The address that last passed TLS stays as a fallback, whatever the name servers say.
 //   - StoreHosts and LoadHosts carry them over a restart, because the name server may itself depend on dfs.
 package transport
 
