@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,6 +165,19 @@ func TestStatusNamesAWrongMTU(t *testing.T) {
 	pattern := `warning: large packets are lost between this machine and .*run: (ip link set dfs0 mtu 1400)` + isHealthy
 	shellOn(t, s.desktop, s.diagnose(t, pattern, s.desktop))
 	s.awaitHealthy(t)
+}
+
+func TestDoctorNamesTheSizeInANarrowTunnel(t *testing.T) {
+	tier.Long(t)
+	s := startSite(t, testcluster.Options{NoPool: true})
+	tunnel := hop.Both(hop.Shape{PacketMax: 1232})
+	tunnel.MTU = 1280
+	must(t, s.desktop.SetLink(tunnel))
+	const finding = "1200 bytes pass, but the MTU is 1280"
+	s.diagnose(t, finding+".*IPv6.*mtu 1200", s.desktop)
+	harness.Eventually(t, time.Minute, "the same finding by doctor", func() bool {
+		return strings.Contains(s.dfsOn(t, s.desktop, "doctor"), finding)
+	})
 }
 
 func TestStatusTellsACutFromAStop(t *testing.T) {

@@ -71,8 +71,13 @@ func largeTrouble(id string, failing links) trouble {
 	}
 	cause := fmt.Sprintf("large packets are lost between %s and %s: %d bytes pass, but the MTU is %d",
 		machines(id), machines(failing.peersOf(id)...), passing, mtu)
+	const leastMTUOfIPv6 = 1280
+	where := machines(id)
+	if passing < leastMTUOfIPv6 {
+		where += ", if that interface needs no IPv6"
+	}
 	next := fmt.Sprintf("a switch port or a tunnel with a smaller MTU is the likely cause: raise that to %d, "+
-		"or on %s, run: ip link set %s mtu %d", mtu, machines(id), device, passing)
+		"or on %s, run: ip link set %s mtu %d", mtu, where, device, passing)
 	return failing.trouble(id, failsLargePackets, cause, next)
 }
 

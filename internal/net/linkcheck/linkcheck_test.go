@@ -72,7 +72,9 @@ func compareOver(ctx context.Context, takes func(packetBytes int) time.Duration)
 
 func TestLostLargePackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for packetMax, want := range map[int]int{4000: 1500, 1500: 1500, 1492: 1400, 1300: 1280} {
+		for packetMax, want := range map[int]int{
+			4000: 1500, 1500: 1500, 1492: 1400, 1300: 1280, 1232: 1200, 1100: 1000, 600: 576,
+		} {
 			outcome, passing := compareOver(t.Context(), func(size int) time.Duration {
 				if size > packetMax {
 					return time.Hour

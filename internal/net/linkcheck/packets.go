@@ -11,13 +11,16 @@ import (
 
 // Sizes of IP packets.
 const (
-	smallPacketBytes    = 1280 // the least MTU that IPv6 allows
-	tunnelPacketBytes   = 1400 // fits through PPPoE and the usual VPNs
+	smallPacketBytes    = 576 // every IPv4 host must accept these
 	ethernetPacketBytes = 1500
 	fullSize            = 0 // whatever the interface allows
 
 	headerBytesIPv4, headerBytesIPv6 = 40, 60 // of IP and TCP
 )
+
+// usualMTUs are tried once small packets have passed. 1280 is the least that IPv6 allows, and a tunnel within such a
+// link has less. 1400 fits through PPPoE and the usual VPNs.
+var usualMTUs = []int{1000, 1200, 1280, 1400, ethernetPacketBytes}
 
 // InSmallPackets returns a dialer whose connections work in spite of a wrong MTU. A nil dial is transport.Dial.
 func InSmallPackets(dial transport.DialFunc) transport.DialFunc {

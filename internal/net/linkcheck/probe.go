@@ -103,8 +103,9 @@ func compareSizes(ctx context.Context, echo func(ctx context.Context, packetByte
 		err = echo(ctx, smallPacketBytes)
 	}
 	if err == nil {
-		echoes.Go(func() { try(tunnelPacketBytes) })
-		echoes.Go(func() { try(ethernetPacketBytes) })
+		for _, mtu := range usualMTUs {
+			echoes.Go(func() { try(mtu) })
+		}
 		err = retry.Sleep(ctx, max(graceMin, time.Since(began)))
 	}
 	cancel()
