@@ -11,6 +11,7 @@ type TCPState struct {
 	Acked, Received           uint64        // bytes so far
 	SinceAcked, SinceReceived time.Duration // the age of the last acknowledgement, and of the last data
 	Backlog                   bool          // packets are on their way, and not just a single one
+	PeerIsFull                bool          // data waits for room at the peer, which still replies to TCP's probes
 	RoundTrip                 time.Duration // smoothed, plus its mean deviation
 	LeastRoundTrip            time.Duration // of the last five minutes
 	SendBytesPerSecond        uint64        // the last rate that the link has limited, or a higher one since

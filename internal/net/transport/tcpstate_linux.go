@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,12 +16,14 @@ func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
 			return
 		}
 		ok = true
+		waitsForRoom := info.Unacked == 0 && info.Notsent_bytes > 0 && info.Snd_wnd < info.Snd_mss
 		state = TCPState{
 			Acked:              info.Bytes_acked,
 			Received:           info.Bytes_received,
 			SinceAcked:         time.Duration(info.Last_ack_recv) * time.Millisecond,
 			SinceReceived:      time.Duration(info.Last_data_recv) * time.Millisecond,
 			Backlog:            info.Unacked > 1 || info.Unacked == 1 && info.Notsent_bytes > 0,
+			PeerIsFull:         waitsForRoom && info.Probes <= 1,
 			RoundTrip:          time.Duration(info.Rtt+info.Rttvar) * time.Microsecond,
 			LeastRoundTrip:     time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond, // Rtt is 0 without a sample
 			SendBytesPerSecond: info.Delivery_rate,
@@ -45,6 +48,16 @@ func SetUserTimeout(conn net.Conn, d time.Duration) {
 // flight. Otherwise a keep-alive that a full queue has dropped three times would come too late for its lease.
 func RetransmitSteadily(conn net.Conn) {
 	control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1) })
+}
+
+// AvoidBBR lets RetransmitSteadily work on a quiet connection. With BBR, that never leaves its first slow start, which
+// the kernel exempts (tcp_stream_is_thin). Reno is the one algorithm that every user may choose.
+func AvoidBBR(conn net.Conn) {
+	control(conn, func(fd int) {
+		if name, _ := unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION); strings.HasPrefix(name, "bbr") {
+			_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // a route may forbid it
+		}
+	})
 }
 
 // LimitUnsent keeps the data of a gRPC connection out of the socket's buffer, where a fast link has made room for

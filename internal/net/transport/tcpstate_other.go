@@ -18,3 +18,6 @@ func RetransmitSteadily(net.Conn) {}
 
 // LimitUnsent does nothing on this system.
 func LimitUnsent(net.Conn) {}
+
+// AvoidBBR does nothing on this system.
+func AvoidBBR(net.Conn) {}

@@ -1,0 +1,62 @@
+package transport
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/machine"
+)
+
+// dropInput makes conn lose every packet that arrives.
+func dropInput(t *testing.T, conn net.Conn) {
+	filter := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}
+	control(conn, func(fd int) {
+		expect.NoError(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter))
+	})
+}
+
+func awaitTCPInfo(t *testing.T, conn net.Conn, isReached func(*unix.TCPInfo) bool) (info *unix.TCPInfo) {
+	t.Helper()
+	for began := time.Now(); time.Since(began) < generousWait; time.Sleep(10 * time.Millisecond) {
+		control(conn, func(fd int) { info = expect.Value(unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)) })
+		if isReached(info) {
+			return info
+		}
+	}
+	t.Fatalf("the socket stays at %+v", info)
+	return nil
+}
+
+func TestRetransmitsSteadilyWhereBBRIsTheDefault(t *testing.T) {
+	near, far := socketPair(t)
+	var err error
+	control(near, func(fd int) { err = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr") })
+	if err != nil {
+		machine.LeaveOut(t, "needs the congestion control BBR")
+	}
+	AvoidBBR(near)
+	RetransmitSteadily(near)
+	dropInput(t, far)
+	expect.Value(near.Write([]byte("keep-alive")))
+	info := awaitTCPInfo(t, near, func(info *unix.TCPInfo) bool { return info.Retransmits >= 2 })
+	if info.Backoff >= info.Retransmits {
+		t.Errorf("TCP has doubled its wait after each of %d losses", info.Retransmits)
+	}
+}
+
+func TestAClosedWindowIsNoLoss(t *testing.T) {
+	near, far := socketPair(t)
+	expect.NoError(t, far.SetReadBuffer(64<<10))
+	go func() { _, _ = near.Write(make([]byte, 1<<20)) }()
+	isPeerFull := func(*unix.TCPInfo) bool {
+		state, _ := TCPStateOf(near)
+		return state.PeerIsFull
+	}
+	awaitTCPInfo(t, near, isPeerFull)
+	dropInput(t, far)
+	awaitTCPInfo(t, near, func(info *unix.TCPInfo) bool { return !isPeerFull(info) })
+}
