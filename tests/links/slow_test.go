@@ -23,7 +23,8 @@ import (
 type slowCase struct {
 	link  hop.Shape
 	thin  bool
-	bytes int // of farMount.data
+	ssh   bool // the mount reaches the nodes through ssh -L
+	bytes int  // of farMount.data
 	run   func(farMount)
 }
 
@@ -57,6 +58,9 @@ func runSlowCases(t *testing.T, cases map[string]slowCase) {
 			flags = []string{"--via", c.Addresses()}
 		}
 		m.Mount = c.Mount(flags...)
+		if story.ssh {
+			remountThroughSSH(t, c, m.Mount)
+		}
 		m.far = m.Path(name)
 		must(t, m.Host.SetLink(m.link))
 		mounts[name] = m

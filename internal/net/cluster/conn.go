@@ -16,6 +16,7 @@ import (
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/lockpb"
 )
 
@@ -101,6 +102,7 @@ func (c *Conn) dialControl(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	c.controlSocket.Store(&conn)
+	transport.AvoidBBR(conn)
 	transport.RetransmitSteadily(conn)
 	c.bulkDials.wake()
 	if c.opt.OpensEarly {
@@ -132,6 +134,11 @@ func (c *Conn) dialBulk(ctx context.Context, addr string) (net.Conn, error) {
 
 func (c *Conn) divertCall(ctx context.Context, method string, request, reply any, control *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if method == clusterpb.Cluster_Info_FullMethodName {
+		return c.timeInfo(func(more ...grpc.CallOption) error {
+			return invoke(ctx, method, request, reply, control, append(more, opts...)...)
+		})
+	}
 	if !c.opt.IsBulk(ctx, method, request) {
 		return invoke(ctx, method, request, reply, control, opts...)
 	}

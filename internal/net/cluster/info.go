@@ -41,7 +41,8 @@ type infoServer struct {
 }
 
 // Info answers.
-func (s infoServer) Info(context.Context, *clusterpb.InfoRequest) (*clusterpb.InfoResponse, error) {
+func (s infoServer) Info(ctx context.Context, _ *clusterpb.InfoRequest) (*clusterpb.InfoResponse, error) {
+	reportCaller(ctx)
 	in := s.src.Info()
 	out := &clusterpb.InfoResponse{
 		Node: string(in.Node), ClusterId: in.ClusterID, MembersIndex: in.MembersIndex,

@@ -1,7 +1,8 @@
 // Package link reads from a process's sockets whether its transfers move, for the time-outs of package progress.
 //
 // It asks the kernel only when somebody has waited for a while, so it costs a fast link next to nothing, and an idle
-// one nothing. A connection that does not run over TCP never counts as moving.
+// one nothing. A connection that does not run over TCP never counts as moving. Behind a relay such as ssh -L, it also
+// times the nodes' replies (relay.go).
 package link
 
 import (
@@ -42,7 +43,9 @@ var _ progress.Link = (*Link)(nil)
 // socket is a connection at the last look.
 type socket struct {
 	transport.TCPState
-	moved time.Time // when data last crossed it
+	moved      time.Time // when data last crossed it
+	handedOver time.Time // when the next hop was last found to have taken data
+	relay      *relay    // nil unless this is a control connection through one
 	// The kernel closes the socket after userTimeout plus grantedSlack; 0 is never.
 	userTimeout, grantedSlack time.Duration
 }
@@ -53,6 +56,8 @@ type reading struct {
 	sent, moved time.Time // when data last left, and when it last left or arrived
 	slack       time.Duration
 	sendsSlowly bool
+	isRelayed   bool
+	deliveredBy time.Time // when even the slowest relay has passed on what it has taken
 }
 
 // isRecent reports whether a transfer that moved at t may still be alive.
@@ -137,8 +142,11 @@ func (l *Link) Busy() bool {
 	return r.isRecent(r.moved)
 }
 
-// Slow implements progress.Link.
-func (l *Link) Slow() bool { return l.read().sendsSlowly }
+// Slow implements progress.Link. A relay hides the rate, so the queues before it always follow the nodes' replies.
+func (l *Link) Slow() bool {
+	r := l.read()
+	return r.sendsSlowly || r.isRelayed
+}
 
 func (l *Link) read() reading {
 	l.mu.Lock()
@@ -167,8 +175,12 @@ func (l *Link) pollLocked() {
 	if sendRate > 0 {
 		r.sendsSlowly = sendRate < slowBytesPerSecond
 	}
-	slack := r.slack.Truncate(time.Second)
+	l.readRelaysLocked()
 	for conn, s := range l.sockets {
+		slack := r.slack.Truncate(time.Second)
+		if s.PeerIsFull { // the kernel would count that time too (tcp_probe_timer)
+			slack = progress.ExcusedMax
+		}
 		if s.userTimeout > 0 && s.grantedSlack != slack {
 			s.grantedSlack = slack
 			transport.SetUserTimeout(conn, s.userTimeout+slack)
@@ -180,6 +192,9 @@ func (l *Link) pollLocked() {
 func (r *reading) note(s *socket, state transport.TCPState) (sendRate uint64) {
 	const burstBytes = 32 << 10
 	acked := state.Acked - s.Acked
+	if acked >= dataBytesMin {
+		r.noteHandedOver(s, acked)
+	}
 	uploads := acked >= dataBytesMin && state.Backlog
 	if uploads {
 		s.moved = later(s.moved, r.at.Add(-state.SinceAcked))

@@ -1,0 +1,69 @@
+package links
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"dfs/internal/testing/hop"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+const sshd = "/usr/sbin/sshd"
+
+// remountThroughSSH makes the nodes' addresses local ones, which one ssh -L forwards through a further host.
+func remountThroughSSH(t *testing.T, c *testcluster.Cluster, m *harness.Mount) {
+	m.Unmount()
+	gateway, dir := c.Network.Host("gateway-"+m.Host.Name), t.TempDir()
+	key, log := dir+"/key", dir+"/log"
+	awaitLog := func(text string) {
+		harness.Eventually(t, time.Minute, text, func() bool { return strings.Contains(harness.Tail(log, 100), text) })
+	}
+	testcluster.RunProgram(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
+	must(t, os.MkdirAll("/run/sshd", 0o755))
+	gateway.Start(log, sshd, "-D", "-e", "-f", os.DevNull, "-h", key, "-oAuthorizedKeysFile="+key+".pub",
+		"-oStrictModes=no", "-oPidFile=none")
+	awaitLog("Server listening")
+	must(t, m.Host.SetLink(hop.Link{})) // sets the MTU
+	args := []string{"-v", "-N", "-F", os.DevNull, "-i", key, "-oIdentityAgent=none", "-oStrictHostKeyChecking=no",
+		"-oUserKnownHostsFile=" + dir + "/known"}
+	for _, n := range c.Nodes {
+		shellOn(t, m.Host, "ip address add "+n.Host.Address+"/32 dev lo")
+		args = append(args, "-L", n.Address+":"+n.Address)
+	}
+	m.Host.Start(log, "ssh", append(args, gateway.Address)...)
+	awaitLog("Entering interactive session")
+	m.Start()
+}
+
+// copyBesideAListing copies data in, while the near mount needs the file's lock.
+func (m farMount) copyBesideAListing() {
+	var listing sync.WaitGroup
+	defer listing.Wait()
+	before := m.Host.Traffic()
+	listing.Go(func() {
+		harness.Eventually(m.t, time.Minute, "the start of the upload", func() bool {
+			return m.Host.Traffic().Since(before).Up > int64(len(m.data)/8)
+		})
+		testcluster.RunProgram(m.t, "ls", "-lR", m.near)
+	})
+	m.copyIn(0, 0)
+}
+
+func TestSlowLinkBehindSSH(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.Program(sshd))
+	cases := map[string]slowCase{}
+	for rate, bytes := range map[int64]int{2000: 12 << 20, 512: 4 << 20} {
+		for name, transfer := range map[string]func(farMount){"up": farMount.copyBesideAListing, "down": farMount.download} {
+			cases[fmt.Sprint(name, rate)] = slowCase{link: kbits(rate), ssh: true, bytes: bytes, run: crossesOnce(transfer)}
+		}
+	}
+	runSlowCases(t, cases)
+}
