@@ -14,6 +14,9 @@ const closeReapWait = 2 * time.Second
 // SyncMount is an fsync of the root directory without a handle. It reports once that an ended session lost changes,
 // and makes all other changes durable. With nothing dirty it returns at once, whether or not the cluster answers.
 func (s *Server) SyncMount(ctx context.Context) error {
+	if err := s.awaitDeferred(ctx); err != nil {
+		return err
+	}
 	if ss := s.cur.Load(); ss != nil { // only a live session has dirty data
 		if err := ss.flushChanges(ctx); err != nil {
 			return err
@@ -82,6 +85,9 @@ func (s *Server) Close(ctx context.Context) error {
 func (s *Server) OrphansLeft() bool { return !s.leftNoOrphans.Load() }
 
 func (s *Server) markClosed(ss *session) {
+	if !s.isClosed() {
+		defer s.logDeferred()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true

@@ -347,6 +347,9 @@ func openMask(flags uint32) uint32 {
 
 // Release closes a handle; the last one of an unlinked file frees it.
 func (s *Server) Release(ctx context.Context, id Handle) error {
+	if s.deferred.delaysRelease(id) {
+		return nil
+	}
 	h, last := s.handles.remove(id)
 	if h == nil {
 		return errors.Of(errors.KindBadHandle)

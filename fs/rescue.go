@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	stderrors "errors"
+	"slices"
 
 	"dfs/fs/internal/rescue"
 	"dfs/internal/base/away"
@@ -38,6 +39,11 @@ func (s *Server) DirtyFiles() (files away.Files) {
 		return files
 	}
 	inos := ss.journal.AtRisk()
+	for ino := range s.deferred.files() {
+		if !slices.Contains(inos, ino) {
+			inos = append(inos, ino)
+		}
+	}
 	files.Count = len(inos)
 	for _, ino := range inos[:min(len(inos), rescue.NamesMax)] {
 		files.First = append(files.First, rescue.Path(ino, ss.lastEntry))

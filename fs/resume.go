@@ -40,7 +40,8 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool) (
 			continue
 		}
 		in := n.in.Load()
-		isVoid := s.kernel.RefusesWriteBack(ino) && !s.oldStores.isKept(ss, ino)
+		hasOldPages := s.kernel.RefusesWriteBack(ino) || s.deferred.hasOld(ss, ino)
+		isVoid := hasOldPages && !s.oldStores.isKept(ss, ino)
 		intact[ino] = in != nil && !isVoid && !hasLostNeighbour(n)
 		if intact[ino] {
 			stores[ino] = storedFile{ctime: in.Ctime}

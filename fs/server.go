@@ -68,6 +68,7 @@ type Server struct {
 	// resuming is held from resume's last look at the descriptors until the session takes calls: see sessionForUnlock.
 	resuming  sync.Mutex
 	oldStores oldStores
+	deferred  deferredWrites
 
 	leftNoOrphans atomic.Bool // see OrphansLeft
 }
@@ -161,8 +162,11 @@ func (s *Server) signalLocked() {
 	s.changed = make(chan struct{})
 }
 
-// session returns the live session, waiting for one for at most QuorumWait.
+// session returns the live session, waiting for one for at most QuorumWait. Deferred write-backs go first.
 func (s *Server) session(ctx context.Context) (*session, error) {
+	if err := s.awaitDeferred(ctx); err != nil {
+		return nil, err
+	}
 	if ss := s.cur.Load(); ss != nil {
 		return ss, nil
 	}

@@ -46,7 +46,11 @@ func (s *Server) WriteIO(ctx context.Context, id Handle, data []byte, off uint64
 	if err != nil {
 		return 0, err
 	}
-	return s.write(ctx, h, data, off, writing{kind: kind, killPriv: killPriv, atEnd: atEnd})
+	how := writing{kind: kind, killPriv: killPriv, atEnd: atEnd}
+	if kind == IOWriteBack {
+		return s.writeBack(ctx, writeBack{h: h, data: data, off: off, how: how})
+	}
+	return s.write(ctx, h, data, off, how)
 }
 
 // writing says how to write.
@@ -61,6 +65,7 @@ type writing struct {
 	room     admission
 	by       rescue.User
 
+	sentUnder  *session                   // of a write-back; nil between two sessions
 	stalePages pagecoherence.Invalidation // of pages that lack the write
 }
 
@@ -70,7 +75,6 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 	}
 	at = off
 	w.by = h.opener
-	live := s.cur.Load()
 	for done := 0; done < len(data) || done == 0; {
 		piece := data[done:min(len(data), done+writeHold)]
 		var start uint64
@@ -82,7 +86,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 				return err
 			}
 			h.hold(ss)
-			w.isOld = w.kind == IOWriteBack && (s.kernel.RefusesWriteBack(h.ino) || ss != live)
+			w.isOld = w.kind == IOWriteBack && (w.isOld || s.kernel.RefusesWriteBack(h.ino) || ss != w.sentUnder)
 			how := w
 			how.part = w.part || done+len(piece) < len(data)
 			if w.kind == IOWriteBack {

@@ -1,0 +1,233 @@
+package fs
+
+import (
+	"bytes"
+	"context"
+	stderrors "errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/lockserver"
+)
+
+// The kernel never repeats a failed write-back. It keeps the pages as clean ones, and after munmap nobody may be left to
+// hear of the error. But a write can need the cluster: to learn which blocks exist, or to reserve space. So a write-back
+// whose wait runs out is deferred: it succeeds, and is repeated from memory when the link is back. All other calls wait
+// for that, so none can see or change the older bytes.
+
+const (
+	// deferredBytesMax bounds the memory of deferred write-backs. Further ones fail.
+	deferredBytesMax = 64 << 20
+	// deferredRetry is the pause between two attempts.
+	deferredRetry = 100 * time.Millisecond
+)
+
+// writeBack is one write-back of the kernel.
+type writeBack struct {
+	h    *handle
+	data []byte
+	off  uint64
+	how  writing
+}
+
+// deferredWrites has the deferred write-backs. Each pins its file's lock in the session under which it was sent.
+type deferredWrites struct {
+	emptied atomic.Pointer[chan struct{}] // closed when the queue is empty again; nil while it is
+
+	mu       sync.Mutex
+	queue    []writeBack // oldest first
+	bytes    int
+	released []Handle // stay open until the queue is empty, so that the next session checks their files (oldStores)
+}
+
+// repeatKey marks the context in which deferred write-backs are repeated.
+type repeatKey struct{}
+
+// writeBack writes the kernel's dirty pages, or defers them.
+func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
+	b.how.sentUnder = s.cur.Load()
+	b.how.isOld = s.kernel.RefusesWriteBack(b.h.ino)
+	hasWaitRunOut := s.deferred.emptied.Load() != nil && !s.isInContact()
+	if hasWaitRunOut && s.tryDefer(b) {
+		return b.off, nil
+	}
+	at, err := s.write(ctx, b.h, b.data, b.off, b.how)
+	if isUnanswered(err) && s.tryDefer(b) {
+		return b.off, nil
+	}
+	if err != nil {
+		s.writeBackFailed(b)
+	}
+	return at, err
+}
+
+func (s *Server) isInContact() bool {
+	ss := s.cur.Load()
+	return ss != nil && ss.inContact()
+}
+
+// isUnanswered reports whether err comes from a wait for the cluster that has run out.
+func isUnanswered(err error) bool {
+	for ; err != nil; err = stderrors.Unwrap(err) {
+		if errors.Is(err, errors.KindTimeout) || errors.Is(err, errors.KindUnavailable) {
+			return true
+		}
+	}
+	return false
+}
+
+// writeBackFailed makes the next sync report the loss, and removes the pages whose bytes the file lacks.
+func (s *Server) writeBackFailed(b writeBack) {
+	s.untold.add(map[uint64]bool{b.h.ino: true})
+	if inv := s.kernel.Invalidator; inv != nil {
+		go inv.DropData(b.h.ino, b.off, uint64(len(b.data))) // it may wait for the reply to this write-back
+	}
+}
+
+// tryDefer queues a copy of b, if its session may be absent and still holds the file's lock.
+func (s *Server) tryDefer(b writeBack) bool {
+	ss, d := b.how.sentUnder, &s.deferred
+	if ss == nil || ss.be.Away == nil || b.h.fail() != nil {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	lock := lockserver.Request{ID: lockserver.LockID(b.h.ino), Mode: lockserver.Exclusive}
+	if d.bytes+len(b.data) > deferredBytesMax || ss != s.cur.Load() || !ss.be.Clerk.TryAcquire(lock) {
+		return false
+	}
+	b.data = bytes.Clone(b.data)
+	d.queue = append(d.queue, b)
+	d.bytes += len(b.data)
+	if len(d.queue) == 1 {
+		d.emptied.Store(new(make(chan struct{})))
+		go s.repeatDeferred(b)
+	}
+	return true
+}
+
+// repeatDeferred works through the queue, whose first element is b.
+func (s *Server) repeatDeferred(b writeBack) {
+	ctx := context.WithValue(context.Background(), repeatKey{}, true)
+	var released []Handle
+	for b.h != nil {
+		if err := s.repeat(ctx, b); err != nil {
+			s.deferredFailed(b, err)
+		}
+		b.how.sentUnder.be.Clerk.Unpin(lockserver.LockID(b.h.ino))
+		b, released = s.deferred.advance()
+	}
+	for _, id := range released {
+		_ = s.Release(ctx, id) // deferredFailed has reported any loss
+	}
+}
+
+// repeat writes b once the link is back, however long that takes.
+func (s *Server) repeat(ctx context.Context, b writeBack) error {
+	for {
+		err := s.do(ctx, func(ss *session) error {
+			b.how.isOld = b.how.isOld || ss != b.how.sentUnder
+			if err := b.how.checkOld(ss, b.h.ino); err != nil {
+				return err
+			}
+			return ss.awaitContact(ctx)
+		})
+		if err == nil {
+			_, err = s.write(ctx, b.h, b.data, b.off, b.how)
+			if s.isInContact() {
+				return err
+			}
+		}
+		if !isUnanswered(err) || s.isClosed() {
+			return err
+		}
+		time.Sleep(deferredRetry)
+	}
+}
+
+// deferredFailed also tells the file's descriptors, because the kernel has seen no error.
+func (s *Server) deferredFailed(b writeBack, cause error) {
+	s.log.Error("stores through a mapping could not be applied", "file", b.how.sentUnder.path(b.h.ino), "err", cause)
+	s.writeBackFailed(b)
+	s.handles.each(func(h *handle) {
+		if h.ino != b.h.ino {
+			return
+		}
+		h.breakIfLocked()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.lost = lossUntold
+	})
+}
+
+// awaitDeferred waits until no write-back is deferred.
+func (s *Server) awaitDeferred(ctx context.Context) error {
+	emptied := s.deferred.emptied.Load()
+	if emptied == nil || ctx.Value(repeatKey{}) != nil {
+		return nil
+	}
+	bctx, cancel := s.bound(ctx)
+	defer cancel()
+	select {
+	case <-*emptied:
+		return nil
+	case <-bctx.Done():
+		return s.waited(ctx, bctx.Err(), "waiting for the write-back of a mapping")
+	}
+}
+
+// logDeferred names the files whose write-backs end with the Server. The process may exit before they fail.
+func (s *Server) logDeferred() {
+	for ino, ss := range s.deferred.files() {
+		s.log.Error("unsaved stores through a mapping are lost", "file", ss.path(ino))
+	}
+}
+
+// advance removes the first write-back. It returns the next one, or else the handles that are due for their release.
+func (d *deferredWrites) advance() (next writeBack, released []Handle) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.bytes -= len(d.queue[0].data)
+	d.queue = d.queue[1:]
+	if len(d.queue) > 0 {
+		return d.queue[0], nil
+	}
+	released = d.released
+	d.queue, d.released = nil, nil
+	close(*d.emptied.Swap(nil))
+	return writeBack{}, released
+}
+
+// delaysRelease reports whether a handle is still needed. It is then released later.
+func (d *deferredWrites) delaysRelease(id Handle) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	isNeeded := slices.ContainsFunc(d.queue, func(b writeBack) bool { return b.h.id == id })
+	if isNeeded {
+		d.released = append(d.released, id)
+	}
+	return isNeeded
+}
+
+// files returns the files that have deferred write-backs, each with a session that knows its name.
+func (d *deferredWrites) files() map[uint64]*session {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	files := map[uint64]*session{}
+	for _, b := range d.queue {
+		files[b.h.ino] = b.how.sentUnder
+	}
+	return files
+}
+
+// hasOld reports whether a file has deferred pages from before the session ss.
+func (d *deferredWrites) hasOld(ss *session, ino uint64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.queue, func(b writeBack) bool {
+		return b.h.ino == ino && (b.how.isOld || b.how.sentUnder != ss)
+	})
+}
