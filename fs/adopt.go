@@ -16,36 +16,54 @@ import (
 //  2. Unlock the list, since the rest may take long. Flush, and strike the retired writer.
 //  3. Reap each orphan. One that is still open, or that an absent mount has locked, stays on this writer's list.
 func (w *sweeper) adopt(ctx context.Context, writer blockstore.WriterID) (damaged error) {
-	ss := w.ss
-	// The store may still lack an earlier attempt's trim. Its pages would then be counted as freed twice.
-	if err := ss.flush(ctx, 0); err != nil {
-		return err
-	}
-	id := lockserver.LockOrphans + lockserver.LockID(writer)
-	if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
-		return err
-	}
-	list, pages, err := w.adoptPages(ctx, writer, id)
-	ss.be.Clerk.Unpin(id)
+	list, err := w.takeList(ctx, writer)
 	if err != nil {
 		return err
 	}
-	if pages > 0 {
-		if err := ss.flush(ctx, 0); err != nil {
-			return err
-		}
-	}
-	if err := ss.be.Store.ForgetRetired(ctx, writer); err != nil {
-		return err
-	}
 	for _, o := range list {
-		if err := ss.reaper.reap(ctx, o.Ino); isDamage(err) {
+		if err := w.ss.reaper.reap(ctx, o.Ino); isDamage(err) {
 			damaged = err
 		} else if unlessDeclined(err) != nil {
 			return err
 		}
 	}
 	return damaged
+}
+
+// takeList does the first two steps of adopt, and returns the list's entries.
+func (w *sweeper) takeList(ctx context.Context, writer blockstore.WriterID) ([]layout.Orphan, error) {
+	ss := w.ss
+	// The store may still lack an earlier attempt's trim. Its pages would then be counted as freed twice.
+	if err := ss.flush(ctx, 0); err != nil {
+		return nil, err
+	}
+	id := lockserver.LockOrphans + lockserver.LockID(writer)
+	if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
+		return nil, err
+	}
+	list, pages, err := w.adoptPages(ctx, writer, id)
+	ss.be.Clerk.Unpin(id)
+	if err != nil {
+		return nil, err
+	}
+	if pages > 0 {
+		if err := ss.flush(ctx, 0); err != nil {
+			return nil, err
+		}
+	}
+	return list, ss.be.Store.ForgetRetired(ctx, writer)
+}
+
+// predecessorsMax bounds sweeper.predecessors. Only sessions that end before their first sweep need more than one.
+const predecessorsMax = 16
+
+// succeed notes the orphan lists that the same mount's earlier sessions may have left.
+func (w *sweeper) succeed(old *session) {
+	writers := slices.Clone(old.sweeper.predecessors)
+	if old.be.Away != nil && old.orph.hasPages() {
+		writers = append(writers, old.be.Clerk.Session().Writer)
+	}
+	w.predecessors = writers[max(0, len(writers)-predecessorsMax):]
 }
 
 // adoptPages moves the entries of a locked list to this writer's list. It returns them and their number of pages.

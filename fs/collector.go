@@ -20,12 +20,16 @@ import (
 // tail of a truncated one. Any other unlinked file may be open in a process that has lost its session and is about
 // to claim the file under a new one. Such a file is freed when two rounds, Options.OrphanInterval apart, find it
 // open nowhere. A list stays with its retired writer until all of it is done, so a Collector can stop at any time.
-// What an absent mount has locked waits for a later round.
+// What an absent mount has locked waits for a later round, and so do the unlinked files on a kept list (Spare).
 //
 // The zero value is ready. A Collector is not safe for concurrent use.
 type Collector struct {
 	unopened map[listedOrphan]time.Time // when a round first found the file open nowhere
+	kept     away.KeptOrphans           // may be nil
 }
+
+// For dfs's own packages: Spare makes the rounds leave those files on kept lists that a process may have open.
+func (c *Collector) Spare(kept away.KeptOrphans) { c.kept = kept }
 
 // listedOrphan is an inode on one writer's list. On another list its grace period starts again.
 type listedOrphan struct {
@@ -50,7 +54,7 @@ func (c *Collector) Round(ctx context.Context, s *Server, be Backend) (damaged e
 	}
 	maps.DeleteFunc(c.unopened, func(o listedOrphan, _ time.Time) bool { return !slices.Contains(retired, o.writer) })
 	for _, w := range retired {
-		if err := c.collectList(away.Optional(ctx), ss, w); isDamage(err) {
+		if err := c.collectList(ctx, ss, w); isDamage(err) {
 			damaged = err
 		} else if unlessDeclined(err) != nil {
 			return err
@@ -62,7 +66,13 @@ func (c *Collector) Round(ctx context.Context, s *Server, be Backend) (damaged e
 // collectList frees what it may of one list, and deletes the list once nothing on it has to wait.
 func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.WriterID) (damaged error) {
 	id := lockserver.LockOrphans + lockserver.LockID(w)
-	if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
+	isKept := c.kept != nil && slices.Contains(c.kept.Writers(), uint64(w))
+	listCtx := ctx
+	ctx = away.Optional(ctx)
+	if !isKept { // an optional request for a kept list would be declined
+		listCtx = ctx
+	}
+	if err := ss.be.Clerk.Acquire(listCtx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}); err != nil {
 		return err
 	}
 	list, pages, err := ss.sweeper.readOrphanList(ctx, w, id)
@@ -75,7 +85,7 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 	}
 	waiting := false
 	for _, o := range list {
-		due, err := c.due(ctx, ss, listedOrphan{w, o.Ino})
+		due, err := c.due(ctx, ss, listedOrphan{w, o.Ino}, isKept)
 		if due {
 			err = ss.reaper.reap(ctx, o.Ino)
 		}
@@ -93,7 +103,7 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 }
 
 // due reports whether an orphan may be reaped now.
-func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan) (due bool, err error) {
+func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan, isKept bool) (due bool, err error) {
 	err = ss.do1(ctx, exclusive(o.ino), func(n *node) error {
 		in, err := ss.load(ctx, n)
 		switch {
@@ -108,7 +118,7 @@ func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan) (due b
 		case c.unopened[o].IsZero():
 			c.unopened[o] = time.Now()
 		default:
-			due = time.Since(c.unopened[o]) >= ss.s.opts.OrphanInterval
+			due = !isKept && time.Since(c.unopened[o]) >= ss.s.opts.OrphanInterval
 		}
 		return nil
 	})

@@ -1,11 +1,13 @@
 package fs
 
 import (
+	"context"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -135,4 +137,47 @@ func TestCloseReportsOrphans(t *testing.T) {
 	}
 	_, _, err := a.Open(ctx, root, ino, syscall.O_RDONLY)
 	a.must(err)
+}
+
+// keptWriters is an away.KeptOrphans.
+type keptWriters []uint64
+
+func (k *keptWriters) Writers() []uint64       { return *k }
+func (k *keptWriters) Release(context.Context) { *k = nil }
+
+// The file outlasts two absences, because the successor takes the list. It goes once the leader gives that list up.
+func TestCollectorSparesKeptLists(t *testing.T) {
+	playAway(t, func(t *testing.T, s *awayScene) {
+		s.isLaundered.Store(true)
+		empty := s.w.used()
+		_, h := s.create(RootIno, "scratch")
+		s.write(h, "hello", 0)
+		s.must(s.Unlink(ctx, root, RootIno, "scratch"))
+		s.must(s.SyncAll(ctx))
+		var c Collector
+		var kept keptWriters
+		c.Spare(&kept)
+		sleep := func() {
+			kept = keptWriters{uint64(s.clerk.Session().Writer)}
+			s.fence()
+			s.w.collect(&c)
+			time.Sleep(time.Hour)
+			s.w.collect(&c)
+		}
+		for range 2 {
+			sleep()
+			s.w.attach(s.mount)
+			s.must(s.cur.Load().sweeper.sweep(ctx, map[blockstore.WriterID]bool{}))
+			if got := s.read(h, 5, 0); got != "hello" {
+				t.Fatalf("the file begins with %q", got)
+			}
+		}
+		sleep()
+		kept.Release(ctx)
+		s.w.collect(&c)
+		if got := s.w.used(); got != empty {
+			t.Errorf("%d blocks are in use, %d before the file was made", got, empty)
+		}
+		s.w.fsck()
+	})
 }

@@ -132,6 +132,7 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 	if old != nil {
 		old.stop(errors.Of(errors.KindSessionEnded))
 		old.keepLost()
+		ss.sweeper.succeed(old)
 		go old.freeCache()
 	}
 	return ss, old != nil, nil

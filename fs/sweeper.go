@@ -30,15 +30,19 @@ const claimRetry = 5 * time.Second
 // sweeper finds the orphans that nobody needs any more, and hands them to the reaper.
 //
 // The lock service knows that an inode is open from the releases of live sessions, and forgets that when a session
-// ends. Two rules protect an unlinked file whose opener goes on under a new session:
+// ends. Three rules protect an unlinked file whose opener goes on under a new session:
 //
 //   - The opener takes the locks of all its open files at once (claimOpen).
 //   - Others free a file only when two sweeps in a row find it open nowhere. They adopt a retired writer's list only
 //     at the second sweep that sees it.
+//   - The leader keeps an absent mount's list from them (away.KeptOrphans). That mount's next session takes the list at
+//     its first sweep, so that the files outlast its next absence too.
 type sweeper struct {
 	ss *session
 	// unopened holds the unlinked inodes that the last sweep found open nowhere. Only sweep uses it.
 	unopened map[uint64]bool
+	// predecessors are the writers of this mount's earlier sessions. They are set before the first sweep.
+	predecessors []blockstore.WriterID
 
 	mu sync.Mutex
 	// closed holds inodes that were closed here after their lock had gone. Others still believe them open.
@@ -115,11 +119,16 @@ func (w *sweeper) sweepRetired(ctx context.Context, seen map[blockstore.WriterID
 	before := maps.Clone(seen)
 	clear(seen)
 	for _, writer := range retired {
-		if seen != nil && !before[writer] {
+		switch {
+		case slices.Contains(w.predecessors, writer):
+			_, err = w.takeList(w.ss.ctx, writer) // an optional request would be declined
+		case seen != nil && !before[writer]:
 			seen[writer] = true
 			continue
+		default:
+			err = w.adopt(ctx, writer)
 		}
-		if err := w.adopt(ctx, writer); isDamage(err) {
+		if isDamage(err) {
 			damaged = err
 		} else if unlessDeclined(err) != nil {
 			return err

@@ -112,6 +112,7 @@ func (r *reign) endMarked() {
 			continue
 		}
 		r.table.doom(s, "the session was absent when the leader changed")
+		r.table.keepOrphans(time.Now(), w.id)
 		if w.hasExpired {
 			s.expires = time.Time{}
 		}

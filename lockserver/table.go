@@ -86,6 +86,7 @@ type Table struct {
 
 	delegations map[LockID]*delegation
 	kept        keptLocks
+	keptLists   []keptList // oldest first
 	lastTick    time.Time
 	proving     time.Time // when the first proof of leadership began of those since the last that succeeded; zero: none
 	out         []Output

@@ -25,7 +25,7 @@ type absence struct {
 	since       time.Time // zero while it is present
 	lapse       lapseState
 	needed      LockID // the lock, or the file with locks, for which it is fenced; 0: none
-	keepsFiles  bool   // it ends because of its absence, so its file locks are kept for a successor
+	keepsFiles  bool   // it ends because of its absence, so its file locks and orphans are kept for a successor
 }
 
 type lapseState uint8

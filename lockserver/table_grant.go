@@ -51,7 +51,7 @@ func (t *Table) advance(now time.Time, l *lock) {
 	}
 	for len(l.queue) > 0 {
 		w := l.queue[0]
-		isDeclined := w.optional && l.isHeldByAbsent(w)
+		isDeclined := w.optional && (l.isHeldByAbsent(w) || t.guardsKeptList(now, l.id))
 		if isDeclined {
 			t.emit(w.s, Output{declined: &l.id})
 		}

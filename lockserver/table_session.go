@@ -368,6 +368,7 @@ func (t *Table) free(now time.Time, s *session) {
 	delete(t.sessions, s.id)
 	if s.absence.keepsFiles {
 		t.keepFiles(s)
+		t.keepOrphans(now, s.id)
 	}
 	if s.ready {
 		t.common = max(t.common, s.end)

@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 )
@@ -29,11 +30,13 @@ type retiredSource interface {
 
 // CollectOrphans frees what ended sessions left on their orphan lists, until ctx ends. It is work for leading.Run.
 // It holds a session only during a round, because a new leader would wait a whole lease for a dead leader's session.
-func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Cluster, log *slog.Logger) {
+func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOrphans, cl *cluster.Cluster,
+	log *slog.Logger) {
 	var (
 		collector fs.Collector
 		visited   []blockstore.WriterID // ascending: what the last round has seen, and that round's own writer
 		nextRound time.Time
+		hasFailed bool // the last round
 	)
 	isNew := func(w blockstore.WriterID) bool {
 		_, found := slices.BinarySearch(visited, w)
@@ -46,11 +49,15 @@ func CollectOrphans(ctx context.Context, replica retiredSource, cl *cluster.Clus
 			collector, visited = fs.Collector{}, nil
 			continue
 		}
-		if time.Now().Before(nextRound) && !slices.ContainsFunc(retired, isNew) {
+		// A kept list may stay for days, and each round would wake the disks.
+		isAllKept := !hasFailed && len(kept.Writers()) == len(retired)
+		if (isAllKept || time.Now().Before(nextRound)) && !slices.ContainsFunc(retired, isNew) {
 			continue
 		}
+		collector.Spare(kept)
 		own, err := collectRound(ctx, &collector, cl, log)
-		if err != nil && ctx.Err() == nil {
+		hasFailed = err != nil
+		if hasFailed && ctx.Err() == nil {
 			log.Warn("could not free the unlinked files of ended sessions; will retry", "error", err)
 		}
 		visited = append(retired, own)

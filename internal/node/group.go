@@ -148,8 +148,11 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	return nil
 }
 
-// Recall implements blockrpc.ServerOptions.Sessions.
-func (g *group) Recall(ctx context.Context) error { return g.locks.Recall(ctx) }
+// Recall implements blockrpc.ServerOptions.Sessions. It is called when the store is full.
+func (g *group) Recall(ctx context.Context) error {
+	g.locks.KeptOrphans().Release(ctx)
+	return g.locks.Recall(ctx)
+}
 
 // members returns the member list for clients, and the log index that dates it.
 func (g *group) members() ([]cluster.Member, uint64) {

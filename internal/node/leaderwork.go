@@ -21,7 +21,9 @@ func (g *group) startLeaderWork(ctx context.Context) {
 	start(g.watcher.SampleUsage)
 	start(g.pool.mover.Run)
 	start(func(ctx context.Context) { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
-	start(func(ctx context.Context) { fileserver.CollectOrphans(ctx, g.replica, g.peers, g.log) })
+	start(func(ctx context.Context) {
+		fileserver.CollectOrphans(ctx, g.replica, g.locks.KeptOrphans(), g.peers, g.log)
+	})
 	if g.issuer != nil {
 		start(g.issuer.MaintainRoster)
 	}

@@ -21,7 +21,7 @@ func (g *group) openPool(opt *Options, h *host) {
 	g.pool.client = poolrpc.Dial(g.peers, poolrpc.Options{Log: g.log, LocalNode: string(opt.ID)})
 	g.pool.mover = fileserver.NewMover(g.replica, g.device, g.peers, string(opt.ID), g.log)
 	g.pool.leader = poolleader.New(poolleader.Options{
-		Replica: g.replica, Sessions: g.locks, Log: g.log,
+		Replica: g.replica, Sessions: g.locks, Orphans: g.locks.KeptOrphans(), Log: g.log,
 		Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g},

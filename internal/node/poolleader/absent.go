@@ -61,6 +61,16 @@ func (t *term) fenceForGrant(ctx context.Context, in *poolpb.GrantRequest) (bool
 	return t.Sessions.FenceAbsent(ctx, away.Need{Of: "pool slots", Choose: choose})
 }
 
+// releaseOrphansIfFull frees the unlinked files of fenced sessions if neither the pool nor the store takes a large write.
+func (t *term) releaseOrphansIfFull(ctx context.Context) {
+	now := t.clusterSpace()
+	store := space.Store{Capacity: now.StoreCapacity, Used: now.StoreUsed}
+	isPoolFull := now.Enabled && (!now.Writable || now.Available < space.WriteBlocksMax)
+	if t.Orphans != nil && isPoolFull && store.LargeFileRoom() < space.WriteBlocksMax {
+		t.Orphans.Release(ctx)
+	}
+}
+
 // among returns the absent writers that are in a list, in their order.
 func among(absent []uint64, list []blockstore.WriterID) []uint64 {
 	return slices.DeleteFunc(slices.Clone(absent), func(writer uint64) bool {

@@ -49,6 +49,7 @@ type Sessions interface {
 type Options struct {
 	Replica   *raftstore.Node
 	Sessions  Sessions
+	Orphans   away.KeptOrphans // may be nil
 	Inspector pool.Inspector
 	// Readable is poolrpc.Client.Readable.
 	Readable func(ctx context.Context, copies []pool.Location, ref slot.Ref) slot.Info

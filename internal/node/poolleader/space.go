@@ -35,6 +35,7 @@ func (t *term) settle(ctx context.Context) {
 	const measurementsMax = 4
 	ctx, cancel := context.WithTimeout(ctx, settleWait)
 	defer cancel()
+	t.releaseOrphansIfFull(ctx)
 	if t.clusterSpace().Freeing > 0 {
 		t.awaitCollector(ctx)
 	}

@@ -62,15 +62,19 @@ func (s *Service) Grant(ctx context.Context, in *quotapb.GrantRequest) (*quotapb
 	}
 	cmd := blockstore.Command{Kind: blockstore.CmdGrantAllowance, Writer: blockstore.WriterID(in.Writer)}
 	copy(cmd.Token[:], in.Token)
+	asking := blockstore.Session{Writer: cmd.Writer, Token: cmd.Token}
 	for offer := claim; ; { // other entries may take the offered room first
 		var refusal error
 		err := s.view(func(t *quota.Table, _ uint64) { offer.Amount, refusal = t.Offer(in.Writer, claim) })
 		if errors.Is(refusal, errors.KindAgain) {
 			var hasFenced bool
-			hasFenced, err = s.fenceHolders(ctx, blockstore.Session{Writer: cmd.Writer, Token: cmd.Token}, claim)
+			hasFenced, err = s.fenceHolders(ctx, asking, claim)
 			if hasFenced && err == nil {
 				continue
 			}
+		}
+		if errors.Is(refusal, errors.KindQuota) && s.releaseOrphans(ctx, asking) {
+			continue
 		}
 		if err := cmp.Or(err, refusal); err != nil {
 			return nil, err
