@@ -23,7 +23,8 @@ func (s *Server) EnableUnsent(opts away.UnsentOptions) { s.spool = rescue.NewSpo
 // For dfs's own packages: SaveUnsent stops the Server, and writes the files that the cluster may lack to the local disk.
 // It does not wait for the cluster. Call it once, before or after Close.
 func (s *Server) SaveUnsent() away.Unsent {
-	s.markClosed(nil) // no later session begins
+	mapped := len(s.deferred.files()) // markClosed names them
+	s.markClosed(nil)                 // no later session begins
 	s.mu.Lock()
 	ss := s.ss
 	s.mu.Unlock()
@@ -38,7 +39,7 @@ func (s *Server) SaveUnsent() away.Unsent {
 		maps.DeleteFunc(others, func(ino uint64, _ bool) bool { return waiting[ino] })
 	}
 	left := s.spool.Save()
-	left.Others = len(others)
+	left.Others = len(others) + mapped
 	ss.tellLost(others)
 	return left
 }

@@ -394,7 +394,9 @@ func (f *FileServer) Close(ctx context.Context) error {
 	err = cmp.Or(err, now.log.Close())
 	now.store.Close()
 	f.pool.Close()
-	f.awaitLeft()
+	leaving, cancelLeaving := context.WithTimeout(context.Background(), leftWait) // the cluster may have used up ctx
+	defer cancelLeaving()
+	f.awaitLeft(leaving)
 	if f.file != nil {
 		f.file.close(err == nil && ended)
 	}
@@ -402,7 +404,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 }
 
 // awaitLeft waits for the ends of sessions that were over before, which may wait for a kernel that does not answer any more.
-func (f *FileServer) awaitLeft() {
+func (f *FileServer) awaitLeft(ctx context.Context) {
 	left := make(chan struct{})
 	go func() {
 		f.leaving.Wait()
@@ -410,7 +412,7 @@ func (f *FileServer) awaitLeft() {
 	}()
 	select {
 	case <-left:
-	case <-time.After(leftWait):
+	case <-ctx.Done():
 		f.opt.Logger.Warn("could not finish cleaning up an ended session: the kernel does not reply to cache invalidations")
 	}
 }

@@ -128,10 +128,11 @@ func TestWaitForTheLinkIsNotStuck(t *testing.T) {
 	expect.Content(t, s.laptop.Path("letter"), "unsent")
 }
 
-// TestEndWithNothingUnsent cuts the link when the photos are durable. The pool's bookkeeping then waits in the log.
+// TestEndWithNothingUnsent cuts the link when the photos are durable. The end of their grant then waits in the log.
 func TestEndWithNothingUnsent(t *testing.T) {
 	tier.Long(t)
 	s := startSite(t, "photos")
+	s.laptop = s.Mount() // the default lease outlasts an idle grant
 	photos := s.newPhotos("photos/monday")
 	photos.startMove()
 	must(t, photos.mv.Wait())

@@ -186,7 +186,7 @@ func unsentError(u away.Unsent) error {
 		parts = append(parts, fmt.Sprintf("saving on this machine failed: %v", u.Failure))
 	}
 	if len(parts) == 0 && u.Others > 0 {
-		parts = append(parts, "changes to names or attributes may be lost: see the log")
+		parts = append(parts, "changes to names, attributes or mappings may be lost: see the log")
 	}
 	if len(parts) == 0 {
 		return nil
