@@ -4,6 +4,7 @@ set -Eeuo pipefail
 export HOME=~root
 . /payload/settings
 . /payload/encryption.sh
+. /payload/sleep.sh
 state=/var/lib/guest-test # what the first boot leaves for the second
 unit_mount=dfs-mount@mnt-unit.service
 
@@ -227,6 +228,7 @@ if [ ! -e $state ]; then
 	fi
 	if [[ $steps = *9p* ]]; then kernel_9p; fi
 	if [[ $steps = *encryption* ]]; then encrypted_disks; fi
+	if [[ $steps = *sleep* ]]; then sleeping_mounts; fi
 	if [[ $steps = *service* ]]; then
 		found_cluster
 		mount_both_ways

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the Debian package in an emulated machine without a network: tests/vm/run.sh GO
 #
-#   STEPS       what runs: some of "coherence", "notify", "9p", "encryption" and "service" (default all)
+#   STEPS       what runs: some of "coherence", "notify", "9p", "encryption", "sleep" and "service" (default all)
 #   COHERENCE   the -run pattern of the coherence tests (default: TestMounts and TestRaces)
 #   RACE_SECONDS  the duration of each race on sizes and links
 #   CORES       that many processors and the real clock, for races; this needs an idle machine
@@ -14,10 +14,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 go=$1
-steps=${STEPS:-coherence notify 9p encryption service}
+steps=${STEPS:-coherence notify 9p encryption sleep service}
 for step in $steps; do
-	[[ $step =~ ^(coherence|notify|9p|encryption|service)$ ]] ||
-		{ echo "STEPS: unknown step $step; known are coherence, notify, 9p, encryption and service" >&2; exit 2; }
+	[[ $step =~ ^(coherence|notify|9p|encryption|sleep|service)$ ]] ||
+		{ echo "STEPS: unknown step $step; known are coherence, notify, 9p, encryption, sleep and service" >&2; exit 2; }
 done
 [ "$(uname -m)" = x86_64 ] || { echo "make test-vm needs an amd64 machine, on which debootstrap can build the guest" >&2; exit 1; }
 out=out/vm base=out/vm/base payload=out/vm/payload
@@ -36,11 +36,15 @@ rm -rf $payload $payload.img
 for version in 1 2; do
 	DEB_VERSION=$version DEB_COMPRESSION=none make --no-print-directory deb ARCHS=amd64 DIST=$payload >/dev/null
 done
-"$go" test -c -o $payload/coherence.test ./tests/coherence
-"$go" test -c -o $payload/watch.test ./tests/watch
-"$go" test -c -o $payload/encryption/ ./internal/base/hostfile/directio ./blockstore/device ./wal/seglog ./internal/pool/disk
+if [[ $steps =~ coherence|notify ]]; then
+	"$go" test -c -o $payload/coherence.test ./tests/coherence
+	"$go" test -c -o $payload/watch.test ./tests/watch
+fi
+if [[ $steps = *encryption* ]]; then
+	"$go" test -c -o $payload/encryption/ ./internal/base/hostfile/directio ./blockstore/device ./wal/seglog ./internal/pool/disk
+fi
 cp tests/vm/guest.sh $payload/start
-cp tests/vm/encryption.sh $payload/
+cp tests/vm/{encryption,sleep}.sh $payload/
 printf 'steps=%q\ncoherence=%q\nhold=%q\n' "$steps" "${COHERENCE:-^(TestMounts|TestRaces)\$}" "${HOLD:-}" >$payload/settings
 printf 'export DFS_RACE_SECONDS=%q\n' "${RACE_SECONDS:-}" >>$payload/settings
 mkfs.ext4 -q -d $payload $payload.img 512M >/dev/null
