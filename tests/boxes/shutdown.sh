@@ -96,14 +96,29 @@ since_stamp() {
 	echo $(($(date +%s%3N) - latest))
 }
 
+outlive_login() {
+	say "a mount outlives its login"
+	local session
+	enter box4 'mkdir /mnt/dfs && sudo dfs mount /mnt/dfs && systemd-cat setsid --fork sleep infinity && printenv XDG_SESSION_ID'
+	if printed warning; then return 1; fi
+	session=$(tail -n 1 "$out/run/output")
+	on box4 "systemctl stop session-$session.scope"
+	figure "mounts lost with their login" "$(on box4 'sync /mnt/dfs/large && echo 0 || echo 1')" 0
+	on box4 'umount --all --types fuse.dfs'
+}
+
 step_laptop() {
 	local way
 	new_laptop
+	outlive_login
 	tc -netns box4 qdisc add dev eth0 root tbf rate 100mbit burst 128k latency 20ms # so that data is still unsent
 	for way in hand fstab unit; do
 		add_mount $way box4 /mnt/dfs
 		make_photos box4 12 4M
 		shut_laptop_down $way 'with its link' 'mv photos/* /mnt/dfs/inbox'
+		make_photos box4 12 4M
+		on box4 "systemd-run --quiet --working-directory /mnt/dfs --property ExecStop='sleep 3' sleep infinity"
+		shut_laptop_down $way 'whose mount stays in use' 'mv photos/* /mnt/dfs/inbox'
 		make_photos box4 30 100K
 		# A mount accepts changes for only 2 s without its link. So a slow machine may keep some of the files.
 		shut_laptop_down $way 'without its link' 'ip link set eth0 down
