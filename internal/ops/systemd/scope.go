@@ -91,9 +91,15 @@ func startScope(m manager, scope, dir string) []string {
 // ownGroup returns the control group in which systemd keeps this process, or "".
 func ownGroup() string {
 	text, _ := os.ReadFile("/proc/self/cgroup")
-	for line := range strings.Lines(string(text)) {
+	return groupIn(string(text))
+}
+
+// groupIn reads /proc/PID/cgroup. A container also lists the hierarchies that only its host uses, with the path "/".
+func groupIn(table string) string {
+	for line := range strings.Lines(table) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(fields) == 3 && (fields[1] == "" || fields[1] == "name=systemd") {
+		isSystemds := len(fields) == 3 && (fields[1] == "" || fields[1] == "name=systemd")
+		if isSystemds && fields[2] != "/" {
 			return fields[2]
 		}
 	}

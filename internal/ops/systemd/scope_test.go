@@ -24,3 +24,11 @@ func TestOnlyALoginIsLeft(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupInEachHierarchy(t *testing.T) {
+	for _, table := range []string{"0::/login\n", "2:cpu:/a\n1:name=systemd:/login\n0::/\n", "1:name=systemd:/\n0::/login\n"} {
+		if got := groupIn(table); got != "/login" {
+			t.Errorf("%q: got %q", table, got)
+		}
+	}
+}
