@@ -20,6 +20,9 @@ import (
 // exitUmountFailed is the exit code of umount(8) for a failed unmount. umount(8) passes its helper's code on.
 const exitUmountFailed = 32
 
+// helperPath replaces the PATH that mount(8) and umount(8) remove. A helper runs systemctl and busctl.
+const helperPath = "/usr/local/bin:/usr/bin:/bin"
+
 // commandFor returns the command that this program is when it is called by name.
 func commandFor(name string) *cobra.Command {
 	switch {
@@ -43,6 +46,9 @@ func newHelper(use, short string, operands int) *cobra.Command {
 		if *namespace != "" {
 			return usageError{stderrors.New("dfs cannot act in another mount namespace (-N): " +
 				"run the command there, with nsenter --mount=/proc/PID/ns/mnt")}
+		}
+		if os.Getenv("PATH") == "" {
+			return os.Setenv("PATH", helperPath)
 		}
 		return nil
 	}

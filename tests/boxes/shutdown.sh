@@ -99,18 +99,19 @@ since_stamp() {
 outlive_login() {
 	say "a mount outlives its login"
 	local session
-	enter box4 'mkdir /mnt/dfs && sudo dfs mount /mnt/dfs && systemd-cat setsid --fork sleep infinity && printenv XDG_SESSION_ID'
+	enter box4 "mkdir -p /mnt/dfs && $1 && systemd-cat setsid --fork sleep infinity && printenv XDG_SESSION_ID"
 	if printed warning; then return 1; fi
 	session=$(tail -n 1 "$out/run/output")
 	on box4 "systemctl stop session-$session.scope"
-	figure "mounts lost with their login" "$(on box4 'sync /mnt/dfs/large && echo 0 || echo 1')" 0
+	figure "$1, mounts lost with their login" "$(on box4 'sync /mnt/dfs/large && echo 0 || echo 1')" 0
 	on box4 'umount --all --types fuse.dfs'
 }
 
 step_laptop() {
 	local way
 	new_laptop
-	outlive_login
+	outlive_login 'sudo dfs mount /mnt/dfs'
+	outlive_login 'sudo mount -t dfs none /mnt/dfs'
 	tc -netns box4 qdisc add dev eth0 root tbf rate 100mbit burst 128k latency 20ms # so that data is still unsent
 	for way in hand fstab unit; do
 		add_mount $way box4 /mnt/dfs
