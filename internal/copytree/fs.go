@@ -17,6 +17,7 @@ type FS interface {
 	reader
 	creator
 	attributes
+	xattrs
 	open(name string, flags int, perm os.FileMode) (file, error)
 	// withDir returns the same file system, with faster access to the entries of one directory.
 	withDir(name string) FS
@@ -46,9 +47,13 @@ type attributes interface {
 	Chmod(name string, mode os.FileMode) error
 	Lchown(name string, uid, gid int) error
 	Lchtimes(name string, atime, mtime time.Time) error
+}
+
+type xattrs interface {
 	Llistxattr(name string) ([]string, error)
 	Lgetxattr(name, attr string) ([]byte, error)
 	Lsetxattr(name, attr string, value []byte, flags int) error
+	Lremovexattr(name, attr string) error
 }
 
 type file interface {
@@ -147,6 +152,10 @@ func (localFS) Lgetxattr(name, attr string) ([]byte, error) {
 
 func (localFS) Lsetxattr(name, attr string, value []byte, flags int) error {
 	return pathError("lsetxattr", name, unix.Lsetxattr(name, attr, value, flags))
+}
+
+func (localFS) Lremovexattr(name, attr string) error {
+	return pathError("lremovexattr", name, unix.Lremovexattr(name, attr))
 }
 
 func pathError(op, name string, err error) error {

@@ -3,6 +3,7 @@ package copytree
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,6 +80,9 @@ func (c *copier) copyXattrs(from, to Path) error {
 	if err != nil && !errors.Is(err, errors.KindNotSupported) {
 		return err
 	}
+	if err := removeOtherACLs(to, names); err != nil {
+		return err
+	}
 	// An ACL sets the mode, which may forbid further attributes.
 	for _, acls := range []bool{false, true} {
 		for _, name := range names {
@@ -92,6 +96,24 @@ func (c *copier) copyXattrs(from, to Path) error {
 			if err != nil && (acls || !isDenied(err) && !errors.Is(err, errors.KindNotSupported)) {
 				return fmt.Errorf("keeping the attribute %s: %w", name, err)
 			}
+		}
+	}
+	return nil
+}
+
+// removeOtherACLs removes the ACLs of a copy whose names its source lacks. They come from the directory's default ACL,
+// or from an overwritten file, and would admit users whom the source denies.
+func removeOtherACLs(to Path, sourceNames []string) error {
+	names, err := to.FS.Llistxattr(to.Name)
+	if err != nil && !errors.Is(err, errors.KindNotSupported) {
+		return err
+	}
+	for _, name := range names {
+		if !strings.HasPrefix(name, aclPrefix) || slices.Contains(sourceNames, name) {
+			continue
+		}
+		if err := to.FS.Lremovexattr(to.Name, name); err != nil {
+			return fmt.Errorf("removing the attribute %s, which the source lacks: %w", name, err)
 		}
 	}
 	return nil

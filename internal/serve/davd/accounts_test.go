@@ -61,6 +61,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("a folder's private past", h.testAFoldersPrivatePast)
 	t.Run("unicode forms", h.testUnicodeForms)
 	t.Run("announced uploads", h.testAnnouncedUploads)
+	t.Run("a replaced file inherits no ACL", h.testAReplacedFileInheritsNoACL)
 	t.Run("a blind upload", h.testRefusalOfABlindUpload)
 	t.Run("a stalled upload", h.testStalledUpload)
 	t.Run("parts in any order", h.testPartsInAnyOrder)

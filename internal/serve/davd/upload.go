@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/fs/layout"
 	"dfs/internal/base/feed"
 	"dfs/internal/serve"
 	"dfs/posixclient"
@@ -218,8 +220,13 @@ func (u *upload) inherit() error {
 	if err != nil {
 		return err
 	}
+	if !slices.Contains(names, layout.XattrACLAccess) { // the new file may have one from its directory
+		if err := u.file.Removexattr(layout.XattrACLAccess); err != nil && !errors.Is(err, syscall.ENODATA) {
+			return err
+		}
+	}
 	for _, name := range names {
-		if !strings.HasPrefix(name, "user.") && name != "system.posix_acl_access" {
+		if !strings.HasPrefix(name, "user.") && name != layout.XattrACLAccess {
 			continue
 		}
 		if u.isCopy && name == propertiesAttr {

@@ -2,16 +2,20 @@ package davd
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"dfs/fs/layout"
 	"dfs/internal/testing/accounttest"
+	"dfs/internal/testing/permtest"
 	"dfs/posixclient"
 )
 
@@ -104,5 +108,16 @@ func (h *household) testStalledUpload(t *testing.T) {
 	stalled.want(t, http.StatusConflict)
 	if stored, err := fritz.Files.ReadFile("/fritz/film"); string(stored) != second {
 		t.Errorf("the file is not the second upload: %v", err)
+	}
+}
+
+func (h *household) testAReplacedFileInheritsNoACL(t *testing.T) {
+	h.Add(t, "ulla")
+	ulla := h.visit(t, "ulla")
+	ulla.send(http.StatusCreated, "PUT /ulla/file", "old")
+	must(t, ulla.Files.Setxattr("/ulla", layout.XattrACLDefault, permtest.ACLFor(1234), 0))
+	ulla.send(http.StatusCreated, "PUT /ulla/file", "new")
+	if _, err := ulla.Files.Getxattr("/ulla/file", layout.XattrACLAccess); !errors.Is(err, syscall.ENODATA) {
+		t.Errorf("reading the ACL: %v, want ENODATA", err)
 	}
 }

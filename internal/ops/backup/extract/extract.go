@@ -132,6 +132,7 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		return err
 	}
 	x.result.Files++
+	x.removeInheritedACLs(p)
 	dir, err := p.dir.OpenRoot(p.name())
 	if err != nil {
 		return err

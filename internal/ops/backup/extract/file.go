@@ -96,6 +96,7 @@ func (p place) at(op string, call func(dir int) error) error {
 // setAttributes gives p the attributes of in. f is the open file, or nil for a special file, whose extended attributes
 // are not kept. The owner comes first, because chown clears set-id bits and capabilities.
 func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in *layout.Inode) error {
+	x.removeInheritedACLs(p)
 	mode := os.FileMode(in.Mode & 0o777)
 	if in.Mode&syscall.S_ISVTX != 0 {
 		mode |= os.ModeSticky
@@ -137,6 +138,22 @@ func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in 
 		x.noteUnkept("some times could not be set")
 	}
 	return nil
+}
+
+// removeInheritedACLs keeps the destination's default ACL from admitting users whom the backup denies. Only the topmost
+// path can inherit one, because a directory gets its own ACLs after its entries.
+func (x *extraction) removeInheritedACLs(p place) {
+	if p.dir != x.top {
+		return
+	}
+	for _, name := range []string{layout.XattrACLAccess, layout.XattrACLDefault} {
+		if _, err := unix.Lgetxattr(x.result.Path, name, nil); err != nil {
+			continue
+		}
+		if err := unix.Lremovexattr(x.result.Path, name); err != nil {
+			x.noteUnkept("the ACL that the destination passes on could not be removed")
+		}
+	}
 }
 
 func timespec(t layout.Time) unix.Timespec {
