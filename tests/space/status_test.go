@@ -90,14 +90,21 @@ func (s advisedSite) awaitStatus(what string, right func(admin.Status) bool) {
 // obey pastes the advice on snapshots into a shell.
 func (s advisedSite) obey() (command string) {
 	s.t.Helper()
+	var look string
 	s.awaitStatus("advice", func(status admin.Status) bool {
 		for _, w := range status.Shortages {
 			if w.Kind == admin.ShortSnapshots && strings.HasSuffix(w.Next, w.Command) {
 				command = w.Command
+				look = regexp.MustCompile(`dfs snapshot diff [^;]*`).FindString(w.Next)
 			}
 		}
 		return command != ""
 	})
+	if strings.Contains(command, "snapshot rm") {
+		if out, err := s.Paste(look); err != nil || !regexp.MustCompile(`(?m)^[-+M]\s`).MatchString(out) {
+			s.t.Fatalf("on the full cluster, %q lists no file: %v\n%s", look, err, out)
+		}
+	}
 	if out, err := s.Paste(command); err != nil {
 		s.t.Fatalf("%s: %v\n%s", command, err, out)
 	}

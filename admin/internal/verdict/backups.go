@@ -15,7 +15,7 @@ const backupAgeMax = 8 * day
 
 // snapshotWarnings reports a failing schedule, and the backups by hand that the snapshots show to be late.
 func snapshotWarnings(f *Figures, now time.Time) (warnings []Warning) {
-	seeList := " (see " + f.Commands.Line("snapshot ls") + ")"
+	seeList := " (see " + f.Commands.Line("snapshot ls") + "); " + f.Commands.beforeRemoval("NAME")
 	if failure := f.Snapshots.GetFailure(); failure.GetError() != "" {
 		since := time.Unix(0, failure.SinceUnixNanos).UTC().Format("2006-01-02 15:04:05 UTC")
 		warnings = append(warnings, Warning{Kind: WarnSchedule, Next: "remove that cause; the leader retries by itself",

@@ -95,11 +95,26 @@ func everyText(every time.Duration) string {
 	return every.String()
 }
 
-// removeSnapshots gives a command of its own to each name that might be taken for a flag or for the cluster.
+// needsDashes reports whether a snapshot's name might be taken for a flag or for the cluster.
+func needsDashes(name string) bool {
+	return strings.HasPrefix(name, "-") || strings.Contains(name, ":")
+}
+
+// beforeRemoval accompanies all advice to remove snapshots. name is one of them, or a placeholder.
+func (c Commands) beforeRemoval(name string) string {
+	operands := []string{escape.ShellWord(name)}
+	if needsDashes(name) {
+		operands = []string{"--", escape.ShellWord(name)}
+	}
+	return "a snapshot may have the only copy of removed or overwritten files, so list those (- and M) for each " +
+		"before you remove it, as in: " + c.Line("snapshot diff", operands...)
+}
+
+// removeSnapshots gives a command of its own to each name that needsDashes.
 func (c Commands) removeSnapshots(names []string) (commands []string) {
 	var plain []string
 	for _, name := range names {
-		if strings.HasPrefix(name, "-") || strings.Contains(name, ":") {
+		if needsDashes(name) {
 			commands = append(commands, c.Line("snapshot rm", "--", escape.ShellWord(name)))
 		} else {
 			plain = append(plain, escape.ShellWord(name))

@@ -106,8 +106,8 @@ func (p pool) missingCopies() Warning {
 	case p.Safety.LostBytes > 0:
 		healing, next = "healing cannot finish while files have lost data", p.lostDataRemedy()
 	case p.Work.BlockingSnapshot != "":
-		next = "wait until those snapshots expire, or remove them, beginning with: " +
-			p.dfs.Line("snapshot rm "+escape.ShellWord(p.Work.BlockingSnapshot))
+		next = "wait until those snapshots expire, or remove them; " + p.dfs.beforeRemoval(p.Work.BlockingSnapshot) +
+			"; then begin with: " + p.dfs.Line("snapshot rm "+escape.ShellWord(p.Work.BlockingSnapshot))
 	case p.Work.Blocked != "":
 		next = p.healingRoomRemedy()
 	case p.Safety.DamagedBytes > 0 && p.Work.MoveWaits != "":

@@ -69,7 +69,7 @@ var poolVerdictCases = map[string]struct {
 	"a snapshot keeps a damaged piece": {func(p *pooledCluster) {
 		p.Safety = report.Safety{DamagedBytes: 1, DegradedSegments: 1}
 		p.Work = report.Work{Blocked: "snapshots keep a damaged piece", BlockingSnapshot: "my day"}
-	}, `^degraded: one more .*cannot finish: snapshots keep.*dfs snapshot rm 'my day' -c a:1,b:1,c:1$`},
+	}, `^degraded: one more .*cannot finish: snapshots keep.*only copy.* diff .*'my day'.*dfs snapshot rm 'my day' -c a:1,b:1,c:1$`},
 	"a damaged piece in a full pool": {func(p *pooledCluster) {
 		p.Safety = report.Safety{DamagedBytes: 1, DegradedSegments: 1}
 		p.Work.MoveWaits = "the pool is full"

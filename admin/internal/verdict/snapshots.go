@@ -124,6 +124,7 @@ func (h heldSpace) advise(kind WarningKind, chosen removal) Warning {
 		w.Cause += fmt.Sprintf(" (%s in the store will take freed room first, so ask again afterwards)", blocksText(h.waiting))
 	}
 	var steps, names, backups []string
+	var fallbacks []string // snapshots to remove only if their backup cannot run
 	for i, snapshot := range h.figures.Holdings.Holders {
 		switch job := jobOf(snapshot, h.figures.BackupJobs); {
 		case !chosen[i]:
@@ -136,11 +137,13 @@ func (h heldSpace) advise(kind WarningKind, chosen removal) Warning {
 			if job.Error != "" {
 				steps = appendOnce(steps, fmt.Sprintf("repair backup job %s (if that cannot be done, remove the "+
 					"snapshots backup-%s-*)", job.Name, snapshot.BackupId))
+				fallbacks = append(fallbacks, snapshot.Name)
 			}
 			backups = appendOnce(backups, dfs.runJob(job.Name))
 		case snapshot.BackupId != "":
 			steps = appendOnce(steps, fmt.Sprintf("run dfs backup again into the target with the id %s "+
 				"(if that is retired, remove the snapshots backup-%[1]s-*)", snapshot.BackupId))
+			fallbacks = append(fallbacks, snapshot.Name)
 		default:
 			names = append(names, snapshot.Name)
 		}
@@ -150,6 +153,9 @@ func (h heldSpace) advise(kind WarningKind, chosen removal) Warning {
 		steps = append(steps, "run: "+w.Command)
 	}
 	w.Next = fmt.Sprintf("to free %s, %s", blocksText(chosen.frees(h.runs)), strings.Join(steps, ", and "))
+	if removed := slices.Concat(names, fallbacks); len(removed) > 0 {
+		w.Next = dfs.beforeRemoval(removed[0]) + "; then, " + w.Next
+	}
 	return w
 }
 

@@ -111,7 +111,8 @@ func (s spaceView) withSnapshots(next string) string {
 	case f.Snapshots.GetCount() == 0:
 		return next
 	case f.Holdings == nil:
-		return "remove snapshots (see " + f.Commands.Line("snapshot ls") + "), " + next
+		return "remove snapshots (see " + f.Commands.Line("snapshot ls") + "), " + next + "; " +
+			f.Commands.beforeRemoval("NAME")
 	}
 	return next + "; snapshots keep removed files, so ask dfs status afterwards which of them to remove"
 }

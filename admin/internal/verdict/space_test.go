@@ -74,7 +74,7 @@ var spaceCases = map[string]struct {
 }{
 	"room to spare": {func(b twoBoxes) { b.fillStore(10, held{size: 30}) }, `1 more may fail$`},
 	"shared blocks": {func(b twoBoxes) { b.fillStore(1, held{size: 1}, held{first: 1, last: 2, size: 76}) },
-		`may fail, but then only 200.0 MiB of .*\nsnapshots_filling store: to free 7.4 GiB, run: dfs snapshot rm s1 s2$`},
+		`may fail, but then only 200.0 MiB of .*\nsnapshots_filling store: .*to free 7.4 GiB, run: dfs snapshot rm s1 s2$`},
 	"early, and the oldest of equals": {func(b twoBoxes) { b.fillStore(1, held{size: 21}, held{first: 3, last: 3, size: 21}) },
 		`\nsnapshots_filling store: .* rm s0$`},
 	"small files":        {func(b twoBoxes) { b.fillStore(78) }, `but then only .*\nno_outage_room : remove files.*$`},
@@ -104,6 +104,14 @@ var spaceCases = map[string]struct {
 		b.fillStore(80)
 		b.fillPool(99, held{size: 1})
 	}, `^the pool is full.*\npool_full : remove files.*\nsnapshots_full pool: .* rm s0$`},
+	"a removed tree is copied back": {func(b twoBoxes) {
+		b.fillStore(80)
+		b.fillPool(30, held{size: 70})
+	}, `\nsnapshots_full pool: .*only copy of removed or overwritten files.* dfs snapshot diff s0; .* rm s0$`},
+	"a name like a flag": {func(b twoBoxes) {
+		b.fillStore(1, held{last: 1, size: 60})
+		b.Holdings.Holders[0].Name = "-my day"
+	}, `each.* dfs snapshot diff -- '-my day'; .* rm -- '-my day' && dfs snapshot rm s1$`},
 	"waiting data takes the room first": {func(b twoBoxes) {
 		b.fillStore(80)
 		b.fillPool(50, held{size: 25}, held{first: 1, last: 1, size: 25})
@@ -147,7 +155,7 @@ var spaceCases = map[string]struct {
 	"a backup by hand": {func(b twoBoxes) {
 		b.fillStore(1, held{size: 60})
 		b.Holdings.Holders[0].BackupId = "0123abcd"
-	}, `GiB, run dfs backup again into the target with the id 0123abcd [^:]*$`},
+	}, `only copy.* diff s0; .*GiB, run dfs backup again into the target with the id 0123abcd [^:]*$`},
 	"a monitor": {func(b twoBoxes) {
 		b.fillStore(1, held{size: 60})
 		b.Holdings.Holders[0].Name = ""

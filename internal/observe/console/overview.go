@@ -55,14 +55,12 @@ func partOf[T, V any](v viewer, r reading[T], view func(T) V) (p part[V]) {
 type viewer struct{ admin bool }
 
 var (
-	wordWithSlash = regexp.MustCompile(`\S*/\S*`)
-	notAPath      = regexp.MustCompile(`^(i/o|I/O|input/output|\d+/tcp|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
+	wordWithSlash   = regexp.MustCompile(`\S*/\S*`)
+	notAPath        = regexp.MustCompile(`^(i/o|I/O|input/output|\d+/tcp|[kKMGT]?i?(B|bit)/s)[,.;:)]*$`)
+	snapshotCommand = regexp.MustCompile(`dfs snapshot (rm|diff) `) // precedes the names of snapshots
 )
 
-const (
-	hidden          = "[hidden: admins only]"
-	removeSnapshots = "dfs snapshot rm " // precedes the names of snapshots
-)
+const hidden = "[hidden: admins only]"
 
 // text hides paths and snapshots' names from a monitor. They can contain any character, so nothing after their
 // beginning is kept.
@@ -70,8 +68,8 @@ func (v viewer) text(s string) string {
 	if v.admin {
 		return s
 	}
-	if before, _, names := strings.Cut(s, removeSnapshots); names {
-		s = before + removeSnapshots + hidden
+	if command := snapshotCommand.FindStringIndex(s); command != nil {
+		s = s[:command[1]] + hidden
 	}
 	for _, word := range wordWithSlash.FindAllStringIndex(s, -1) {
 		if !notAPath.MatchString(s[word[0]:word[1]]) {

@@ -27,7 +27,10 @@ func TestMonitorSeesTheCommandAfterADisksPath(t *testing.T) {
 
 func TestMonitorSeesNoSnapshotsNameInAdvice(t *testing.T) {
 	const command = "dfs snapshot rm 'my secret'"
-	advice := []admin.Warning{{Next: "run: " + command, Command: command}}
+	advice := []admin.Warning{
+		{Next: "run: " + command, Command: command},
+		{Next: "see dfs snapshot diff 'my secret'; run: " + command},
+	}
 	s := &admin.Status{Next: advice[0].Next, Warnings: advice, Shortages: advice}
 	for _, v := range []viewer{{admin: false}, {admin: true}} {
 		if view := fmt.Sprint(v.status(s)); strings.Contains(view, "secret") != v.admin {

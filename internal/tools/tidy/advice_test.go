@@ -17,6 +17,7 @@ var deleting = regexp.MustCompile(`(do not |never )?\b(rm -r\w*|wipefs|(wipe|era
 
 // reasonsToDelete says, for each such phrase in a file, why moving aside will not do.
 var reasonsToDelete = map[string]string{
+	"admin/internal/verdict/commands.go: remove it,":          "a snapshot cannot move; the text says what is lost",
 	"admin/internal/verdict/encryption_warnings.go: wipe the": "old plaintext must go",
 	"cmd/dfs/files.go: rm -r":                                 "an example of that command",
 	"cmd/dfs/node_command.go: wipe the":                       "the CA's key must go, once the cluster is healthy",
