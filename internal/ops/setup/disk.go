@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/systemd"
@@ -74,8 +75,9 @@ func isNewDisk(data string) bool {
 // checkWritable explains a data directory that the node's user was never given.
 func checkWritable(data string) error {
 	if err := unix.Access(data, unix.W_OK); os.IsPermission(err) {
-		return errors.New(errors.KindPermission, "this user cannot write to the data directory %s: "+
-			"is the data disk mounted? If the disk is new, run as root: dfs join --replace", data)
+		next := cmp.Or(advice.ForClosedParent(data),
+			"is the data disk mounted? If the disk is new, run as root: dfs join --replace")
+		return errors.New(errors.KindPermission, "this user cannot write to the data directory %s: %s", data, next)
 	}
 	return nil
 }

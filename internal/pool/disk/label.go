@@ -170,7 +170,8 @@ func explain(path string, err error) error {
 	case errors.KindBusy:
 		cause = "a running node uses it already; see: dfs disk ls"
 	case errors.KindAccess, errors.KindPermission:
-		cause = "the node's user may not write to it; give the directory to that user with chown -R"
+		cause = cmp.Or(advice.ForClosedParent(path),
+			"the node's user may not write to it; give the directory to that user with chown -R")
 	case errors.KindReadOnly:
 		cause = "it is read-only for the node; see dmesg, and: findmnt -T " + word
 	case errors.KindNotSupported:

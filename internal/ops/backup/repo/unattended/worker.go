@@ -2,6 +2,7 @@
 package unattended
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/node"
 	"dfs/internal/node/jobs"
@@ -48,7 +50,8 @@ func open(ctx context.Context, j jobs.Task, patience time.Duration) (*repo.Repos
 	if errors.Is(err, errors.KindAccess) {
 		hint := "a job uses the keys that dfs backup job add finds, and no SSH agent"
 		if !a.Remote() {
-			hint = "the node's user must reach and own the directory, which dfs backup job add arranges for each disk"
+			hint = cmp.Or(advice.ForClosedParent(a.Path),
+				"the node's user must reach and own the directory, which dfs backup job add arranges for each disk")
 		}
 		err = fmt.Errorf("%w (%s)", err, hint)
 	}
