@@ -95,8 +95,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 			}
 			next := "For more nodes, make a token: dfs token create --role node --uses 2\n"
 			if line != "" {
-				next = "Each node stores all data: in " + systemd.DataDir + ", unless you add --data DIR to this line.\n" +
-					"On each of two more machines, run this within an hour:\n\n  dfs join " + line + "\n\n"
+				next = joinText(line, node, opt)
 			}
 			if encrypt {
 				next = loneMemberNote + next
@@ -109,6 +108,18 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 	c.Flags().BoolVar(&encrypt, "encrypt", false, "encrypt the stores and pool disks of this cluster")
 	c.Flags().StringVar(&from, "from", "", "move a plain node to TLS: install the `DIR` that dfs secure wrote for the node in --data")
 	return c
+}
+
+// joinText has the line for the next two nodes. It repeats --data, but not --disk, because machines differ in their disks.
+func joinText(firstToken string, first *setup.Node, opt setup.NodeOptions) string {
+	line := "dfs join " + firstToken
+	place := "To choose that directory, add --data DIR to this line."
+	if opt.Data != "" {
+		line += " --data " + escape.ShellWord(first.Data)
+		place = "Change --data in this line where a machine needs another directory."
+	}
+	return "Each node's data directory holds all names and small files, and large files too until you enable the pool.\n" +
+		place + "\nOn each of two more machines, run this within an hour:\n\n  " + line + "\n\n"
 }
 
 func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
