@@ -80,6 +80,9 @@ func neverMounted(d desk) {
 	d.dfs(0, "", "backup", "init", "empty")
 	d.job(0, "", "add j empty --at "+laterToday())
 	d.job(1, "nothing to back up", "run j")
+	if j := d.onlyJob(); j.Error != "" {
+		d.Errorf("an empty cluster makes the job fail: %s", j.Error)
+	}
 	d.dfs(0, "restored", "restore", "-i", "backup.key", "r")
 }
 

@@ -39,6 +39,7 @@ type Outcome struct {
 	Added                  bool   // the run has stored a backup
 	Number                 uint32 // of that backup
 	Doubt                  string // as in the job
+	Empty                  bool   // the run's error says only that the cluster has no file system
 }
 
 // Task is a job as a Worker gets it.

@@ -11,7 +11,11 @@ import (
 	"dfs/internal/client/backupjob"
 )
 
-const repositoriesMax = 16
+const (
+	repositoriesMax = 16
+	// emptyPause is the longest time until a job looks again at a cluster without a file system.
+	emptyPause = time.Hour
+)
 
 // run is a run in progress.
 type run struct {
@@ -60,6 +64,8 @@ func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 	j.Running, j.Attempted, j.Error = false, time.Now(), ""
 	outcome.apply(j, began, err != nil)
 	switch {
+	case outcome.Empty && j.LastGood.IsZero():
+		return r.postpone(ctx, j, err)
 	case err != nil:
 		j.Error = fmt.Sprintf("%.1000s", escape.FirstLine(err.Error()))
 		r.Log.Warn("a backup job has failed", "job", j.Name, "error", err)
@@ -70,6 +76,20 @@ func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 		r.Log.Info("a backup job has finished", "job", j.Name, "took", time.Since(began).Round(time.Second))
 	}
 	return r.record(ctx, *j, j.ID)
+}
+
+// postpone ends a run on a cluster that nobody has used yet. The catalog records no failure. Only j gets the cause,
+// because a user who waits for this run must learn that it has made no backup.
+func (r *Runner) postpone(ctx context.Context, j *backupjob.Job, cause error) error {
+	j.Setbacks = 0
+	j.Due = j.NextDue(j.Attempted)
+	if latest := j.Attempted.Add(emptyPause); j.Due.After(latest) {
+		j.Due = latest
+	}
+	r.Log.Info("a backup job waits for the cluster's first mount", "job", j.Name)
+	err := r.record(ctx, *j, j.ID)
+	j.Error = escape.FirstLine(cause.Error())
+	return err
 }
 
 // apply notes what a run has achieved.

@@ -1,10 +1,17 @@
 package jobs
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"dfs/internal/client/backupjob"
+	"dfs/internal/testing/expect"
+	"dfs/internal/wire/jobpb"
 )
 
 var nightly = backupjob.Settings{Name: "nightly", Target: "/backup", EverySeconds: 24 * 3600, At: "03:00"}
@@ -28,5 +35,44 @@ func TestNewSettingsVerifyNothing(t *testing.T) {
 	j, _, err := New(Options{}).successor([]backupjob.Job{unverified}, nightly)
 	if err != nil || j.State(now) != "waiting" {
 		t.Errorf("the state is %s: %v", j.State(now), err)
+	}
+}
+
+// recorder is a leader that only keeps the last record.
+type recorder struct {
+	jobpb.BackupJobsClient
+	recorded backupjob.Job
+}
+
+func (c *recorder) Record(_ context.Context, in *jobpb.RecordRequest, _ ...grpc.CallOption) (*jobpb.Done, error) {
+	c.recorded = expect.Value(backupjob.Decode(in.Job.Document))
+	return &jobpb.Done{}, nil
+}
+
+type emptyWorker struct{ Worker }
+
+func (emptyWorker) Run(context.Context, Task) (Outcome, error) {
+	return Outcome{Empty: true}, errors.New("there is nothing to back up")
+}
+
+func TestAnEmptyClusterIsAFailureOnlyAfterABackup(t *testing.T) {
+	r, _ := saved(t)
+	leader := new(recorder)
+	r.Worker = emptyWorker{}
+	r.Log = slog.New(slog.DiscardHandler)
+	r.AtLeader = func(ctx context.Context, call func(context.Context, jobpb.BackupJobsClient) error) error {
+		return call(ctx, leader)
+	}
+	for want, lastGood := range map[string]time.Time{"waiting": {}, "failed": time.Now()} {
+		reply := backupjob.Job{Settings: nightly, ID: "id", Due: time.Now().Add(-2 * time.Hour), LastGood: lastGood}
+		expect.NoError(t, r.execute(t.Context(), Task{Job: reply}, &reply))
+		expect.Contains(t, reply.Error, "nothing to back up")
+		j, ended := leader.recorded, leader.recorded.Attempted
+		if got := j.State(ended); got != want {
+			t.Errorf("the state is %s, want %s", got, want)
+		}
+		if j.ShouldRun(ended) || !j.ShouldRun(ended.Add(time.Hour)) {
+			t.Errorf("the next run does not come after a pause of up to an hour: %+v", j)
+		}
 	}
 }

@@ -4,6 +4,7 @@ package logical
 
 import (
 	"context"
+	stderrors "errors"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
@@ -57,6 +58,10 @@ func (s Store) Regular(ctx context.Context, v blockstore.View, inos []uint64) ([
 	})
 }
 
+// ErrNothingToBackUp is in the error for a store without a file system. That error has KindNotExist before the first
+// mount, and KindBusy during a restore.
+var ErrNothingToBackUp = stderrors.New("there is nothing to back up")
+
 // Header returns the header of a full backup, without Cluster and Recipients. It refuses a snapshot that holds no file
 // system. If earlier is the header of an older snapshot that still exists, only the changed maps are read.
 func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archive.Header) (archive.Header, error) {
@@ -65,7 +70,7 @@ func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archi
 		return archive.Header{}, err
 	}
 	if _, err := layout.DecodeSuper(super); errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindBusy) {
-		return archive.Header{}, errors.New(errors.KindOf(err), "there is nothing to back up: %w", err)
+		return archive.Header{}, errors.New(errors.KindOf(err), "%w: %v", ErrNothingToBackUp, err)
 	}
 	h := archive.Header{Name: of.Name, Snapshot: archive.PointOf(of), UsedBlocks: of.UsedBlocks, NextInode: of.NextInode}
 	if s.Pool == nil {

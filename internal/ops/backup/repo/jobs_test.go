@@ -161,8 +161,11 @@ func TestNoFileSystemLeavesNothing(t *testing.T) {
 	w := newWorld(t)
 	delete(w.live, layout.SuperAddr())
 	objects := w.stored.Names("")
-	_, err := w.runJob(w.keepOne())
+	outcome, err := w.runJob(w.keepOne())
 	wantError(t, err, errors.KindNotExist, "nothing to back up")
+	if !outcome.Empty {
+		t.Errorf("the outcome is %+v", outcome)
+	}
 	if len(w.list) > 0 || !slices.Equal(objects, w.stored.Names("")) {
 		t.Errorf("snapshots: %v; objects: %v", w.list, w.stored.Names(""))
 	}

@@ -3,6 +3,7 @@ package unattended
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/repo/save"
@@ -70,6 +72,7 @@ func (r *Run) save(ctx context.Context) error {
 			saved, err = save.Run(ctx, r.Cluster, r.Repo, options)
 		}
 	}
+	r.Outcome.Empty = stderrors.Is(err, logical.ErrNothingToBackUp) && errors.Is(err, errors.KindNotExist)
 	if errors.Is(err, errors.KindForeign) {
 		return fmt.Errorf("the settings of dfs backup job add do not allow this target: %w", err)
 	} else if err != nil {
