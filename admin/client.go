@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/linkcheck"
 	"dfs/internal/wire/blockpb"
@@ -39,9 +40,13 @@ type Client struct {
 	links      *linkcheck.Cache
 }
 
-// Dial returns a client for the cluster that has nodes at some of addrs (host:port). Nodes that do not reply are no
+// Dial returns a client for the cluster that has nodes at some of addrs (host[:port]). Nodes that do not reply are no
 // error. Nodes of several clusters are (KindForeign). The end of ctx only ends the wait for their replies.
 func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
+	addrs, err := parse.WithPorts(addrs)
+	if err != nil {
+		return nil, err
+	}
 	// A node behind a wrong MTU must still be able to report that.
 	cl, err := cluster.Dial(addrs, cluster.Options{Dialer: linkcheck.InSmallPackets(opt.Dial)})
 	if err != nil {

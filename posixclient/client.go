@@ -77,8 +77,12 @@ type Client struct {
 
 // Dial makes a client of the cluster with these nodes ("host:port,host:port,…"
 // split; any of them will do), and checks that one answers, and that they are of one cluster (KindForeign).
-// Without addrs it uses those of the configuration.
+// Without addrs it uses those of the configuration. An address without a port has the default one.
 func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
+	addrs, err := parse.WithPorts(addrs)
+	if err != nil {
+		return nil, err
+	}
 	target, err := config.Resolve(opt.Config, addrs)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 )
 
 // FS is an io/fs view of the file system below a directory. It implements
-// fs.FS, fs.StatFS, fs.ReadDirFS and fs.ReadFileFS.
+// fs.FS, fs.StatFS, fs.ReadDirFS, fs.ReadFileFS and fs.ReadLinkFS.
 type FS struct {
 	c   *Client
 	dir string
@@ -18,6 +18,7 @@ var (
 	_ iofs.StatFS     = (*FS)(nil)
 	_ iofs.ReadDirFS  = (*FS)(nil)
 	_ iofs.ReadFileFS = (*FS)(nil)
+	_ iofs.ReadLinkFS = (*FS)(nil)
 )
 
 // FS returns the view of what lies below dir.
@@ -44,12 +45,30 @@ func (f *FS) Open(name string) (iofs.File, error) {
 }
 
 // Stat implements fs.StatFS.
-func (f *FS) Stat(name string) (iofs.FileInfo, error) {
-	p, err := f.path("stat", name)
+func (f *FS) Stat(name string) (iofs.FileInfo, error) { return f.stat("stat", name, true) }
+
+// Lstat implements fs.ReadLinkFS. As with os.DirFS, "." is the view's directory even if a symbolic link leads there.
+func (f *FS) Lstat(name string) (iofs.FileInfo, error) { return f.stat("lstat", name, name == ".") }
+
+// ReadLink implements fs.ReadLinkFS.
+func (f *FS) ReadLink(name string) (string, error) {
+	p, err := f.path("readlink", name)
+	if err != nil {
+		return "", err
+	}
+	if name == "." {
+		p += "/."
+	}
+	target, err := f.c.Readlink(p)
+	return target, named(err, name)
+}
+
+func (f *FS) stat(op, name string, follow bool) (iofs.FileInfo, error) {
+	p, err := f.path(op, name)
 	if err != nil {
 		return nil, err
 	}
-	info, err := f.c.Stat(p)
+	info, err := f.c.stat(op, p, follow)
 	if err != nil {
 		return nil, named(err, name)
 	}

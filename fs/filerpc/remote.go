@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/filepb"
@@ -34,7 +35,7 @@ type Remote struct {
 
 var _ fs.FileSystem = (*Remote)(nil)
 
-// DialRemote connects to the file service of one of the nodes at addrs ("host:port"). wait bounds the search for a node that
+// DialRemote connects to the file service of one of the nodes at addrs ("host[:port]"). wait bounds the search for a node that
 // answers, now and whenever one fails; not above 0: for ever. KindUnavailable if none answers, KindForeign if they are of several clusters.
 func DialRemote(ctx context.Context, addrs []string, wait time.Duration) (*Remote, error) {
 	return DialRemoteWith(ctx, addrs, wait, nil)
@@ -44,6 +45,10 @@ func DialRemote(ctx context.Context, addrs []string, wait time.Duration) (*Remot
 func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
 	dial func(ctx context.Context, addr string) (net.Conn, error),
 ) (*Remote, error) {
+	addrs, err := parse.WithPorts(addrs)
+	if err != nil {
+		return nil, err
+	}
 	return new(Remote).Dial(ctx, addrs, wait, dial, fileconn.Unrestricted())
 }
 

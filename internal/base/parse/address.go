@@ -88,6 +88,22 @@ func ListenAddress(text string) (string, error) {
 	return Address(text)
 }
 
+// WithPorts completes the addresses that a program gives to the library. One that has a port stays as it is, because
+// the program's own dialer may give it a meaning. Any other is read by Address.
+func WithPorts(addrs []string) ([]string, error) {
+	var complete []string
+	for _, addr := range addrs {
+		if _, port := HostPort(addr); !isDigits(port) {
+			var err error
+			if addr, err = Address(addr); err != nil {
+				return nil, err
+			}
+		}
+		complete = append(complete, addr)
+	}
+	return complete, nil
+}
+
 // SameAddress reports whether two host:port addresses differ only in spelling: in the case of a host name, in the
 // notation of an IP address, or in a port's leading zeros. It asks no name server.
 func SameAddress(a, b string) bool { return AddressKey(a) == AddressKey(b) }
