@@ -17,7 +17,7 @@ import (
 
 const (
 	// mountsWait is how long mounts get once no member is in the stage Begun. A desktop that stays on costs that long.
-	mountsWait = 20 * time.Second
+	mountsWait = 15 * time.Second
 	// waitMax bounds the whole wait. It covers the 90 s that systemd gives a service to stop.
 	waitMax = 2 * time.Minute
 	// surveyInterval is the time between two rounds of questions to the members.
