@@ -163,7 +163,7 @@ check_reboot() {
 	cmp $state/by-fstab /mnt/dfs/by-fstab
 	cmp $state/by-unit /mnt/dfs/by-unit
 	cmp $state/by-fstab /mnt/unit/by-fstab
-	journalctl --boot -1 --output cat _PID=1 | grep -E '^(Unmounted mnt-dfs|Stopped dfs-mount|Stopping dfs\.service)' |
+	journalctl --boot -1 --output cat _PID=1 | grep -E '^(Unmounted mnt-dfs|Stopped dfs-mount@|Stopping dfs\.service)' |
 		tail -n 3 | tee $state/order
 	grep -q ^Unmounted $state/order
 	grep -q ^Stopped $state/order
