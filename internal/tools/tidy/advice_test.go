@@ -17,21 +17,22 @@ var deleting = regexp.MustCompile(`(do not |never )?\b(rm -r\w*|wipefs|(wipe|era
 
 // reasonsToDelete says, for each such phrase in a file, why moving aside will not do.
 var reasonsToDelete = map[string]string{
-	"admin/internal/verdict/commands.go: remove it,":          "a snapshot cannot move; the text says what is lost",
-	"admin/internal/verdict/encryption_warnings.go: wipe the": "old plaintext must go",
-	"cmd/dfs/files.go: rm -r":                                 "an example of that command",
-	"cmd/dfs/node_command.go: wipe the":                       "the CA's key must go, once the cluster is healthy",
-	"docs/guides/accounts.md: remove that directory":          "it holds only logins, which are to end",
-	"docs/guides/browser.md: delete the file":                 "it describes a question of the page",
-	"docs/guides/cluster.md: wipe the":                        "the CA's key must go, once the cluster is healthy",
-	"docs/guides/encryption.md: wipe each":                    "old plaintext must go",
-	"docs/guides/installing.md: erase a":                      "the reader wants that, and is told what to check first",
-	"docs/guides/pool.md: wipe it":                            "old plaintext must go",
-	"docs/guides/snapshots.md: rm -r":                         "the mistake that the example undoes",
-	"internal/cli/doctor/encryption.go: wipe it":              "swap holds nothing that lasts",
-	"internal/cli/workload/tree.go: rm -rf":                   "the name of a benchmark",
-	"internal/client/enrol/attempt.go: delete it;":            "its keys were never used",
-	"internal/serve/davd/cookies.go: remove the file":         "the login has ended, and must not come back",
+	"admin/internal/verdict/commands.go: remove it,":           "a snapshot cannot move; the text says what is lost",
+	"admin/internal/verdict/encryption_warnings.go: wipe the":  "old plaintext must go",
+	"cmd/dfs/files.go: rm -r":                                  "an example of that command",
+	"cmd/dfs/node_command.go: wipe the":                        "the CA's key must go, once the cluster is healthy",
+	"docs/guides/accounts.md: remove that directory":           "it holds only logins, which are to end",
+	"docs/guides/browser.md: delete the file":                  "it describes a question of the page",
+	"docs/guides/cluster.md: wipe the":                         "the CA's key must go, once the cluster is healthy",
+	"docs/guides/encryption.md: wipe each":                     "old plaintext must go",
+	"docs/guides/installing.md: erase a":                       "the reader wants that, and is told what to check first",
+	"docs/guides/pool.md: wipe it":                             "old plaintext must go",
+	"docs/guides/snapshots.md: rm -r":                          "the mistake that the example undoes",
+	"fs/internal/rescue/interlock_sources.go: remove the file": "the user has asked for that; the text says what is lost",
+	"internal/cli/doctor/encryption.go: wipe it":               "swap holds nothing that lasts",
+	"internal/cli/workload/tree.go: rm -rf":                    "the name of a benchmark",
+	"internal/client/enrol/attempt.go: delete it;":             "its keys were never used",
+	"internal/serve/davd/cookies.go: remove the file":          "the login has ended, and must not come back",
 }
 
 // deletions returns the advice to delete that text has. Warnings against it do not count.
