@@ -97,6 +97,21 @@ func TestWriteBackOutlastsAGap(t *testing.T) {
 	}
 }
 
+func TestRevokeWaitsForDeferredWriteBacks(t *testing.T) {
+	playAway(t, func(t *testing.T, s *awayScene) {
+		s.storeInAGap()
+		want(t, "a later write-back", s.writeBackPages("b", 1), 0)
+		read := make(chan string, 1)
+		go func() { read <- s.rival.read(s.theirs, 3, 0) }()
+		synctest.Wait()
+		close(s.away.contact)
+		if got := <-read; got != "bbb" {
+			t.Errorf("the rival reads %q", got)
+		}
+		want(t, "sync", s.SyncMount(ctx), 0)
+	})
+}
+
 func TestDeferredWriteBacksAreBounded(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
 		s.storeInAGap()
