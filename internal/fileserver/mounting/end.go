@@ -153,9 +153,13 @@ func (e *ending) detach() {
 // closeSession frees the mount's locks. It refuses after an abort, because the kernel may still answer from its caches,
 // which nothing can invalidate now. Their timeouts run out with the lease.
 func (e *ending) closeSession() error {
-	if e.isStuck || e.kernel.Aborted() {
-		return errors.New(errors.KindIO,
-			"the connection to the kernel was aborted; this mount's locks are freed when its lease ends")
+	if e.isStuck {
+		return errors.New(errors.KindIO, "a stuck request has aborted this mount; its locks are freed when its lease ends")
+	}
+	if e.kernel.Aborted() { // as by umount -f, which is no failure
+		e.log.Warn("the connection to the kernel was aborted; this mount's locks are freed when its lease ends",
+			"dir", e.kernel.Dir())
+		return nil
 	}
 	e.notify.close() // before its connection, whose end it would report
 	patience := closeAfter
