@@ -123,7 +123,7 @@ func TestReleasesBesideAccounts(t *testing.T) {
 	if _, err := s.try("token create --role share"); err == nil || !strings.Contains(err.Error(), "needs accounts") {
 		t.Fatalf("a share's token before the first account: %v", err)
 	}
-	s.run("user add anna --quota 10M --key " + key)
+	s.run("user add anna --quota 100M --key " + key)
 	s.run("login --config share --name box " + s.run("token create --role share"))
 	harness.Eventually(t, time.Minute, "the storage node to store the share's certificate", func() bool {
 		return hasText(t, s.path(storageNode), "share@box")
@@ -154,7 +154,7 @@ func TestReleasesBesideAccounts(t *testing.T) {
 	if out := target.run("user add anna --adopt --key " + key); !strings.Contains(out, "uid 70001") {
 		t.Errorf("the adoption prints %q", out)
 	}
-	if users := query[[]struct{ Quota admin.Quota }](target, "user ls"); len(users) != 1 || users[0].Quota.LimitBytes != 10<<20 {
+	if users := query[[]struct{ Quota admin.Quota }](target, "user ls"); len(users) != 1 || users[0].Quota.LimitBytes != 100<<20 {
 		t.Errorf("the quota is lost: %+v", users)
 	}
 	target.run("cp dfs:" + home + "/0.2 restored")
