@@ -127,6 +127,8 @@ type tripState struct {
 	term   uint64
 	errors int // world.errors before it
 	left   time.Time
+
+	hasLostStamp bool
 }
 
 func (j *journey) run(t trip, f *folder) {
@@ -291,10 +293,15 @@ func (j *journey) comeBack(s *tripState) {
 	j.w.note("%s is back", j.laptop.m.name)
 	began := time.Now()
 	c, _ := j.laptop.m.client()
-	err := c.writeFile(fs.RootIno, stampName, osync, twice(j.w.number()))
+	err := j.writeStamp(c)
+	s.hasLostStamp = err != nil
 	if took := time.Since(began); j.isCalm(s) && !s.flaps && (err != nil || took > returnMax) {
 		j.w.fail("the first synced write ends %v after the link's return: %v", took, err)
 	}
+}
+
+func (j *journey) writeStamp(c client) error {
+	return c.writeFile(fs.RootIno, stampName, osync, twice(j.w.number()))
 }
 
 // stayHome is the rival's part. It is repeated while the laptop comes and goes.
@@ -363,6 +370,9 @@ func (j *journey) judge(s *tripState) {
 		w.fail("%d calls have failed in a gap of %v without a rival", failed, s.gap)
 	}
 	w.await("the laptop's session", j.laptop.m, s.folder.settle)
+	if s.hasLostStamp { // or the next trip's write gets the report of that loss, as with seed 1000000005
+		w.await("the report of the lost stamp", j.laptop.m, j.writeStamp)
+	}
 	w.await("the rival's session", j.rival.m, client.makeDurable)
 	j.readShared(j.laptop)
 	j.judgeLock(s)
