@@ -16,7 +16,7 @@ func TestJoinReplace(t *testing.T) {
 	network := harness.NewNetwork(t, 17)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
 	spare := newMachine(t, network, "spare")
-	line := joinLine(t, a.Must(t, "dfs init", "/var/lib/dfs/node, unless you add --data DIR"))
+	line := joinLine(t, a.Must(t, "dfs init", `(?s)data +/var/lib/dfs/node\n.*add --data DIR`))
 	b.Must(t, line, "node b votes")
 	c.Must(t, line, "node c votes")
 	a.Must(t, "echo "+secret+" > f && dfs cp f dfs:/diary", "")
