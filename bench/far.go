@@ -141,7 +141,9 @@ func measureFar(ctx context.Context, c config, system string, rows []farRow, int
 	s.layout = system
 	f := &farSite{site: s, system: system, near: s.desks[0], far: s.desks[1]}
 	f.far.mountFlags = strings.Fields(c.far.mountFlags)
-	if err := f.fromNear(func() error { return f.makeFixtures(rows) }); err != nil {
+	err = f.fromNear(func() error { return f.makeFixtures(rows) })
+	f.endMounts()
+	if err != nil {
 		return err
 	}
 	for _, row := range rows {
@@ -150,14 +152,12 @@ func measureFar(ctx context.Context, c config, system string, rows []farRow, int
 	return err
 }
 
-// fromNear calls change with a near mount, and waits until the servers are idle.
+// fromNear calls change with a new near mount, and waits until the servers are idle. endMounts must follow.
 func (f *farSite) fromNear(change func() error) error {
-	err := f.software.mount(f.site, f.near)
-	if err == nil {
-		err = cmp.Or(change(), durable.SyncDir(f.near.mnt), f.software.settle(f.site))
+	if err := f.software.mount(f.site, f.near); err != nil {
+		return err
 	}
-	f.endMounts()
-	return err
+	return cmp.Or(change(), durable.SyncDir(f.near.mnt), f.software.settle(f.site))
 }
 
 // endMounts kills the clients of MooseFS, which take seconds to stop. They have sent each file when it was closed.
@@ -198,16 +198,19 @@ func (f *farSite) measureRow(row farRow, into map[farCell]farSample) error {
 func (f *farSite) measureRound(row farRow, roundTrip time.Duration) (farSample, error) {
 	f.rounds++
 	r := &farRound{farSite: f, label: fmt.Sprint(row.name, "-", roundTrip), folder: row.data.folder}
+	defer f.endMounts()
 	if row.changesData {
 		r.folder += fmt.Sprint("-", f.rounds)
 		if err := f.fromNear(func() error { return f.makeFixture(row.data, r.folder) }); err != nil {
 			return farSample{}, err
 		}
+		if !row.hasCreator {
+			f.endMounts()
+		}
 	}
 	if err := f.far.link.SetLink(hop.Both(hop.Shape{BitsPerSecond: farLinkBits, Delay: roundTrip / 2})); err != nil {
 		return farSample{}, err
 	}
-	defer f.endMounts()
 	defer f.c.network.Heal()
 	err := r.count(func() error { return f.software.mount(f.site, f.far) })
 	if err == nil && row.load != nil {

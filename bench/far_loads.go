@@ -8,8 +8,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,6 +25,22 @@ const (
 	nearCreates     = 11
 	nearCreatePause = 100 * time.Millisecond
 )
+
+// listAfterMounting adds a listing of the root to the sample of the mounting.
+func (r *farRound) listAfterMounting() error {
+	mounting := r.sample
+	err := r.count(func() error {
+		names, err := exec.CommandContext(r.ctx, "ls", r.far.mnt).Output()
+		if err == nil && !slices.Contains(strings.Fields(string(names)), r.folder) {
+			return fmt.Errorf("ls printed %q, without %s", names, r.folder)
+		}
+		return err
+	})
+	r.sample.began = mounting.began
+	r.sample.took += mounting.took
+	r.sample.linkBytes += mounting.linkBytes
+	return err
+}
 
 func (r *farRound) readDeep() error {
 	return r.timed(func() error { return readVerified(r.file(deepFile), noteBytes) })

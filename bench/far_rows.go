@@ -7,6 +7,7 @@ type farRow struct {
 	name        string
 	data        fixture
 	changesData bool                  // so each round gets its own copy
+	hasCreator  bool                  // the mount that made that copy stays, and holds its locks
 	isLong      bool                  // so it runs only at the longest round trip
 	load        func(*farRound) error // nil measures the mounting
 	bound       farBound
@@ -36,6 +37,7 @@ var (
 
 var farRows = []farRow{
 	{name: "farmount", data: emptyFolder, bound: farBound{trips: 12}},
+	{name: "farmountls", data: emptyFolder, load: (*farRound).listAfterMounting, bound: farBound{trips: 12}},
 	{name: "fardeep", data: deepPath, load: (*farRound).readDeep, bound: farBound{trips: 11}},
 	{name: "farold", data: oldTree, load: (*farRound).listOld, bound: farBound{trips: 15}},
 	{name: "farls", data: freshSources, load: (*farRound).listSources, bound: listingBound},
@@ -54,6 +56,8 @@ var farRows = []farRow{
 	{name: "farsave", data: emptyFolder, changesData: true, load: (*farRound).save, bound: aheadOfPeers},
 	{name: "farnear", data: emptyFolder, changesData: true, load: (*farRound).createFromBoth,
 		bound: farBound{took: 60 * time.Millisecond, peerShare: 1}},
+	{name: "farlsother", data: freshSources, changesData: true, hasCreator: true, load: (*farRound).listSources,
+		bound: farBound{trips: 40}},
 	{name: "farunpack", data: emptyFolder, changesData: true, load: (*farRound).unpack, bound: aheadOfPeers},
 	{name: "farrm", data: freshSources, changesData: true, load: (*farRound).remove, bound: aheadOfPeers},
 	{name: "farwrite", data: emptyFolder, changesData: true, load: writeFilm(32 * mebi), bound: levelWithPeers},
