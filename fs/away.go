@@ -20,28 +20,6 @@ func (ss *session) awaitContact(ctx context.Context) error {
 	return ss.waited(ctx, ss.be.Away.AwaitContact(bctx), "waiting for the link to the cluster")
 }
 
-// flushLapsed makes the changes of a lapsed session durable, so that its end loses nothing. An operation that wants to
-// commit later starts again under the next session.
-func (ss *session) flushLapsed(ctx context.Context) error {
-	ss.commitMu.Lock()
-	ss.hasLapsed = true
-	ss.commitMu.Unlock()
-	if err := ss.be.Log.Flush(ctx, 0); err != nil {
-		return err
-	}
-	ss.hasSavedAll.Store(true)
-	return nil
-}
-
-// endsLosslessly reports whether the session has lapsed, and has then made all its changes durable. It waits for the
-// end of a lapsed session.
-func (ss *session) endsLosslessly(ctx context.Context) bool {
-	ss.commitMu.Lock()
-	hasLapsed := ss.hasLapsed
-	ss.commitMu.Unlock()
-	return hasLapsed && ss.s.awaitEnd(ctx, ss) == nil && ss.hasSavedAll.Load()
-}
-
 // answerEntry is answer for a change that returns e. After a lapse the kernel must not cache e, because it would get the
 // timeout from the lease of the next session, which lacks the locks.
 func (ss *session) answerEntry(ctx context.Context, e *Entry) error {

@@ -24,14 +24,19 @@
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
 //     holds the locks, the caches and the log. The type node is the session's cached state of one inode, and a pin is an
 //     operation's use of a cluster lock.
-//  2. handles.go, from Server.Open on: Open is the shortest example of those steps. close(2) calls Flush, and the last
-//     close calls Release. Neither waits for the disks; Fsync does. (Server.Close ends the whole file server.)
+//  2. handles.go, from Server.Open on: Open is the shortest example of those steps. Each close(2) calls Flush, which
+//     writes nothing: it drops the process's POSIX locks, and reports data that an ended session has lost. After the last
+//     close, Release drops the handle and its flock, and has an unlinked file freed. Only Fsync waits for the disks.
 //  3. read.go: ReadIO, then readHandle, which locks the inode and calls contents.File.ReadAt.
 //  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeSteps. At first follow only these calls:
 //     lockWrite locks the inode, and loadForWrite reads it. w.room.take decides whether the file may use the pool; one
 //     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
 //     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.
+//  6. lifecycle.go: sessionState has a session's five states. Server.Close is the unmount. It flushes, returns reserved
+//     space, frees unlinked files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what
+//     could not be flushed to the local disk. If the cluster ends the session first, SessionEnded marks the handles of
+//     the files that lost changes, and Attach starts the next session. Handles belong to the Server, so they stay open.
 //
 // # From submit to the disks
 //

@@ -60,7 +60,7 @@ func (s *Server) SetLock(ctx context.Context, id Handle, l FileLock, wait bool) 
 			if !l.Flock {
 				s.handles.locks(h)
 			}
-			if ss.lost.Load() { // it may have been too late to be told of the end
+			if ss.hasReached(stateEnded) { // it may have been too late to be told of the end
 				h.dropOwner(ss, owner)
 				return errors.Of(errors.KindSessionEnded)
 			}

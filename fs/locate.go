@@ -3,9 +3,7 @@ package fs
 // LastEntry returns the directory and the name under which the server last saw an inode, or 0 and "". It reads only
 // memory and waits for no cluster lock, so the entry may be out of date.
 func (s *Server) LastEntry(ino uint64) (dir uint64, name string) {
-	s.mu.Lock()
-	ss := s.ss
-	s.mu.Unlock()
+	ss := s.latest()
 	if ss == nil {
 		return 0, ""
 	}

@@ -180,7 +180,7 @@ func orphanPages(w blockstore.WriterID, pages uint64) wal.Span {
 }
 
 // deleteEmptyOrphanList frees the pages of this writer's list if no orphan is on them, so that nobody has to adopt it.
-// The session has ended, so no transaction can take a slot any more.
+// The session has stopped, so no transaction can take a slot any more.
 func (ss *session) deleteEmptyOrphanList() error {
 	ss.commitMu.Lock()
 	defer ss.commitMu.Unlock()

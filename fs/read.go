@@ -34,7 +34,6 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 			return 0, err
 		}
 		if !ss.enter() {
-			s.cur.CompareAndSwap(ss, nil)
 			continue
 		}
 		n, err := ss.readHandle(ctx, h, dst, off, kind)

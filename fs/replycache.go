@@ -183,7 +183,7 @@ func (c replyCache) complete(ctx context.Context, at uint64) error {
 // retryIfEnded turns the outcome of a request into KindUnavailable if the session with the cluster has ended. The
 // client then retries, and the cache tells what became of the request.
 func (c replyCache) retryIfEnded(err error) error {
-	over := c.ss.ctx.Err() != nil
+	over := c.ss.hasReached(stateStopped)
 	for cause := err; cause != nil && !over; cause = stderrors.Unwrap(cause) { // the log fails before SessionEnded is called
 		over = isSessionEnd(cause)
 	}

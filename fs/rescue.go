@@ -22,10 +22,8 @@ func (s *Server) RescueState() away.RescueState {
 	if s.rescuer == nil {
 		return away.RescueState{}
 	}
-	s.mu.Lock()
-	ss := s.ss
-	s.mu.Unlock()
-	if ss != nil && ss.lost.Load() { // SessionEnded may not have got that far
+	ss := s.latest()
+	if ss != nil && ss.hasReached(stateEnded) { // SessionEnded may not have got that far
 		ss.keepLost()
 	}
 	return s.rescuer.State()
@@ -126,7 +124,7 @@ func (t *tx) swapAndNote(ctx context.Context) {
 		}
 		changes = append(changes, c)
 	}
-	if k := t.ss.s.interlock(); k != nil && t.ss.ctx.Err() == nil { // a change that is lost already ends no protection
+	if k := t.ss.s.interlock(); k != nil && !t.ss.hasReached(stateStopped) { // a change that is lost already ends no protection
 		k.Note(changes)
 	}
 	t.ss.journal.Note(t.gen, changes, t.swap)

@@ -18,7 +18,7 @@ import (
 
 // suspendOpen runs at the end of a session, before the kernel's pages are voided. It returns the open files whose
 // locked descriptors may go on.
-func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool) (intact map[uint64]bool) {
+func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool, tookNoCalls bool) (intact map[uint64]bool) {
 	if ss.be.Away == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool) (
 	for _, ino := range open {
 		intact[ino] = !lost[ino]
 	}
-	if !ss.hasResumed { // it took no calls, so the session before still describes the files
+	if tookNoCalls { // the session before still describes the files
 		return intact
 	}
 	s.forgetIdleOwners(ss)
@@ -109,7 +109,7 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 
 	s.resuming.Lock()
 	defer s.resuming.Unlock()
-	hasEnded := ss.ctx.Err() != nil // the next session decides about the stores, but cannot know which locks were refused
+	hasEnded := ss.hasReached(stateStopped) // the next session decides about the stores, but cannot know which locks were refused
 	s.handles.each(func(h *handle) {
 		hasStores, keepsStores := s.oldStores.state(ss, h.ino)
 		hasLostLock := slices.ContainsFunc(h.fileOwners(), func(o away.FileOwner) bool { return !reclaimed[o] })
@@ -130,7 +130,6 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 	for o := range reclaimed { // their descriptors were closed meanwhile, or have failed
 		ss.be.Clerk.ReleaseFileLocks(lockserver.LockID(o.Ino), o.Owner, o.Flock)
 	}
-	ss.hasResumed = true
 	s.publish(ss)
 }
 

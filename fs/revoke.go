@@ -45,10 +45,8 @@ func (s *Server) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 
 // Revoke does steps 2 to 5.
 func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64, open bool, err error) {
-	s.mu.Lock()
-	ss := s.ss
-	s.mu.Unlock()
-	if ss == nil || ss.lost.Load() {
+	ss := s.latest()
+	if ss == nil || ss.hasReached(stateEnded) {
 		return 0, false, errors.New(errors.KindSessionEnded, "revoke of %d: no session", id)
 	}
 	if id.Fixed() {
@@ -123,7 +121,8 @@ func (ss *session) flushEarly(n *node) {
 func (ss *session) revokeFlush(gen wal.Gen) error {
 	for {
 		err := ss.drain(context.WithoutCancel(ss.ctx), gen)
-		if err == nil || isSessionEnd(err) || ss.lost.Load() || errors.Is(err, errors.KindUnavailable) && ss.s.isClosed() {
+		isLogClosed := errors.Is(err, errors.KindUnavailable) && ss.s.closed.Load()
+		if err == nil || isSessionEnd(err) || ss.hasReached(stateEnded) || isLogClosed {
 			return err
 		}
 		ss.s.log.Warn("could not flush dirty data before releasing a lock; retrying", "err", err)
@@ -134,45 +133,6 @@ func (ss *session) revokeFlush(gen wal.Gen) error {
 // LeaseExpired is called when the lease ran out: every operation looks at the lease when it answers, so there is nothing to do but to say so.
 func (s *Server) LeaseExpired() {
 	s.log.Warn("caches are suspended until the lease is renewed")
-}
-
-// SessionEnded drops the session: what was not durable is lost and reported once by every descriptor of such a file,
-// descriptors with a file lock fail from now on (but see resume.go), the kernel's caches are void.
-func (s *Server) SessionEnded(cause error) {
-	s.mu.Lock()
-	ss := s.ss
-	if ss == nil || !ss.lost.CompareAndSwap(false, true) {
-		s.mu.Unlock()
-		return
-	}
-	ss.end(errors.New(errors.KindSessionEnded, "the session with the cluster ended: %w", orUnknown(cause)))
-	s.cur.CompareAndSwap(ss, nil)
-	s.signalLocked()
-	s.mu.Unlock()
-	open := s.handles.inodes()
-	lost := ss.lostInodes()
-	intact := s.suspendOpen(ss, open, lost)
-	loss := s.kernel.SessionLost(open)
-	s.untold.add(lost)
-	s.handles.each(func(h *handle) { h.sessionLost(lost[h.ino], intact[h.ino]) })
-	if ss.be.Away != nil && len(lost) == 0 {
-		s.log.Info("the session with the cluster was ended: caches are invalidated, and no change is lost", "cause", cause)
-	} else {
-		s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes could not be applied", "cause", cause, "files", len(lost))
-	}
-	ss.keepLost()
-	ss.tellLost(lost)
-	ss.voidKernel(open, loss)
-	if f := s.opts.SessionEnded; f != nil {
-		go f(cause)
-	}
-}
-
-func orUnknown(err error) error {
-	if err == nil {
-		return errors.Of(errors.KindSessionEnded)
-	}
-	return err
 }
 
 // VoidKernel implements KernelVoider.

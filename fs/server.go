@@ -49,11 +49,10 @@ type Server struct {
 	log   *slog.Logger
 
 	mu      sync.Mutex
-	ss      *session      // nil before the first Attach
-	changed chan struct{} // closed and replaced when ss changes or its session ends
-	closed  bool
-
-	cur atomic.Pointer[session] // ss while it is alive
+	ss      *session                // nil before the first Attach
+	changed chan struct{}           // closed and replaced when cur or closed is set
+	closed  atomic.Bool             // written under mu, as is cur
+	cur     atomic.Pointer[session] // ss while it takes calls
 
 	handles handleTable
 	known   knownTable
@@ -85,82 +84,14 @@ func New(opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Attach makes the Server work on be: the first time, and again after SessionEnded with a new
-// session. It makes the file system if the store holds none. The clerk's Holder must be this Server.
-func (s *Server) Attach(ctx context.Context, be Backend) error {
-	ss, resumed, err := s.begin(be)
-	if err != nil {
-		return err
-	}
-	if err := ss.format(ctx); err != nil {
-		ss.end(err)
-		return err
-	}
-	ss.loadUnsent()
-	if err := ss.redoRestrictions(ctx); err != nil {
-		ss.end(err)
-		return err
-	}
-	ss.mover.Active() // so that the first write knows of the pool
-	s.resume(ctx, ss)
-	ss.prefillInodes()
-	if resumed {
-		ss.spawn(ss.sweeper.claimOpen)
-	}
-	ss.startRescue()
-	if s.opts.OrphanInterval > 0 {
-		ss.spawn(ss.sweeper.run)
-	}
-	return nil
-}
-
-// begin makes a session on be, which answers revokes but takes no operations yet. resumed: it replaces an ended one.
-func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
-	ss = newSession(s, be)
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return nil, false, errors.New(errors.KindUnavailable, "the file server is closed")
-	}
-	if s.cur.Load() != nil {
-		s.mu.Unlock()
-		return nil, false, errors.New(errors.KindInvalid, "the file server has a live session already")
-	}
-	old := s.ss
-	s.ss = ss
-	s.mu.Unlock()
-	if old != nil {
-		old.stop(errors.Of(errors.KindSessionEnded))
-		old.keepLost()
-		ss.sweeper.succeed(old)
-		go old.freeCache()
-	}
-	return ss, old != nil, nil
-}
-
-// publish lets operations use ss, unless it has ended meanwhile.
-func (s *Server) publish(ss *session) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if ss.ctx.Err() == nil && !s.closed {
-		s.cur.Store(ss)
-		s.outage.on.Store(false)
-	}
-	s.signalLocked()
-}
-
 // Live tells whether the Server has a session that has not ended.
 func (s *Server) Live() bool { return s.cur.Load() != nil }
 
-func (s *Server) isClosed() bool {
+// latest returns the newest session, whatever its state, or nil. It waits for a transition in progress.
+func (s *Server) latest() *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.closed
-}
-
-func (s *Server) signalLocked() {
-	close(s.changed)
-	s.changed = make(chan struct{})
+	return s.ss
 }
 
 // session returns the live session, waiting for one for at most QuorumWait. Deferred write-backs go first.
@@ -175,13 +106,13 @@ func (s *Server) session(ctx context.Context) (*session, error) {
 	defer cancel()
 	for {
 		s.mu.Lock()
-		closed, changed := s.closed, s.changed
+		changed := s.changed
 		s.mu.Unlock()
 		if ss := s.cur.Load(); ss != nil {
 			return ss, nil
 		}
-		if closed {
-			return nil, errors.New(errors.KindUnavailable, "the file server is closed")
+		if s.closed.Load() {
+			return nil, errClosed()
 		}
 		select {
 		case <-changed:
@@ -200,7 +131,6 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			return err
 		}
 		if !ss.enter() {
-			s.cur.CompareAndSwap(ss, nil)
 			continue
 		}
 		reaped := ss.reaper.turns.Load()
@@ -264,7 +194,7 @@ func isSessionEnd(err error) bool {
 	return false
 }
 
-// awaitEnd waits until SessionEnded was called for ss.
+// awaitEnd waits until ss has stopped or ended.
 func (s *Server) awaitEnd(ctx context.Context, ss *session) error {
 	bctx, cancel := s.bound(ctx)
 	defer cancel()
@@ -301,7 +231,7 @@ func (s *Server) waited(ctx context.Context, err error, what string) error {
 
 // waited of a session: if that is over, its store and its log answer no more, and the operation is done under the next one.
 func (ss *session) waited(ctx context.Context, err error, what string) error {
-	if ss.ctx.Err() != nil && errors.Is(err, errors.KindUnavailable) {
+	if ss.hasReached(stateStopped) && errors.Is(err, errors.KindUnavailable) {
 		return errors.New(errors.KindSessionEnded, "%s: %w", what, err)
 	}
 	return ss.s.waited(ctx, err, what)
@@ -311,7 +241,7 @@ func (ss *session) waited(ctx context.Context, err error, what string) error {
 // operation that has committed passes that, and gets EIO if the session is over, unless a lapse has saved the change.
 func (ss *session) answer(ctx context.Context, committed bool) error {
 	if committed {
-		if ss.journal != nil && ss.isClosed.Load() {
+		if ss.journal != nil && ss.s.closed.Load() { // the change may have missed both the last flush and SaveUnsent
 			return errors.New(errors.KindIO, "the mount has ended before the change was durable")
 		}
 		if err := ss.flushIfUnrescuable(ctx); err != nil {

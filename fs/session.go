@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/blockcache"
@@ -21,9 +20,11 @@ type session struct {
 	s  *Server
 	be completeBackend
 
-	ctx    context.Context // ends with the session
-	end    context.CancelCauseFunc
-	lost   atomic.Bool  // SessionEnded was called
+	state       atomic.Int32 // a sessionState; written under Server.mu
+	hasSavedAll atomic.Bool  // the result of flushLapsed, which may arrive in any state from lapsed on
+
+	ctx    context.Context // is done from stateStopped on
+	cancel context.CancelCauseFunc
 	active atomic.Int64 // the operations in progress, which may hold frames of the cache
 	bg     background
 
@@ -54,18 +55,13 @@ type session struct {
 	replies  replyCache
 	handOver handOver
 
-	treeMu     ilock      // the local lock of lockserver.LockRename
-	commitMu   sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
-	hasLapsed  bool       // guarded by commitMu: nothing is committed any more
-	hasResumed bool       // guarded by Server.resuming: it has taken calls
-
-	isClosed    atomic.Bool // a change may miss the last flush and SaveUnsent, so none is acknowledged
-	hasSavedAll atomic.Bool // flushLapsed has succeeded
+	treeMu   ilock      // the local lock of lockserver.LockRename
+	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
 }
 
 func newSession(s *Server, be Backend) *session {
 	ss := &session{s: s, be: adaptBackend(be)}
-	ss.ctx, ss.end = context.WithCancelCause(context.Background())
+	ss.ctx, ss.cancel = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
 	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}
 	ss.space.Blocks = stock.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
@@ -105,10 +101,10 @@ func newSession(s *Server, be Backend) *session {
 	return ss
 }
 
-// enter counts an operation in, unless the session has ended. leave must follow a true result.
+// enter counts an operation in, unless the session has stopped. leave must follow a true result.
 func (ss *session) enter() bool {
 	ss.active.Add(1)
-	if ss.ctx.Err() != nil {
+	if ss.hasReached(stateStopped) {
 		ss.active.Add(-1)
 		return false
 	}
@@ -119,21 +115,6 @@ func (ss *session) leave() { ss.active.Add(-1) }
 
 // spawn runs f in the background with the session's context. Once the session is stopping, f is dropped.
 func (ss *session) spawn(f func(ctx context.Context)) { ss.bg.start(ss.ctx, f) }
-
-// stop ends the session and waits for its background work.
-func (ss *session) stop(cause error) {
-	ss.bg.refuse()
-	ss.end(cause)
-	ss.bg.Wait()
-}
-
-// freeCache returns the cache's memory once the last operation has left the ended session.
-func (ss *session) freeCache() {
-	for ss.active.Load() > 0 {
-		time.Sleep(10 * time.Millisecond)
-	}
-	ss.cache.Close()
-}
 
 // background is a group of goroutines that can be closed to new members, so that Wait ends.
 type background struct {

@@ -224,7 +224,7 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	ss := t.ss
 	ss.commitMu.Lock()
 	defer ss.commitMu.Unlock()
-	if ss.ctx.Err() != nil || ss.hasLapsed {
+	if ss.hasReached(stateLapsed) {
 		return 0, errors.Of(errors.KindSessionEnded)
 	}
 	if t.adopts != nil && t.adopts.Err() != nil {

@@ -3,12 +3,10 @@ package fs
 import (
 	"context"
 	"encoding/hex"
-	"maps"
 	"time"
 
 	"dfs/fs/internal/rescue"
 	"dfs/internal/base/away"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 )
 
@@ -19,30 +17,6 @@ const unsentPoll = 10 * time.Second
 // For dfs's own packages: EnableUnsent makes the Server rescue what earlier mounts have saved, and allows SaveUnsent.
 // Call it after EnableRescue, and before the first Attach.
 func (s *Server) EnableUnsent(opts away.UnsentOptions) { s.spool = rescue.NewSpool(s.rescuer, opts) }
-
-// For dfs's own packages: SaveUnsent stops the Server, and writes the files that the cluster may lack to the local disk.
-// It does not wait for the cluster. Call it once, before or after Close.
-func (s *Server) SaveUnsent() away.Unsent {
-	mapped := len(s.deferred.files()) // markClosed names them
-	s.markClosed(nil)                 // no later session begins
-	s.mu.Lock()
-	ss := s.ss
-	s.mu.Unlock()
-	ss.isClosed.Store(true)
-	ss.end(errors.New(errors.KindUnavailable, "the file server is closed"))
-	s.markClosed(ss)
-	ss.keepLost()
-	var others map[uint64]bool
-	if !ss.lost.Load() { // or SessionEnded has named them
-		others = ss.lostInodes()
-		waiting := s.awaitingRescue()
-		maps.DeleteFunc(others, func(ino uint64, _ bool) bool { return waiting[ino] })
-	}
-	left := s.spool.Save()
-	left.Others = len(others) + mapped
-	ss.tellLost(others)
-	return left
-}
 
 func (ss *session) loadUnsent() {
 	if ss.s.spool != nil {

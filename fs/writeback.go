@@ -141,7 +141,7 @@ func (s *Server) repeat(ctx context.Context, b writeBack) error {
 				return err
 			}
 		}
-		if !isUnanswered(err) || s.isClosed() {
+		if !isUnanswered(err) || s.closed.Load() {
 			return err
 		}
 		time.Sleep(deferredRetry)

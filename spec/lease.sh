@@ -73,7 +73,7 @@ NO_MARGIN        | -DMARGIN=0 -DTTL=3 -DSLOW=1 -DOPS=1 -DMODES=1 -DCAP=1 | locks
 NO_FLUSH         | -DOPS=1 -DMODES=1 -DCAP=1 | fs/revoke.go Revoke | flush before release
 NO_MIN_INDEX     | -DOPS=1 -DMODES=1 -DCAP=1 | fs/node.go minIndex | index that came with the grant
 NO_OWN_INDEX     | -DOPS=1 -DMODES=1 -DCAP=1 | fs/node.go minIndex | own last index
-REPLAY           | -DSESSIONS=2 -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | fs/revoke.go SessionEnded | no dirty data under a new writer
+REPLAY           | -DSESSIONS=2 -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | fs/lifecycle.go SessionEnded | no dirty data under a new writer
 NO_CLAIM_REST    | -DNO_TIME -DANSWERED -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=2 | lockserver/clerk_conn.go claim | what comes beside Claimed is taken
 NO_UNTOLD        | -DNO_TIME -DANSWERED -DIMPLICIT -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | lockserver/clerk_conn.go claimed | an implicit lock given up while claiming is told
 END

@@ -39,7 +39,7 @@ plant changes-in-a-gap fs TestChangesWaitForContact
 edit fs/away.go 'return ss.be.Away == nil' '@ || PLANTED'
 
 plant changes-after-a-lapse fs TestLapseLosesNothing
-edit fs/away.go 'ss.hasLapsed = true' 'ss.hasLapsed = !PLANTED'
+edit fs/lifecycle.go 'ss.advance(stateLapsed, nil)' 'if !PLANTED { @ }'
 
 # The simulation sees what a user would: a lock that two programs have had, a stale read, and a lost file.
 plant kept-lock-outlasts-a-rival tests/sim TestEachEndOfAGap
