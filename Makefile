@@ -56,10 +56,10 @@ demo-stop: ## unmount and stop everything the demo started
 demo-clean: demo-stop ## and remove its data
 	@rm -rf "$(DEMO)"; echo "the data is removed: $(DEMO)"
 
-test: ## the short run: every unit test, and real processes for each part of dfs (PKG=./wal/... for some packages)
+test: ## the core: the layers, the pool, mounts, a partition and a crash (ALL=1 for all short tests, PKG=./wal/... for those of some packages)
 	@exec scripts/test.sh short $(PKG)
 
-test-long: ## the rest: lint, the race detector, arm64, real servers, the releases and further seeds (long tests take turns; ALL=1 for all, PKG= for all of some packages)
+test-long: ## the rest: the other short tests, lint, the race detector, arm64, real servers, the releases and further seeds (long tests take turns; ALL=1 for all, PKG= for all of some packages)
 	@exec scripts/test.sh long $(PKG)
 
 test-arm64: ## the tests of golden files and of parity for arm64, under qemu
@@ -120,7 +120,7 @@ soak: ## the long forms of the tests in about MINUTES=30, from where the last ru
 soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 with parity and as long with copies (DFS_SEED= replays); logs of a failure go to out/soak-logs
 	@set -e; go=$$(scripts/setup.sh long | tail -n 1); \
 	export PATH="$$(dirname "$$go"):$$PATH" DFS_SOAK_MINUTES=$${MINUTES:-25} DFS_LOGS="$${DFS_LOGS:-$(CURDIR)/out/soak-logs}"; \
-	for day in $${DFS_PARITY_DAY:-13 never}; do DFS_PARITY_DAY=$$day "$$go" test -count=1 -v -timeout 0 ./tests/year; done
+	for day in $${DFS_PARITY_DAY:-13 never}; do DFS_PARITY_DAY=$$day "$$go" test -count=1 -v -timeout 0 -run . ./tests/year; done
 
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Plants defects in the product, and checks that a test of make test catches each of them.
+# Plants defects in the product, and checks that a short test catches each of them. Every run of CI has all short tests.
 #
 #   scripts/plant.sh [NAME...]                each plant's test must pass without the plant, and fail with it
 #   scripts/plant.sh --simulation [NAME...]   the simulation must report the pool's plants, within 12 seeds each
@@ -45,7 +45,7 @@ plant() {
 	test_of[$1]=$3
 	case $(grep -hs -A1 "^func $3(" "$2"/*_test.go) in
 	'') misfit "$2 has no test $3" ;;
-	*tier.Long*) misfit "make test does not run $3" ;;
+	*tier.Long*) misfit "$3 is a long test, but only the short ones are sure to run in CI" ;;
 	esac
 }
 

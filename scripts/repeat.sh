@@ -16,7 +16,7 @@ PATH=$(dirname "$go"):$PATH # tests run the go command, too
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
 chmod 755 "$bin" # tests run them as other users, too
-export PATH bin DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_SEED DFS_LOGS
+export PATH bin DFS_TIER=all DFS_BINARY=$bin/dfs DFS_SIM_SEEDS=300 DFS_SIM_FROM DFS_SEED DFS_LOGS
 "$go" build -o "$DFS_BINARY" ./cmd/dfs
 "$go" test -c -o "$bin/" "${packages[@]/#/./}"
 

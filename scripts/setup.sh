@@ -5,7 +5,8 @@
 #   scripts/setup.sh build     what `make build` and `make demo` need
 #   scripts/setup.sh check     what `make check` needs: only Go
 #   scripts/setup.sh lint      what `make lint` needs: Go, Node.js and npm
-#   scripts/setup.sh test      what `make test` needs; without root it only names the missing packages
+#   scripts/setup.sh core      what `make test` needs; without root it only names the missing packages
+#   scripts/setup.sh test      the same for `make test` with ALL=1 or PKG
 #   scripts/setup.sh race      what `make race` needs
 #   scripts/setup.sh arm64     what `make test-arm64` needs
 #   scripts/setup.sh long      what `make test-long`, the soak and the benchmarks need, root among it
@@ -18,7 +19,7 @@
 # The last line of its standard output is the go command to use.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-purpose=${1:?usage: scripts/setup.sh build|check|lint|test|race|arm64|long|spec|deb|vm|boxes|peers}
+purpose=${1:?usage: scripts/setup.sh build|check|lint|core|test|race|arm64|long|spec|deb|vm|boxes|peers}
 
 say() { echo "dfs setup: $*" >&2; }
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -182,18 +183,20 @@ if [ "$purpose" = lint ]; then
 	need node nodejs
 	need npm npm
 fi
-if [ "$purpose" = test ] || [ "$purpose" = long ]; then
-	need git git # the program, for a workload
-	need sqlite3 sqlite3
-	need dbus-daemon dbus-daemon # the program, without the system bus
-	need qemu-io qemu-utils
-	need xz xz-utils
+if [ "$purpose" = core ] || [ "$purpose" = test ] || [ "$purpose" = long ]; then
 	need python3 python3
 	need setfacl acl
 	need setfattr attr
 	need mkfs.ext4 e2fsprogs
 	need mkfs.xfs xfsprogs
 	need mkfs.btrfs btrfs-progs
+fi
+if [ "$purpose" = test ] || [ "$purpose" = long ]; then
+	need git git # the program, for a workload
+	need sqlite3 sqlite3
+	need dbus-daemon dbus-daemon # the program, without the system bus
+	need qemu-io qemu-utils
+	need xz xz-utils
 	need sftp openssh-client
 fi
 if [ "$purpose" = long ]; then
@@ -260,7 +263,7 @@ if [ ${#missing[@]} -gt 0 ]; then
 			say "this box lacks: ${missing[*]}; install them with its package manager"
 		fi
 		# make test can do without everything but Go.
-		[ "$purpose" = test ] && [[ ${missing[*]} != *golang-go* ]] || exit 1
+		[[ $purpose = core || $purpose = test ]] && [[ ${missing[*]} != *golang-go* ]] || exit 1
 		say "the tests that need them will be left out"
 	fi
 fi

@@ -7,6 +7,9 @@ run=${1:?usage: scripts/test.sh check|short|long|race|arm64 [PACKAGES…]}
 shift
 export CGO_ENABLED=0
 
+if [ "$run" = short ] && [ $# -eq 0 ] && [ "${ALL:-0}" = 0 ]; then
+	run=core
+fi
 [ "$run" != long ] || scripts/history.sh
 go=$(scripts/setup.sh "${run/short/test}" | tail -n 1)
 # Tests run programs that are not on the PATH of a user without root.
@@ -23,8 +26,6 @@ long)
 		scripts/lint.sh "$go"
 	fi
 	[ "${ALL:-0}" = 0 ] || run=all
-	export DFS_SEED=${DFS_SEED:-$(packaging/version.sh time)}
-	echo "---- DFS_SEED=$DFS_SEED"
 	;;
 esac
 testrun=$("$go" tool -n testrun)

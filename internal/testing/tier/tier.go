@@ -1,11 +1,12 @@
 // Package tier decides in which run a test takes part, and with which seed.
 //
-//	make test        every test without the marker Long; fixed seeds; any failure fails the run
-//	make test-long   the tests with the marker Long, in turns; seeds from the commit; Inconclusive gets a second run
-//	go test          the tests that its flags select, of both tiers; any failure fails the run
+//	make test        the core of the short tests, which are those without the marker Long; fixed seeds
+//	make test-long   the other short tests; then the long ones, in turns and with the turn's seed
+//	go test          the short tests; with -run, or with DFS_TIER=all, the long ones too
 package tier
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strconv"
@@ -15,9 +16,10 @@ import (
 
 // The environment of a run. internal/tools/testrun sets it.
 const (
-	Variable     = "DFS_TIER" // one of the next three values, or empty
+	Variable     = "DFS_TIER" // one of the next four values, or empty
 	ShortRun     = "short"
 	LongRun      = "long"
+	BothTiers    = "all"    // for go test without the runner
 	SecondRun    = "second" // of an inconclusive test
 	SeedVariable = "DFS_SEED"
 )
@@ -29,20 +31,30 @@ const (
 	MissedEventTag  = "missed event: " // follows InconclusiveTag
 )
 
-// Long moves a test from make test to make test-long. It must be the first statement of a top-level test, because
+// Long moves a test to the long tier. It must be the first statement of a top-level test, because
 // internal/tools/testrun finds the long tests in the source.
 func Long(t *testing.T) {
 	t.Helper()
-	if os.Getenv(Variable) == ShortRun {
-		t.Skip(OtherRunTag + "make test-long")
+	if !runsLongTests(os.Getenv(Variable), flag.Lookup("test.run").Value.String()) {
+		t.Skip(OtherRunTag + "make test-long, or go test with -run or with " + Variable + "=" + BothTiers)
 	}
 }
 
-// Slow keeps a unit test out of the runs with -short, which are make check and make race. make test runs it.
+// runsLongTests takes the values of Variable and of -run. Plain go test runs long tests only on request, because they need
+// servers, and exceed its time-out.
+func runsLongTests(tier, runPattern string) bool {
+	if tier == "" {
+		return runPattern != ""
+	}
+	return tier != ShortRun
+}
+
+// Slow keeps a unit test out of the runs with -short, which are make check and make race. A test that calls Slow itself,
+// and not through a helper, also leaves the core. It stays a short test, so every run of CI has it.
 func Slow(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip(OtherRunTag + "make test")
+		t.Skip(OtherRunTag + "make test ALL=1")
 	}
 }
 
@@ -70,7 +82,7 @@ func MissedEvent(t testing.TB, format string, args ...any) {
 func Unsuccessful(t testing.TB) bool { return t.Failed() || t.Skipped() }
 
 // Seed returns the seed for a test's random choices, and logs it. That is DFS_SEED, which make test-long takes from
-// the commit. Without that variable, a soak takes the time, and every other run takes 1.
+// the turn. Without that variable, a soak takes the time, and every other run takes 1.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)

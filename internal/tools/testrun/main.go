@@ -3,11 +3,13 @@
 //
 //	testrun check               the unit tests with -short, from Go's cache where nothing has changed
 //	testrun short [PACKAGES…]   every test without the marker tier.Long
-//	testrun long PACKAGES…      the tests with that marker
-//	testrun long                those whose turn it is, and the runs race and arm64
+//	testrun core                the part of them that core.go lists
+//	testrun long PACKAGES…      the tests with the marker
+//	testrun long                those whose turn it is, the short tests outside the core, and the runs race and arm64
 //	testrun all                 the same without turns
 //	testrun race                the concurrent packages under the race detector
 //	testrun arm64               the tests of golden files and of parity, under qemu
+//	testrun deal FILES…         no test: deals the long tests into groups, by their times in this output of go test -json
 //
 // The exit code is 1 if a test has failed, or was skipped without a reason from package tier or machine. With CI=true,
 // a test that was left out fails the run too. Only the long run repeats a test: once, alone, and only after
@@ -39,9 +41,16 @@ var errFailed = errors.New("the run has failed")
 func main() {
 	spent := flag.Duration("spent", 0, "the time that earlier steps have taken of the tier's budget")
 	flag.Parse()
+	if flag.Arg(0) == "deal" {
+		if err := rewriteGroups(context.Background(), flag.Args()[1:]); err != nil {
+			fmt.Fprintln(os.Stderr, "testrun:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	chosen, known := modes[flag.Arg(0)]
 	if !known {
-		fmt.Fprintln(os.Stderr, "usage: testrun check|short|long|all|race|arm64 [PACKAGES…]")
+		fmt.Fprintln(os.Stderr, "usage: testrun check|core|short|long|all|race|arm64 [PACKAGES…], or testrun deal FILES…")
 		os.Exit(2)
 	}
 
@@ -82,6 +91,11 @@ func runMode(ctx context.Context, m mode, patterns []string, began time.Time) er
 	giveToOwnerOfTree(r.logs)
 	if err != nil {
 		return err
+	}
+	if m.isLong {
+		if err := keepTimes(timesPath, r.report.finished); err != nil {
+			fmt.Fprintln(os.Stderr, "testrun: keeping the times:", err)
+		}
 	}
 	if !r.report.summarize(summaryOptions{mode: m, took: time.Since(began), inCI: inCI, logs: r.logs}) {
 		return errFailed

@@ -30,14 +30,19 @@ type testPackage struct {
 	ImportPath, Dir           string
 	TestGoFiles, XTestGoFiles []string
 
-	module   string
-	hasShort bool
-	long     []string // the names of the tests with the marker
-	golden   []string // the names of the short tests that use golden files
+	module string
+	long   []string // the names of the tests with the marker tier.Long
+	short  []string // the names of the other tests
+	slow   []string // the names of the short tests that call tier.Slow themselves
+	golden []string // the names of the short tests that use golden files
+
+	turnSeconds int // the measured time of the long tests whose turn it is
 }
 
 // isSuite reports whether the package tests dfs as a whole.
 func (p testPackage) isSuite() bool { return strings.HasPrefix(p.ImportPath, suitePrefix) }
+
+func (p testPackage) hasShort() bool { return len(p.short) > 0 }
 
 // findPackages returns the root module's packages that match the patterns. Without patterns it returns all packages
 // of all modules.
@@ -52,7 +57,7 @@ func findPackages(ctx context.Context, patterns []string) (packages []testPackag
 		}
 		packages = append(packages, listed...)
 	}
-	return packages, nil
+	return packages, checkTables(packages)
 }
 
 func listModule(ctx context.Context, module string, patterns []string) (packages []testPackage, err error) {
@@ -98,7 +103,10 @@ func (p *testPackage) readTests(path string) error {
 			markers[first] = true
 			p.long = append(p.long, test.Name.Name)
 		} else {
-			p.hasShort = true
+			p.short = append(p.short, test.Name.Name)
+			if isSlow(test) {
+				p.slow = append(p.slow, test.Name.Name)
+			}
 			if usesGoldenFile(test) {
 				p.golden = append(p.golden, test.Name.Name)
 			}
@@ -123,7 +131,18 @@ func firstExpression(f *ast.FuncDecl) ast.Node {
 	return nil
 }
 
-func isMarker(node ast.Node) bool {
+func isSlow(test *ast.FuncDecl) bool {
+	for node := range ast.Preorder(test) {
+		if isCallOf(node, "tier.Slow") {
+			return true
+		}
+	}
+	return false
+}
+
+func isMarker(node ast.Node) bool { return isCallOf(node, "tier.Long") }
+
+func isCallOf(node ast.Node, function string) bool {
 	call, ok := node.(*ast.CallExpr)
-	return ok && types.ExprString(call.Fun) == "tier.Long"
+	return ok && types.ExprString(call.Fun) == function
 }

@@ -72,6 +72,7 @@ type report struct {
 	hasFailedPart map[testID]bool     // the packages and tests in which a test or subtest has failed
 	leftOut       map[string][]testID // by reason
 	waiting       []testID            // the long tests of other turns
+	outsideCore   string              // the lines on what make test has not run
 	inconclusive  []inconclusiveRun
 	flaky         []string
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,19 @@ func (r *runner) run(ctx context.Context, m mode, patterns []string) error {
 	}
 	wholeTree := len(patterns) == 0
 	if m.takesTurns && wholeTree {
-		packages, r.report.waiting = takeTurn(packages, seedOfRun())
+		groups, err := parseGroups(committedGroups)
+		if err != nil {
+			return err
+		}
+		packages, r.report.waiting = takeTurn(packages, groups, turn)
+	}
+	if m.isLong {
+		seed := tier.SeedVariable + "=" + seedOfRun()
+		r.env = append(r.env, seed)
+		r.report.printf("---- turn %d, %s\n", turn, seed)
+	}
+	if m.isCore {
+		r.report.outsideCore = describeOutsideCore(packages)
 	}
 	if m.usesMachine && slices.ContainsFunc(packages, testPackage.isSuite) {
 		if err := r.buildBinary(ctx); err != nil {
@@ -84,7 +97,7 @@ func (r *runner) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 func (r *runner) runStage(ctx context.Context, s stage) error {
 	r.report.printf("---- %s\n", s.title)
 	var running errgroup.Group
-	running.SetLimit(packagesAtOnce)
+	running.SetLimit(cmp.Or(s.atOnce, packagesAtOnce))
 	for _, j := range s.jobs {
 		running.Go(func() error { return r.runJob(ctx, j) })
 	}
@@ -137,13 +150,11 @@ func (r *runner) repeatInconclusive(ctx context.Context, packages []testPackage)
 	return nil
 }
 
-// seedOfRun returns the seed that scripts/test.sh has taken from the commit, or that the user has chosen.
-func seedOfRun() uint64 {
-	seed, _ := strconv.ParseUint(os.Getenv(tier.SeedVariable), 10, 64) // tier.Seed refuses a bad one
-	return seed
-}
+// seedOfRun returns the seed that the user has chosen, or else that of the turn.
+func seedOfRun() string { return cmp.Or(os.Getenv(tier.SeedVariable), fmt.Sprint(seedOfTurn(turn))) }
 
 // otherSeed returns the variable for a seed that lies far behind this run's, because a test may use consecutive seeds.
 func otherSeed() string {
-	return fmt.Sprintf("%s=%d", tier.SeedVariable, seedOfRun()+1000)
+	seed, _ := strconv.ParseUint(seedOfRun(), 10, 64) // tier.Seed refuses a bad one
+	return fmt.Sprintf("%s=%d", tier.SeedVariable, seed+1000)
 }

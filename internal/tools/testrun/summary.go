@@ -33,6 +33,7 @@ func (r *report) summarize(o summaryOptions) (passed bool) {
 		r.printf("%s", line)
 	}
 	leftOut := r.printLeftOut()
+	r.printf("%s", r.outsideCore)
 	failures := r.failures
 	if o.inCI && leftOut > 0 {
 		failures = append(failures, "with CI=true no test may be left out\n")

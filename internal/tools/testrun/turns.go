@@ -1,15 +1,22 @@
 package main
 
-import "slices"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
-// turns is the number of groups into which the long tests are dealt. A commit runs one group, so that the long run
-// stays within its budget. Raise the number when the run outgrows that budget.
-const turns = 8
+// turn picks the group of long tests that make test-long runs, and the seed. Raise it by one when you begin a piece of
+// work. Never raise it after a failed run: the next run must repeat the same tests with the same seed.
+const turn = 8
 
-// releaseSuite checks the compatibility promises, so all its tests run at every commit.
+// groupCount is the number of groups into which the long tests are dealt. When the long run outgrows its budget, raise
+// the number and deal anew.
+const groupCount = 8
+
+// releaseSuite checks the compatibility promises, so all its tests run in every turn.
 const releaseSuite = suitePrefix + "release"
 
-// fixedStories names the test that a suite runs at every commit. The other suites have their story in the short run.
+// fixedStories names the test that a suite runs in every turn. The other suites have a short test as their story.
 var fixedStories = map[string]string{
 	suitePrefix + "browser":    "TestAFamilysEvening",
 	suitePrefix + "console":    "TestInBrowser",
@@ -22,21 +29,36 @@ var fixedStories = map[string]string{
 	suitePrefix + "year":       "TestYear",
 }
 
-// takeTurn returns the packages with only the long tests that run with this seed, and the tests that wait.
-func takeTurn(packages []testPackage, seed uint64) (chosen []testPackage, waiting []testID) {
-	dealt := uint64(0)
+// seedOfTurn scatters the seeds. A test may use consecutive seeds, or choose a case by a seed's remainder, so the turn
+// itself would repeat much of that test's last run.
+func seedOfTurn(turn int) uint64 { return rand.NewPCG(uint64(turn), 0).Uint64() % 1e9 }
+
+// takesTurns reports whether a long test of the package belongs to a group. The others run in every turn.
+func (p testPackage) takesTurns(test string) bool {
+	return p.ImportPath != releaseSuite && fixedStories[p.ImportPath] != test
+}
+
+func testsThatTakeTurns(packages []testPackage) (tests []testID) {
 	for _, p := range packages {
-		p.long = slices.DeleteFunc(slices.Clone(p.long), func(test string) bool {
-			if p.ImportPath == releaseSuite || fixedStories[p.ImportPath] == test {
-				return false
+		for _, test := range p.long {
+			if p.takesTurns(test) {
+				tests = append(tests, testID{p.ImportPath, test})
 			}
-			dealt++
-			waits := dealt%turns != seed%turns
-			if waits {
-				waiting = append(waiting, testID{p.ImportPath, test})
-			}
-			return waits
-		})
+		}
+	}
+	return tests
+}
+
+// takeTurn returns the packages with only the long tests that run in this turn, and the tests that wait.
+func takeTurn(packages []testPackage, groups groupTable, turn int) (chosen []testPackage, waiting []testID) {
+	isDue := func(id testID) bool { return groups.groupOf(id) == turn%groupCount }
+	waiting = slices.DeleteFunc(testsThatTakeTurns(packages), isDue)
+	for _, p := range packages {
+		waits := func(test string) bool { return slices.Contains(waiting, testID{p.ImportPath, test}) }
+		p.long = slices.DeleteFunc(slices.Clone(p.long), waits)
+		for _, test := range p.long {
+			p.turnSeconds += groups[testID{p.ImportPath, test}].seconds
+		}
 		chosen = append(chosen, p)
 	}
 	return chosen, waiting

@@ -2,39 +2,67 @@ package main
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/tier"
 )
 
 func TestTurnsOfThisTree(t *testing.T) {
-	t.Chdir("../../..")
-	packages, err := findPackages(t.Context(), nil)
-	must(t, err)
+	packages, groups := thisTree(t)
 	runs, waits := map[testID]int{}, map[testID]int{}
-	for seed := range uint64(turns) {
-		chosen, waiting := takeTurn(packages, 1000+seed)
+	for turn := range groupCount {
+		chosen, waiting := takeTurn(packages, groups, 1000+turn)
 		for _, id := range waiting {
 			waits[id]++
 		}
 		for _, p := range chosen {
-			if hasNoStory := !p.hasShort && !slices.Contains(p.long, fixedStories[p.ImportPath]); p.isSuite() && hasNoStory {
+			if hasNoStory := !p.hasShort() && !slices.Contains(p.long, fixedStories[p.ImportPath]); p.isSuite() && hasNoStory {
 				t.Errorf("%s has no short test, so fixedStories must name one of its long tests", p.ImportPath)
 			}
-			for _, test := range p.long {
-				runs[testID{p.ImportPath, test}]++
-			}
+		}
+		for id, count := range countRuns(packages, planLong(chosen, true)) {
+			runs[id] += count
 		}
 	}
 	for _, p := range packages {
 		for _, test := range p.long {
 			id, want := testID{p.ImportPath, test}, 1
 			if id.pkg == "dfs/tests/release" || fixedStories[id.pkg] == test {
-				want = turns
+				want = groupCount
 			}
-			if runs[id] != want || waits[id] != turns-want {
-				t.Errorf("in %d turns, %s runs %d times and waits %d times; want %d runs", turns, id, runs[id], waits[id], want)
+			if runs[id] != want || waits[id] != groupCount-want {
+				t.Errorf("in %d turns, %s runs %d times and waits %d times; want %d runs", groupCount, id, runs[id], waits[id], want)
 			}
 		}
+	}
+}
+
+func TestANewTestMovesNoOther(t *testing.T) {
+	groups := groupTable{{"p", "TestMeasured"}: {group: 3, seconds: 10}}
+	tests := []string{"TestNew", "TestMeasured", "TestUnmeasured"}
+	for turn := range groupCount {
+		_, before := takeTurn([]testPackage{{ImportPath: "p", long: tests[1:]}}, groups, turn)
+		_, after := takeTurn([]testPackage{{ImportPath: "p", long: tests}}, groups, turn)
+		after = slices.DeleteFunc(after, func(id testID) bool { return id.test == "TestNew" })
+		if !slices.Equal(before, after) {
+			t.Errorf("turn %d: %v wait without the new test, but %v with it", turn, before, after)
+		}
+	}
+}
+
+func TestSeedComesFromTheTurn(t *testing.T) {
+	t.Setenv(tier.SeedVariable, "")
+	if got, want := seedOfRun(), strconv.FormatUint(seedOfTurn(turn), 10); got != want {
+		t.Errorf("the seed is %s, want %s", got, want)
+	}
+	remainders := map[uint64]bool{}
+	for cycle := range 20 {
+		remainders[seedOfTurn(cycle*groupCount)%4] = true
+	}
+	if len(remainders) != 4 {
+		t.Errorf("a test that picks one of 4 cases by its seed gets only %v", remainders)
 	}
 }
 
