@@ -122,7 +122,7 @@ func TestRecords(t *testing.T) {
 	})
 }
 
-// TestFurtherRecords is TestRecords with the seed of make test-long, which draws other sequences for each commit.
+// TestFurtherRecords is TestRecords with the seed of make test-long, which draws other sequences for each turn.
 func TestFurtherRecords(t *testing.T) {
 	tier.Long(t)
 	TestRecords(t)

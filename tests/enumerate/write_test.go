@@ -46,7 +46,7 @@ func TestWrites(t *testing.T) {
 	})
 }
 
-// TestFurtherWrites is TestWrites with the seed of make test-long, which draws other sequences for each commit.
+// TestFurtherWrites is TestWrites with the seed of make test-long, which draws other sequences for each turn.
 func TestFurtherWrites(t *testing.T) {
 	tier.Long(t)
 	TestWrites(t)
