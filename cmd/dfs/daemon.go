@@ -135,12 +135,13 @@ func newReadiness() *readiness {
 // daemon tells whether somebody waits for this process to get ready.
 func (r *readiness) daemon() bool { return r.pipe != nil }
 
-// logOutput returns standard error. In the background that is a file, which nobody else rotates.
-func (r *readiness) logOutput() io.Writer {
-	if r.daemon() {
-		return &loglimit.File{To: os.Stderr}
+// newLogger logs to standard error. In the background that is a file, which nobody else rotates.
+func (r *readiness) newLogger(level, format string) (*slog.Logger, error) {
+	direct, err := newLogger(level, format)
+	if err != nil || !r.daemon() {
+		return direct, err
 	}
-	return os.Stderr
+	return newLoggerTo(&loglimit.File{To: os.Stderr, Log: direct}, level, format)
 }
 
 // warn passes one line of warning on to the user. It must come before ready.

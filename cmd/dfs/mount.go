@@ -90,7 +90,8 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 		"memory for cached blocks, at least 4K; the default shrinks to a quarter of a cgroup's limit")
 	flags.IntVar(&c.CacheBlocks, "cache-blocks", 0, "like --cache, but in blocks of 4 KiB; at least 1")
 	durationVar(flags, &c.Wait, "wait", 30*time.Second, "how long to wait for the cluster")
-	durationVar(flags, &c.Lease, "lease", 0, "how long the mount keeps its locks without contact, from 1s to 2m (default: the cluster's, 10s)")
+	durationVar(flags, &c.Lease, "lease", 0, "how long others wait for the locks of this mount when it is out of reach, "+
+		"from 1s to 2m (default: the cluster's, 10s)")
 	durationVar(flags, &c.QuorumWait, "quorum-wait", time.Minute, "how long a call waits for a majority of the nodes before it fails with EIO; 0: forever")
 	durationVar(flags, &c.StuckAfter, "stuck-after", 15*time.Minute, "abort the mount if a request takes this much longer than --quorum-wait; 0: never")
 	flags.StringVar(&f.logFile, "log", "", "log file of a background mount (default: /var/log/dfs/…, or ~/.local/state/dfs/… for users)")
@@ -152,7 +153,7 @@ func (f *mountFlags) run(ctx context.Context, out io.Writer) error {
 		defer line.Close() // the nodes of dfs dev end after this process
 	}
 	ready := newReadiness()
-	log, err := newLoggerTo(ready.logOutput(), f.logLevel, f.logFormat)
+	log, err := ready.newLogger(f.logLevel, f.logFormat)
 	if err != nil {
 		return ready.failed(err)
 	}
