@@ -202,7 +202,7 @@ func (m *Machine) undo(ctx context.Context, cause error, old version, wasServing
 		outcome = "the share is not enabled"
 	}
 	if err != nil {
-		return errors.New(errors.KindOf(cause), "%w\nthe earlier state could not be restored either: %w", cause, err)
+		return errors.New(errors.KindOf(cause), "%w\nthe earlier state could not be restored either: %s", cause, err.Error())
 	}
 	return errors.New(errors.KindOf(cause), "%w\n%s", cause, outcome)
 }

@@ -208,8 +208,8 @@ func (d *Disk) fail(err error) error {
 			kind = errors.KindReadOnly
 		}
 		d.status.Failure = cmp.Or(d.status.Failure, errors.New(kind,
-			"the pool disk %s %w: %w; see dmesg, and after a repair run: dfs disk add %[1]s",
-			escape.ShellWord(d.path), errFailed, err))
+			"the pool disk %s %w: %s; see dmesg, and after a repair run: dfs disk add %[1]s",
+			escape.ShellWord(d.path), errFailed, err.Error()))
 	}
 	return d.status.Failure
 }
