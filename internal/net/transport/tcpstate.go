@@ -39,3 +39,14 @@ func slackOf(conn net.Conn) time.Duration {
 	state, _ := TCPStateOf(conn)
 	return state.Slack()
 }
+
+// Control calls f with the socket of conn, if that is an open TCP socket.
+func Control(conn net.Conn, f func(fd int)) {
+	tcp, ok := SocketOf(conn).(*net.TCPConn)
+	if !ok {
+		return
+	}
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // it fails only for a closed socket
+	}
+}

@@ -10,7 +10,7 @@ import (
 
 // TCPStateOf reports false if conn is closed, or does not run over TCP.
 func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
-	control(conn, func(fd int) {
+	Control(conn, func(fd int) {
 		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err != nil {
 			return
@@ -39,7 +39,7 @@ func TCPStateOf(conn net.Conn) (state TCPState, ok bool) {
 // SetUserTimeout makes the kernel close conn when data stays unacknowledged for d. A failure is ignored, because the
 // time-outs above find a dead peer a little later.
 func SetUserTimeout(conn net.Conn, d time.Duration) {
-	control(conn, func(fd int) {
+	Control(conn, func(fd int) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 	})
 }
@@ -47,13 +47,13 @@ func SetUserTimeout(conn net.Conn, d time.Duration) {
 // RetransmitSteadily keeps TCP from doubling its wait for the first six losses in a row, while conn has few packets in
 // flight. Otherwise a keep-alive that a full queue has dropped three times would come too late for its lease.
 func RetransmitSteadily(conn net.Conn) {
-	control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1) })
+	Control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1) })
 }
 
 // AvoidBBR lets RetransmitSteadily work on a quiet connection. With BBR, that never leaves its first slow start, which
 // the kernel exempts (tcp_stream_is_thin). Reno is the one algorithm that every user may choose.
 func AvoidBBR(conn net.Conn) {
-	control(conn, func(fd int) {
+	Control(conn, func(fd int) {
 		if name, _ := unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION); strings.HasPrefix(name, "bbr") {
 			_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // a route may forbid it
 		}
@@ -65,17 +65,6 @@ func AvoidBBR(conn net.Conn) {
 func LimitUnsent(conn net.Conn) {
 	const unsentBytesMax = 64 << 10
 	if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok && !peer.IP.IsLoopback() {
-		control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) })
-	}
-}
-
-// control calls f with the socket of conn, if that is an open TCP socket.
-func control(conn net.Conn, f func(fd int)) {
-	tcp, ok := SocketOf(conn).(*net.TCPConn)
-	if !ok {
-		return
-	}
-	if raw, err := tcp.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // it fails only for a closed socket
+		Control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) })
 	}
 }

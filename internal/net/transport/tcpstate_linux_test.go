@@ -14,7 +14,7 @@ import (
 // dropInput makes conn lose every packet that arrives.
 func dropInput(t *testing.T, conn net.Conn) {
 	filter := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}
-	control(conn, func(fd int) {
+	Control(conn, func(fd int) {
 		expect.NoError(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter))
 	})
 }
@@ -22,7 +22,7 @@ func dropInput(t *testing.T, conn net.Conn) {
 func awaitTCPInfo(t *testing.T, conn net.Conn, isReached func(*unix.TCPInfo) bool) (info *unix.TCPInfo) {
 	t.Helper()
 	for began := time.Now(); time.Since(began) < generousWait; time.Sleep(10 * time.Millisecond) {
-		control(conn, func(fd int) { info = expect.Value(unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)) })
+		Control(conn, func(fd int) { info = expect.Value(unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)) })
 		if isReached(info) {
 			return info
 		}
@@ -34,7 +34,7 @@ func awaitTCPInfo(t *testing.T, conn net.Conn, isReached func(*unix.TCPInfo) boo
 func TestRetransmitsSteadilyWhereBBRIsTheDefault(t *testing.T) {
 	near, far := socketPair(t)
 	var err error
-	control(near, func(fd int) { err = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr") })
+	Control(near, func(fd int) { err = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr") })
 	if err != nil {
 		machine.LeaveOut(t, "needs the congestion control BBR")
 	}

@@ -94,19 +94,11 @@ func (w *receiveWindow) set(socket net.Conn, streams int, limit func(*unix.TCPIn
 		return
 	}
 	w.limited = shared
-	tcp, ok := transport.SocketOf(socket).(*net.TCPConn)
-	if !ok {
-		return
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return
-	}
-	_ = raw.Control(func(fd uintptr) {
+	transport.Control(socket, func(fd int) {
 		bytes := wholeWindow
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && shared {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && shared {
 			bytes = max(limit(info), w.leastSegments()*int(info.Advmss))
 		}
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, bytes)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, bytes)
 	})
 }

@@ -165,16 +165,10 @@ func faultOf(err error) pathFault {
 // segmentBytes returns how many bytes fill a packet of conn, up to paddingMax.
 func segmentBytes(conn net.Conn) int {
 	size := paddingMax
-	socket, ok := transport.SocketOf(conn).(*net.TCPConn)
-	if !ok {
-		return size
-	}
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			if mss, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG); err == nil {
-				size = min(size, mss)
-			}
-		})
-	}
+	transport.Control(conn, func(fd int) {
+		if mss, err := syscall.GetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_MAXSEG); err == nil {
+			size = min(size, mss)
+		}
+	})
 	return size
 }
