@@ -12,6 +12,10 @@
 // fenced in the replicated log AND its lease is over before any of its locks
 // goes to another; a client looks at its own lease when it answers, not when the request
 // began; grants, revokes and releases carry an epoch and a number and only the current one counts.
+//
+// The end of a lease need not end the session. That of a full mount becomes absent, and keeps its locks until another
+// session needs one (docs/internals/absence.md). For an exclusive lock or a file lock it is then fenced. For a shared
+// lock it lapses: once the log has its mark, it loses all shared locks without a fence, and may only flush and end.
 package lockserver
 
 import (
@@ -108,7 +112,8 @@ type Clerk interface {
 	// FileLock sets or lets go (Type FileUnlock) a byte-range lock or flock of inode id, cluster-wide.
 	// Without wait a lock in the way is KindAgain; with wait it waits until ctx ends (KindInterrupted,
 	// KindTimeout) and tells KindDeadlock where waiting would close a circle of POSIX owners.
-	// KindSessionEnded once the session is over: every file lock it held is lost.
+	// KindSessionEnded once the session is over: its file locks are lost, except for those that the
+	// successor of an absent session reclaims.
 	FileLock(ctx context.Context, id LockID, l FileLock, wait bool) error
 	// TestFileLock returns the first lock of another owner in the way of l, or l with Type FileUnlock.
 	TestFileLock(ctx context.Context, id LockID, l FileLock) (FileLock, error)
@@ -166,6 +171,7 @@ type Holder interface {
 	// may be answered from caches until WaitLease returns nil.
 	LeaseExpired()
 	// SessionEnded is called once when the session is over for good (fenced): all
-	// caches are void, dirty data is lost and must be reported, a new session is to be opened.
+	// caches are void, and a new session is to be opened. Dirty data can no longer be applied: the holder
+	// reports that, and may rescue the data as new files under the next session.
 	SessionEnded(cause error)
 }

@@ -58,7 +58,7 @@ type Options struct {
 	// SessionFile, if set, remembers the session on disk, so that after a crash the next process with
 	// this file ends it at once. One file for each mount point.
 	SessionFile string
-	// MayBeAbsent lets the session outlast a gap in the link: see package away.
+	// MayBeAbsent lets the session outlast a dropout of the link: see package away.
 	MayBeAbsent bool
 	// Unsent allows SaveUnsent, and may be nil. It needs MayBeAbsent.
 	Unsent *away.UnsentOptions

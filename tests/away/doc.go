@@ -2,5 +2,5 @@
 //
 // Each test has three nodes with TLS and parity, and two mounts: the laptop and a desktop. Each of them is a host of its
 // own. The laptop moves photos onto its mount, and runs SQLite in WAL mode and qemu-io with a locked disk image. The
-// desktop is the rival during a gap, and checks the files after it.
+// desktop is the rival during a dropout, and checks the files after it.
 package away

@@ -107,8 +107,8 @@ func (q *queue) age(now time.Time, writerWaits bool) {
 	}
 }
 
-// postpone takes all pieces off the list of those that are due, and age may put them back. It forgets those whose last
-// write is older than postponedMax, which leaves them to the leader's mover.
+// postpone keeps the due pieces from moving now, because a slow link would carry their data a second time. A piece
+// that was written within postponedMax may become due again. The others are left to the leader's mover.
 func (q *queue) postpone() {
 	for _, o := range q.due {
 		p := q.pieces[o]

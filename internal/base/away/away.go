@@ -1,4 +1,4 @@
-// Package away has the types with which a mount survives a gap in its link. docs/internals/absence.md has the rules.
+// Package away has the types with which a mount survives a dropout of its link. docs/internals/absence.md has the rules.
 //
 // A session whose lease has expired is absent, and keeps its locks until another session needs one. If that lock is
 // shared, the session lapses: it may still send its records, but is never renewed. If the lock is exclusive, the

@@ -9,17 +9,17 @@ import (
 	"dfs/internal/net/cluster"
 )
 
-// A client cannot tell a gap of its link from the death of its node, so it goes on with any node that answers. But its
+// A client cannot tell a dropout of its link from the death of its node, so it goes on with any node that answers. But its
 // file locks are on the old node, which keeps them for filerpc.Options.Grace. So the client also tries to return there.
 // Meanwhile only two kinds of call wait: those through a descriptor of a locked file, and requests for locks.
 //
 // No lock is ever set again. The same incarnation proves that the node has kept the client's handles all the time.
 
 const (
-	// returnWait is how long after the old node's last reply the client tries to return. It covers a gap of a lease
+	// returnWait is how long after the old node's last reply the client tries to return. It covers a dropout of a lease
 	// (10 s), the time between two replies (membersEvery), and a new connection whose first packets were lost.
 	returnWait = cluster.SilenceMax
-	// returnWaitMin is the least time for that once another node has answered. It serves longer gaps.
+	// returnWaitMin is the least time for that once another node has answered. It serves longer dropouts.
 	returnWaitMin = 2 * time.Second
 	// setbacksMax is how often the old node may fail one call, while it answers others, before the client stays away.
 	setbacksMax = 3

@@ -18,7 +18,7 @@ import (
 )
 
 // The time from one failed dial to the next grows with the length of the outage. It grows slowly while there is no way
-// to the node, because such dials burden no node, and a short gap in the link should cost no lease.
+// to the node, because such dials burden no node, and a short dropout of the link should cost no lease.
 const (
 	refusedPauseMin, refusedPauseShare         = 50 * time.Millisecond, 0.6
 	unreachablePauseMin, unreachablePauseShare = 200 * time.Millisecond, 0.02
