@@ -86,13 +86,15 @@ func (a *admission) ask(ss *session, d space.Demand) error {
 // promised reports whether fallocate has kept the room for the admitted write, so that a full store may not refuse it.
 func (a *admission) promised() bool { return a.demand.Kind == space.FirstWrite }
 
+func (a *admission) noteProgress() { a.overtaken = time.Time{} }
+
 // asksAgain reports whether a write that has ended with err should call await, and go on with its remaining bytes.
 func (a *admission) asksAgain(ctx context.Context, ss *session, err error) bool {
 	passing := a.demand.Blocks > 0 && a.demand.Moves() && ss.mover.Writable()
 	if !passing || !stderrors.Is(err, stock.ErrFull) || ss.wanted.long() {
 		return false
 	}
-	if a.overtaken.IsZero() || Written(err) > 0 {
+	if a.overtaken.IsZero() {
 		a.overtaken = time.Now()
 	}
 	return time.Since(a.overtaken) < overtakenWait && retry.Sleep(ctx, overtakenPause) == nil

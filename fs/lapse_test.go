@@ -53,7 +53,8 @@ func TestLapseBetweenTwoStepsShortensAWrite(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
 		ss := s.cur.Load()
 		s.must(s.away.flush(ctx))
-		err := s.lapseUnder(func() error { return ss.afterSteps(ctx, 0, 0, writeStep, errors.Of(errors.KindSessionEnded)) })
+		p := &writeCursor{done: writeStep, hasCommitted: true}
+		err := s.lapseUnder(func() error { return ss.afterSteps(ctx, p, errors.Of(errors.KindSessionEnded)) })
 		if Written(err) != writeStep || isSessionEnd(err) {
 			t.Errorf("the write ends with %v, want a short count that is not repeated", err)
 		}

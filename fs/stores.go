@@ -107,17 +107,17 @@ func (s *Server) oldStoresFailed(ino uint64) {
 
 // writeBackPiece is writePiece for the kernel's dirty pages. In a gap it waits like any change, so that a fence finds
 // them in the kernel. But the kernel never repeats a failed write-back, so the log takes them when that wait has run out.
-func (ss *session) writeBackPiece(ctx context.Context, h *handle, data []byte, off uint64, w writing) (uint64, error) {
-	if err := w.checkOld(ss, h.ino); err != nil {
-		return 0, err
+func (ss *session) writeBackPiece(ctx context.Context, p *writeCursor) error {
+	if err := p.checkOld(ss, p.h.ino); err != nil {
+		return err
 	}
 	// Before Linux 6.16, an invalidation does not wait for a write-back in flight. The pin makes the revoke wait.
-	id := lockserver.LockID(h.ino)
+	id := lockserver.LockID(p.h.ino)
 	if !ss.inContact() && ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Exclusive}) {
 		defer ss.be.Clerk.Unpin(id)
 		if err := ss.awaitContact(ctx); isSessionEnd(err) {
-			return 0, err
+			return err
 		}
 	}
-	return ss.writePiece(ctx, h, data, off, w)
+	return ss.writePiece(ctx, p)
 }

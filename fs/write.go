@@ -61,13 +61,27 @@ type writing struct {
 	part     bool   // of a copy: not its end
 	copied   uint64 // of a copy: bytes done with this
 	isOld    bool   // of a write-back: its pages may date from an earlier session
-	before   []byte // the part of the piece that was written before a wait for room
-	room     admission
 	by       rescue.User
 
-	sentUnder  *session                   // of a write-back; nil between two sessions
-	stalePages pagecoherence.Invalidation // of pages that lack the write
+	sentUnder *session // of a write-back; nil between two sessions
 }
+
+// writeCursor is the progress of one piece of a write, of up to writeHold bytes, under one session.
+type writeCursor struct {
+	writing
+	h    *handle
+	data []byte
+	off  uint64 // where the caller has sent data[0]
+	at   uint64 // where data[0] lands: off, unless it is appended
+	done int    // the position: data[:done] is in the file
+
+	hasCommitted bool // some of data[:done] is from this session: see resumedAppend
+	room         admission
+	stalePages   pagecoherence.Invalidation // of pages that lack the write
+}
+
+// next is the offset in the file of the first byte that is not written yet.
+func (p *writeCursor) next() uint64 { return p.at + uint64(p.done) }
 
 func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
 	if !h.mayWrite() || h.dir {
@@ -75,10 +89,10 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 	}
 	at = off
 	w.by = h.opener
-	for done := 0; done < len(data) || done == 0; {
-		piece := data[done:min(len(data), done+writeHold)]
-		var start uint64
-		err := s.doThrough(ctx, h, func(ss *session) (err error) {
+	for from := 0; from < len(data) || from == 0; from += writeHold {
+		to := min(len(data), from+writeHold)
+		var p writeCursor
+		err = s.doThrough(ctx, h, func(ss *session) error {
 			if err := h.tellLostWrite(off, w); err != nil {
 				return err
 			}
@@ -87,52 +101,44 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 			}
 			h.hold(ss)
 			w.isOld = w.kind == IOWriteBack && (w.isOld || s.kernel.RefusesWriteBack(h.ino) || ss != w.sentUnder)
-			how := w
-			how.part = w.part || done+len(piece) < len(data)
+			p = writeCursor{writing: w, h: h, data: data[from:to], off: off + uint64(from), at: off + uint64(from)}
+			p.part = w.part || to < len(data)
 			if w.kind == IOWriteBack {
-				start, err = ss.writeBackPiece(ctx, h, piece, off+uint64(done), how)
-			} else if err = ss.awaitContact(ctx); err == nil {
-				start, err = ss.writePiece(ctx, h, piece, off+uint64(done), how)
+				return ss.writeBackPiece(ctx, &p)
 			}
-			return err
+			if err := ss.awaitContact(ctx); err != nil {
+				return err
+			}
+			return ss.writePiece(ctx, &p)
 		})
+		if from == 0 && hasWritten(err) {
+			at = p.at
+		}
 		if err != nil {
 			if w.isOld || w.kind == IOWriteBack && !s.Live() {
 				s.oldStoresFailed(h.ino)
 			}
-			return s.cutShort(ctx, h, at, done, err)
-		}
-		if done == 0 {
-			at = start
-		}
-		if done += len(piece); len(piece) == 0 {
+			err = cutShort(at, from, err)
 			break
 		}
 	}
-	if h.sync() {
-		return at, s.fsync(ctx, h)
+	if h.sync() && hasWritten(err) {
+		err = cmp.Or(s.fsync(ctx, h), err)
 	}
-	return at, nil
+	return at, err
 }
 
-// cutShort answers a write at `at` of which a piece ended with err after `done` bytes of others.
-func (s *Server) cutShort(ctx context.Context, h *handle, at uint64, done int, err error) (uint64, error) {
-	var short *ShortWrite
-	switch {
-	case stderrors.As(err, &short):
-		if done == 0 {
-			at = short.At
-		}
-		done, err = done+short.Done, short.Cause
-	case done == 0 || errors.Is(err, errors.KindIO): // the session may have ended, and the pieces before be lost
-		return at, err
+func hasWritten(err error) bool { return err == nil || Written(err) > 0 }
+
+// cutShort is the error of a write at `at` whose piece that begins at data[from] has ended with err.
+func cutShort(at uint64, from int, err error) error {
+	if short, ok := stderrors.AsType[*ShortWrite](err); ok {
+		return &ShortWrite{At: at, Done: from + short.Done, Cause: short.Cause}
 	}
-	if h.sync() {
-		if err := s.fsync(ctx, h); err != nil {
-			return at, err
-		}
+	if from == 0 || errors.Is(err, errors.KindIO) { // the session may have ended, and the pieces before be lost
+		return err
 	}
-	return at, &ShortWrite{At: at, Done: done, Cause: err}
+	return &ShortWrite{At: at, Done: from, Cause: err}
 }
 
 var writeKinds = [...]pagecoherence.IOKind{
@@ -149,9 +155,10 @@ func (ss *session) writeUse(h *handle, r pagecoherence.Span, w writing) use {
 	return u
 }
 
-func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
-	end := off + uint64(len(data))
-	written := pagecoherence.Span{From: off, To: end}
+// writePiece calls writeLocked until p is written. In between it does the waits that need the file unlocked.
+func (ss *session) writePiece(ctx context.Context, p *writeCursor) error {
+	h, w := p.h, p.writing
+	written := pagecoherence.Span{From: p.off, To: p.off + uint64(len(p.data))}
 	u := ss.writeUse(h, written, w)
 	var pending *pagecoherence.Write
 	if u.io.Kind == pagecoherence.BufferedWrite || u.io.Kind == pagecoherence.DirectWrite {
@@ -163,112 +170,105 @@ func (ss *session) writePiece(ctx context.Context, h *handle, data []byte, off u
 			defer n.kernel.InodeUnlocks()
 		}
 	}
-	for done := 0; ; {
-		at, err = ss.writeLocked(ctx, u, pending, h, data[done:], off+uint64(done), &w)
-		resumable := !w.atEnd || Written(err) == 0 // an append must stay contiguous
+	for {
+		err := ss.writeLocked(ctx, u, pending, p)
+		resumable := !p.atEnd || p.done == 0 // an append must stay contiguous
 		switch {
 		case err == nil:
-			w.stalePages.Await()
-			return at - uint64(done), nil
-		case err == errAwaitRoom, resumable && w.room.asksAgain(ctx, ss, err):
-			done += Written(err)
-			w.before = data[:done]
-			err = w.room.await(ctx, ss, h.ino)
+			p.stalePages.Await()
+			return nil
+		case p.done == len(p.data): // nothing is left to write, so this is no short write
+			return err
+		case err == errAwaitRoom, resumable && p.room.asksAgain(ctx, ss, err):
+			err = p.room.await(ctx, ss, h.ino)
 		case stderrors.Is(err, errUnfinished):
-			err = ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), end)
+			err = ss.freeBefore(ctx, ss.writeUse(h, ss.s.kernel.PageSize.LastPartial(written), w), written.To)
 		}
-		if err == nil {
-			continue
+		if err != nil {
+			return ss.afterSteps(ctx, p, err)
 		}
-		if done == 0 {
-			return 0, err
-		}
-		if short := new(ShortWrite); stderrors.As(err, &short) {
-			done += short.Done
-			err = short.Cause
-		}
-		return 0, ss.afterSteps(ctx, off, 0, uint64(done), err)
 	}
 }
 
-// writeLocked does a piece. errUnfinished: it must wait for freeBefore.
-func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, h *handle, data []byte, off uint64, w *writing) (uint64, error) {
-	if err := ss.admitWrite(ctx, h.ino, off, len(data)); err != nil {
-		return 0, err
+// writeLocked writes the rest of p. errUnfinished: it must wait for freeBefore.
+func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, p *writeCursor) error {
+	data, sentFor := p.data[p.done:], p.off+uint64(p.done)
+	if err := ss.admitWrite(ctx, p.h.ino, sentFor, len(data)); err != nil {
+		return err
 	}
 	l, err := ss.lockWrite(ctx, u, pending)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer ss.unlockSingle(l)
-	sentFor := off
 	n := l.n
-	if w.kind == IOPages {
+	if p.kind == IOPages {
 		n.kernel.NotePages() // they stay there, without a read
 	}
-	in, err := ss.loadForWrite(ctx, n, data, off, w.atEnd)
+	in, err := ss.loadForWrite(ctx, n, data, sentFor, p.atEnd)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if !in.IsRegular() {
-		return 0, errors.Of(errors.KindInvalid)
+		return errors.Of(errors.KindInvalid)
 	}
-	if err := cmp.Or(w.checkOld(ss, n.ino), w.checkBefore(ctx, n, in, off)); err != nil {
-		return 0, err
+	if err := cmp.Or(p.checkOld(ss, n.ino), p.checkBefore(ctx, n, in)); err != nil {
+		return err
 	}
+	off := sentFor
 	resumed := uint64(0) // bytes of an append that are there already
-	if w.atEnd {
+	if p.atEnd {
 		off = in.Size
 		n.kept.Store(off) // the appends before are answered; the size that the kernel knows may lack them
 		if resumed, err = resumedAppend(ctx, in.Size, len(data)); err != nil {
-			return 0, err
+			return err
 		}
+		p.at = off - resumed
 	}
 	if off > layout.MaxFileSize || uint64(len(data)) > layout.MaxFileSize-off {
-		return 0, errors.Of(errors.KindFileTooBig)
+		return errors.Of(errors.KindFileTooBig)
 	}
 	if len(data) == 0 {
-		return off, ss.answer(ctx, false)
+		return ss.answer(ctx, false)
 	}
 	if err := ss.settleTruncate(ctx, n, off+uint64(len(data))); err != nil {
-		return 0, ss.afterSteps(ctx, off, resumed, 0, err)
+		if !stderrors.Is(err, errUnfinished) {
+			p.done += int(resumed) // they count in a short write
+		}
+		return err
 	}
-	movable, err := w.room.take(ctx, ss, n, off, off+uint64(len(data))-resumed, false)
+	movable, err := p.room.take(ctx, ss, n, off, off+uint64(len(data))-resumed, false)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if u.io.Kind == pagecoherence.WriteBack {
 		if data, err = n.restoreTails(ctx, in, data, off); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	n.limitMemory(ss.be.Log.Durable())
-	written, err := ss.writeSteps(ctx, n, data[resumed:], off, resumed, *w, movable)
-	n.hints.tail.Store(off + written)
+	p.done += int(resumed)
+	err = ss.writeSteps(ctx, n, p, data[resumed:], movable)
+	n.hints.tail.Store(p.next())
 	if err != nil {
-		return 0, ss.afterSteps(ctx, off, resumed, written, err)
+		return err
 	}
-	w.noteWritten(h, n, in.Size, sentFor, pagecoherence.Span{From: off, To: off + written})
+	if kernelRaisesSize := p.h.kernel && p.kind != IOWriteBack; kernelRaisesSize {
+		p.stalePages = n.kernel.Written(in.Size, sentFor, pagecoherence.Span{From: off, To: p.next()})
+	}
 	ss.expectRevoke(n)
-	return off - resumed, ss.answer(ctx, true)
+	return ss.answer(ctx, true)
 }
 
-// noteWritten is pagecoherence.File.Written for a write by which the kernel raises its size.
-func (w *writing) noteWritten(h *handle, n *node, before, sentFor uint64, landed pagecoherence.Span) {
-	if h.kernel && w.kind != IOWriteBack {
-		w.stalePages = n.kernel.Written(before, sentFor, landed)
-	}
-}
-
-// checkBefore lets a write go on at off only if its first part has survived the wait for room, during which the file was
+// checkBefore lets a write go on only if its first part has survived the wait for room, during which the file was
 // unlocked. Otherwise the write ends short, because a complete one must be atomic. A mapping has no such promise.
-func (w *writing) checkBefore(ctx context.Context, n *node, in *layout.Inode, off uint64) error {
-	if len(w.before) == 0 || w.kind == IOWriteBack {
+func (p *writeCursor) checkBefore(ctx context.Context, n *node, in *layout.Inode) error {
+	if p.done == 0 || p.kind == IOWriteBack {
 		return nil
 	}
-	now := make([]byte, len(w.before))
-	got, err := n.data.ReadAt(ctx, in, now, off-uint64(len(now)))
-	if err != nil || bytes.Equal(now[:got], w.before) {
+	now := make([]byte, p.done)
+	got, err := n.data.ReadAt(ctx, in, now, p.at)
+	if err != nil || bytes.Equal(now[:got], p.data[:p.done]) {
 		return err
 	}
 	return errors.New(errors.KindNoSpace, "the store was full, and the written part has changed during the wait for room")
@@ -282,21 +282,20 @@ func (n *node) restoreTails(ctx context.Context, in *layout.Inode, data []byte, 
 	})
 }
 
-// afterSteps is the error of a write at off that err ended after `written` bytes, behind the resumed ones of an append: a ShortWrite if
-// they stay.
-func (ss *session) afterSteps(ctx context.Context, off, resumed, written uint64, err error) error {
+// afterSteps is the error of a piece that err has ended: a ShortWrite if its written bytes stay.
+func (ss *session) afterSteps(ctx context.Context, p *writeCursor, err error) error {
 	switch {
-	case isSessionEnd(err) && written > 0 && ss.endsLosslessly(ctx):
+	case isSessionEnd(err) && p.hasCommitted && ss.endsLosslessly(ctx):
 		err = errors.New(errors.KindIO, "the session with the cluster was replaced during a write")
-	case isSessionEnd(err) && written > 0:
+	case isSessionEnd(err) && p.hasCommitted:
 		return errors.New(errors.KindIO, "the session with the cluster ended during a write: %w", err)
-	case written+resumed == 0, isSessionEnd(err), errors.Is(err, errors.KindUnavailable): // the last: a thin client asks again what became of it
+	case p.done == 0, isSessionEnd(err), errors.Is(err, errors.KindUnavailable): // the last: a thin client asks again what became of it
 		return err
 	}
 	if err := ss.answer(ctx, true); err != nil {
 		return err
 	}
-	return &ShortWrite{At: off - resumed, Done: int(resumed + written), Cause: err}
+	return &ShortWrite{At: p.at, Done: p.done, Cause: err}
 }
 
 // loadForWrite loads the inode, and along with it the block that a small write changes in part: of an append the one in which
@@ -336,56 +335,58 @@ func resumedAppend(ctx context.Context, size uint64, length int) (uint64, error)
 	return part.Done, nil
 }
 
-// writeSteps writes data at off, behind the resumed bytes of an append. With an error it tells how many bytes were committed before.
-func (ss *session) writeSteps(ctx context.Context, n *node, data []byte, off, resumed uint64, w writing,
-	movable mover.Write) (written uint64, err error) {
+// writeSteps commits data, which is the rest of p after restoreTails, and advances p.done with each step.
+func (ss *session) writeSteps(ctx context.Context, n *node, p *writeCursor, data []byte, movable mover.Write) (err error) {
+	off := p.next()
 	streams := n.streams(ss.queue, movable)
 	if movable.Ino != 0 && !streams {
 		if !movable.Streams() {
 			if movable.Stored, err = n.data.Stored(ctx, off/slot.PieceBytes); err != nil {
-				return 0, err
+				return err
 			}
 		}
 		defer ss.mover.Wrote(movable)
 	}
-	for done := 0; done < len(data); {
-		at := off + uint64(done)
-		step := min(len(data)-done, writeStep-int(at%blockSize))
+	for p.done < len(p.data) {
+		at := p.next()
+		step := min(len(p.data)-p.done, writeStep-int(at%blockSize))
 		if streams {
 			step = min(step, slot.PieceBytes-int(at%slot.PieceBytes))
 		}
-		end := done+step == len(data) && !w.part
+		end := p.done+step == len(p.data) && !p.part
 		t := ss.newTx()
-		t.noteWrite(&w, at, at+uint64(step))
-		t.needed = w.room.promised()
-		t.past = w.kind == IODirect && w.copied == 0 && !(w.atEnd && end)
+		t.noteWrite(&p.writing, at, at+uint64(step))
+		t.needed = p.room.promised()
+		t.past = p.kind == IODirect && p.copied == 0 && !(p.atEnd && end)
 		switch {
-		case end && w.copied > 0:
-			t.completes(completion{at: w.copied})
+		case end && p.copied > 0:
+			t.completes(completion{at: p.copied})
 		case end:
-			t.completes(completion{at: off - resumed - uint64(len(w.before))})
-		case w.atEnd:
-			t.completion = completion{state: layout.ClientPart, at: off - resumed, done: resumed + uint64(done+step)}
+			t.completes(completion{at: p.at})
+		case p.atEnd:
+			t.completion = completion{state: layout.ClientPart, at: p.at, done: uint64(p.done + step)}
 		}
-		e, err := t.modify(ctx, n, w.killPriv)
+		e, err := t.modify(ctx, n, p.killPriv)
 		if err == nil && streams {
 			t.stream, err = streamStep(ctx, n, movable, at, at+uint64(step))
 		}
 		if err == nil {
-			err = e.Write(data[done:done+step], at, w.copied > 0)
+			err = e.Write(data[at-off:][:step], at, p.copied > 0)
 		}
 		if err == nil {
 			err = t.commit(ctx)
 		}
 		t.done()
 		if err != nil {
-			return uint64(done), err
+			return err
 		}
-		done += step
+		p.done += step
+		p.hasCommitted = true
+		p.room.noteProgress()
 	}
-	kernelCaches := w.kind == IOPages && ss.s.opts.Invalidator != nil
+	kernelCaches := p.kind == IOPages && ss.s.opts.Invalidator != nil
 	if streams && kernelCaches && off >= streamCachedBytes {
 		n.data.Evict((off-streamCachedBytes)/blockSize, len(data)/blockSize+1)
 	}
-	return uint64(len(data)), nil
+	return nil
 }
