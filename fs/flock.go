@@ -83,11 +83,9 @@ func (h *handle) addOwner(o lockOwner) bool {
 
 // dropOwner forgets o if it holds nothing any more. That is asked with mu held: o may be getting another lock just now, which addOwner notes.
 func (h *handle) dropOwner(ss *session, o lockOwner) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !ss.be.Clerk.HoldsFileLock(lockserver.LockID(h.ino), o.owner, o.flock) {
-		h.owners = slices.DeleteFunc(h.owners, func(other lockOwner) bool { return other == o })
-	}
+	h.forgetOwners(func(other lockOwner) bool {
+		return other == o && !ss.be.Clerk.HoldsFileLock(lockserver.LockID(h.ino), o.owner, o.flock)
+	})
 }
 
 // dropOwner does so for h and, of POSIX locks, which go through any, for the other descriptors of its file.

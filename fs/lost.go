@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
-	"strings"
 	"sync"
 
+	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/loglimit"
@@ -137,9 +138,6 @@ func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
 	return err
 }
 
-// pathDepthMax bounds the names of a path that is told.
-const pathDepthMax = 64
-
 // entryAt is a name in a directory.
 type entryAt struct {
 	dir  uint64
@@ -170,12 +168,10 @@ func (ss *session) lostInodes() map[uint64]bool {
 
 // tellLost logs what was lost, by name.
 func (ss *session) tellLost(lost map[uint64]bool) {
-	lines := make([]string, 0, len(lost))
 	awaitsRescue := ss.s.awaitingRescue()
 	messages := map[string]string{}
 	for ino := range lost {
 		file := ss.path(ino)
-		lines = append(lines, file)
 		switch {
 		case awaitsRescue[ino]:
 			messages[file] = "unsaved changes of a file could not be applied; the file will be rescued"
@@ -185,41 +181,19 @@ func (ss *session) tellLost(lost map[uint64]bool) {
 			messages[file] = "unsaved changes of a file are lost"
 		}
 	}
-	slices.Sort(lines)
-	for i, file := range lines {
+	for i, file := range slices.Sorted(maps.Keys(messages)) {
 		if i == lostLogMax {
-			ss.s.log.Warn("unsaved changes of more files could not be applied", "more", len(lines)-i)
+			ss.s.log.Warn("unsaved changes of more files could not be applied", "more", len(messages)-i)
 			return
 		}
 		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), messages[file], slog.String("file", file))
 	}
 }
 
-// path is where ino was met, from the file system's root, with its number; as far as this session knows.
+// path is where ino was met, as far as this server knows, with its number.
 func (ss *session) path(ino uint64) string {
-	t := &ss.nodes
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var names []string
-	root := false
-	for at := ino; len(names) < pathDepthMax; {
-		if root = at == uint64(RootIno); root {
-			break
-		}
-		n := t.nodes[at]
-		if n == nil || n.at.Load() == nil {
-			break
-		}
-		e := n.at.Load()
-		names = append(names, e.name)
-		at = e.dir
+	if _, hasName := ss.lastEntry(ino); !hasName && ino != layout.RootIno {
+		return fmt.Sprintf("(inode %d)", ino)
 	}
-	slices.Reverse(names)
-	path := strings.Join(names, "/")
-	if root {
-		path = "/" + path
-	} else if len(names) > 0 {
-		path = "…/" + path
-	}
-	return strings.TrimSpace(fmt.Sprintf("%s (inode %d)", path, ino))
+	return fmt.Sprintf("%s (inode %d)", rescue.Path(ino, ss.lastEntry), ino)
 }

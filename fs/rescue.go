@@ -2,7 +2,6 @@ package fs
 
 import (
 	"context"
-	stderrors "errors"
 	"slices"
 
 	"dfs/fs/internal/rescue"
@@ -144,16 +143,6 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 	return err
 }
 
-// flushOrAwaitEnd makes all changes durable. If it meets a fence, it returns only when RescueState counts the lost files.
-// The store may refuse a record before the clerk learns of that fence, and a process that stops would not wait for them.
-func (ss *session) flushOrAwaitEnd(ctx context.Context) error {
-	err := ss.flushChanges(ctx)
-	if ss.journal != nil && isSessionEnd(stderrors.Unwrap(err)) {
-		_ = ss.s.awaitEnd(ctx, ss) // err says more
-	}
-	return err
-}
-
 // keepLost gives the lost files of an ended session to the rescuer. It must precede freeCache, and may be repeated.
 func (ss *session) keepLost() {
 	if ss.journal == nil {
@@ -195,6 +184,9 @@ func (ss *session) lastEntry(ino uint64) (rescue.Entry, bool) {
 		if e, ok := n.entry(); ok {
 			return e, true
 		}
+	}
+	if ss.s.rescuer == nil {
+		return rescue.Entry{}, false
 	}
 	return ss.s.rescuer.Names.Get(ino)
 }

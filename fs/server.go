@@ -196,13 +196,18 @@ func isSessionEnd(err error) bool {
 
 // awaitEnd waits until ss has stopped or ended.
 func (s *Server) awaitEnd(ctx context.Context, ss *session) error {
+	return s.await(ctx, ss.ctx.Done(), "waiting for the session to end")
+}
+
+// await waits for done, for at most QuorumWait.
+func (s *Server) await(ctx context.Context, done <-chan struct{}, what string) error {
 	bctx, cancel := s.bound(ctx)
 	defer cancel()
 	select {
-	case <-ss.ctx.Done():
+	case <-done:
 		return nil
 	case <-bctx.Done():
-		return s.waited(ctx, bctx.Err(), "waiting for the session to end")
+		return s.waited(ctx, bctx.Err(), what)
 	}
 }
 
@@ -253,22 +258,18 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	for {
-		err := ss.be.Clerk.WaitLease(bctx)
-		if err == nil {
-			if ss.be.Clerk.LeaseLeft() > 0 {
-				return nil
-			}
-			continue
-		}
-		if err = ss.waited(ctx, err, "waiting for the lease"); committed && isSessionEnd(err) {
-			if ss.hasSavedAll.Load() {
-				return nil
-			}
-			return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: it may be lost: %w", err)
-		}
-		return err
+	err := ss.be.Clerk.WaitLease(bctx)
+	for err == nil && ss.be.Clerk.LeaseLeft() <= 0 {
+		err = ss.be.Clerk.WaitLease(bctx)
 	}
+	err = ss.waited(ctx, err, "waiting for the lease")
+	switch {
+	case !committed || !isSessionEnd(err):
+		return err
+	case ss.hasSavedAll.Load():
+		return nil
+	}
+	return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: it may be lost: %w", err)
 }
 
 // admit waits until the log takes that many bytes more. Nothing may be pinned.
@@ -308,9 +309,54 @@ func (ss *session) flush(ctx context.Context, gen wal.Gen) error {
 	return err
 }
 
-// SyncAll makes everything before it durable.
+// SyncAll makes everything before it durable. If it meets a fence, it returns only when RescueState counts the lost files.
+// The store may refuse a record before the clerk learns of that fence, and a process that stops would not wait for them.
 func (s *Server) SyncAll(ctx context.Context) error {
-	return s.do(ctx, func(ss *session) error { return ss.flushOrAwaitEnd(ctx) })
+	return s.do(ctx, func(ss *session) error {
+		err := ss.flushChanges(ctx)
+		if ss.journal != nil && isSessionEnd(stderrors.Unwrap(err)) {
+			_ = s.awaitEnd(ctx, ss) // err says more
+		}
+		return err
+	})
+}
+
+// SyncMount is an fsync of the root directory without a handle. It reports once that an ended session lost changes,
+// and makes all other changes durable. With nothing dirty it returns at once, whether or not the cluster answers.
+func (s *Server) SyncMount(ctx context.Context) error {
+	if err := s.awaitDeferred(ctx); err != nil {
+		return err
+	}
+	if ss := s.cur.Load(); ss != nil { // only a live session has dirty data
+		if err := ss.flushChanges(ctx); err != nil {
+			return err
+		}
+	}
+	if s.untold.take(uint64(RootIno)) {
+		return errLost()
+	}
+	return nil
+}
+
+// flushChanges is flush for the whole mount. In a gap it does not wait for records whose loss costs nothing, such as
+// the pool's bookkeeping.
+func (ss *session) flushChanges(ctx context.Context) error {
+	if ss.be.Away == nil {
+		return ss.flush(ctx, 0)
+	}
+	needed, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	defer progress.Follow(needed, func() bool {
+		if !ss.inContact() && len(ss.lostInodes()) == 0 {
+			giveUp()
+		}
+		return false
+	})()
+	err := ss.flush(needed, 0)
+	if hasGivenUp := needed.Err() != nil && ctx.Err() == nil; hasGivenUp {
+		return nil
+	}
+	return err
 }
 
 // LeaseLeft is how long kernel caches stay right by themselves.

@@ -169,14 +169,7 @@ func (s *Server) awaitDeferred(ctx context.Context) error {
 	if emptied == nil || ctx.Value(repeatKey{}) != nil {
 		return nil
 	}
-	bctx, cancel := s.bound(ctx)
-	defer cancel()
-	select {
-	case <-*emptied:
-		return nil
-	case <-bctx.Done():
-		return s.waited(ctx, bctx.Err(), "waiting for the write-back of a mapping")
-	}
+	return s.await(ctx, *emptied, "waiting for the write-back of a mapping")
 }
 
 // logDeferred names the files whose write-backs end with the Server. The process may exit before they fail.

@@ -55,7 +55,7 @@ func (w *worker) enter(ctx context.Context, parent folder, name string, o Owner,
 func (w *worker) home(ctx context.Context, o Owner) (folder, error) {
 	for try := 1; ; try++ {
 		name := away.RescueFolderName(try)
-		dir, ok, err := w.enter(ctx, folder{ino: layout.RootIno}, name, Owner{Mode: 0o755}, 0o022)
+		dir, ok, err := w.enter(ctx, folder{ino: layout.RootIno}, name, Owner{Mode: 0o755}, away.RescueFolderDenies)
 		if ok {
 			dir, ok, err = w.enter(ctx, dir, fmt.Sprint(o.UID), o, 0)
 		}
@@ -166,6 +166,7 @@ func isGone(err error) bool {
 	return errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindStale)
 }
 
+// isDamage leaves out KindTooNew: such an inode is intact, so the interlock must go on protecting it.
 func isDamage(err error) bool {
 	return errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindForeign)
 }

@@ -69,7 +69,7 @@ func (p *place) names() (top uint64, names []string) {
 // String is for messages. It leaves out the beginning of a long path.
 func (p *place) String() string {
 	top, names := p.names()
-	if len(names) == 0 {
+	if len(names) == 0 && top != layout.RootIno {
 		return fmt.Sprintf("inode %d", top)
 	}
 	text := "/" + strings.Join(names, "/")

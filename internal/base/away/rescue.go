@@ -2,6 +2,9 @@ package away
 
 import "strconv"
 
+// RescueFolderDenies has the permissions that a rescue folder must lack, so that only root, its owner, can write to it.
+const RescueFolderDenies = 0o022
+
 // RescueFolderName returns the nth name that is tried for the rescue folder, from 1: dfs-rescued, dfs-rescued-2, …
 func RescueFolderName(n int) string {
 	if n == 1 {

@@ -46,7 +46,9 @@ func (s *service) Rescued(ctx context.Context, _ *sessionpb.RescuedRequest) (*se
 }
 
 // isRescueFolder reports whether a mount would rescue files into this directory: only root may write to it.
-func isRescueFolder(dir *layout.Inode) bool { return dir.UID == 0 && dir.Mode&0o022 == 0 }
+func isRescueFolder(dir *layout.Inode) bool {
+	return dir.UID == 0 && dir.Mode&away.RescueFolderDenies == 0
+}
 
 // appendRescued adds the users' directories of one rescue folder that are not empty. It lists none of them, and skips
 // every name that is not a uid, so no reply has a name that a user has chosen.
