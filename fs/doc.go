@@ -28,8 +28,8 @@
 //     writes nothing: it drops the process's POSIX locks, and reports data that an ended session has lost. After the last
 //     close, Release drops the handle and its flock, and has an unlinked file freed. Only Fsync waits for the disks.
 //  3. read.go: ReadIO, then readHandle, which locks the inode and calls contents.File.ReadAt.
-//  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeSteps. At first follow only these calls:
-//     lockWrite locks the inode, and loadForWrite reads it. w.room.take decides whether the file may use the pool; one
+//  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeLoaded, writeSteps. At first follow only:
+//     lockWrite locks the inode, and loadForWrite reads it. p.room.take decides whether the file may use the pool; one
 //     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
 //     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.

@@ -143,11 +143,9 @@ func (s *Server) do(ctx context.Context, f func(*session) error) error {
 			}
 			continue
 		}
-		if stderrors.Is(err, stock.ErrFull) && Written(err) == 0 && (ss.reaper.awaitSpace(ctx, reaped) || s.discoverPool(ctx, ss)) {
-			ss.leave()
-			continue
-		}
-		if errors.Is(err, errors.KindQuota) && Written(err) == 0 && ss.reaper.awaitSpace(ctx, reaped) {
+		isFull := stderrors.Is(err, stock.ErrFull)
+		lacksRoom := (isFull || errors.Is(err, errors.KindQuota)) && Written(err) == 0
+		if lacksRoom && (ss.reaper.awaitSpace(ctx, reaped) || isFull && s.discoverPool(ctx, ss)) {
 			ss.leave()
 			continue
 		}

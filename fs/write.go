@@ -190,7 +190,7 @@ func (ss *session) writePiece(ctx context.Context, p *writeCursor) error {
 	}
 }
 
-// writeLocked writes the rest of p. errUnfinished: it must wait for freeBefore.
+// writeLocked locks, loads and checks the file for writeLoaded.
 func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherence.Write, p *writeCursor) error {
 	data, sentFor := p.data[p.done:], p.off+uint64(p.done)
 	if err := ss.admitWrite(ctx, p.h.ino, sentFor, len(data)); err != nil {
@@ -215,6 +215,12 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	if err := cmp.Or(p.checkOld(ss, n.ino), p.checkBefore(ctx, n, in)); err != nil {
 		return err
 	}
+	return ss.writeLoaded(ctx, u, n, in, p)
+}
+
+// writeLoaded finds the place and the room for the rest of p, and writes it. errUnfinished: it must wait for freeBefore.
+func (ss *session) writeLoaded(ctx context.Context, u use, n *node, in *layout.Inode, p *writeCursor) (err error) {
+	data, sentFor := p.data[p.done:], p.off+uint64(p.done)
 	off := sentFor
 	resumed := uint64(0) // bytes of an append that are there already
 	if p.atEnd {
