@@ -7,7 +7,7 @@ import (
 // This file has what a session that may be absent does differently. Package away has the rules, and resume.go what
 // passes on to the next session.
 
-// inContact reports whether the session accepts changes. The fewer it accepts in a gap, the fewer a fence can catch.
+// inContact reports whether the session accepts changes. The fewer it accepts in a dropout, the fewer a fence can catch.
 func (ss *session) inContact() bool { return ss.be.Away == nil || ss.be.Away.InContact() }
 
 // awaitContact waits until the session accepts changes. Nothing may be pinned.

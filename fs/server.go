@@ -336,7 +336,7 @@ func (s *Server) SyncMount(ctx context.Context) error {
 	return nil
 }
 
-// flushChanges is flush for the whole mount. In a gap it does not wait for records whose loss costs nothing, such as
+// flushChanges is flush for the whole mount. In a dropout it does not wait for records whose loss costs nothing, such as
 // the pool's bookkeeping.
 func (ss *session) flushChanges(ctx context.Context) error {
 	if ss.be.Away == nil {

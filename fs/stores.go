@@ -105,7 +105,7 @@ func (s *Server) oldStoresFailed(ino uint64) {
 	})
 }
 
-// writeBackPiece is writePiece for the kernel's dirty pages. In a gap it waits like any change, so that a fence finds
+// writeBackPiece is writePiece for the kernel's dirty pages. In a dropout it waits like any change, so that a fence finds
 // them in the kernel. But the kernel never repeats a failed write-back, so the log takes them when that wait has run out.
 func (ss *session) writeBackPiece(ctx context.Context, p *writeCursor) error {
 	if err := p.checkOld(ss, p.h.ino); err != nil {
