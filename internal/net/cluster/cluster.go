@@ -53,7 +53,7 @@ type Options struct {
 	// asked for anew; 0 is 30 s.
 	RefreshEvery time.Duration
 	// OpensEarly is that of ConnOptions. A mount needs it to go on writing when a firewall begins to block connections.
-	// Both connections are then also checked for the cluster's id before their first call.
+	// Both connections then also use transport.WithPreface, and are checked for the cluster's id before their first call.
 	OpensEarly bool
 }
 

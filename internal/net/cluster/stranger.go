@@ -4,10 +4,12 @@ import (
 	"context"
 	"net"
 
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/rpcerr"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/clusterpb"
 )
 
@@ -17,6 +19,9 @@ import (
 // connOptions are the options of n's connection, with that look.
 func (c *Cluster) connOptions(n *node) ConnOptions {
 	dial := n.watch.Dialer(c.Dialer())
+	if c.opts.OpensEarly {
+		dial = transport.WithPreface(dial, http2.ClientPreface)
+	}
 	counted := func(ctx context.Context, addr string) (net.Conn, error) {
 		n.dials.Add(1)
 		return dial(ctx, addr)

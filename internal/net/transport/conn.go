@@ -32,6 +32,8 @@ type Conn struct {
 	peer    pki.Peer
 	writing sync.Mutex
 	onClose func() // may be nil
+
+	sentAhead string // the part of a preface that the caller has yet to write; guarded by writing
 }
 
 func newConn(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) *Conn {
@@ -79,7 +81,7 @@ func (c *Conn) writeBuffers(buffers ...[]byte) (written int64, err error) {
 	defer c.writing.Unlock()
 	c.socket.startGathering()
 	for _, p := range buffers {
-		if _, err = c.tls.Write(p); err != nil {
+		if err = c.writeUnsent(p); err != nil {
 			break
 		}
 		written += int64(len(p))

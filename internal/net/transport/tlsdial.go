@@ -131,6 +131,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 	if err != nil {
 		err = explainHandshake(err, addr, conn.socket.bytesLeft == handshakeBytesMax)
 	} else {
+		conn.sendPreface(ctx)
 		err = readRuling(conn.tls, addr)
 	}
 	if !stop() {
