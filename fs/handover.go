@@ -52,6 +52,9 @@ func (h handOver) spansToBring(n *node, u use) []blockstore.ReadSpan {
 	if isFile := first == firstMapPage; isFile && !u.exclusive {
 		spans = append(spans, blockstore.ReadSpan{VDisk: n.ino, Count: broughtHeadBlocks})
 	}
+	if u.bringsSuper {
+		spans = append(spans, superSpan)
+	}
 	return spans
 }
 
@@ -130,6 +133,9 @@ func (h handOver) keepAlong(n *node, spans []blockstore.ReadSpan, res []blocksto
 		return nil, err
 	}
 	for i, span := range spans[1:] {
+		if span == superSpan {
+			continue
+		}
 		data := res[1+i].Data
 		n.data.Offer(in, span.Block, span.Count, func(block int, frame []byte) { copy(frame, data[block*blockSize:]) })
 	}

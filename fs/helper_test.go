@@ -31,6 +31,8 @@ type world struct {
 	sink func(*fstest.Store) wal.Sink
 	// link, if set, is that of the next mounts.
 	link progress.Link
+	// backend, if set, decorates the parts of the next sessions.
+	backend func(*mount) Backend
 }
 
 // newWorld has a pool in the tests whose names begin with TestPool. Its mounts are far in those with FromAfar.
@@ -111,7 +113,11 @@ func (w *world) attach(m *mount) {
 		_ = log.Close()
 		store.Close()
 	})
-	if err := m.Attach(ctx, Backend{Store: m.store, Clerk: m.clerk, Log: log}); err != nil {
+	be := Backend{Store: m.store, Clerk: m.clerk, Log: log}
+	if w.backend != nil {
+		be = w.backend(m)
+	}
+	if err := m.Attach(ctx, be); err != nil {
 		w.t.Fatal(err)
 	}
 }

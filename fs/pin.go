@@ -28,6 +28,8 @@ type use struct {
 	exclusive bool            // of the ilock
 	mode      lockserver.Mode // of the pin; 0: Exclusive or Shared as exclusive says
 	io        pagecoherence.IO
+
+	bringsSuper bool // the superblock should come with the grant
 }
 
 func shared(ino uint64) use    { return use{ino: ino} }
