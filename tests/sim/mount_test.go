@@ -52,6 +52,9 @@ func (w *world) newMount(name string) *mount {
 	m.skip.Store(int64(rng.Uint64N(uint64(1000 * time.Hour))))
 	m.day.Store(int64(rng.IntN(7200)-3600) * int64(time.Second))
 	m.mayBeAbsent = w.mayBeAbsent(len(w.mounts))
+	if isFar(w.seed, len(w.mounts)) {
+		m.host.distance = farRoundTrip / 2
+	}
 	close(m.unwound)
 	w.mounts = append(w.mounts, m)
 	return m
@@ -77,6 +80,7 @@ func (m *mount) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	cl.Link().SetRoundTrip(m.roundTrip())
 	server, err := fileserver.Open(ctx, cl, fileserver.Options{Name: m.name, TTL: lease, Logger: log, Clock: m.leaseClock,
 		MayBeAbsent: m.mayBeAbsent,
 		SessionFile: filepath.Join(m.w.dir, m.name, "session"),

@@ -35,7 +35,8 @@ type host struct {
 	frozen bool // its processes do not run: its kernel takes connections and bytes
 	listen map[string]*listener
 
-	unplugged bool // all its links are cut
+	unplugged bool          // all its links are cut
+	distance  time.Duration // adds to the delay of all its links, in each direction
 }
 
 // link is what goes from one machine to another.
@@ -72,6 +73,10 @@ func (n *network) linkLocked(from, to string) *link {
 		n.links[[2]string{from, to}] = l
 	}
 	return l
+}
+
+func (n *network) delayLocked(from, to *host) time.Duration {
+	return n.linkLocked(from.name, to.name).delay + from.distance + to.distance
 }
 
 // machine is the part of an address before the port.
@@ -181,7 +186,7 @@ func (h *host) connect(addr string) (*conn, time.Duration, error) {
 		return nil, 0, syscall.ECONNREFUSED
 	}
 	n.conns[near], n.conns[far] = struct{}{}, struct{}{}
-	return near, there.delay + back.delay, nil
+	return near, n.delayLocked(h, to) + n.delayLocked(to, h), nil
 }
 
 // stream is one direction of a connection. The network's mutex guards it.
@@ -337,7 +342,7 @@ func (c *conn) Write(p []byte) (int, error) {
 }
 
 func (s *stream) put(p []byte, now time.Time) {
-	if at := now.Add(s.n.linkLocked(s.from.name, s.to.name).delay); at.After(s.last) {
+	if at := now.Add(s.n.delayLocked(s.from, s.to)); at.After(s.last) {
 		s.last = at
 	}
 	s.queue = append(s.queue, segment{p, s.last})

@@ -127,6 +127,9 @@ func (l *Link) CloseWhenStuck(conn net.Conn, d time.Duration) {
 // RoundTrip implements progress.Link.
 func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
+// SetRoundTrip is for a simulated network, which has no sockets to ask.
+func (l *Link) SetRoundTrip(d time.Duration) { l.roundTrip.Store(int64(d)) }
+
 // Slack implements progress.Link.
 func (l *Link) Slack() time.Duration { return l.read().slack }
 
