@@ -15,7 +15,7 @@ import (
 // TestNotifyForUsers types the lines for fstab of the guide, and lets a user watch there and on a mount of its own.
 func TestNotifyForUsers(t *testing.T) {
 	tier.Long(t)
-	machine.Need(t, machine.Program("inotifywait"))
+	machine.Need(t, machine.UserMounts, machine.Program("inotifywait"))
 	const uid = 65534
 	r := newMountRoom(t)
 	r.must(fmt.Sprintf("cd %s && mkdir home own shared photos && chown %d home own", r.dir, uid))

@@ -73,7 +73,7 @@ func (r *room) as(uid int, env, script string) result {
 
 // TestMountAsUser: what a user other than root can do, and what is said where something is missing.
 func TestMountAsUser(t *testing.T) {
-	machine.Need(t, machine.FUSE, machine.Program("fusermount3"))
+	machine.Need(t, machine.UserMounts)
 	const uid, other = 65534, 12345
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	r := newRoom(t)

@@ -20,18 +20,20 @@ const LeftOutTag = "left out: "
 // "needs …".
 type Feature func() error
 
-// The features of the kernel. Tests use all of them as root.
+// The features of the kernel. Tests use all of them as root. Root in a container may have a device or a namespace, and
+// yet lack the right to use it, so most of these are tried out.
 var (
 	Root        Feature = isRoot
-	FUSE                = all(Root, device("FUSE", "/dev/fuse"))
-	LoopDevices         = all(Root, device("loop devices", "/dev/loop-control"), Program("losetup"), Program("mkfs.ext4"))
+	Mounts              = all(Root, trial("the right to mount", 0, "mount -t tmpfs none ."))
+	FUSE                = all(Mounts, device("FUSE", fuseDevice), mountsFUSE)
+	UserMounts          = all(FUSE, Program("fusermount3"), trial("mounts by users", 0, mountAsUser))
+	LoopDevices         = all(Mounts, Program("losetup"), Program("mkfs.ext4"), trial("loop devices", 0, mountImage))
 	XFS                 = all(LoopDevices, Program("mkfs.xfs"), fileSystem("xfs"))
 	Btrfs               = all(LoopDevices, Program("mkfs.btrfs"), fileSystem("btrfs"))
 	Encryption          = all(LoopDevices, ext4Encryption)
-	Mounts              = all(Root, namespace("mount", syscall.CLONE_NEWNS)) // the right to mount, such as a tmpfs
-	Namespaces          = all(Mounts, namespace("network", syscall.CLONE_NEWNET), Program("ip"))
-	TUN                 = all(Namespaces, device("TUN devices", "/dev/net/tun"))
-	Containers          = all(Namespaces, namespace("PID", syscall.CLONE_NEWPID), fileSystem("overlay"))
+	Namespaces          = all(Mounts, Program("ip"), trial("network namespaces", syscall.CLONE_NEWNET, "ip link set lo up"))
+	TUN                 = all(Namespaces, trial("TUN devices", syscall.CLONE_NEWNET, "ip tuntap add mode tun"))
+	Containers          = all(Namespaces, fileSystem("overlay"), trial("PID namespaces", syscall.CLONE_NEWPID, mountProc))
 )
 
 // Need leaves the test out unless the machine has all these features.
@@ -91,18 +93,6 @@ func device(what, path string) Feature {
 			return fmt.Errorf("needs %s (%w)", what, err)
 		}
 		return file.Close()
-	}
-}
-
-// namespace tries to create one, because root in a container may lack that right.
-func namespace(kind string, flag uintptr) Feature {
-	return func() error {
-		probe := exec.Command("true")
-		probe.SysProcAttr = &syscall.SysProcAttr{Unshareflags: flag}
-		if err := probe.Run(); err != nil {
-			return fmt.Errorf("needs %s namespaces (%w)", kind, err)
-		}
-		return nil
 	}
 }
 
