@@ -167,7 +167,7 @@ func (r *relay) holdUpload(t *testing.T, start func()) (release func()) {
 	select {
 	case <-held:
 	case <-time.After(patience):
-		tier.Inconclusive(t, "the upload did not start")
+		tier.Inconclusive(t, patience, "the upload did not start")
 	}
 	return func() { close(gate) }
 }

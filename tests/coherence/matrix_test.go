@@ -411,7 +411,7 @@ func (w *world) testMatrix(t *testing.T, dirs []string) {
 	}
 	for _, ch := range allChanges() {
 		if !m.seen[ch.name] {
-			tier.Inconclusive(t, "nothing that was looked at differs after %s", ch.name)
+			tier.MissedEvent(t, "nothing that was looked at differs after %s", ch.name)
 		}
 	}
 }

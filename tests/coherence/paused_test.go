@@ -45,7 +45,7 @@ func TestPausedMountWithoutCut(t *testing.T) {
 	for round := range soak.Rounds(1, 1) {
 		for try := 0; !p.round(t, fmt.Sprintf("round%d-%d", round, try)); try++ {
 			if try == 4 {
-				tier.Inconclusive(t, "five stops in a row lost no data")
+				tier.MissedEvent(t, "five stops in a row lost no data")
 			}
 		}
 		if t.Failed() {
@@ -202,7 +202,7 @@ func (p *pausing) round(t *testing.T, dir string) bool {
 		case an := <-answers:
 			check("after it went on", an)
 		case <-time.After(time.Minute):
-			tier.Inconclusive(t, "a mount that was stopped answers nothing after it went on")
+			tier.Inconclusive(t, time.Minute, "a mount that was stopped answers nothing after it went on")
 		}
 	}
 	t.Logf("answers %v after it went on", time.Since(woken).Round(time.Millisecond))

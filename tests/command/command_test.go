@@ -41,7 +41,7 @@ func run(t *testing.T, in string, env []string, name string, args ...string) res
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
 	if ctx.Err() != nil {
-		tier.Inconclusive(t, "%s %q did not end", name, args)
+		tier.Inconclusive(t, time.Minute, "%s %q did not end", name, args)
 	}
 	if _, ok := err.(*exec.ExitError); err != nil && !ok {
 		t.Fatal(err)
@@ -304,6 +304,6 @@ func (s *console) say(line, want string) {
 			s.t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	case <-time.After(time.Minute):
-		tier.Inconclusive(s.t, "%s: no answer", line)
+		tier.Inconclusive(s.t, time.Minute, "%s: no answer", line)
 	}
 }

@@ -84,7 +84,7 @@ func TestAbortFreesLocks(t *testing.T) {
 		t.Error("flock got the lock")
 	}
 	if !aborted.Process().Wait(time.Minute) {
-		tier.Inconclusive(t, "the mount's process goes on")
+		tier.Inconclusive(t, time.Minute, "the mount's process goes on")
 	}
 	harness.Eventually(t, time.Minute, "the lock to be free", func() bool { return flock(other.Path("held"), unix.LOCK_EX) == nil })
 }

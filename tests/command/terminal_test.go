@@ -114,7 +114,7 @@ func (s *terminal) shows(text string) {
 			return
 		}
 		if time.Now().After(deadline) {
-			tier.Inconclusive(s.t, "%q does not come; the screen: %q", text, screen[s.seen:])
+			tier.Inconclusive(s.t, time.Minute, "%q does not come; the screen: %q", text, screen[s.seen:])
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -126,7 +126,7 @@ func (s *terminal) ends(code int) {
 	select {
 	case <-s.done:
 	case <-time.After(time.Minute):
-		tier.Inconclusive(s.t, "the command does not end")
+		tier.Inconclusive(s.t, time.Minute, "the command does not end")
 	}
 	if got := s.cmd.ProcessState.ExitCode(); got != code {
 		s.t.Errorf("exit %d, want %d; the screen: %q", got, code, s.screen.String())

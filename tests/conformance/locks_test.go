@@ -141,7 +141,7 @@ func (p *process) answer() string {
 	case a := <-p.out:
 		return a
 	case <-time.After(time.Minute):
-		tier.Inconclusive(p.t, "no answer to %q within a minute", p.last)
+		tier.Inconclusive(p.t, time.Minute, "no answer to %q within a minute", p.last)
 	}
 	return ""
 }

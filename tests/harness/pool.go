@@ -109,7 +109,7 @@ func (c *Cluster) WaitPool(what string, ok func(report.Pool) bool) {
 	c.t.Helper()
 	for start := time.Now(); !ok(c.PoolStatus()); time.Sleep(250 * time.Millisecond) {
 		if time.Since(start) > startWait {
-			tier.Inconclusive(c.t, "waited %v for %s:\n%s", startWait, what, c.Run("pool", "status"))
+			tier.Inconclusive(c.t, startWait, "waited %v for %s:\n%s", startWait, what, c.Run("pool", "status"))
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (c *Cluster) WaitIdle() {
 	began := time.Now()
 	out, err := c.Try("pool", "status", "--wait-idle", "--wait", wait.String())
 	if err != nil && time.Since(began) >= wait {
-		tier.Inconclusive(c.t, "%v\n%s", err, out)
+		tier.Inconclusive(c.t, wait, "%v\n%s", err, out)
 	}
 	if err != nil {
 		c.t.Fatalf("%v\n%s", err, out)

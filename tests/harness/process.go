@@ -119,7 +119,7 @@ func Eventually(t testing.TB, d time.Duration, what string, ok func() bool) {
 	deadline := time.Now().Add(d)
 	for began := time.Now(); !ok(); began = time.Now() {
 		if time.Now().After(deadline) {
-			tier.Inconclusive(t, "waited %s in vain for %s", d, what)
+			tier.Inconclusive(t, d, "waited %s in vain for %s", d, what)
 		}
 		time.Sleep(pauseAfter(time.Since(began)))
 	}

@@ -48,7 +48,7 @@ func arrives(t testing.TB, what string, done <-chan error) {
 			t.Errorf("%s: %v", what, err)
 		}
 	case <-time.After(patience):
-		tier.Inconclusive(t, "%s: still waits", what)
+		tier.Inconclusive(t, patience, "%s: still waits", what)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestLocksOfTheDead(t *testing.T) {
 			t.Error("a wait through a mount that died got its lock")
 		}
 	case <-time.After(patience):
-		tier.Inconclusive(t, "a wait through a mount that died goes on")
+		tier.Inconclusive(t, patience, "a wait through a mount that died goes on")
 	}
 	arrives(t, "fcntl, when the holder's mount died", posix)
 	arrives(t, "flock, when the holder's mount died", flock)

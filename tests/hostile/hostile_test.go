@@ -41,7 +41,7 @@ func within(t testing.TB, what string, f func() error) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	case <-time.After(patience):
-		tier.Inconclusive(t, "%s: not done after %v", what, patience)
+		tier.Inconclusive(t, patience, "%s: not done after %v", what, patience)
 	}
 }
 

@@ -82,7 +82,7 @@ func await(t *testing.T, client *http.Client, url, pattern string) (body string)
 			return body
 		}
 	}
-	tier.Inconclusive(t, "%s: want %s, got %s", url, pattern, got)
+	tier.Inconclusive(t, patience, "%s: want %s, got %s", url, pattern, got)
 	return ""
 }
 

@@ -59,7 +59,7 @@ func (in *inbox) await(t *testing.T, text string) notify.Message {
 				return m
 			}
 		case <-deadline:
-			tier.Inconclusive(t, "no message says %q", text)
+			tier.Inconclusive(t, patience, "no message says %q", text)
 		}
 	}
 }

@@ -37,19 +37,15 @@ func TestWeather(t *testing.T) {
 	for i := range soak.Rounds(2, 1) {
 		seed := first + uint64(i)
 		t.Logf("next: DFS_SEED=%d DFS_ROUNDS=1 go test -count=1 -v -run '^TestWeather$' ./tests/partition", seed)
-		hasStalled := false
 		w.roundWith(seed, func(s *run) []string {
 			bad := w.drawWeather(seed)
 			t.Logf("%s: %+v", bad.name, bad.link)
-			hasStalled = s.endure(bad)
+			s.endure(bad)
 			return []string{bad.name}
 		})
-		if hasStalled {
-			tier.Inconclusive(t, "mounts with good links lost their leases too; the machine may have stalled")
-		}
 	}
 	if w.undecided > w.rounds/10 {
-		tier.Inconclusive(t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
+		tier.MissedEvent(t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
 	}
 	w.finish()
 }
@@ -80,9 +76,6 @@ type weather struct {
 	// passable is set if TCP works over the link. Then no call may fail, and no lease may expire.
 	passable bool
 }
-
-// reaches reports whether the weather can delay the keep-alives of m.
-func (bad weather) reaches(m *harness.Mount) bool { return bad.mount == nil || m == bad.mount }
 
 func (w *world) drawWeather(seed uint64) (bad weather) {
 	r := rand.New(rand.NewPCG(seed, 1))
@@ -157,11 +150,8 @@ func millisBetween(r *rand.Rand, least, most int) time.Duration {
 }
 
 // endure keeps up the weather until work was done in it. A mount in bad weather also uploads a large file.
-// endure reports whether leases have expired outside the weather's reach, as they do when the whole machine stalls.
-func (s *run) endure(bad weather) (hasStalled bool) {
+func (s *run) endure(bad weather) {
 	w := s.w
-	spared := slices.DeleteFunc(slices.Clone(w.mounts), bad.reaches)
-	expiredSpared := w.expiredLeases(spared)
 	must(w.t, bad.host.SetLink(bad.link))
 	expired, traffic, steps := w.expiredLeases(w.mounts), bad.host.Traffic(), s.succeeded(w.mounts...)
 	began := time.Now()
@@ -186,14 +176,17 @@ func (s *run) endure(bad weather) (hasStalled bool) {
 	w.tally.Add("links in bad weather", 1)
 
 	expired = w.expiredLeases(w.mounts) - expired
-	hasStalled = bad.passable && w.expiredLeases(spared) > expiredSpared
-	isStarved := expired > 0 && !hasStalled
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if bad.passable && (isStarved || len(s.failed) > 0) {
-		w.t.Errorf("under %s, %d leases have expired, and these calls have failed: %v", bad.name, expired, s.failed)
+	if bad.passable && len(s.failed) > 0 {
+		w.t.Errorf("under %s, these calls have failed: %v", bad.name, s.failed)
 	}
-	return hasStalled
+	if bad.passable && expired > 0 {
+		// A subtest, so that the round still checks its histories.
+		w.t.Run("leases", func(t *testing.T) {
+			tier.Inconclusive(t, time.Since(began), "%d leases have expired under %s, which must cost none", expired, bad.name)
+		})
+	}
 }
 
 func (s *run) awaitWork(bad weather, m *harness.Mount) {

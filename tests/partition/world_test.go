@@ -146,7 +146,7 @@ func (w *world) round(seed uint64, faults []fault, plan plan) {
 	}()
 	w.roundWith(seed, func(*run) []string { return w.disturb(rand.New(rand.NewPCG(seed, 1)), faults, plan) })
 	if w.undecided > 1+w.rounds/10 {
-		tier.Inconclusive(w.t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
+		tier.MissedEvent(w.t, "%d histories of %d rounds took too long to judge", w.undecided, w.rounds)
 	}
 }
 
@@ -294,7 +294,7 @@ func (w *world) within(run *run, what string, since time.Time, f func()) {
 			m.Kill()
 		}
 	}()
-	tier.Inconclusive(w.t, "%s is not over after %v", what, time.Since(since).Round(time.Second))
+	tier.Inconclusive(w.t, time.Since(since), "%s is not over after %v", what, time.Since(since).Round(time.Second))
 }
 
 // nodesRun fails the test for each node that has ended, and reports whether there is none.

@@ -44,7 +44,8 @@ func (s *site) waitLayout(l layout) {
 			return
 		}
 		if time.Since(start) > conversionWait {
-			tier.Inconclusive(s.t, "waited %v for the layout %+v:\n%s", conversionWait, l, s.Run("pool", "status"))
+			tier.Inconclusive(s.t, conversionWait, "waited %v for the layout %+v:\n%s",
+				conversionWait, l, s.Run("pool", "status"))
 		}
 	}
 }

@@ -25,8 +25,7 @@ type outcome struct {
 	Failed   []string `json:",omitempty"`
 	Trace    []string `json:",omitempty"`
 
-	Unfinished string `json:",omitempty"` // why it has no verdict: it hung, or a history was not decided
-	Exited     bool   `json:",omitempty"` // its process has ended with it
+	Exited bool `json:",omitempty"` // its process has ended with it
 
 	trace []string
 }
@@ -75,7 +74,8 @@ func (f form) runSeed(t *testing.T, seed uint64) (out outcome) {
 		wrong, late := checkHistory(w.settled(), checkMax)
 		out.Checked = cpu() - begin
 		if len(late) > 0 {
-			out.Unfinished = fmt.Sprintf("the histories of %q are not decided in %v of processor time", late, checkMax)
+			undecided := fmt.Sprintf("the histories of %q are not decided in %v of processor time", late, checkMax)
+			out.Failed = append(out.Failed, undecided)
 		}
 		for name, list := range wrong {
 			out.Failed = append(out.Failed, fmt.Sprintf("%s: this history cannot be:\n%s", name, describe(list)))

@@ -30,7 +30,7 @@ var plainForm = form{name: "simulation", test: "TestSimulation", variable: "DFS_
 // Bits flip on one node only, and the others are scrubbed before a node is removed: three replicas cannot promise more.
 func TestSimulation(t *testing.T) { plainForm.run(t) }
 
-// TestFurtherSeeds is TestSimulation with other seeds for each commit, and with the checks of coverage.
+// TestFurtherSeeds is TestSimulation with other seeds for each turn, and with the checks of coverage.
 func TestFurtherSeeds(t *testing.T) {
 	tier.Long(t)
 	plainForm.runFurther(t)
@@ -44,7 +44,7 @@ type form struct {
 	parity       bool
 	trips        func(*world) []trip // replace the usual work and faults
 	variable     string              // of the environment, which overrides seeds
-	seeds        int                 // of make test
+	seeds        int                 // of the short tier
 	furtherSeeds int                 // of make test-long; so many are enough to reach every event
 }
 
@@ -87,9 +87,6 @@ func (f form) replay(t *testing.T) {
 		if len(out.Failed) > 0 {
 			t.Fatal(strings.Join(out.Failed, "\n"))
 		}
-		if out.Unfinished != "" {
-			t.Fatal(out.Unfinished)
-		}
 	}
 }
 
@@ -118,11 +115,10 @@ type totals struct {
 	form
 	until time.Time // no seed starts later; zero except in a soak
 
-	mu         sync.Mutex
-	outcomes   []outcome // of the seeds with a verdict
-	unfinished []outcome // of the others
-	broken     int
-	tally      *soak.Tally
+	mu       sync.Mutex
+	outcomes []outcome
+	broken   int
+	tally    *soak.Tally
 }
 
 // lastSeed is the greatest that a soak has taken, as its tally names it.
@@ -138,9 +134,6 @@ func (f form) runChosen(t *testing.T) {
 		seeds = 1 << 40
 	}
 	sum.supervise(t, number(t, "DFS_SIM_FROM", from), number(t, f.variable, seeds))
-	for _, o := range sum.unfinished {
-		t.Errorf("seed %d: %s\nagain: %s", o.Seed, o.Unfinished, o.again(f.test))
-	}
 	isShortForm := soak.Time() == 0 && os.Getenv(f.variable) == ""
 	if !isShortForm && len(sum.outcomes) >= f.furtherSeeds {
 		sum.checkCoverage(t)
@@ -151,29 +144,11 @@ func (f form) runChosen(t *testing.T) {
 func (f form) runFurther(t *testing.T) {
 	sum := totals{form: f, tally: soak.Open(t)}
 	sum.supervise(t, firstFurtherSeed(t), f.furtherSeeds)
-	sum.repeatUnfinished(t)
 	sum.checkCoverage(t)
 }
 
 // firstFurtherSeed lies behind the seeds that soaks reach.
 func firstFurtherSeed(t *testing.T) int { return 1e9 + int(tier.Seed(t)%1e9) }
-
-// repeatUnfinished gives each seed without a verdict a second run, in which it must get one.
-func (s *totals) repeatUnfinished(t *testing.T) {
-	first := s.unfinished
-	s.unfinished = nil
-	for _, o := range first {
-		t.Logf("seed %d is run again: %s", o.Seed, o.Unfinished)
-		s.runSeeds(t, int(o.Seed), int(o.Seed)+1, 1)
-	}
-	for _, o := range s.unfinished {
-		t.Errorf("seed %d, for the second time: %s\nagain: %s", o.Seed, o.Unfinished, o.again(s.test))
-	}
-	isReported := os.Getenv(tier.Variable) == tier.SecondRun // the first run has marked the test as flaky
-	if len(first) > 0 && !t.Failed() && !isReported {
-		tier.Inconclusive(t, "%d seeds needed a second run, the first of them seed %d", len(first), first[0].Seed)
-	}
-}
 
 func (s *totals) supervise(t *testing.T, from, seeds int) {
 	begin := time.Now()
@@ -334,11 +309,6 @@ func (s *totals) note(t *testing.T, o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	wrong, faults := 0, 0
-	if len(o.Failed) == 0 && o.Unfinished != "" {
-		o.Trace = nil
-		s.unfinished = append(s.unfinished, o)
-		return
-	}
 	if len(o.Failed) > 0 {
 		s.broken++
 		wrong = 1
@@ -404,12 +374,12 @@ func (s *totals) print(t *testing.T, from, workers int, real time.Duration) {
 		}
 	}
 	n := len(s.outcomes)
-	if n+len(s.unfinished) == 0 {
+	if n == 0 {
 		t.Fatal("no seed was run")
 	}
 	soak.Figures(t, "%d seeds from %d on, %d with a violation; %.0f virtual seconds in %.0f real ones on %d processors: %.0f times real time (%.0f in processor time)",
 		n, from, s.broken, all.Virtual.Seconds(), real.Seconds(), workers, all.Virtual.Seconds()/real.Seconds(), all.Virtual.Seconds()/(all.Ran+all.Checked).Seconds())
-	t.Logf("%d more seeds have no verdict; the longest check of a seed's histories took %v", len(s.unfinished), longestCheck)
+	t.Logf("the longest check of a seed's histories took %v", longestCheck)
 	t.Logf("%d operations, %d of them failed; %d ledger steps lost with sessions; %d comparisons of replicas under way",
 		all.Ops, all.Errors, all.Lost, all.Compared)
 	soak.Figures(t, "%d snapshots checked, %d reads of them on single replicas, %d removed",

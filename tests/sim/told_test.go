@@ -8,16 +8,15 @@ import (
 // TestFailuresNamed: the end of a run names each seed that failed, in a line, and how to run it again.
 func TestFailuresNamed(t *testing.T) {
 	const again = "\n  again: DFS_SIM_SEED=7 DFS_SIM_REPEAT=20 go test -count=1 -run TestSimulation -v ./tests/sim"
-	stopped := outcome{Seed: 5, Unfinished: "virtual time stands still"}
 	wrong := outcome{Seed: 7, Failed: []string{"/a: this history cannot be:\nwrite 1\nread 2", "a replica is not whole"}}
 	for _, c := range []struct {
 		name     string
 		outcomes []outcome
 		want     string
 	}{
-		{"none", []outcome{{Seed: 6}, stopped}, ""},
-		{"one", []outcome{{Seed: 6}, stopped, wrong}, "failed seeds: 1\nseed 7: /a: this history cannot be: write 1 read 2" + again},
-		{"it hung, and is wrong", []outcome{{Seed: 7, Failed: []string{"why"}, Unfinished: stopped.Unfinished}}, "failed seeds: 1\nseed 7: why" + again},
+		{"none", []outcome{{Seed: 6}}, ""},
+		{"one", []outcome{{Seed: 6}, wrong}, "failed seeds: 1\nseed 7: /a: this history cannot be: write 1 read 2" + again},
+		{"it hung, and is wrong", []outcome{{Seed: 7, Failed: []string{"why", "virtual time stands still"}}}, "failed seeds: 1\nseed 7: why" + again},
 		{"a line without an end", []outcome{{Seed: 7, Failed: []string{strings.Repeat("x", 5000)}}}, "failed seeds: 1\nseed 7: " + strings.Repeat("x", 300) + again},
 		{"many", make([]outcome, failuresMost+3), ""},
 	} {

@@ -108,9 +108,10 @@ func (w *world) exitHung() {
 		_ = os.WriteFile(filepath.Join(keepDir, fmt.Sprintf("seed-%d-hung.log", w.seed)), stacks, 0o600)
 	}
 	out := outcome{Seed: w.seed, Exited: true}
-	out.Unfinished = "virtual time stands still. These goroutines spin or wait for a mutex:\n" + clockStoppers(string(stacks))
+	hang := "virtual time stands still. These goroutines spin or wait for a mutex:\n" + clockStoppers(string(stacks))
 	w.mu.Lock()
-	out.Failed, out.Trace = w.failed, w.trace
+	out.Failed = append(slices.Clone(w.failed), hang)
+	out.Trace = w.trace
 	if isWorker() {
 		fmt.Print("\n" + outcomePrefix)
 		_ = json.NewEncoder(os.Stdout).Encode(out)
@@ -118,7 +119,6 @@ func (w *world) exitHung() {
 		for _, violation := range out.Failed {
 			fmt.Println("VIOLATION", violation)
 		}
-		fmt.Printf("seed %d: %s\n", w.seed, out.Unfinished)
 	}
 	os.Exit(3)
 }

@@ -186,7 +186,7 @@ func (s *site) mustStatus() *admin.Status {
 
 func (s *site) await(check func() error) {
 	if err := poll(check); err != nil {
-		tier.Inconclusive(s.t, "%v", err)
+		tier.Inconclusive(s.t, patience, "%v", err)
 	}
 }
 

@@ -122,7 +122,7 @@ func (y *year) work(day int) {
 		case err := <-results:
 			must(y.t, unlessRefused(err))
 		case <-timeout:
-			tier.Inconclusive(y.t, "a program has not finished its day's work in %v", patience)
+			tier.Inconclusive(y.t, patience, "a program has not finished its day's work in %v", patience)
 		}
 	}
 }

@@ -89,7 +89,8 @@ func (b Browser) Until(what string, ok func() bool) {
 	b.T.Helper()
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(25 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			tier.Inconclusive(b.T, "waited in vain until %s; the page:\n%s\nerrors: %v", what, b.Text("body"), b.Errors())
+			tier.Inconclusive(b.T, patience, "waited in vain until %s; the page:\n%s\nerrors: %v",
+				what, b.Text("body"), b.Errors())
 		}
 	}
 }

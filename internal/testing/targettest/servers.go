@@ -145,7 +145,7 @@ func S3(t testing.TB, dir string) *Server {
 			must(t, c.Close())
 			break
 		} else if time.Since(start) > time.Minute {
-			tier.Inconclusive(t, "versitygw has not started: %v", err)
+			tier.Inconclusive(t, time.Minute, "versitygw has not started: %v", err)
 		}
 	}
 	f := newFront(t, func(c *net.TCPConn) { forward(c, inner) })

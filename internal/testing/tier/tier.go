@@ -7,7 +7,6 @@ package tier
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"strconv"
 	"testing"
@@ -57,29 +56,6 @@ func Slow(t *testing.T) {
 		t.Skip(OtherRunTag + "make test ALL=1")
 	}
 }
-
-// Inconclusive ends a test that has timed out. It is not for wrong data or a broken invariant.
-//
-// The test fails, except in make test-long. There it is skipped, and then run once more, alone. A skip cannot hide
-// another failure: go test reports a test as failed if it has an error before or after the skip.
-func Inconclusive(t testing.TB, format string, args ...any) {
-	t.Helper()
-	cause := fmt.Sprintf(format, args...)
-	if os.Getenv(Variable) == LongRun {
-		t.Skip(InconclusiveTag + cause)
-	}
-	t.Fatal(cause)
-}
-
-// MissedEvent is Inconclusive for a random run that has not reached an event which its checks need. The second run gets
-// another seed, because the same seed would probably miss the event again.
-func MissedEvent(t testing.TB, format string, args ...any) {
-	t.Helper()
-	Inconclusive(t, MissedEventTag+format, args...)
-}
-
-// Unsuccessful reports whether a test has failed or was skipped, as Inconclusive may do. Its logs are then of interest.
-func Unsuccessful(t testing.TB) bool { return t.Failed() || t.Skipped() }
 
 // Seed returns the seed for a test's random choices, and logs it. That is DFS_SEED, which make test-long takes from
 // the turn. Without that variable, a soak takes the time, and every other run takes 1.

@@ -13,7 +13,7 @@
 //
 // The exit code is 1 if a test has failed, or was skipped without a reason from package tier or machine. With CI=true,
 // a test that was left out fails the run too. Only the long run repeats a test: once, alone, and only after
-// tier.Inconclusive.
+// a stall of the machine (tier.Inconclusive) or tier.MissedEvent.
 //
 // The tests get a temporary directory of their own. When the run ends or is interrupted, testrun removes that
 // directory with the processes, mounts and loop devices that belong to it.

@@ -45,7 +45,9 @@ func (r *runner) run(ctx context.Context, m mode, patterns []string) error {
 	}
 	if m.isLong {
 		seed := tier.SeedVariable + "=" + seedOfRun()
-		r.env = append(r.env, seed)
+		stalls := filepath.Join(r.scratch.dir, "stalls")
+		defer tier.RecordStalls(stalls)()
+		r.env = append(r.env, seed, tier.StallsVariable+"="+stalls)
 		r.report.printf("---- turn %d, %s\n", turn, seed)
 	}
 	if m.isCore {

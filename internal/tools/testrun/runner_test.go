@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ func runSample(t *testing.T, modeName string) (*runner, []string) {
 	tier.Slow(t)
 	runs := filepath.Join(t.TempDir(), "runs")
 	t.Setenv("SAMPLE_RUNS", runs)
+	t.Setenv(tier.StallsVariable, "") // the sample's stalls must not reach the run around this test
 	t.Setenv(tier.SeedVariable, "7")
 	r := &runner{scratch: &scratch{dir: t.TempDir()}, report: newReport(new(strings.Builder)), logs: t.TempDir()}
 	must(t, r.run(t.Context(), modes[modeName], []string{samplePackage}))
@@ -50,15 +52,18 @@ func TestShortRunRepeatsNothing(t *testing.T) {
 
 func TestLongRunRepeatsOnlyInconclusiveTests(t *testing.T) {
 	r, ran := runSample(t, "long")
+	hang := []string{"TestOneHang"}
 	wrongData := []string{"TestWrongDataBeforeTimeOut", "TestWrongDataAfterTimeOut"}
 	inconclusive := []string{"TestOneTimeOut", "TestSeedMissesEvent", "TestTwoTimeOuts"}
-	if want := slices.Concat(inconclusive, wrongData, inconclusive); !slices.Equal(ran, want) {
+	if want := slices.Concat(hang, inconclusive, wrongData, inconclusive); !slices.Equal(ran, want) {
 		t.Errorf("ran %v, want %v", ran, want)
 	}
-	if failed, want := failedTests(r.report), append(wrongData, "TestTwoTimeOuts"); !slices.Equal(failed, want) {
+	want := slices.Concat(hang, wrongData, []string{"TestTwoTimeOuts"})
+	if failed := failedTests(r.report); !slices.Equal(failed, want) {
 		t.Errorf("failed: %v, want %v", failed, want)
 	}
-	if len(r.report.flaky) != 2 || !strings.HasPrefix(r.report.flaky[0], "FLAKY "+samplePackage+" TestOneTimeOut: no leader") {
+	flaky := regexp.MustCompile("^FLAKY " + samplePackage + " TestOneTimeOut: after the machine has stalled .*: no leader")
+	if len(r.report.flaky) != 2 || !flaky.MatchString(r.report.flaky[0]) {
 		t.Fatalf("flaky: %q, want TestOneTimeOut and TestSeedMissesEvent", r.report.flaky)
 	}
 	log, _ := lineAfter(r.report.flaky[0], "its log: ")

@@ -2,9 +2,11 @@
 package sample
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
@@ -19,15 +21,29 @@ func isFirstRun(t *testing.T) bool {
 	return !strings.Contains(string(before), t.Name()+"\n")
 }
 
+// timeOutInStall pretends that the runner, if it records stalls, has seen one of a minute.
+func timeOutInStall(t *testing.T) {
+	now := time.Now().UnixMilli()
+	_ = os.WriteFile(os.Getenv(tier.StallsVariable), fmt.Appendln(nil, now-60_000, now), 0o644)
+	tier.Inconclusive(t, time.Minute, "no leader")
+}
+
 func TestShort(t *testing.T) { isFirstRun(t) }
 
 func TestShortTimeOut(t *testing.T) {
 	if isFirstRun(t) {
-		tier.Inconclusive(t, "no leader")
+		timeOutInStall(t)
 	}
 }
 
 func TestLeftOut(t *testing.T) { machine.Need(t, machine.Program("no-such-program")) }
+
+func TestOneHang(t *testing.T) {
+	tier.Long(t)
+	if isFirstRun(t) {
+		tier.Inconclusive(t, time.Hour, "no leader")
+	}
+}
 
 func TestOneTimeOut(t *testing.T) {
 	tier.Long(t)
@@ -35,7 +51,7 @@ func TestOneTimeOut(t *testing.T) {
 	t.Run("step", func(t *testing.T) {
 		if isFirst {
 			t.Log("the state of the first run")
-			tier.Inconclusive(t, "no leader")
+			timeOutInStall(t)
 		}
 	})
 }
@@ -52,7 +68,7 @@ func TestTwoTimeOuts(t *testing.T) {
 	tier.Long(t)
 	isFirstRun(t)
 	if tier.Seed(t) == 7 {
-		tier.Inconclusive(t, "no leader")
+		timeOutInStall(t)
 	}
 }
 
@@ -60,14 +76,14 @@ func TestWrongDataBeforeTimeOut(t *testing.T) {
 	tier.Long(t)
 	if isFirstRun(t) {
 		t.Error("wrong data")
-		tier.Inconclusive(t, "no leader")
+		timeOutInStall(t)
 	}
 }
 
 func TestWrongDataAfterTimeOut(t *testing.T) {
 	tier.Long(t)
 	if isFirstRun(t) {
-		t.Run("step", func(t *testing.T) { tier.Inconclusive(t, "no leader") })
+		t.Run("step", func(t *testing.T) { timeOutInStall(t) })
 		t.Error("wrong data")
 	}
 }
