@@ -17,8 +17,9 @@ import (
 
 // The limits that a trip checks.
 const (
-	rivalWaitMax = 100 * time.Millisecond // from the end of the absent mount's lease
-	returnMax    = 2 * time.Second        // from the link's return to the first synced write
+	rivalWaitMax       = 100 * time.Millisecond // from the end of the absent mount's lease
+	rivalRoundTripsMax = 60                     // that a far rival may need beyond that, for its own work
+	returnMax          = 2 * time.Second        // from the link's return to the first synced write
 )
 
 // trip is one gap of a laptop with dirty data and a file lock. Nothing else goes wrong, so a trip can demand more than
@@ -307,7 +308,7 @@ func (j *journey) writeStamp(c client) error {
 // stayHome is the rival's part. It is repeated while the laptop comes and goes.
 func (j *journey) stayHome(s *tripState, rng *rand.Rand) {
 	time.Sleep(s.rivalAfter)
-	deadline := s.left.Add(max(lease, s.rivalAfter) + rivalWaitMax)
+	deadline := s.left.Add(max(lease, s.rivalAfter) + rivalWaitMax + rivalRoundTripsMax*j.rival.m.roundTrip())
 	err := j.compete(s, rng)
 	isLaptopAway := !s.flaps && deadline.Before(s.left.Add(s.gap))
 	if j.isCalm(s) && isLaptopAway && s.hasRival() {
