@@ -53,13 +53,13 @@ func TestHealingGetsRoomBeforeNewData(t *testing.T) {
 		for i := range 3 {
 			s.remove(fmt.Sprint(i))
 		}
-		began := time.Now()
-		s.await("the freed room to be used", func(p report.Pool) bool {
-			if p.AvailableBytes > 0 {
+		s.lags.Store(true) // so that a status falls between each plan and its commit
+		for began := time.Now(); time.Since(began) < 15*time.Second; time.Sleep(nodeLag * 3 / 4) {
+			if p := s.await("a status", func(report.Pool) bool { return true }); p.AvailableBytes > 0 {
 				s.t.Fatalf("new data may take room: %+v", p)
 			}
-			return time.Since(began) > 15*time.Second
-		})
+		}
+		s.lags.Store(false)
 		for i := range 6 {
 			s.remove(fmt.Sprint(3 + i))
 		}

@@ -3,6 +3,7 @@ package poolleader
 import (
 	"cmp"
 	"context"
+	"maps"
 	"time"
 
 	"dfs/blockstore"
@@ -42,6 +43,8 @@ func (t *term) runHealing(ctx context.Context) {
 		pause = max(roundPause, 10*time.Since(began)) // planning takes at most a tenth of a core
 		if err := cmp.Or(t.Propose(ctx, plan.Changes...), t.saveNarrowing(ctx)); err != nil {
 			t.Log.Debug("a step of the pool's healing failed; will retry", "error", err)
+		} else {
+			t.view(func(*table.Table, uint64) { t.reports.owed = plan.Owed })
 		}
 		t.recall(func(g table.Grant) bool { return plan.Recall[g.Segment] })
 		t.fenceForHealing(ctx, plan)
@@ -62,10 +65,21 @@ func (t *term) planRound(elapsed time.Duration) healing.Plan {
 			t.narrowing = narrowing.After(plan, elapsed, t.NarrowAfter)
 		}
 		t.progress.note(plan)
-		t.reports.owed = plan.Owed
+		// The plan's new copies are no longer in plan.Owed, and not yet in the table. So no debt falls before their commit.
+		t.reports.owed = largerDebts(t.reports.owed, plan.Owed)
 		plan.Changes = append(plan.Changes, t.reports.upkeep(tab)...)
 	})
 	return plan
+}
+
+// largerDebts returns a new map with the larger value for each disk.
+func largerDebts(a, b map[slot.DiskID]uint64) map[slot.DiskID]uint64 {
+	larger := map[slot.DiskID]uint64{}
+	maps.Copy(larger, a)
+	for id, blocks := range b {
+		larger[id] = max(larger[id], blocks)
+	}
+	return larger
 }
 
 // upkeep releases forgotten disks, takes back discarded copies that are needed again, and bounds the open segments.

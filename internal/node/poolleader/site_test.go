@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -45,7 +46,8 @@ type site struct {
 	client    *cluster.Cluster
 	files     *fileserver.FileServer
 	sizes     map[string]int
-	punched   int // bytes at the start of each file
+	punched   int         // bytes at the start of each file
+	lags      atomic.Bool // replies between nodes take nodeLag, and so does a commit
 }
 
 func newDisk(bytes int) *simdisk.Disk {
@@ -101,6 +103,29 @@ func (s *site) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return nil, syscall.ECONNREFUSED
 }
 
+const nodeLag = 20 * time.Millisecond
+
+type nodeConn struct {
+	net.Conn
+	lags *atomic.Bool
+}
+
+func (c nodeConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if err == nil && c.lags.Load() {
+		time.Sleep(nodeLag)
+	}
+	return n, err
+}
+
+func (s *site) dialAsNode(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := s.dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return nodeConn{Conn: conn, lags: &s.lags}, nil
+}
+
 func (s *site) start(id string, disk *simdisk.Disk) {
 	listener, store := bufconn.Listen(64<<10), s.stores[id]
 	s.listeners.Store(id+":1", listener)
@@ -111,7 +136,7 @@ func (s *site) start(id string, disk *simdisk.Disk) {
 		Limits: raftstore.Limits{CommitTimeout: 500 * time.Millisecond, CheckpointBytes: 4 * mib,
 			TrailingBytes: mib, ScrubPause: -1},
 		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },
-		Host: node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Dial: s.dial,
+		Host: node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Dial: s.dialAsNode,
 			Volume: simdisk.Volume{Disk: store}, Disks: s.drives[id].Under(simdisk.Mounts{"/disk": disk}),
 			Seg: seglog.Options{SegmentBytes: mib, SpareAfter: 32 << 10, FS: simdisk.Log{Disk: store}}}}
 	if disk != nil {
