@@ -133,7 +133,7 @@ func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, er
 		return e, err
 	}
 	defer p.unlock()
-	in, err := ss.handOver.loadLikely(ctx, n)
+	in, err := ss.prefetch.LoadForStat(ctx, n)
 	if err != nil {
 		return e, err
 	}

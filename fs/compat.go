@@ -37,6 +37,9 @@ type completeClerk struct {
 }
 
 type (
+	lockPrefetcher interface {
+		Prefetch(context.Context, lockserver.Mode, []lockserver.LockID)
+	}
 	lockDiscarder interface{ Discard(lockstate.FreedInode) }
 	lockExpecter  interface{ ExpectFileLocks(lockstate.OpenedFile) }
 	announcer     interface{ Outbox() *feed.Outbox }

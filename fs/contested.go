@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/progress"
 	"dfs/wal"
 )
 
@@ -17,7 +18,7 @@ const (
 
 // paceCreate precedes a create in dir. The caller holds no inode's lock.
 func (ss *session) paceCreate(ctx context.Context, dir uint64) error {
-	if !ss.s.isFar() {
+	if !progress.IsFar(ss.s.link) {
 		return nil
 	}
 	n := ss.node(dir)

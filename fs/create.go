@@ -191,7 +191,9 @@ func (ss *session) prepareMake(ctx context.Context, dir uint64) (uint64, error) 
 	if err := ss.paceCreate(ctx, dir); err != nil {
 		return 0, err
 	}
-	ss.prefillBlocks()
+	if ss.prefetch.Rules().PreparesChanges {
+		ss.space.Blocks.Prefill() // beside the wait for the directory's lock
+	}
 	return ss.newInode(ctx)
 }
 

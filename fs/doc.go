@@ -64,6 +64,7 @@
 //	internal/contents        a file's bytes: where they are stored, and how they are read and changed
 //	internal/blockcache      cached blocks and their replacement
 //	internal/pagecoherence   what the kernel may hold of a file
+//	internal/prefetch        every read of what may be needed next; correctness never depends on it
 //	internal/stock           reserved blocks and unused inode numbers
 //	internal/allowance       what a session may still add to each quota tree
 //	internal/direct          the queue in which bulk writes wait for the pool
@@ -75,11 +76,8 @@
 //	usage                    the figures of statfs
 //	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
 //	Collector                the same for ended sessions, without a mount
-//	prefetcher               read-ahead
-//	siblings                 prefetch of nearby inodes and small files, chosen by internal/locality
 //	announce.go, probe.go    notices of changes, and the reads of a mount that replays them
 //	replyCache               exactly-once changes of thin clients
-//	handOver, handOverHints  fewer round trips when a lock moves between servers
 //
 // # Recovery
 //

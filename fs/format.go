@@ -4,17 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"slices"
 	"syscall"
 
-	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
 	"dfs/wal"
 )
-
-var superSpan = blockstore.ReadSpan{VDisk: layout.SuperVDisk, Count: 1}
 
 // format makes the superblock and the root directory, in one record, if the store
 // holds no file system; the lock of the root's inode guards it. A store of another or newer format is refused.
@@ -60,23 +56,18 @@ func (ss *session) format(ctx context.Context) (err error) {
 
 // checkFormat returns nil if the store holds a file system that this program can use, KindNotExist if it holds none.
 func (ss *session) checkFormat(ctx context.Context) error {
-	root := ss.node(layout.RootIno)
-	defer ss.put(root)
-	root.hints.guessMetadata(syscall.S_IFDIR)
-	return ss.do1(ctx, use{ino: root.ino, bringsSuper: true}, func(*node) error { return ss.readSuper(ctx, root) })
+	return ss.do1(ctx, shared(layout.RootIno), func(root *node) error { return ss.readSuper(ctx, root) })
 }
 
 // readSuper needs the root's lock. It saves a round trip if the superblock has come with the grant.
 func (ss *session) readSuper(ctx context.Context, root *node) (err error) {
 	index := ss.minIndex(root.id())
 	ss.superIndex.Store(index)
-	var block []byte
-	b := root.brought.Load()
-	isCurrent := b != nil && root.in.Load() == nil && b.Index >= index
-	if isCurrent && slices.Contains(b.Spans, superSpan) && blockstore.CheckResults(b.Spans, b.Blocks) == nil {
-		block = b.Blocks[slices.Index(b.Spans, superSpan)].Data
-	} else if block, err = ss.reader.fetchBlock(ctx, layout.SuperAddr(), index); err != nil {
-		return err
+	block := ss.prefetch.BroughtSuper(root)
+	if block == nil {
+		if block, err = ss.reader.fetchBlock(ctx, layout.SuperAddr(), index); err != nil {
+			return err
+		}
 	}
 	super, err := layout.DecodeSuper(block)
 	if err == nil {

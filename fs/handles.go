@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
@@ -31,6 +32,7 @@ type handle struct {
 	kernel   bool        // a kernel has it open: else a thin client
 	isUsed   atomic.Bool // see noteUse
 	opener   rescue.User
+	reader   prefetch.Reader
 
 	mu     sync.Mutex
 	ss     *session // whose node is n
@@ -39,7 +41,6 @@ type handle struct {
 	lost   loss
 	ending feed.Ending
 	at     *entryAt // of the node of a session that ended
-	window readWindow
 	// owners are those that set a lock through it and may hold it still: flocks and open file description locks
 	// go with the handle.
 	owners []lockOwner

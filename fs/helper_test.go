@@ -232,7 +232,7 @@ func (m *mount) queue() wal.Log { return m.cur.Load().queue }
 // decorate makes the live session work through be, which wraps its backend.
 func (m *mount) decorate(be Backend) {
 	ss := m.cur.Load()
-	if m.isFar() { // waits for prefillInodes, which uses the old backend
+	if ss.prefetch.Rules().PreparesChanges { // waits for prefillInodes, which uses the old backend
 		ino, err := ss.newInode(ctx)
 		m.must(err)
 		ss.inodes.Return(ino)

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
@@ -36,7 +36,7 @@ func (ss *session) find(ctx context.Context, n *node, name string) (layout.Entry
 	if err != nil {
 		return layout.Entry{}, err
 	}
-	ss.prefetchBuckets(ctx, n, d, name)
+	ss.prefetch.BeforeLookup(ctx, n, d, name, n.hints.likelyChanges())
 	return d.Lookup(name)
 }
 
@@ -103,7 +103,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		return ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Dispensable)), false, ss.answer(ctx, false)
 	}
 	if first {
-		if b := ss.siblings.access(placeOf(dir, found), locality.Attrs); b != nil {
+		if b := ss.prefetch.Access(dir, found, prefetch.Attrs); b != nil {
 			p.unlock()
 			b.Wait(ctx)
 			return e, true, nil
@@ -221,12 +221,12 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Entry, name string,
 	nameIndex uint64) (e Entry, again bool, err error) {
 	child := found.Ino
-	wctx, cancel := context.WithTimeout(away.Optional(ctx), ss.s.overLink(childWait))
+	wctx, cancel := context.WithTimeout(away.Optional(ctx), childWait+ss.prefetch.Rules().Patience)
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
 	n := ss.node(child)
 	defer ss.put(n)
-	n.hints.guessMetadata(found.Type)
-	err = ss.handOver.acquire(wctx, n, shared(child), req)
+	n.readHints.Found(found.Type)
+	err = ss.acquire(wctx, n, shared(child), req)
 	cancel()
 	if err == nil {
 		// Sticky: the next round finds it held, unless it goes at once.

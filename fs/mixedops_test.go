@@ -171,7 +171,7 @@ func (x *mixed) scan(f *mixedFile) {
 	step := uint64(1+x.r.Intn(32)) << 12
 	for off := uint64(0); off < 3<<20; off += step {
 		x.readAt(f, h, off, step)
-		for h.m.cur.Load().prefetch.budget.inUse() { // what comes next is read ahead before it is read
+		for h.m.cur.Load().prefetch.Budget.ReadsAhead.Load() > 0 { // what comes next is read ahead before it is read
 			runtime.Gosched()
 		}
 	}

@@ -7,8 +7,8 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/direct"
-	"dfs/fs/internal/locality"
 	"dfs/fs/internal/pagecoherence"
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
@@ -45,9 +45,7 @@ type node struct {
 
 	atimeTried atomic.Int64 // unix seconds of the last relatime attempt
 
-	prefetched locality.Marks
-
-	brought atomic.Pointer[lockserver.Brought] // see loadBrought
+	readHints prefetch.Hints
 
 	at       atomic.Pointer[entryAt] // the name under which it was met last, for messages and notices
 	formerAt atomic.Pointer[entryAt] // see linked
@@ -208,11 +206,9 @@ func (ss *session) minIndex(id lockserver.LockID) uint64 {
 // load returns the inode, from the store if need be. The caller has n pinned and
 // locked. KindStale if it is free, or being freed (then it stands in node.in).
 func (ss *session) load(ctx context.Context, n *node) (*layout.Inode, error) {
+	ss.prefetch.KeepBrought(n)
 	if in := n.in.Load(); in != nil {
 		return n.found(in)
-	}
-	if in := ss.handOver.loadBrought(n, 0, 0); in != nil {
-		return in, nil
 	}
 	in, err := ss.fetchInode(ctx, n.ino, ss.minIndex(n.id()))
 	if err != nil {
@@ -260,5 +256,5 @@ func (n *node) loaded(in *layout.Inode) {
 	n.data.Loaded(in)
 	n.in.Store(in)
 	n.kept.Store(in.Size)
-	n.hints.inBlocks.Store(in.IsRegular() && contents.InVDisk(in))
+	n.readHints.Loaded(in)
 }

@@ -66,17 +66,14 @@ func TestOnlyAStatEndsAnAbsence(t *testing.T) {
 
 func TestTakeoverLeavesAnAbsentMountsLocks(t *testing.T) {
 	withTwoMounts(t, func(_ *world, sleeper, desktop *mount) {
-		var nodes []*node
-		ss := desktop.cur.Load()
-		for i := range 4 {
-			ino, _ := sleeper.create(RootIno, strconv.Itoa(i))
-			nodes = append(nodes, ss.node(uint64(ino)))
+		const files = 20 // a few misses start the takeover
+		for i := range files {
+			sleeper.create(RootIno, strconv.Itoa(i))
 		}
-		defer ss.putAll(nodes)
 		sleeper.leave(RootIno)
-		desktop.names(RootIno) // its reads then see the new inodes
-		ss.siblings.lastIndex.Store(ss.minIndex(lockserver.LockID(RootIno)))
-		ss.siblings.takeOver(ctx, nodes, lockserver.Shared)
+		for i := range files {
+			desktop.lookup(RootIno, strconv.Itoa(i))
+		}
 		sleeper.mustReturn()
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/quota"
@@ -64,7 +65,7 @@ func (o *Options) Validate() error {
 	o.CacheBytes = cmp.Or(o.CacheBytes, 256<<20)
 	o.CacheBlocks = cmp.Or(o.CacheBlocks, int(max(1, o.CacheBytes/blockSize)))
 	o.CacheInodes = cmp.Or(o.CacheInodes, 16384)
-	o.ReadAheadBytes = cmp.Or(o.ReadAheadBytes, readAheadDefault)
+	o.ReadAheadBytes = cmp.Or(o.ReadAheadBytes, prefetch.ReadAheadDefault)
 	o.QuorumWait = cmp.Or(o.QuorumWait, 60*time.Second)
 	o.InodeBatch = cmp.Or(o.InodeBatch, 4096)
 	if o.InodeBatch > 1<<20 {

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"dfs/fs/internal/blockcache"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/lockserver"
@@ -19,8 +18,6 @@ const (
 	revokePatience = 15 * time.Second
 	// askPatience is the least time that a question to the store has: all replicas have been asked by then.
 	askPatience = 5 * time.Second
-	// joinPatience is how long one waits for a block together with others, of which one may be damaged, before it is asked for alone.
-	joinPatience = blockcache.JoinTimeout
 )
 
 // wanted has the locks that are asked back while operations may have them pinned, and since when.

@@ -28,8 +28,6 @@ type use struct {
 	exclusive bool            // of the ilock
 	mode      lockserver.Mode // of the pin; 0: Exclusive or Shared as exclusive says
 	io        pagecoherence.IO
-
-	bringsSuper bool // the superblock should come with the grant
 }
 
 func shared(ino uint64) use    { return use{ino: ino} }
@@ -182,7 +180,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		n.kernel.Pinned(mode)
 		return false, nil
 	}
-	isInterruptedWriter := n.hints.likelyWriteNext() && ss.s.isFar() // its revoke lasts a round trip
+	isInterruptedWriter := n.hints.likelyWriteNext() && ss.prefetch.Rules().PreparesChanges // its revoke lasts a round trip
 	if isInterruptedWriter || n.hints.likelyWrite() && clerk.Held(n.id()) == lockserver.None {
 		mode = lockserver.Exclusive
 		req.Mode = mode // a revoke admits it still in the mode that it needs
@@ -200,7 +198,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		if isGuess {
 			wctx = away.Optional(wctx)
 		}
-		err := ss.handOver.acquire(wctx, n, u, req)
+		err := ss.acquire(wctx, n, u, req)
 		again := n.kernel.StopWaiting(w)
 		wcancel()
 		if err == nil {

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/quota"
@@ -152,7 +153,7 @@ func (w *labelWalk) labelPage(ctx context.Context) (more bool, err error) {
 		}
 		err := w.labelEntry(ctx, e)
 		if err == nil && isDirType(e.Type) {
-			below := labelWalk{dir: quotaDir{w.dir.ss, uint64(e.Ino)}}
+			below := labelWalk{dir: quotaDir{w.dir.ss, e.Ino}}
 			err = below.run(ctx)
 		}
 		if unlessGone(err) != nil {
@@ -162,13 +163,13 @@ func (w *labelWalk) labelPage(ctx context.Context) (more bool, err error) {
 	return len(page) > 0, nil
 }
 
-func (w *labelWalk) labelEntry(ctx context.Context, e DirEntry) error {
+func (w *labelWalk) labelEntry(ctx context.Context, e layout.Entry) error {
 	ss, dir := w.dir.ss, w.dir.ino
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
-	ino := uint64(e.Ino)
-	ss.siblings.beforeChange(ctx, dir, layout.Entry{Name: e.Name, Ino: ino, Type: e.Type, Cookie: e.Cookie})
+	ino := e.Ino
+	ss.prefetch.Access(dir, e, prefetch.Exclusive).Wait(ctx)
 	var p pins
 	if err := ss.lock(ctx, &p, shared(dir), exclusive(ino)); err != nil {
 		return err

@@ -56,9 +56,6 @@ func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span
 }
 
 func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind) (int, error) {
-	if off == 0 {
-		ss.siblings.beforeRead(ctx, h.ino)
-	}
 	l, err := ss.lockRead(ctx, h, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, kind)
 	if err != nil {
 		return 0, err
@@ -70,26 +67,24 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 			ss.touchAtime(h.ino)
 		}
 	}()
-	first, end := off/blockSize, (off+uint64(len(dst))+blockSize-1)/blockSize
-	in, err := ss.handOver.loadAlong(ctx, n, first, end-min(first, end))
+	read, err := ss.prefetch.LoadForRead(ctx, n, &h.reader, off, off+uint64(len(dst)))
 	if err != nil {
 		return 0, err
 	}
+	in := read.Inode
 	if kind == IOPages && ss.s.opts.Invalidator != nil {
 		n.kernel.BeforeFill(pagecoherence.Span{From: off, To: off + uint64(len(dst))}, in.Size)
 	}
-	n.hints.noteRead(first, end-min(first, end))
-	streaming := ss.prefetch.beforeRead(ctx, h, n, in, off, off+uint64(len(dst)))
-	got, err := n.data.ReadAt(ss.prefetch.contextFor(ctx, h), in, dst, off)
+	got, err := n.data.ReadAt(read.Context, in, dst, off)
 	if err != nil {
 		return 0, err
 	}
 	if got < len(dst) {
 		n.kernel.NoteSize(in.Size)
 	}
-	if streaming && kind == IOPages && ss.s.opts.Invalidator != nil {
+	if read.Streams && kind == IOPages && ss.s.opts.Invalidator != nil {
 		// The kernel caches these blocks now. Here they would be gone before a second pass, and push others out.
-		n.data.Evict(first, got/blockSize)
+		n.data.Evict(off/blockSize, got/blockSize)
 	}
 	if err := ss.answer(ctx, false); err != nil {
 		return 0, err

@@ -42,7 +42,7 @@ func TestReadAheadBesideHoles(t *testing.T) {
 				if got := b.read(h, step, off); got != strings.Repeat(want, step) {
 					t.Fatalf("at %d there is %q, want %q", off, got[:1], want)
 				}
-				for b.cur.Load().prefetch.budget.inUse() { // what comes next is read ahead before it is read
+				for b.cur.Load().prefetch.Budget.ReadsAhead.Load() > 0 { // what comes next is read ahead before it is read
 					runtime.Gosched()
 				}
 			}

@@ -10,22 +10,6 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-func TestWindowSurvivesReorderedReads(t *testing.T) {
-	const mib, limit = 1 << 20, 4 << 20
-	var w readWindow
-	requested := uint64(0)
-	for i, piece := range []uint64{0, 1, 2, 3, 4, 6, 5, 8, 7, 11, 10, 9, 12} {
-		from, to := w.advance(piece*mib, (piece+1)*mib, 1<<30, limit)
-		if i >= 4 && (w.size != limit || from < to && (from < requested || to%mib != 0)) {
-			t.Fatalf("read %d: window of %d bytes, prefetch of [%d, %d) after %d", i, w.size, from, to, requested)
-		}
-		requested = max(requested, to)
-	}
-	if from, to := w.advance(100*mib, 100*mib+blockSize, 1<<30, limit); from < to || w.size != 0 {
-		t.Fatalf("after a seek: window of %d bytes, prefetch of [%d, %d)", w.size, from, to)
-	}
-}
-
 func TestStreamedBlocksLeaveTheCache(t *testing.T) {
 	const cacheBytes, piece = 4 << 20, 128 << 10
 	for name, c := range map[string]struct {
@@ -54,19 +38,6 @@ func TestStreamedBlocksLeaveTheCache(t *testing.T) {
 				t.Errorf("%s: the last block is cached: %v", name, got)
 			}
 		})
-	}
-}
-
-// The kernel reads the head of a file in growing steps, and a little beyond what the program wants.
-func TestWindowGrowsWithTheRun(t *testing.T) {
-	var w readWindow
-	off := uint64(0)
-	for _, kib := range []uint64{16, 32, 64, 128, 128, 128} {
-		w.advance(off, off+kib<<10, 1<<30, 4<<20)
-		off += kib << 10
-	}
-	if w.requested <= off || w.requested > 2*off {
-		t.Errorf("%d bytes are requested after a run of %d", w.requested, off)
 	}
 }
 

@@ -3,9 +3,7 @@ package fs
 import (
 	"context"
 
-	"dfs/fs/internal/locality"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 )
 
@@ -56,22 +54,24 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 	}
 	batch, dirIndex, nameCacheable, err := ss.listNames(ctx, h.ino, cookie, limit)
 	end = len(batch) < limit
-	if err != nil || !plus {
-		ss.siblings.listed(h.ino, batch)
-		return batch, end, err
-	}
-	if cookie == 0 {
-		ss.siblings.beforeListing(h.ino)
-	}
-	step, err := ss.loadListed(ctx, h.ino, batch, dirIndex)
 	if err != nil {
 		return nil, false, err
 	}
-	ss.siblings.listed(h.ino, step)
+	step := batch
+	if plus {
+		if cookie == 0 {
+			ss.prefetch.BeginListing(h.ino)
+		}
+		if step, err = ss.prefetch.LoadListed(ctx, h.ino, batch, dirIndex); err != nil {
+			return nil, false, err
+		}
+	}
+	ss.prefetch.Listed(h.ino, step)
 	end = end && len(step) == len(batch)
-	out = step[:0]
-	for _, e := range step {
-		if e.Name != "." && e.Name != ".." {
+	out = make([]DirEntry, 0, len(step))
+	for _, found := range step {
+		e := DirEntry{Name: found.Name, Ino: Ino(found.Ino), Type: found.Type, Cookie: found.Cookie}
+		if plus && e.Name != "." && e.Name != ".." {
 			ent, err := ss.plusEntry(ctx, entryAt{h.ino, e.Name}, uint64(e.Ino), dirIndex, h.check)
 			switch {
 			case errors.Is(err, errors.KindStale):
@@ -90,56 +90,8 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 	return out, end, ss.answer(ctx, false)
 }
 
-// loadListed loads the inodes of a prefix of entries, and returns that prefix. The caller may stop at any entry. So locks
-// are requested from other mounts only when the very next entry needs one.
-func (ss *session) loadListed(ctx context.Context, dir uint64, entries []DirEntry, dirIndex uint64) ([]DirEntry, error) {
-	var missing []uint64
-	for _, e := range entries {
-		if e.Name != "." && e.Name != ".." {
-			ss.siblings.access(locality.Place{Ino: uint64(e.Ino), Dir: dir, Cookie: e.Cookie}, locality.Attrs).Wait(ctx)
-		}
-	}
-	progress := false
-	for i, e := range entries {
-		switch {
-		case e.Name == "." || e.Name == "..":
-		case ss.nodes.peekInode(uint64(e.Ino)) != nil:
-			progress = len(missing) == 0
-		case progress:
-			return entries[:i], nil
-		default:
-			missing = append(missing, uint64(e.Ino))
-		}
-	}
-	return entries, ss.loadAll(ctx, missing, dirIndex)
-}
-
-// loadAll loads inodes with one Acquire and one read. It waits only briefly for locks that others use: see plusEntry.
-func (ss *session) loadAll(ctx context.Context, inos []uint64, index uint64) error {
-	if len(inos) == 0 {
-		return nil
-	}
-	nodes := ss.nodesOf(inos)
-	defer ss.putAll(nodes)
-	wctx, cancel := context.WithTimeout(away.Optional(ctx), ss.s.overLink(handOverWait))
-	defer cancel()
-	var unpin func()
-	var lockErr error
-	err := ss.siblings.lockAndLoad(ctx, nodes, index, func() { unpin, lockErr = ss.pinShared(wctx, inos) })
-	if lockErr == nil {
-		unpin()
-	} else if isSessionEnd(lockErr) || ctx.Err() != nil {
-		return lockErr
-	}
-	return err
-}
-
-func dirEntryOf(e layout.Entry) DirEntry {
-	return DirEntry{Name: e.Name, Ino: Ino(e.Ino), Type: e.Type & typeMask, Cookie: e.Cookie}
-}
-
 // listNames collects entries under the directory's lock. index is one at which all of them are there.
-func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int) (batch []DirEntry, index uint64, nameCacheable bool, err error) {
+func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int) (batch []layout.Entry, index uint64, nameCacheable bool, err error) {
 	var p pins
 	if err := ss.lock(ctx, &p, shared(ino)); err != nil {
 		return nil, 0, false, err
@@ -159,7 +111,7 @@ func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int)
 		return nil, 0, false, err
 	}
 	err = d.Iterate(cookie, func(e layout.Entry) bool {
-		batch = append(batch, dirEntryOf(e))
+		batch = append(batch, e)
 		return len(batch) < limit
 	})
 	if err == nil {

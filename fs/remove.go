@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
@@ -52,7 +53,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	if first {
-		ss.siblings.beforeChange(ctx, dir, e)
+		ss.prefetch.Access(dir, e, prefetch.Exclusive).Wait(ctx)
 	}
 	var p pins
 	if err := ss.lock(ctx, &p, exclusive(dir), exclusive(child)); err != nil {

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/lockserver"
@@ -142,7 +143,7 @@ func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	if err != nil {
 		return err
 	}
-	ss.siblings.beforeChange(ctx, r.dir, e)
+	ss.prefetch.Access(r.dir, e, prefetch.Exclusive).Wait(ctx)
 	r.child, r.childDir = e.Ino, isDirType(e.Type)
 	e, err = ss.peek(ctx, r.c, r.newDir, r.newName)
 	if errors.Is(err, errors.KindNotExist) {

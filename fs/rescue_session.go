@@ -61,7 +61,7 @@ func (r *rescueSession) EntryOf(ctx context.Context, dir uint64) (rescue.Entry, 
 		return rescue.Entry{}, err
 	}
 	for cookie := uint64(0); ; {
-		var batch []DirEntry
+		var batch []layout.Entry
 		err := r.s.do(ctx, func(ss *session) (err error) {
 			batch, _, _, err = ss.listNames(ctx, in.Parent, cookie, readDirBatch)
 			return err
@@ -73,7 +73,7 @@ func (r *rescueSession) EntryOf(ctx context.Context, dir uint64) (rescue.Entry, 
 			return rescue.Entry{}, errors.Of(errors.KindNotExist)
 		}
 		for _, e := range batch {
-			if uint64(e.Ino) == dir {
+			if e.Ino == dir {
 				return rescue.Entry{Dir: in.Parent, Name: e.Name}, nil
 			}
 			cookie = e.Cookie

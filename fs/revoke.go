@@ -77,12 +77,11 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 	if in := n.in.Load(); in != nil {
 		n.kernel.NoteSize(in.Size)
-		n.hints.noteMetadata(in)
 	}
 	n.kernel.EndRevoke(to)
 	if to == lockserver.None {
+		n.readHints.Released(n.in.Load())
 		n.in.Store(nil)
-		n.brought.Store(nil)
 		n.data.Invalidate()
 		ss.s.oldStores.setKeeper(n.ino, nil)
 	}

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
@@ -50,10 +51,8 @@ type session struct {
 
 	reaper   reaper
 	sweeper  sweeper
-	prefetch prefetcher
-	siblings siblings
+	prefetch *prefetch.Prefetcher
 	replies  replyCache
-	handOver handOver
 
 	treeMu   ilock      // the local lock of lockserver.LockRename
 	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
@@ -91,10 +90,8 @@ func newSession(s *Server, be Backend) *session {
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}
 	ss.reaper.ss = ss
 	ss.sweeper.ss = ss
-	ss.prefetch.ss = ss
-	ss.siblings.init(ss)
+	ss.prefetch = newPrefetcher(ss)
 	ss.replies.ss = ss
-	ss.handOver.ss = ss
 	if ss.be.Away != nil {
 		ss.be.Away.OnLapse(ss.flushLapsed)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/packed"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/lockserver"
@@ -51,16 +50,6 @@ func (r *blockReader) readBuffers(ctx context.Context, spans []blockstore.ReadSp
 	return r.ask(ctx, "reading blocks", func(ctx context.Context) error {
 		return blockstore.ReadInto(ctx, r.be.Store, spans, minIndex, blocks)
 	})
-}
-
-// readPacked is read for blocks that are mostly zeros. It also returns the index at which they were read.
-func (r *blockReader) readPacked(ctx context.Context, spans []blockstore.ReadSpan,
-	minIndex uint64) (blocks []packed.Block, index uint64, err error) {
-	err = r.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
-		blocks, index, err = r.be.Packed.ReadPacked(ctx, spans, minIndex)
-		return err
-	})
-	return blocks, index, err
 }
 
 // readSlots is pool.Reader.Get, bounded in time.

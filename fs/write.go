@@ -308,24 +308,14 @@ func (ss *session) afterSteps(ctx context.Context, p *writeCursor, err error) er
 // the last append here ended, and those that others may have filled since. Which blocks are present is asked at the same time.
 func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off uint64, atEnd bool) (*layout.Inode, error) {
 	const filledMax = 8
-	if n.in.Load() != nil || !n.hints.inBlocks.Load() || len(data) >= blockSize || len(data) == 0 {
+	if len(data) >= blockSize || len(data) == 0 {
 		return ss.load(ctx, n)
 	}
 	first, count := off/blockSize, uint64(1)
 	if atEnd {
 		first, count = n.hints.tail.Load()/blockSize, filledMax
 	}
-	asked := make(chan struct{})
-	go func() {
-		defer close(asked)
-		n.data.PrefetchPresence(ctx, first)
-	}()
-	in, err := ss.handOver.loadAlong(ctx, n, first, count)
-	<-asked
-	if err != nil || in.MapPages > 0 {
-		n.data.Reset()
-	}
-	return in, err
+	return ss.prefetch.LoadForWrite(ctx, n, first, count)
 }
 
 // resumedAppend is how many bytes of a thin client's append are the last ones of the file: another server wrote them, before it failed.

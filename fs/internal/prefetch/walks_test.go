@@ -1,4 +1,4 @@
-package locality
+package prefetch
 
 import (
 	"fmt"
@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	testTrip      = 20 * time.Millisecond
-	testBudgetMax = 2048
-	cacheInodes   = 8 * testBudgetMax
+	testTrip    = 20 * time.Millisecond
+	testLeadMax = 2048
+	cacheInodes = 8 * testLeadMax
 )
 
 // fakeTree is a tree behind a link, in virtual time. Directory n has the subdirectories n*width+1 and following. Their
 // names are in the reverse order of their cookies.
 type fakeTree struct {
-	Walks
+	walks
 	width, dirs, entries int
 	batchTime            time.Duration
-	isReading            bool
+	reads                bool
 
 	pending        []*Batch
 	fetched        map[uint64]bool // and not listed yet
@@ -29,22 +29,23 @@ type fakeTree struct {
 
 func newFakeTree(width, dirs, entries int) *fakeTree {
 	f := &fakeTree{width: width, dirs: dirs, entries: entries, batchTime: testTrip, fetched: map[uint64]bool{}}
-	f.BudgetMax = testBudgetMax
-	f.IsReading = func() bool { return f.isReading }
-	f.Start = func(b *Batch) {
+	f.budget = budgetBehind(testTrip)
+	f.walks.leadMax = testLeadMax
+	f.isReading = func() bool { return f.reads }
+	f.run = func(b *Batch) {
 		f.pending = append(f.pending, b)
-		for _, d := range b.Dirs {
-			f.fetched[d.Ino] = true
+		for _, d := range b.dirs {
+			f.fetched[d.ino] = true
 		}
 		f.leadMax = max(f.leadMax, len(f.fetched)*entries)
 	}
 	return f
 }
 
-func (f *fakeTree) subdirs(dir uint64) (list []Subdir) {
+func (f *fakeTree) subdirs(dir uint64) (list []subdir) {
 	for i := range uint64(f.width) {
 		if ino := dir*uint64(f.width) + 1 + i; ino < uint64(f.dirs) {
-			list = append(list, Subdir{Ino: ino, Cookie: 1 + i, Name: fmt.Sprint(999_999 - i), Entries: f.entries})
+			list = append(list, subdir{ino: ino, cookie: 1 + i, name: fmt.Sprint(999_999 - i), entries: f.entries})
 		}
 	}
 	return list
@@ -56,21 +57,22 @@ func (f *fakeTree) pass(d time.Duration) {
 	for len(f.pending) > 0 && time.Since(f.pending[0].started) >= f.batchTime {
 		b := f.pending[0]
 		f.pending = f.pending[1:]
-		for _, d := range b.Dirs {
-			f.Found(d.Ino, f.subdirs(d.Ino))
+		for _, d := range b.dirs {
+			f.found(d.ino, f.subdirs(d.ino))
 		}
-		close(b.done)
-		f.Finished(b)
+		b.arrived(int64(len(b.dirs)*f.entries)*inodeBytesFirst, f.batchTime)
+		b.finish(f.budget)
+		f.advance(b.walk)
 	}
 }
 
 func (f *fakeTree) list(dir uint64) {
-	f.Listing(dir, f.entries)
-	if b := f.Use(dir, Attrs); b == nil || b.IsRunning() {
+	f.listing(dir, f.entries)
+	if b := f.use(dir, Attrs, false); b == nil || b.isRunning() {
 		f.waits++
 		f.pass(f.batchTime)
 	}
-	f.Found(dir, f.subdirs(dir))
+	f.found(dir, f.subdirs(dir))
 	delete(f.fetched, dir)
 	f.pass(time.Duration(f.entries) * 50 * time.Microsecond)
 }
@@ -78,7 +80,7 @@ func (f *fakeTree) list(dir uint64) {
 func (f *fakeTree) walk(dir uint64, o order) {
 	f.list(dir)
 	for _, sub := range slices.SortedFunc(slices.Values(f.subdirs(dir)), o.compare) {
-		f.walk(sub.Ino, o)
+		f.walk(sub.ino, o)
 	}
 }
 
@@ -127,7 +129,7 @@ func TestOnlyQuickListingsInOneTreeAreAWalk(t *testing.T) {
 			for len(f.pending) > 0 {
 				f.pass(testTrip)
 			}
-			if (f.leadMax > 0) != c.isWalk || f.leadMax > testBudgetMax {
+			if (f.leadMax > 0) != c.isWalk || f.leadMax > testLeadMax {
 				t.Errorf("%s: %d inodes were fetched", name, f.leadMax)
 			}
 		})
@@ -138,8 +140,8 @@ func TestWalkYieldsOnASlowLink(t *testing.T) {
 	for isReading, want := range map[bool]int{true: 0, false: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeTree(10, 20_000, 50)
-			f.batchTime = slowBatch
-			f.isReading = isReading
+			f.batchTime = time.Second / 2
+			f.reads = isReading
 			for dir := range uint64(walkListings) {
 				f.list(dir)
 			}

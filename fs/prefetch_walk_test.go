@@ -131,6 +131,6 @@ func TestWalkFromAfarInAnotherMountsTree(t *testing.T) {
 		w := newWorld(t, 1<<20)
 		top, _ := w.mount(Options{}).agedTree(8, 4)
 		m := w.delayedMount(Options{})
-		wantTripsAtMost(t, 41+25, "ls -lR of 41 folders", func() { m.walkTree(top, func(f smallFile) { m.attr(f.ino) }) })
+		wantTripsAtMost(t, 20, "ls -lR of 41 folders", func() { m.walkTree(top, func(f smallFile) { m.attr(f.ino) }) })
 	})
 }

@@ -1,4 +1,4 @@
-package locality
+package prefetch
 
 import (
 	"cmp"
@@ -12,21 +12,21 @@ const (
 	walkListings = 3
 	// walkPause ends a walk. A person who opens one folder after another takes longer.
 	walkPause = time.Second
-	// budgetFirst is how many inodes a new walk may fetch.
-	budgetFirst = 512
-	// lateBudget is added for a directory that was listed before it had arrived. So many inodes cost about a round trip.
-	lateBudget = 128
+	// leadFirst is how many inodes a new walk may fetch. walkLeadMax bounds that later, if the caches are large enough.
+	leadFirst, walkLeadMax = 512, 2048
+	// lateLead is added for a directory that was listed before it had arrived. So many inodes cost about a round trip.
+	lateLead = 128
 	// dataWeight is how many inodes a file counts as, if its content is fetched too.
 	dataWeight = 4
 	// needListings is for how many listings a walk keeps a need other than Attrs, after the program has shown it.
 	needListings = 8
 )
 
-// Subdir is a directory as its parent lists it.
-type Subdir struct {
-	Ino, Cookie uint64
-	Name        string
-	Entries     int // or a guess
+// subdir is a directory as its parent lists it.
+type subdir struct {
+	ino, cookie uint64
+	name        string
+	entries     int // or a guess
 }
 
 // order is how a program goes through the subdirectories: find takes them as listed, and ls -R by name.
@@ -38,39 +38,39 @@ const (
 	byName
 )
 
-func (o order) compare(a, b Subdir) int {
+func (o order) compare(a, b subdir) int {
 	if o == byName {
-		return cmp.Compare(a.Name, b.Name)
+		return cmp.Compare(a.name, b.name)
 	}
-	return cmp.Compare(a.Cookie, b.Cookie)
+	return cmp.Compare(a.cookie, b.cookie)
 }
 
 // directory is one that a walk has listed, or may list.
 type directory struct {
-	Subdir
+	subdir
 	walk     *walk
 	parent   *directory
 	unlisted []*directory // its subdirectories
 	sorted   order        // of unlisted
-	previous Subdir       // the subdirectory that was listed last
+	previous subdir       // the subdirectory that was listed last
 	isListed bool
 	batches  [needs]*Batch // that have fetched its entries; a batch of any need stands for Attrs too
 	uses     [needs]int    // of its entries, by the program
 }
 
-// cost is the budget that a fetch of the entries takes.
+// cost is the lead that a fetch of the entries takes.
 func (d *directory) cost() int {
 	if d.walk.need == Data {
-		return dataWeight*d.Entries + 1
+		return dataWeight*d.entries + 1
 	}
-	return d.Entries + 1
+	return d.entries + 1
 }
 
 // below yields the known directories below d that are still to be listed, depth first.
 func (d *directory) below(yield func(*directory) bool) bool {
 	if d.sorted != d.walk.order {
 		d.sorted = d.walk.order
-		slices.SortFunc(d.unlisted, func(a, b *directory) int { return d.sorted.compare(a.Subdir, b.Subdir) })
+		slices.SortFunc(d.unlisted, func(a, b *directory) int { return d.sorted.compare(a.subdir, b.subdir) })
 	}
 	for _, sub := range d.unlisted {
 		if !yield(sub) || !sub.below(yield) {
@@ -88,20 +88,26 @@ type walk struct {
 	order    order
 	need     Need
 	needLeft int // listings until need is Attrs again
-	// budget is how many more inodes may be fetched. A listing returns what its directory has cost, so the walk keeps its
-	// lead. The lead grows only while the program has to wait, and a program that stops leaves the rest of the tree alone.
-	budget int
+	// lead is how many more inodes may be fetched. A listing returns what its directory has cost. Beyond that, the lead
+	// grows only while the program has to wait. So a program that stops leaves the rest of the tree alone.
+	lead int
+	// heldElsewhere counts the entries that the program has needed and a batch could not lock, since the last pause.
+	heldElsewhere int
 }
+
+// takesOver reports whether the tree is another mount's, as after a copy. Each listing would then wait for revokes.
+func (w *walk) takesOver() bool { return w.heldElsewhere >= takeoverMisses }
 
 func (w *walk) isActive() bool {
 	return w.listings >= walkListings && time.Since(w.lastUse) < walkPause
 }
 
 // enter records the listing of d.
-func (w *walk) enter(d *directory, budgetMax int) {
+func (w *walk) enter(d *directory, leadMax int) {
 	if time.Since(w.lastUse) >= walkPause {
 		w.listings = 0
-		w.budget = budgetFirst
+		w.heldElsewhere = 0
+		w.lead = leadFirst
 	}
 	w.at = d
 	w.lastUse = time.Now()
@@ -111,20 +117,20 @@ func (w *walk) enter(d *directory, budgetMax int) {
 		w.need = Attrs
 	}
 	gain := d.cost()
-	if b := d.batches[w.need]; b == nil || !b.finished() {
-		gain += lateBudget
+	if b := d.batches[w.need]; b == nil || b.isRunning() {
+		gain += lateLead
 	}
-	w.budget = min(w.budget+gain, budgetMax)
+	w.lead = min(w.lead+gain, leadMax)
 	d.isListed = true
 	if p := d.parent; p != nil {
 		p.unlisted = slices.DeleteFunc(p.unlisted, func(sub *directory) bool { return sub == d })
-		w.learnOrder(p.previous, d.Subdir)
-		p.previous = d.Subdir
+		w.learnOrder(p.previous, d.subdir)
+		p.previous = d.subdir
 	}
 }
 
 // learnOrder takes the order that explains two listings in a row, if only one does.
-func (w *walk) learnOrder(first, second Subdir) {
+func (w *walk) learnOrder(first, second subdir) {
 	fitsNames, fitsCookies := byName.compare(first, second) < 0, asListed.compare(first, second) < 0
 	switch {
 	case fitsNames && !fitsCookies:
@@ -141,7 +147,7 @@ func (w *walk) use(d *directory, need Need) {
 		w.lastUse = time.Now()
 	}
 	d.uses[need]++
-	if need != Attrs && d.uses[need] == max(d.Entries/usedPart, 2) {
+	if need != Attrs && d.uses[need] == max(d.entries/usedPart, 2) {
 		w.need = need
 		w.needLeft = needListings
 	}
@@ -158,5 +164,7 @@ func (w *walk) wanted() iter.Seq[*directory] {
 }
 
 func (w *walk) wants(d *directory) bool {
-	return d.Entries > 0 && d.batches[w.need] == nil
+	b := d.batches[w.need]
+	isFetched := b != nil && (b.takeover || !w.takesOver())
+	return d.entries > 0 && !isFetched
 }

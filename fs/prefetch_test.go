@@ -10,10 +10,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"dfs/blockstore"
-	"dfs/fs/internal/locality"
+	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/fstest"
@@ -126,11 +127,11 @@ func TestColdFilesComeInBatches(t *testing.T) {
 
 func TestScatteredLookupsPrefetchLittle(t *testing.T) {
 	w := newWorld(t, 1<<20)
-	files := coldFiles(w, 6*locality.RangeInodes, 100)
+	files := coldFiles(w, 6*prefetch.RangeInodes, 100)
 	m := w.mount(Options{})
 	before, _, _ := w.disk.Counts()
 	for range 5 {
-		for i := 50; i < len(files); i += 2 * locality.RangeInodes {
+		for i := 50; i < len(files); i += 2 * prefetch.RangeInodes {
 			m.lookup(files[i].dir, files[i].name)
 		}
 	}
@@ -235,11 +236,12 @@ func TestChangeDuringPrefetch(t *testing.T) {
 }
 
 // listAll lists a directory with attributes.
-func (m *mount) listAll(dir Ino) {
+func (m *mount) listAll(dir Ino) (inos []Ino) {
 	h, err := m.OpenDir(ctx, root, dir)
 	m.must(err)
-	m.must(m.ReadDir(ctx, h, 0, true, func(DirEntry) bool { return true }))
+	m.must(m.ReadDir(ctx, h, 0, true, func(e DirEntry) bool { inos = append(inos, e.Ino); return true }))
 	m.must(m.ReleaseDir(ctx, h))
+	return inos
 }
 
 // inodeReadStore counts the inodes that are read, and the spans that they take.
@@ -264,11 +266,10 @@ func (m *mount) countInodeReads() *inodeReadStore {
 	return store
 }
 
-func TestMixedDirectoriesAreReadByRange(t *testing.T) {
-	const dirCount, count = 50, 4000
-	w := newWorld(t, 1<<20)
+// mixedDirectories fills directories in turn with so many files, on a mount that then releases all its locks.
+func mixedDirectories(w *world, count int) (dirs []Ino) {
+	const dirCount = 50
 	a := w.mount(Options{})
-	var dirs []Ino
 	for i := range dirCount {
 		e, err := a.Mkdir(ctx, root, RootIno, fmt.Sprint("dir", i), 0o755)
 		a.must(err)
@@ -280,6 +281,13 @@ func TestMixedDirectoriesAreReadByRange(t *testing.T) {
 	}
 	a.must(a.SyncAll(ctx))
 	a.clerk.End(nil)
+	return dirs
+}
+
+func TestMixedDirectoriesAreReadByRange(t *testing.T) {
+	const count = 4000
+	w := newWorld(t, 1<<20)
+	dirs := mixedDirectories(w, count)
 	b := w.mount(Options{NoAtime: true})
 	store := b.countInodeReads()
 	for _, dir := range dirs {
@@ -288,6 +296,21 @@ func TestMixedDirectoriesAreReadByRange(t *testing.T) {
 	if spans := store.spans.Load(); spans > count*2/5 {
 		t.Errorf("%d inodes were read in %d spans", count, spans)
 	}
+}
+
+func TestWalkReadsMixedDirectoriesByRange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 4000
+		w := newWorld(t, 1<<20)
+		mixedDirectories(w, count)
+		m := w.mount(Options{NoAtime: true})
+		store := &inodeReadStore{Store: delayedStore{m.store}} // a hard disk
+		m.decorate(Backend{store, m.clerk, m.queue()})
+		m.walkTree(RootIno, func(smallFile) {})
+		if spans := store.spans.Load(); spans > count*2/5 {
+			t.Errorf("%d inodes were read in %d spans", count, spans)
+		}
+	})
 }
 
 func TestTakeoverReadsInodesOnce(t *testing.T) {
@@ -334,33 +357,32 @@ func TestTakeoverSeesUnflushedChanges(t *testing.T) {
 }
 
 func TestListingAfterRemovalsLocksExclusively(t *testing.T) {
-	const perDir = 100
-	w := newWorld(t, 1<<20)
-	files := coldFiles(w, 12*perDir, perDir)
-	m := w.mount(Options{NoAtime: true})
-	for _, f := range files[len(files)-perDir:] {
-		m.must(m.Unlink(ctx, root, f.dir, f.name))
-	}
-	exclusive := func(files []smallFile) (count int) {
-		m.listAll(files[0].dir)
-		for _, f := range files {
-			if m.clerk.Held(lockserver.LockID(f.ino)) == lockserver.Exclusive {
-				count++
-			}
+	synctest.Test(t, func(t *testing.T) {
+		const perDir = 100
+		w := newWorld(t, 1<<20)
+		dirs := slices.Collect(slices.Chunk(coldFiles(w, 30*perDir, perDir), perDir))
+		m := w.mount(Options{NoAtime: true, CacheInodes: 4096}) // which bounds the walk's lead to five directories
+		order := m.listAll(RootIno)
+		slices.SortFunc(dirs, func(a, b []smallFile) int { return slices.Index(order, a[0].dir) - slices.Index(order, b[0].dir) })
+		exclusive := func(files []smallFile) int {
+			m.listAll(files[0].dir)
+			return m.countHeld(files, lockserver.Exclusive)
 		}
-		return count
-	}
-	dirs := slices.Collect(slices.Chunk(files[:len(files)-perDir], perDir))
-	if count := exclusive(dirs[0]); count < perDir/2 {
-		t.Errorf("the first listing has taken %d exclusive locks for %d files", count, perDir)
-	}
-	last := 0
-	for _, dir := range dirs[1:] {
-		last = exclusive(dir)
-	}
-	if last > 0 {
-		t.Errorf("the last listing has taken %d exclusive locks, long after the last removal", last)
-	}
+		m.listAll(dirs[0][0].dir)
+		for _, f := range dirs[0] {
+			m.must(m.Unlink(ctx, root, f.dir, f.name))
+		}
+		if count := exclusive(dirs[1]); count < perDir/2 {
+			t.Errorf("the next listing has taken %d exclusive locks for %d files", count, perDir)
+		}
+		last := 0
+		for _, dir := range dirs[2:] {
+			last = exclusive(dir)
+		}
+		if last > 0 {
+			t.Errorf("the last listing has taken %d exclusive locks, long after the last removal", last)
+		}
+	})
 }
 
 func TestLocksOfFreedInodesAreDiscarded(t *testing.T) {
