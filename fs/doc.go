@@ -12,14 +12,15 @@
 // A write to the pool, and every later operation, can also wait up to 4 s to enter the log (package direct).
 //
 // Data that was acknowledged and then lost, because the session with the cluster was ended, is
-// told as EIO once to every descriptor of that file. A cluster that does not answer is waited for,
+// reported to every descriptor of that file: the next write and each close return EIO, until an fsync has
+// reported the loss (lost.go). A cluster that does not answer is waited for,
 // bounded by Options.QuorumWait; then the call fails with EIO and what is dirty stays. From then on
 // lookups, stat and statfs fail at once until the cluster is back.
 //
 // # Where to start
 //
-// Package fuse turns each request of the kernel into a call of Server. docs/reference/glossary.md and
-// docs/internals/terms.md explain the words. Read these functions, in this order:
+// Package fuse turns each request of the kernel into a call of Server; see fuse/ops_file.go. docs/reference/glossary.md
+// and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
 //     holds the locks, the caches and the log. The type node is the session's cached state of one inode, and a pin is an
@@ -27,16 +28,27 @@
 //  2. handles.go, from Server.Open on: Open is the shortest example of those steps. Each close(2) calls Flush, which
 //     writes nothing: it drops the process's POSIX locks, and reports data that an ended session has lost. After the last
 //     close, Release drops the handle and its flock, and has an unlinked file freed. Only Fsync waits for the disks.
-//  3. read.go: ReadIO, then readHandle, which locks the inode and calls contents.File.ReadAt.
+//  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
+//     All else in LoadForRead is prefetch, which you can skip. "From a cache miss to the disks" follows ReadAt.
 //  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeLoaded, writeSteps. At first follow only:
 //     lockWrite locks the inode, and loadForWrite reads it. p.room.take decides whether the file may use the pool; one
 //     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
 //     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.
-//  6. lifecycle.go: sessionState has a session's five states. Server.Close is the unmount. It flushes, returns reserved
-//     space, frees unlinked files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what
-//     could not be flushed to the local disk. If the cluster ends the session first, SessionEnded marks the handles of
-//     the files that lost changes, and Attach starts the next session. Handles belong to the Server, so they stay open.
+//  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
+//     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
+//     the local disk. An unmount calls both, in ending.run of internal/fileserver/mounting. If the cluster ends the
+//     session first, SessionEnded notes the lost changes in their files' handles, and fileserver.FileServer.heal calls
+//     Attach for the next session. Handles stay open, but one that has lost a file lock fails from then on (resume.go).
+//
+// # From a cache miss to the disks
+//
+// contents.File.load reads the missing blocks into the cache. For a file in the pool, readMapped finds where each one is.
+// Both ways lead through contentsSource (store.go):
+//
+//   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied the log index of the file's lock. There
+//     raftstore's ReadLocalInto reads the device.
+//   - The pool: poolrpc.Client.Get asks a node with a copy. There Service.Read of internal/node/storage calls disk.Disk.Read.
 //
 // # From submit to the disks
 //
@@ -64,7 +76,7 @@
 //	internal/contents        a file's bytes: where they are stored, and how they are read and changed
 //	internal/blockcache      cached blocks and their replacement
 //	internal/pagecoherence   what the kernel may hold of a file
-//	internal/prefetch        every read of what may be needed next; correctness never depends on it
+//	internal/prefetch        every read of what may be needed next
 //	internal/stock           reserved blocks and unused inode numbers
 //	internal/allowance       what a session may still add to each quota tree
 //	internal/direct          the queue in which bulk writes wait for the pool
@@ -81,7 +93,7 @@
 //
 // # Recovery
 //
-// A file server keeps nothing on a disk of its own. When its session was ended it drops its caches, tells
+// A file server needs no disk of its own, except for SaveUnsent. When its session was ended it drops its caches, tells
 // the loss, and goes on with the next Backend that Attach gives it; open files stay open. With EnableRescue it then saves
 // the files that have lost contents or a name: see internal/rescue. What a dead one left (unlinked files,
 // truncations in steps) stands in its orphan list, which any other adopts or a Collector frees.

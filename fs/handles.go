@@ -389,7 +389,7 @@ func (s *Server) Release(ctx context.Context, id Handle) error {
 	return nil
 }
 
-// Flush is called at each close(2).
+// Flush is called at each close(2). It reports a loss that no fsync has reported, which Release then need not: see loss.
 func (s *Server) Flush(ctx context.Context, id Handle, owner uint64) error {
 	h, err := s.handles.get(id)
 	if err != nil {

@@ -131,7 +131,7 @@ func (ss *session) endsLosslessly(ctx context.Context) bool {
 	return ss.hasReached(stateLapsed) && ss.s.awaitEnd(ctx, ss) == nil && ss.hasSavedAll.Load()
 }
 
-// SessionEnded drops the session. What was not durable is lost, and each descriptor of such a file reports that once.
+// SessionEnded drops the session. What was not durable is lost, and each descriptor of such a file reports that (loss).
 // Descriptors with a file lock fail from now on (but see resume.go), and the kernel's caches are void.
 func (s *Server) SessionEnded(cause error) {
 	ss := s.latest()
@@ -158,7 +158,7 @@ func (s *Server) SessionEnded(cause error) {
 		s.log.Error("the session with the cluster was ended: caches are invalidated, and unsaved changes could not be applied", "cause", cause, "files", len(lost))
 	}
 	ss.keepLost()
-	ss.tellLost(lost)
+	ss.logLost(lost)
 	ss.voidKernel(open, loss)
 	if f := s.opts.SessionEnded; f != nil {
 		go f(cause)
@@ -170,6 +170,7 @@ const closeReapWait = 2 * time.Second
 
 // Close flushes everything, gives unused space back and stops background work. The clerk, which revokes its locks
 // through this Server, is the caller's to close after that. With nothing dirty, Close waits no longer than the lease.
+// Between two sessions it has nothing to flush and returns nil, even after a loss: SyncMount reports that.
 func (s *Server) Close(ctx context.Context) error {
 	ss := s.cur.Load()
 	if ss == nil {
@@ -231,7 +232,7 @@ func (s *Server) SaveUnsent() away.Unsent {
 	}
 	left := s.spool.Save()
 	left.Others = len(others) + mapped
-	ss.tellLost(others)
+	ss.logLost(others)
 	return left
 }
 

@@ -166,8 +166,8 @@ func (ss *session) lostInodes() map[uint64]bool {
 	return lost
 }
 
-// tellLost logs what was lost, by name.
-func (ss *session) tellLost(lost map[uint64]bool) {
+// logLost logs what was lost, by name.
+func (ss *session) logLost(lost map[uint64]bool) {
 	awaitsRescue := ss.s.awaitingRescue()
 	messages := map[string]string{}
 	for ino := range lost {

@@ -25,26 +25,14 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 	if !h.mayRead() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
 	}
-	for {
-		ss, err := s.session(ctx)
-		if err == nil {
-			err = h.fail()
+	var got int
+	err = s.do(ctx, func(ss *session) (err error) {
+		if err = h.fail(); err == nil {
+			got, err = ss.readHandle(ctx, h, dst, off, kind)
 		}
-		if err != nil {
-			return 0, err
-		}
-		if !ss.enter() {
-			continue
-		}
-		n, err := ss.readHandle(ctx, h, dst, off, kind)
-		ss.leave()
-		if err == nil || !isSessionEnd(err) {
-			return n, err
-		}
-		if err := s.awaitEnd(ctx, ss); err != nil {
-			return 0, err
-		}
-	}
+		return err
+	})
+	return got, err
 }
 
 // lockRead takes the lock of a read.

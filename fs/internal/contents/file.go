@@ -25,6 +25,7 @@ const blockSize = layout.BlockSize
 
 // Session is all that a File needs of its session, besides the block cache. The first three methods are those of
 // package blockstore. They read a replica that is current for the holder of ino's lock, and wait for a bounded time.
+// contentsSource in package fs implements it.
 type Session interface {
 	ReadInto(ctx context.Context, ino uint64, spans []wal.Span, blocks [][]byte) error
 	Presence(ctx context.Context, ino uint64, span wal.Span) ([]byte, error)
