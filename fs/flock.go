@@ -115,7 +115,7 @@ func (s *Server) dropPosix(h *handle, owner uint64) {
 	ss := s.cur.Load()
 	if ss == nil {
 		s.handles.forgetOwner(h.ino, lockOwner{owner, false})
-		ss = s.sessionForUnlock()
+		ss = s.settled()
 	}
 	if ss != nil {
 		ss.be.Clerk.ReleaseFileLocks(lockserver.LockID(h.ino), owner, false)
@@ -130,7 +130,7 @@ func (s *Server) dropLocks(h *handle) {
 	owners := h.owners
 	h.owners, h.over = nil, true
 	h.mu.Unlock()
-	ss := s.sessionForUnlock()
+	ss := s.settled()
 	if ss == nil {
 		return
 	}

@@ -139,18 +139,19 @@ func (s *Server) SessionEnded(cause error) {
 		return
 	}
 	reason := cmp.Or(cause, errors.Of(errors.KindSessionEnded))
-	s.resuming.Lock() // resume either sees the end, or has published ss
+	s.resuming.Lock() // resume either sees the end or has published ss, and settled waits until the loss is noted
 	tookNoCalls := s.cur.Load() != ss && !s.closed.Load()
 	from := ss.advance(stateEnded, errors.New(errors.KindSessionEnded, "the session with the cluster ended: %w", reason))
-	s.resuming.Unlock()
 	if from == stateEnded {
+		s.resuming.Unlock()
 		return
 	}
 	open := s.handles.inodes()
 	lost := ss.lostInodes()
 	intact := s.suspendOpen(ss, open, lost, tookNoCalls)
-	loss := s.kernel.SessionLost(open)
 	s.untold.add(lost)
+	s.resuming.Unlock()
+	loss := s.kernel.SessionLost(open)
 	s.handles.each(func(h *handle) { h.sessionLost(lost[h.ino], intact[h.ino]) })
 	if ss.be.Away != nil && len(lost) == 0 {
 		s.log.Info("the session with the cluster was ended: caches are invalidated, and no change is lost", "cause", cause)

@@ -3,6 +3,7 @@ package fs
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -159,4 +160,36 @@ func TestStoresOutlastASessionThatLapsesWhileStarting(t *testing.T) {
 		s.w.attach(s.mount)
 		want(t, "write-back", s.writeBack(), 0)
 	})
+}
+
+// pausedLog holds up the next call of Durable.
+type pausedLog struct {
+	wal.Log
+	isArmed *atomic.Bool
+	during  func()
+}
+
+func (l pausedLog) Durable() wal.Gen {
+	if l.isArmed.Swap(false) {
+		l.during()
+	}
+	return l.Log.Durable()
+}
+
+// SessionEnded takes the session away before it knows which changes are lost.
+func TestSyncMountDuringTheEndOfASessionReportsItsLoss(t *testing.T) {
+	m := newWorld(t, 1<<10).mount(Options{})
+	m.create(RootIno, "durable")
+	m.must(m.SyncAll(ctx))
+	m.store.Hold(true)
+	m.create(RootIno, "lost")
+	var isArmed atomic.Bool
+	synced := make(chan error, 1)
+	m.cur.Load().be.Log = pausedLog{Log: m.queue(), isArmed: &isArmed, during: func() {
+		go func() { synced <- m.SyncMount(ctx) }()
+		time.Sleep(50 * time.Millisecond) // lets a wrong reply come first
+	}}
+	isArmed.Store(true)
+	m.SessionEnded(nil)
+	want(t, "sync", <-synced, syscall.EIO)
 }

@@ -17,13 +17,11 @@ import (
 // A descriptor with a file lock fails from then on if its file has lost a lock, a change or such stores.
 
 // suspendOpen runs at the end of a session, before the kernel's pages are voided. It returns the open files whose
-// locked descriptors may go on.
+// locked descriptors may go on. The caller holds s.resuming.
 func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool, tookNoCalls bool) (intact map[uint64]bool) {
 	if ss.be.Away == nil {
 		return nil
 	}
-	s.resuming.Lock()
-	defer s.resuming.Unlock()
 	intact = map[uint64]bool{}
 	for _, ino := range open {
 		intact[ino] = !lost[ino]
@@ -133,9 +131,9 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 	s.publish(ss)
 }
 
-// sessionForUnlock returns the session that holds the file locks of an owner whom the descriptors have just forgotten.
-// If it returns nil, resume will release them.
-func (s *Server) sessionForUnlock() *session {
+// settled returns the session that takes calls, or nil. It waits while one is being published or ended. So nil means that
+// the last session's loss is noted, and that the next resume will release the file locks of owners forgotten by now.
+func (s *Server) settled() *session {
 	if ss := s.cur.Load(); ss != nil {
 		return ss
 	}

@@ -64,7 +64,7 @@ type Server struct {
 	rescuer *rescue.Rescuer // nil without EnableRescue
 	spool   *rescue.Spool   // nil without EnableUnsent
 
-	// resuming is held from resume's last look at the descriptors until the session takes calls: see sessionForUnlock.
+	// resuming is held from resume's last look at the descriptors until the session takes calls: see settled.
 	resuming  sync.Mutex
 	oldStores oldStores
 	deferred  deferredWrites
@@ -325,7 +325,7 @@ func (s *Server) SyncMount(ctx context.Context) error {
 	if err := s.awaitDeferred(ctx); err != nil {
 		return err
 	}
-	if ss := s.cur.Load(); ss != nil { // only a live session has dirty data
+	if ss := s.settled(); ss != nil { // only a live session has dirty data
 		if err := ss.flushChanges(ctx); err != nil {
 			return err
 		}
