@@ -232,10 +232,6 @@ func (ss *session) fetchInode(ctx context.Context, ino, minIndex uint64) (*layou
 	if err != nil {
 		return nil, err
 	}
-	return ss.decodeInode(ino, block)
-}
-
-func (ss *session) decodeInode(ino uint64, block []byte) (*layout.Inode, error) {
 	in, err := layout.DecodeInode(ino, block)
 	if errors.Is(err, errors.KindNotExist) {
 		return nil, staleInode(ino)

@@ -71,8 +71,13 @@ func TestTakeoverLeavesAnAbsentMountsLocks(t *testing.T) {
 			sleeper.create(RootIno, strconv.Itoa(i))
 		}
 		sleeper.leave(RootIno)
+		clerk := &countingClerk{Clerk: desktop.clerk}
+		desktop.decorate(Backend{desktop.store, clerk, desktop.queue()})
 		for i := range files {
 			desktop.lookup(RootIno, strconv.Itoa(i))
+		}
+		if clerk.batches.Load() == 0 {
+			t.Error("no takeover has asked for locks")
 		}
 		sleeper.mustReturn()
 	})

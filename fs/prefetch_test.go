@@ -66,12 +66,16 @@ func (m *mount) readFile(f smallFile) string {
 // countingClerk counts the calls that wait for locks.
 type countingClerk struct {
 	*fstest.Clerk
-	waits atomic.Int32
+	waits   atomic.Int32
+	batches atomic.Int32 // calls for more locks than any operation takes
 }
 
 func (c *countingClerk) Acquire(ctx context.Context, reqs ...lockserver.Request) error {
 	if slices.ContainsFunc(reqs, func(r lockserver.Request) bool { return c.Held(r.ID) < r.Mode }) {
 		c.waits.Add(1)
+	}
+	if len(reqs) > 4 {
+		c.batches.Add(1)
 	}
 	return c.Clerk.Acquire(ctx, reqs...)
 }

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -132,5 +133,47 @@ func TestWalkFromAfarInAnotherMountsTree(t *testing.T) {
 		top, _ := w.mount(Options{}).agedTree(8, 4)
 		m := w.delayedMount(Options{})
 		wantTripsAtMost(t, 20, "ls -lR of 41 folders", func() { m.walkTree(top, func(f smallFile) { m.attr(f.ino) }) })
+	})
+}
+
+// A laptop that sleeps with an exclusive lock is fenced by another mount's stat.
+func TestRemovalLocksNothingBesideItsTree(t *testing.T) {
+	for _, pause := range []time.Duration{0, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1<<20)
+			creator := w.mount(Options{})
+			beside := creator.addFiles(creator.agedDir(RootIno, "letters"), 10)
+			top, _ := creator.agedTree(4, 2)
+			creator.clerk.End(nil)
+			m := w.mount(Options{NoAtime: true})
+			m.listAll(RootIno)
+			time.Sleep(pause)
+			m.walkTree(top, func(f smallFile) {
+				m.must(m.Unlink(ctx, root, f.dir, f.name))
+				synctest.Wait()
+			})
+			if held := m.countHeld(beside, lockserver.Exclusive); held > 0 {
+				t.Errorf("%v after a listing of the parent, %d files beside the tree are locked exclusively", pause, held)
+			}
+		})
+	}
+}
+
+func TestWalkLeavesAnAbsentMountsLocks(t *testing.T) {
+	withTwoMounts(t, func(_ *world, sleeper, desktop *mount) {
+		_, files := sleeper.agedTree(6)
+		dirs := []Ino{RootIno}
+		for _, f := range files {
+			dirs = append(dirs, f.dir)
+		}
+		dirs = slices.Compact(dirs)
+		sleeper.leave(dirs...)
+		for _, dir := range dirs {
+			h, err := desktop.OpenDir(ctx, byKernel, dir)
+			desktop.must(err)
+			desktop.must(desktop.ReadDir(ctx, h, 0, true, func(DirEntry) bool { return true }))
+		}
+		synctest.Wait()
+		sleeper.mustReturn()
 	})
 }

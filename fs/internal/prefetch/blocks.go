@@ -3,6 +3,7 @@ package prefetch
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,11 +48,11 @@ func (p *Prefetcher) loadSmall(ctx context.Context, nodes []Node, need Need) {
 	}
 	runs, _ = firstRuns(runs, batchBlocksMax*blockSize)
 	for len(runs) > 0 {
-		_, free := p.Budget.room()
-		step, bytes := firstRuns(runs, free)
+		whole, free := p.Budget.room()
+		step, bytes := firstRuns(runs, max(free, whole/4)) // or a reader of a large file would leave each step one file
 		end, began := p.Budget.Begin(bytes), time.Now()
-		p.loadStep(ctx, step)
-		end(bytes, time.Since(began))
+		fetched := p.loadStep(ctx, step)
+		end(fetched*blockSize, time.Since(began))
 		if p.Budget.isSlow() || ctx.Err() != nil {
 			return
 		}
@@ -71,17 +72,19 @@ func firstRuns(runs []blockRun, bytesMax int64) (first []blockRun, bytes int64) 
 	return runs, bytes
 }
 
-// loadStep reads runs from the store and the pool.
-func (p *Prefetcher) loadStep(ctx context.Context, runs []blockRun) {
-	p.loadRuns(ctx, slices.DeleteFunc(slices.Clone(runs), blockRun.isMapped))
+// loadStep reads runs from the store and the pool. Like loadRuns, it returns how many blocks have arrived.
+func (p *Prefetcher) loadStep(ctx context.Context, runs []blockRun) int64 {
+	var fetched atomic.Int64
+	fetched.Add(p.loadRuns(ctx, slices.DeleteFunc(slices.Clone(runs), blockRun.isMapped)))
 	var reads errgroup.Group
 	reads.SetLimit(runningMax)
 	for _, r := range runs {
 		if r.isMapped() { // read under a pin, so that its slots cannot be freed meanwhile
-			reads.Go(func() error { p.readIfIdle(ctx, r.n, r.first, r.count); return nil })
+			reads.Go(func() error { fetched.Add(p.readIfIdle(ctx, r.n, r.first, r.count)); return nil })
 		}
 	}
 	_ = reads.Wait() // none fails
+	return fetched.Load()
 }
 
 // mapPages returns the missing first map pages of the nodes. With its page, a file's first read goes straight to the
@@ -119,9 +122,9 @@ func (p *Prefetcher) appendMissing(runs []blockRun, n Node, first, count uint64)
 }
 
 // loadRuns reads runs in one request. A revoke or a local change replaces the node's inode, which discards its run.
-func (p *Prefetcher) loadRuns(ctx context.Context, runs []blockRun) {
+func (p *Prefetcher) loadRuns(ctx context.Context, runs []blockRun) (fetched int64) {
 	if len(runs) == 0 {
-		return
+		return 0
 	}
 	var spans []blockstore.ReadSpan
 	var index uint64
@@ -131,16 +134,17 @@ func (p *Prefetcher) loadRuns(ctx context.Context, runs []blockRun) {
 	}
 	blocks, _, err := p.ss.ReadPacked(ctx, spans, index)
 	if err != nil {
-		return
+		return 0
 	}
 	for _, r := range runs {
 		p.ss.IfIdle(r.n, func() {
 			if r.n.Inode() == r.in && r.n.LastGen() == r.gen {
-				r.n.Data().Offer(r.in, r.first, r.count, func(i int, frame []byte) { blocks[i].Unpack(frame) })
+				r.n.Data().Offer(r.in, r.first, r.count, func(i int, frame []byte) { blocks[fetched:][i].Unpack(frame) })
 			}
 		})
-		blocks = blocks[r.count:]
+		fetched += int64(r.count)
 	}
+	return fetched
 }
 
 // appendSpan adds count blocks from a on, and joins neighbours.

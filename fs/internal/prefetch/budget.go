@@ -16,6 +16,8 @@ const (
 	// Only a read that takes longRead, beyond the round trips of TCP's slow start, proves a low rate. A shorter one
 	// measures the round trip or a seek.
 	longRead, slowStartTrips = 250 * time.Millisecond, 5
+	// measuredBytesMin is the least that says anything about a rate. A lone small read may have waited for a disk to wake.
+	measuredBytesMin = 16 << 10
 	// slowFor is how long that proof holds. A paused read-ahead then measures the link again.
 	slowFor = 30 * time.Second
 	// inodeBytesMin is about what an inode without inline contents takes on the link, with its lock. inodeBytesFirst is
@@ -50,7 +52,7 @@ func (b *Budget) Begin(bytes int64) (end func(fetched int64, took time.Duration)
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.inFlight -= bytes
-		if fetched == 0 {
+		if fetched == 0 || ahead+fetched < measuredBytesMin {
 			return
 		}
 		b.window.Note(fetched, ahead+fetched, took)

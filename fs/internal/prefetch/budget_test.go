@@ -60,8 +60,9 @@ func TestShortReadsDoNotMakeALinkSlow(t *testing.T) {
 			isSlow      bool
 		}{
 			{bytes: 64 << 10, took: 2 * testTrip},
+			{bytes: 4 << 10, took: 10 * time.Second},
 			{bytes: 64 << 10, took: 20 * testTrip, isSlow: true},
-			{bytes: 4 << 10, took: testTrip, isSlow: true},
+			{bytes: 32 << 10, took: testTrip, isSlow: true},
 			{bytes: 4 << 10, took: testTrip, pause: slowFor},
 			{bytes: 64 << 10, took: 20 * testTrip, isSlow: true},
 			{bytes: 1 << 20, took: 2 * testTrip},

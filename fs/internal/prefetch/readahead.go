@@ -187,7 +187,7 @@ func (p *Prefetcher) readLater(n Node, r *Reader, from, to uint64) {
 			n := p.ss.Get(inoOf(n))
 			defer p.ss.Put(n)
 			fetched := p.readIfIdle(ctx, n, first, count)
-			end(int64(fetched)*blockSize, time.Since(began))
+			end(fetched*blockSize, time.Since(began))
 		})
 	}
 }
@@ -202,12 +202,12 @@ func growStack() {
 }
 
 // readIfIdle reads blocks of data if n can be locked without a wait. It returns how many it has fetched.
-func (p *Prefetcher) readIfIdle(ctx context.Context, n Node, first, count uint64) (fetched int) {
+func (p *Prefetcher) readIfIdle(ctx context.Context, n Node, first, count uint64) (fetched int64) {
 	ctx, cancel := progress.WithTimeout(pool.Sequential(ctx), pinnedReadMax)
 	defer cancel()
 	p.ss.IfIdle(n, func() {
 		if exists(n.Inode()) { // only the inode says where the blocks are
-			fetched = n.Data().Prefetch(ctx, first, first+count)
+			fetched = int64(n.Data().Prefetch(ctx, first, first+count))
 		}
 	})
 	return fetched

@@ -50,6 +50,7 @@ type directory struct {
 	subdir
 	walk     *walk
 	parent   *directory
+	depth    int
 	unlisted []*directory // its subdirectories
 	sorted   order        // of unlisted
 	previous subdir       // the subdirectory that was listed last
@@ -91,12 +92,16 @@ type walk struct {
 	// lead is how many more inodes may be fetched. A listing returns what its directory has cost. Beyond that, the lead
 	// grows only while the program has to wait. So a program that stops leaves the rest of the tree alone.
 	lead int
+	// topDepth is that of the highest directory whose tree the program goes through. It keeps rm -r from locking the trees
+	// beside its own, which an earlier listing has found.
+	topDepth int
 	// heldElsewhere counts the entries that the program has needed and a batch could not lock, since the last pause.
 	heldElsewhere int
 }
 
 // takesOver reports whether the tree is another mount's, as after a copy. Each listing would then wait for revokes.
-func (w *walk) takesOver() bool { return w.heldElsewhere >= takeoverMisses }
+// Exclusive locks are left to the takeovers of groups, which spare busy files.
+func (w *walk) takesOver() bool { return w.heldElsewhere >= takeoverMisses && w.need != Exclusive }
 
 func (w *walk) isActive() bool {
 	return w.listings >= walkListings && time.Since(w.lastUse) < walkPause
@@ -104,10 +109,9 @@ func (w *walk) isActive() bool {
 
 // enter records the listing of d.
 func (w *walk) enter(d *directory, leadMax int) {
+	w.topDepth = min(w.topDepth, d.depth-1)
 	if time.Since(w.lastUse) >= walkPause {
-		w.listings = 0
-		w.heldElsewhere = 0
-		w.lead = leadFirst
+		*w = walk{order: w.order, lead: leadFirst, topDepth: d.depth}
 	}
 	w.at = d
 	w.lastUse = time.Now()
@@ -148,6 +152,9 @@ func (w *walk) use(d *directory, need Need) {
 	}
 	d.uses[need]++
 	if need != Attrs && d.uses[need] == max(d.entries/usedPart, 2) {
+		if beginsChanges := need == Exclusive && w.need != need; beginsChanges {
+			w.topDepth = d.depth
+		}
 		w.need = need
 		w.needLeft = needListings
 	}
@@ -157,7 +164,7 @@ func (w *walk) use(d *directory, need Need) {
 func (w *walk) wanted() iter.Seq[*directory] {
 	return func(yield func(*directory) bool) {
 		visit := func(d *directory) bool { return !w.wants(d) || yield(d) }
-		for d := w.at; d != nil && d.below(visit); {
+		for d := w.at; d != nil && d.depth >= w.topDepth && d.below(visit); {
 			d = d.parent
 		}
 	}

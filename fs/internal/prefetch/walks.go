@@ -4,7 +4,7 @@ import "sync"
 
 const (
 	// entriesMax is the size of the largest directory that a walk fetches. A larger one is left to its slices.
-	entriesMax = 3 * batchInodes
+	entriesMax = batchBlocksMax - batchInodes
 	// directoriesMax bounds the directories that all walks know.
 	directoriesMax = 1 << 14
 	// listedKept is how many listed directories stay known, for the uses of their entries.
@@ -76,7 +76,7 @@ func (ws *walks) found(dir uint64, subdirs []subdir) {
 		if old := ws.known[sub.ino]; old != nil && old.walk == parent.walk || len(ws.known) >= directoriesMax {
 			continue
 		}
-		d := &directory{subdir: sub, walk: parent.walk, parent: parent}
+		d := &directory{subdir: sub, walk: parent.walk, parent: parent, depth: parent.depth + 1}
 		ws.known[sub.ino] = d
 		parent.unlisted = append(parent.unlisted, d)
 		parent.sorted = unsorted
