@@ -12,13 +12,14 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/machine"
 )
 
 func TestDialTakesTheDefaultPort(t *testing.T) {
 	host := fmt.Sprintf("127.98.%d.%d", rand.N(256), rand.N(256)) // other runs of this test need the same port
 	listener, err := net.Listen("tcp", net.JoinHostPort(host, parse.DefaultPort))
 	if err != nil {
-		t.Skipf("the default port is not free: %v", err)
+		machine.LeaveOut(t, "needs the default port, which another program has")
 	}
 	node := newWorld(t, 1, filerpc.Options{}).nodes[0]
 	go func() { _ = node.grpc.Serve(listener) }()

@@ -12,6 +12,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/machine"
 )
 
 // ACLFor returns an ACL that grants everything to the owner and to one more user.
@@ -28,7 +29,7 @@ func DirWithDefaultACL(t *testing.T) string {
 	dir := t.TempDir()
 	err := unix.Setxattr(dir, layout.XattrACLDefault, ACLFor(1234), 0)
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		t.Skip("the temporary directory has no ACLs")
+		machine.LeaveOut(t, "needs a temporary directory with ACLs")
 	}
 	expect.NoError(t, err)
 	return dir
