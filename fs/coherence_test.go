@@ -101,7 +101,8 @@ func TestCounter(t *testing.T) {
 	if got := mounts[1].read(h0(t, mounts[1], "counter"), 6, 0); got != fmt.Sprintf("%06d", 6*each) {
 		t.Errorf("the counter is %s, want %06d", got, 6*each)
 	}
-	if a := mounts[2].lookup(RootIno, "log").Attr; a.Size != 6*each*10 {
+	log := mounts[2].lookup(RootIno, "log").Attr.Ino // its other attributes may be old; see Lookup
+	if a := mounts[2].attr(log); a.Size != 6*each*10 {
 		t.Errorf("the log has %d bytes, want %d", a.Size, 6*each*10)
 	}
 }
