@@ -59,6 +59,7 @@ func TestStopWhileBusy(t *testing.T) {
 }
 
 // TestAbortFreesLocks: a mount whose connection is aborted ends, although a program waits for a lock in it.
+// It has lost nothing, so it exits with 0. Otherwise its unit would restart what its owner has forced off.
 func TestAbortFreesLocks(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	aborted, other := c.Mount("--lease", "3s"), c.Mount()
@@ -87,4 +88,7 @@ func TestAbortFreesLocks(t *testing.T) {
 		tier.Inconclusive(t, time.Minute, "the mount's process goes on")
 	}
 	harness.Eventually(t, time.Minute, "the lock to be free", func() bool { return flock(other.Path("held"), unix.LOCK_EX) == nil })
+	if code := aborted.Process().ExitCode(); code != 0 {
+		t.Errorf("the mount has exited with %d:\n%s", code, harness.Tail(aborted.Log, 3))
+	}
 }
