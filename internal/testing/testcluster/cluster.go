@@ -50,7 +50,6 @@ type Cluster struct {
 	*harness.Cluster
 	Network *harness.Network // nil without Options.Hosts
 	Mounts  []*harness.Mount
-	Users   map[string]harness.User // by name
 
 	binary string
 }
@@ -61,7 +60,7 @@ func Start(t testing.TB, opt Options) *Cluster {
 	if opt.Plain && opt.Encrypted {
 		t.Fatal("a plain cluster cannot be encrypted")
 	}
-	c := &Cluster{Users: map[string]harness.User{}, binary: harness.Binary(t)}
+	c := &Cluster{binary: harness.Binary(t)}
 	if opt.Release.Commit != "" {
 		c.binary = opt.Release.Binary(t)
 	}
@@ -82,7 +81,7 @@ func Start(t testing.TB, opt Options) *Cluster {
 		c.enablePool(opt)
 	}
 	for _, name := range opt.Accounts {
-		c.Users[name] = c.AddUser(t, name, Password)
+		c.AddUser(t, name, Password)
 	}
 	for range opt.Mounts {
 		c.Mounts = append(c.Mounts, c.Mount(opt.MountFlags...))
@@ -103,6 +102,12 @@ func (c *Cluster) enablePool(opt Options) {
 		redundancy = "--copies=" + strconv.Itoa(opt.Copies)
 	}
 	c.Run("pool", "enable", redundancy, "--heal-after", cmp.Or(opt.HealAfter, 5*time.Second).String())
+}
+
+// UseBinary is that of harness.Cluster, and also applies to Paste and Serve.
+func (c *Cluster) UseBinary(path string) {
+	c.binary = path
+	c.Cluster.UseBinary(path)
 }
 
 // Cut loses all packets between two hosts, until Network.Heal.
