@@ -47,18 +47,23 @@ func (q *request) serve() (err error) {
 	return handle()
 }
 
+var methods = map[string]func(*request) error{
+	http.MethodGet: (*request).get, http.MethodHead: (*request).get, http.MethodOptions: (*request).options,
+	http.MethodPut: (*request).put, http.MethodDelete: (*request).delete, "MKCOL": (*request).mkcol,
+	"PROPFIND": (*request).propfind, "PROPPATCH": (*request).proppatch,
+	"COPY": (*request).transfer, "MOVE": (*request).transfer,
+	"LOCK": (*request).lock, "UNLOCK": (*request).unlock,
+}
+
 // handler returns nil for an unknown method.
 func (q *request) handler() func() error {
 	if handle := q.pageHandler(); handle != nil {
 		return handle
 	}
-	return map[string]func() error{
-		http.MethodGet: q.get, http.MethodHead: q.get, http.MethodOptions: q.options,
-		http.MethodPut: q.put, http.MethodDelete: q.delete, "MKCOL": q.mkcol,
-		"PROPFIND": q.propfind, "PROPPATCH": q.proppatch,
-		"COPY": q.transfer, "MOVE": q.transfer,
-		"LOCK": q.lock, "UNLOCK": q.unlock,
-	}[q.http.Method]
+	if handle := methods[q.http.Method]; handle != nil {
+		return func() error { return handle(q) }
+	}
+	return nil
 }
 
 func (q *request) streamsBody() bool {
