@@ -37,7 +37,7 @@ func (n *node) streams(q *direct.Queue, w mover.Write) bool {
 	if w.Ino == 0 {
 		return false
 	}
-	previous := direct.Previous{WriteEnd: n.hints.tail.Load(), Gen: wal.Gen(n.lastGen.Load())}
+	previous := direct.Previous{WriteEnd: n.readHints.WriteEnd.Load(), Gen: wal.Gen(n.lastGen.Load())}
 	return q.Streams(&n.run, w, previous) && !n.kernel.Revoking()
 }
 

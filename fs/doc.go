@@ -31,7 +31,7 @@
 //  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     All else in LoadForRead is prefetch, which you can skip. "From a cache miss to the disks" follows ReadAt.
 //  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeLoaded, writeSteps. At first follow only:
-//     lockWrite locks the inode, and loadForWrite reads it. p.room.take decides whether the file may use the pool; one
+//     lockWrite locks the inode, and LoadForWrite reads it. p.room.take decides whether the file may use the pool; one
 //     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
 //     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.

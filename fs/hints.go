@@ -10,7 +10,6 @@ import (
 // handOverHints records how a file was changed here, and survives the revoke of its lock. When the lock returns, the
 // hints save round trips. A wrong hint costs time and never correctness.
 type handOverHints struct {
-	tail        atomic.Uint64 // the offset at which the last write ended
 	lostAt      atomic.Int64  // when the lock was last revoked to None, in Unix nanoseconds
 	wrote       atomic.Bool   // the inode has changed during this hold of the lock
 	isLeaving   atomic.Bool   // a revoke to None admits no more pins

@@ -205,7 +205,7 @@ func (ss *session) writeLocked(ctx context.Context, u use, pending *pagecoherenc
 	if p.kind == IOPages {
 		n.kernel.NotePages() // they stay there, without a read
 	}
-	in, err := ss.loadForWrite(ctx, n, data, sentFor, p.atEnd)
+	in, err := ss.prefetch.LoadForWrite(ctx, n, sentFor, len(data), p.atEnd)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (ss *session) writeLoaded(ctx context.Context, u use, n *node, in *layout.I
 	n.limitMemory(ss.be.Log.Durable())
 	p.done += int(resumed)
 	err = ss.writeSteps(ctx, n, p, data[resumed:], movable)
-	n.hints.tail.Store(p.next())
+	n.readHints.WriteEnd.Store(p.next())
 	if err != nil {
 		return err
 	}
@@ -302,20 +302,6 @@ func (ss *session) afterSteps(ctx context.Context, p *writeCursor, err error) er
 		return err
 	}
 	return &ShortWrite{At: p.at, Done: p.done, Cause: err}
-}
-
-// loadForWrite loads the inode, and along with it the block that a small write changes in part: of an append the one in which
-// the last append here ended, and those that others may have filled since. Which blocks are present is asked at the same time.
-func (ss *session) loadForWrite(ctx context.Context, n *node, data []byte, off uint64, atEnd bool) (*layout.Inode, error) {
-	const filledMax = 8
-	if len(data) >= blockSize || len(data) == 0 {
-		return ss.load(ctx, n)
-	}
-	first, count := off/blockSize, uint64(1)
-	if atEnd {
-		first, count = n.hints.tail.Load()/blockSize, filledMax
-	}
-	return ss.prefetch.LoadForWrite(ctx, n, first, count)
 }
 
 // resumedAppend is how many bytes of a thin client's append are the last ones of the file: another server wrote them, before it failed.

@@ -55,10 +55,8 @@ func (p *Prefetcher) isReady(n Node, need Need) bool {
 		return false
 	case need == Exclusive:
 		return p.holds(n, lockserver.Exclusive)
-	case need == Data:
-		return p.smallBlocks(in, need) == 0 || n.Data().Cached(0)
 	}
-	return true
+	return p.smallBlocks(in, need) == 0 || n.Data().Cached(0)
 }
 
 // BeginListing records that a listing with attributes begins.

@@ -41,9 +41,9 @@ func (n Need) mode() lockserver.Mode {
 
 // Batch is the prefetch of one group, or of some directories of a walk, for one need.
 type Batch struct {
-	group    group
-	walk     *walk // nil for a group
-	dirs     []subdir
+	group    group    // of a walk: all cookies
+	walk     *walk    // nil for a group
+	dirs     []subdir // one for a slice, and none for a range
 	need     Need
 	takeover bool // it may revoke locks; other batches take only free ones
 
@@ -56,6 +56,8 @@ type Batch struct {
 	size, used atomic.Int32
 	missed     int // files of the group that were missed after the batch; guarded by groups.mu
 }
+
+func (b *Batch) isRange() bool { return len(b.dirs) == 0 }
 
 // begin claims the budget for so many inodes.
 func (b *Batch) begin(budget *Budget, inodes int) {

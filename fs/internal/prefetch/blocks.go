@@ -15,34 +15,28 @@ import (
 )
 
 const (
-	// smallFileBlocks and smallDirBuckets are the sizes up to which a batch has contents, in blocks.
-	smallFileBlocks, smallDirBuckets = 32, 8
+	// smallFileBlocks is the size up to which a batch has a file's contents.
+	smallFileBlocks = 32
 	// batchBlocksMax bounds the contents in one batch.
 	batchBlocksMax = blockstore.ReadBlocksMax
 )
 
 // smallBlocks is how many blocks of an inode's content are prefetched for a need. in may be nil.
 func (p *Prefetcher) smallBlocks(in *layout.Inode, need Need) uint64 {
-	switch {
-	case in == nil || !p.cachesContents():
-	case in.Flags&^(layout.FlagKeep|layout.FlagMapped) != 0: // inline or being freed
-	case in.IsDir() && in.Dir.Buckets <= smallDirBuckets:
-		return in.Dir.Buckets
-	case in.IsRegular() && need == Data && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize:
-		return blocksFor(in.Size)
+	isSmallFile := in != nil && in.IsRegular() && in.Blocks > 0 && in.Size <= smallFileBlocks*blockSize
+	hasPlainBlocks := isSmallFile && in.Flags&^(layout.FlagKeep|layout.FlagMapped) == 0 // not inline or being freed
+	if need != Data || !hasPlainBlocks || !p.cachesContents() {
+		return 0
 	}
-	return 0
+	return blocksFor(in.Size)
 }
 
 func (p *Prefetcher) cachesContents() bool { return p.ss.Cache.Limit() >= 4*batchBlocksMax }
 
-// loadSmall reads the contents of the small files and directories among the cached inodes, in steps that fit the budget.
+// loadSmall reads the maps and the small contents of the cached inodes, in steps that fit the budget.
 // A slow link gets one step.
 func (p *Prefetcher) loadSmall(ctx context.Context, nodes []Node, need Need) {
-	var runs []blockRun
-	if need != Attrs {
-		runs = p.mapPages(nodes)
-	}
+	runs := p.mapPages(nodes)
 	for _, n := range nodes {
 		runs = p.appendMissing(runs, n, 0, p.smallBlocks(n.Inode(), need))
 	}

@@ -26,96 +26,65 @@ func (p *Prefetcher) spawn(b *Batch) {
 	p.ss.Go(func(ctx context.Context) {
 		ctx, cancel := progress.WithTimeout(b.meter.Attach(ctx), batchTimeout+patience)
 		defer cancel()
-		if b.walk != nil {
-			p.fetchDirs(ctx, b)
-		} else {
-			p.fetchGroup(ctx, b)
-		}
+		p.fetch(ctx, b)
 	})
 }
 
-func (p *Prefetcher) fetchGroup(ctx context.Context, b *Batch) {
+func (p *Prefetcher) fetch(ctx context.Context, b *Batch) {
 	b.after.Wait(ctx) // it reads the same inodes
 	b.after = nil
-	nodes := p.members(ctx, b.group)
-	defer p.putAll(nodes)
-	if p.fetchInodes(ctx, b, nodes) == nil {
-		p.loadSmall(ctx, nodes, b.need)
-	}
-	for _, n := range nodes {
-		if p.isReady(n, b.need) && exists(n.Inode()) {
-			b.size.Add(1)
-			n.Hints().unused[b.need].Store(b)
-		}
-	}
-	b.finish(&p.Budget)
-	p.loadRuns(ctx, p.mapPages(nodes)) // a listing does not wait for these
-}
-
-// fetchDirs runs the batch of a walk. The next level is fetched beside the contents of this one.
-func (p *Prefetcher) fetchDirs(ctx context.Context, b *Batch) {
-	defer p.walks.advance(b.walk)
-	defer b.finish(&p.Budget)
 	listings := p.listDirs(ctx, b)
 	nodes := p.getAll(slices.Concat(listings...))
+	for ino := max(b.group.from, layout.FirstIno); b.isRange() && ino < b.group.to; ino++ {
+		nodes = append(nodes, p.ss.Get(ino))
+	}
 	defer p.putAll(nodes)
-	if p.fetchInodes(ctx, b, nodes) != nil {
-		return
+	read, _ := p.loadFor(ctx, b, nodes, b.need.mode())
+	if len(read.nodes) > 0 {
+		p.Budget.inodeBytes.Store(read.bytes / int64(len(read.nodes)))
+	}
+	b.arrived(read.bytes, read.took)
+	if p.Rules().savesSeeks && p.ss.CacheInodes >= rangesKept*RangeInodes {
+		p.groups.read(b, read.nodes)
 	}
 	for i, entries := range listings {
 		p.Listed(b.dirs[i].ino, entries)
 	}
 	if b.need != Attrs {
-		p.walks.advance(b.walk)
-		p.loadSmall(ctx, slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return isDir(n.Inode()) }), b.need)
+		p.walks.advance(b.walk) // the next level is fetched beside the contents of this one
+		p.loadSmall(ctx, nodes, b.need)
 	}
-}
-
-// fetchInodes loads the members of a batch, and tells the budget and the rules what has arrived.
-func (p *Prefetcher) fetchInodes(ctx context.Context, b *Batch, nodes []Node) error {
-	read, err := p.loadFor(ctx, b, nodes, b.need.mode())
-	if len(read.nodes) > 0 {
-		p.Budget.inodeBytes.Store(read.bytes / int64(len(read.nodes)))
-	}
-	b.arrived(read.bytes, read.took)
 	for _, n := range nodes {
 		n.Hints().isLeftOut.Store(!p.holds(n, b.need.mode()))
-	}
-	if p.Rules().savesSeeks && p.ss.CacheInodes >= rangesKept*RangeInodes {
-		p.groups.read(b, read.nodes)
-	}
-	return err
-}
-
-// members returns the nodes of a group, each with a reference.
-func (p *Prefetcher) members(ctx context.Context, g group) (nodes []Node) {
-	if g.dir == 0 {
-		for ino := max(g.from, layout.FirstIno); ino < g.to; ino++ {
-			nodes = append(nodes, p.ss.Get(ino))
+		if b.walk == nil && p.isReady(n, b.need) && exists(n.Inode()) {
+			b.size.Add(1)
+			n.Hints().unused[b.need].Store(b)
 		}
-		return nodes
 	}
-	dir := p.ss.Get(g.dir)
-	defer p.ss.Put(dir)
-	p.loadRuns(ctx, p.appendBuckets(nil, dir, g.from, 2*sliceBuckets))
-	return p.getAll(p.listCached(ctx, dir, g, batchInodes))
+	b.finish(&p.Budget)
+	p.walks.advance(b.walk)
+	if b.walk == nil {
+		p.loadRuns(ctx, p.mapPages(nodes)) // a listing does not wait for these
+	}
 }
 
-// listDirs returns the entries of each directory of b. It stops early if they are larger than the walk has guessed.
+// listDirs returns b's entries in each of its directories. It stops early if they are more than a walk has guessed.
 func (p *Prefetcher) listDirs(ctx context.Context, b *Batch) (listings [][]layout.Entry) {
 	var dirs []Node
 	for _, sub := range b.dirs {
 		dirs = append(dirs, p.ss.Get(sub.ino))
 	}
 	defer p.putAll(dirs)
-	_, _ = p.loadFor(ctx, b, dirs, lockserver.Shared) // usually the previous batch has brought them
+	if b.walk != nil {
+		_, _ = p.loadFor(ctx, b, dirs, lockserver.Shared) // usually the previous batch has brought them
+	}
 	var buckets []blockRun
 	for i, dir := range dirs {
-		buckets = p.appendBuckets(buckets, dir, 0, smallDirBuckets+b.dirs[i].entries/longNamesPerBucket)
+		buckets = p.appendBuckets(buckets, dir, b.group.from, 2*sliceBuckets+b.dirs[i].entries/longNamesPerBucket)
 	}
 	p.loadRuns(ctx, buckets[:min(len(buckets), batchInodes)])
 	for i, total := 0, 0; i < len(dirs) && total < batchInodes; i++ {
-		listings = append(listings, p.listCached(ctx, dirs[i], group{to: cookieEnd}, max(b.dirs[i].entries, batchInodes)))
+		listings = append(listings, p.listCached(ctx, dirs[i], b.group, max(b.dirs[i].entries, batchInodes)))
 		total += len(listings[i])
 	}
 	return listings

@@ -154,7 +154,7 @@ func (gs *groups) miss(p place, dir *layout.Inode, need Need) *Batch {
 
 // read applies rule 4 after b has read the given inodes, which are in ascending order.
 func (gs *groups) read(b *Batch, nodes []Node) {
-	if isRange := b.walk == nil && b.group.dir == 0; isRange || b.need != Attrs || b.takeover {
+	if b.isRange() || b.need != Attrs || b.takeover {
 		return
 	}
 	gs.mu.Lock()
@@ -206,6 +206,9 @@ func (gs *groups) start(g group, need Need, takeover bool) *Batch {
 		return nil
 	}
 	b := &Batch{group: g, need: need, takeover: takeover, after: after}
+	if g.dir != 0 {
+		b.dirs = []subdir{{ino: g.dir}}
+	}
 	b.begin(gs.budget, RangeInodes)
 	copy(gs.batches[1:], gs.batches[:])
 	gs.batches[0] = b

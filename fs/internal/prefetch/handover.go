@@ -116,11 +116,15 @@ func (p *Prefetcher) LoadForStat(ctx context.Context, n Node) (*layout.Inode, er
 	return p.ss.Load(ctx, n)
 }
 
-// LoadForWrite is Nodes.Load for a write that changes a part of one of the blocks [first, first+count). It asks at the
-// same time which blocks are present.
-func (p *Prefetcher) LoadForWrite(ctx context.Context, n Node, first, count uint64) (*layout.Inode, error) {
-	if !lacksInodeOfBlocks(n) {
+// LoadForWrite is Nodes.Load for a write of length bytes at off. A small one also needs the block that it changes in part,
+// and which blocks are present. An append needs the block of the last write, or one that others have begun since.
+func (p *Prefetcher) LoadForWrite(ctx context.Context, n Node, off uint64, length int, atEnd bool) (*layout.Inode, error) {
+	if !lacksInodeOfBlocks(n) || length == 0 || length >= blockSize {
 		return p.ss.Load(ctx, n)
+	}
+	first, count := off/blockSize, uint64(1)
+	if atEnd {
+		first, count = n.Hints().WriteEnd.Load()/blockSize, hintBlocksMax
 	}
 	var presence sync.WaitGroup
 	presence.Go(func() { n.Data().PrefetchPresence(ctx, first) })

@@ -19,6 +19,8 @@ const (
 
 // Hints records how an inode was found and used here. They survive the revoke of its lock.
 type Hints struct {
+	WriteEnd atomic.Uint64 // the offset at which the last write ended
+
 	dir, cookie atomic.Uint64                // where it was last found
 	unused      [needs]atomic.Pointer[Batch] // the batch that brought it, until its first use
 	isLeftOut   atomic.Bool                  // the last batch did not get its lock

@@ -102,7 +102,7 @@ func (ws *walks) use(dir uint64, need Need, isHeldElsewhere bool) *Batch {
 	return d.batches[need]
 }
 
-// advance starts as many batches as the walk's lead and the budget allow.
+// advance starts as many batches as the walk's lead and the budget allow. w may be nil.
 func (ws *walks) advance(w *walk) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -110,7 +110,7 @@ func (ws *walks) advance(w *walk) {
 }
 
 func (ws *walks) advanceLocked(w *walk) {
-	for w.isActive() {
+	for w != nil && w.isActive() {
 		room := min(ws.room(), w.lead, batchInodes)
 		if room <= 0 {
 			return
@@ -152,7 +152,7 @@ func (ws *walks) room() int {
 
 func (ws *walks) start(dirs []*directory) {
 	w := dirs[0].walk
-	b := &Batch{walk: w, need: w.need, takeover: w.takesOver()}
+	b := &Batch{walk: w, group: group{to: cookieEnd}, need: w.need, takeover: w.takesOver()}
 	inodes := 0
 	for _, d := range dirs {
 		b.dirs = append(b.dirs, d.subdir)

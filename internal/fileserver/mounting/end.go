@@ -156,7 +156,7 @@ func (e *ending) closeSession() error {
 	if e.isStuck {
 		return errors.New(errors.KindIO, "a stuck request has aborted this mount; its locks are freed when its lease ends")
 	}
-	if e.kernel.Aborted() { // as by umount -f, which is no failure
+	if e.kernel.Aborted() { // from outside, which is no failure
 		e.log.Warn("the connection to the kernel was aborted; this mount's locks are freed when its lease ends",
 			"dir", e.kernel.Dir())
 		return nil
