@@ -93,7 +93,7 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 		}
 	}
 	var failures []error
-	r := &results{Machine: machine}
+	r := newResults(machine)
 	for _, layout := range slices.Repeat(layouts, turns) {
 		loads := slices.DeleteFunc(slices.Clone(boxLoads), func(load boxLoad) bool {
 			return !slices.Contains(selected, load.name) || !regexp.MustCompile(load.layouts).MatchString(layout)

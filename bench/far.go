@@ -29,6 +29,7 @@ type farConfig struct {
 	systems    []string
 	roundTrips []time.Duration // ascending
 	mountFlags string
+	page       string
 	isThorough bool // the systems were named, so the peers skip no row and no round
 }
 
@@ -39,6 +40,7 @@ func (f *farConfig) declareFlags() {
 		f.setSystems)
 	flag.Func("far-rtt", "the round-trip `times` of the set far, from 1ms to 1s (default 5ms,20ms)", f.setRoundTrips)
 	flag.StringVar(&f.mountFlags, "far-mount", "", "further flags of dfs mount in the set far, joined by spaces")
+	flag.StringVar(&f.page, "far-page", "", "replace the table of the set far in this Markdown page with this run's rows")
 }
 
 func (f *farConfig) setSystems(list string) error {
@@ -107,6 +109,9 @@ func runFar(ctx context.Context, c config, selected map[string]bool) (err error)
 		if err := measureFar(ctx, c, system, rows, report.samples); err != nil {
 			failures = append(failures, fmt.Errorf("far rows on %s: %w", system, err))
 		}
+	}
+	if c.far.page != "" && ctx.Err() == nil {
+		failures = append(failures, report.writePage())
 	}
 	return errors.Join(append(failures, report.print(os.Stdout, rows))...)
 }

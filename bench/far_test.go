@@ -1,8 +1,13 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"dfs/internal/testing/expect"
 )
 
 func TestFarVerdicts(t *testing.T) {
@@ -47,5 +52,24 @@ func TestStoppedProgramsAreMarked(t *testing.T) {
 		if got := sample.timeCell(); got != want {
 			t.Errorf("after %d of 100 lines: %s, want %s", lines, got, want)
 		}
+	}
+}
+
+func TestThePageKeepsNoFarFigureOfAnotherRun(t *testing.T) {
+	report := farReport{farConfig: farConfig{page: filepath.Join(t.TempDir(), "page.md")}}
+	page := expect.Value(os.ReadFile("../docs/reference/performance.md"))
+	expect.NoError(t, os.WriteFile(report.page, page, 0o644))
+	if report.writePage() == nil {
+		t.Error("a run without figures has replaced the table")
+	}
+	report.samples = map[farCell]farSample{
+		{"farrm", systemDFS, judgedRoundTrip}:     {took: 1800 * time.Millisecond},
+		{"farrm", systemMooseFS, judgedRoundTrip}: {took: 30 * time.Second, completeness: extrapolated},
+		{"farread", systemDFS, judgedRoundTrip}:   {took: 2 * time.Second, fileBytes: 33e6},
+	}
+	expect.NoError(t, report.writePage())
+	const want = "---: |\n| `farrm`: `rm -rf` | 1.8 s | ≈ 30 s | - |\n| `farread`: read 32 MiB | 16.5 MB/s | - | - |\n\n"
+	if got := string(expect.Value(os.ReadFile(report.page))); !strings.Contains(got, want) {
+		t.Errorf("the page lacks %q:\n%s", want, got)
 	}
 }

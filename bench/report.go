@@ -41,7 +41,7 @@ func writeReport(resultsPath, pagePath string) error {
 	page := string(old)
 	plot := fmt.Sprintf("![Speed of dfs against each peer](%s)\n\n", peersPlotFile)
 	for _, part := range [][2]string{
-		{"speed", plot + table(r.rowsOf(setSpeed, setSharing), reportedSystems...) + r.failures()},
+		{"speed", plot + r.speedTables() + r.failures()},
 		{"machine", r.caption()},
 	} {
 		if page, err = replacePart(page, part[0], part[1]); err != nil {
@@ -65,6 +65,24 @@ func replacePart(page, name, text string) (string, error) {
 		return "", fmt.Errorf("the lines %q and %q are missing", strings.TrimSpace(begin), end)
 	}
 	return before + begin + "\n" + text + "\n" + end + after, nil
+}
+
+// speedTables returns the tables for one machine. The two short ones can each be measured again alone.
+func (r results) speedTables() string {
+	var general, scattered, contended []rowResult
+	for _, row := range r.rowsOf(setSpeed, setSharing) {
+		switch row.Name {
+		case "randread", "list", "listmixed", "listother":
+			scattered = append(scattered, row)
+		case "follow", "uploadls":
+			contended = append(contended, row)
+		default:
+			general = append(general, row)
+		}
+	}
+	return table(general, reportedSystems...) +
+		"\nRandom reads and listings:\n\n" + table(scattered, reportedSystems...) +
+		"\nWhile another mount writes:\n\n" + table(contended, reportedSystems...)
 }
 
 // rowsOf returns the measured rows of some sets, in the order of rowSpecs.
@@ -122,7 +140,23 @@ func table(rows []rowResult, systems ...string) string {
 	for _, row := range rows {
 		text += line("`"+row.Name+"`: "+row.Title, row.figureCell)
 	}
-	return text
+	return text + mixedRunsNote(rows, systems)
+}
+
+// mixedRunsNote returns a warning if a table's figures come from more than one run, and else "".
+func mixedRunsNote(rows []rowResult, systems []string) string {
+	runs := map[string]bool{}
+	for _, row := range rows {
+		for _, system := range systems {
+			if f := row.Systems[system]; len(f.Rounds) > 0 {
+				runs[f.Run] = true
+			}
+		}
+	}
+	if len(runs) <= 1 {
+		return ""
+	}
+	return "\nThis table combines several runs, so compare its figures only roughly.\n"
 }
 
 // figureList returns a Markdown table with one line for each figure. It suits rows that were measured on different
@@ -136,7 +170,7 @@ func figureList(rows []rowResult, systems ...string) string {
 			}
 		}
 	}
-	return text
+	return text + mixedRunsNote(rows, systems)
 }
 
 func systemTitle(system string) string { return cmp.Or(systemTitles[system], layoutTitle(system)) }

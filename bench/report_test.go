@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/expect"
 )
 
 func oneRound(value float64) figure {
@@ -116,5 +118,26 @@ func TestMissingPeerIsReported(t *testing.T) {
 	left, _ := os.ReadDir(dir)
 	if err := s.stop(); err != nil || len(left) > 0 {
 		t.Errorf("stop returned %v, and %d files are left", err, len(left))
+	}
+}
+
+func TestATableOfSeveralRunsSaysSo(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "results.json")
+	for _, step := range []struct {
+		run, system string
+		isMixed     bool
+	}{
+		{run: "first", system: systemPool},
+		{run: "second", system: systemLoopback}, // the table lacks this column
+		{run: "third", system: systemMooseFS, isMixed: true},
+		{run: "third", system: systemPool},
+	} {
+		r := results{run: step.run}
+		r.set(rowResult{Name: "read"}, step.system, oneRound(1))
+		expect.NoError(t, r.addTo(path))
+		text := table(expect.Value(readResults(path)).Rows, reportedSystems...)
+		if strings.Contains(text, "several runs") != step.isMixed {
+			t.Errorf("after %+v:\n%s", step, text)
+		}
 	}
 }

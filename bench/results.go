@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"time"
 
 	"dfs/internal/base/hostfile/durable"
 )
@@ -20,6 +21,13 @@ type results struct {
 	// RoundTripMillis is the measured round trip between the machines of the system dfs-0.5ms.
 	RoundTripMillis float64     `json:"round_trip_ms,omitempty"`
 	Rows            []rowResult `json:"rows"`
+
+	run string // addTo labels the figures with it
+}
+
+// newResults returns the empty results of a run that begins now.
+func newResults(machine string) *results {
+	return &results{Machine: machine, run: time.Now().UTC().Format(time.RFC3339)}
 }
 
 // rowResult is one workload, measured on several systems.
@@ -53,6 +61,7 @@ type figure struct {
 	Rounds []float64 `json:"rounds,omitempty"`
 	Error  string    `json:"error,omitempty"`
 	Shrink int64     `json:"shrink,omitempty"`
+	Run    string    `json:"run,omitempty"` // a label that the figures of one run share
 
 	// The costs of the timed part of the last round.
 	Seconds    float64            `json:"seconds,omitempty"`
@@ -88,6 +97,7 @@ func (r results) addTo(path string) error {
 	merged.RoundTripMillis = cmp.Or(r.RoundTripMillis, merged.RoundTripMillis)
 	for _, row := range r.Rows {
 		for name, f := range row.Systems {
+			f.Run = r.run
 			merged.set(row, name, f)
 		}
 	}

@@ -37,7 +37,7 @@ type entrant struct {
 type runner struct {
 	c        config
 	selected map[string]bool
-	results  results
+	results  *results
 	failures []error
 }
 
@@ -48,7 +48,7 @@ func runRows(ctx context.Context, c config, machine string, selected map[string]
 			return fmt.Errorf("-systems %q: %w", name, err)
 		}
 	}
-	r := &runner{c: c, selected: selected, results: results{Machine: machine}}
+	r := &runner{c: c, selected: selected, results: newResults(machine)}
 	entrants := r.entrants()
 	if len(entrants) == 0 {
 		return nil
