@@ -76,8 +76,7 @@ type node struct {
 	sameHost bool
 	static   bool // given to Dial: never forgotten
 
-	dials    atomic.Uint64 // connections opened
-	same     atomic.Uint64 // of which this one was found to lead to a node of the cluster
+	same     atomic.Uint64 // the number of dials of the control connection when checkSame last passed
 	sameBulk atomic.Uint64 // likewise for the bulk connection
 	watch    RefusalWatch
 

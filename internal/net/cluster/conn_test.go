@@ -107,3 +107,22 @@ func TestBothConnectionsOpenAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestABulkDialRepeatsNoCheckOfTheControlConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes := three(t)
+		defer f.close()
+		nodes["a"].delay = 20 * time.Millisecond
+		c := dialFake(t, f, Options{}, "a:1")
+		defer c.Close()
+		expect.NoError(t, c.Refresh(t.Context()))
+		n := c.nodes["a:1"]
+		expect.NoError(t, c.checkSame(t.Context(), n, false))
+		expect.Value(Ask(t.Context(), n.conn.Bulk()))
+		start := time.Now()
+		expect.NoError(t, c.checkSame(t.Context(), n, false))
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("the next call would wait %v for a second check", waited)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,7 @@ const (
 // end the process.
 type redialer struct {
 	woken chan struct{}
+	begun atomic.Uint64 // the number of dials
 
 	mu          sync.Mutex
 	first, last time.Time // the starts of the dials since the connection was last ready
@@ -62,6 +64,7 @@ func (r *redialer) wait(ctx context.Context, conn *grpc.ClientConn, pauseMin tim
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.begun.Add(1)
 	r.last = time.Now()
 	if !hasFailed {
 		r.first = r.last

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"net"
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
@@ -22,10 +21,6 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 	if c.opts.OpensEarly {
 		dial = transport.WithPreface(dial, http2.ClientPreface)
 	}
-	counted := func(ctx context.Context, addr string) (net.Conn, error) {
-		n.dials.Add(1)
-		return dial(ctx, addr)
-	}
 	checked := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 		opts ...grpc.CallOption) error {
 		err := rpcerr.UnaryClient(ctx, method, req, reply, cc, invoke, opts...)
@@ -34,7 +29,7 @@ func (c *Cluster) connOptions(n *node) ConnOptions {
 		}
 		return err
 	}
-	return ConnOptions{Link: &c.link, Dialer: counted, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly,
+	return ConnOptions{Link: &c.link, Dialer: dial, IsBulk: isBulkCall, OpensEarly: c.opts.OpensEarly,
 		GRPC: []grpc.DialOption{grpc.WithUnaryInterceptor(checked)}, onReachable: c.noteReachable}
 }
 
@@ -51,12 +46,11 @@ func (c *Cluster) checkAhead(n *node) {
 
 // checkSame returns an error of KindUnavailable, as if nobody were there, if n is of another cluster.
 func (c *Cluster) checkSame(ctx context.Context, n *node, isBulk bool) error {
-	conn, same := n.conn.ClientConn, &n.same
+	conn, same, dials := n.conn.ClientConn, &n.same, n.conn.controlDials.begun.Load()
 	if isBulk {
-		conn, same = n.conn.Bulk(), &n.sameBulk
+		conn, same, dials = n.conn.Bulk(), &n.sameBulk, n.conn.bulkDials.begun.Load()
 	}
-	dials := n.dials.Load()
-	if same.Load() == dials {
+	if dials > 0 && same.Load() == dials {
 		return nil
 	}
 	own := c.ID()
