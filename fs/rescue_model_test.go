@@ -197,7 +197,7 @@ func runRescueModel(t *testing.T, l *laptop, seed uint64) (copies int) {
 	rescued := l.comeBack()
 	copies = len(rescued)
 	m.check(t, rescued)
-	if lines := l.logs.lines(away.ChangedMark); len(lines) > 0 {
+	if lines := l.logs.lines(away.ChangedSuffix); len(lines) > 0 {
 		t.Errorf("a file is marked without a rival: %s", strings.Join(lines, "\n"))
 	}
 	return copies

@@ -16,7 +16,7 @@ import (
 
 var (
 	rescuePrefix = regexp.MustCompile(`^` + away.RescueFolder + `/0/[^/]+/`)
-	rescueMark   = regexp.MustCompile(fmt.Sprintf(` \((%s|%s|\d+)\)`, away.ChangedMark, away.IncompleteMark))
+	rescueMark   = regexp.MustCompile(fmt.Sprintf(` \((%s|%s|\d+)\)`, away.ChangedSuffix, away.IncompleteSuffix))
 )
 
 // foundFile is a file of a folder, or a rescued copy of one.
@@ -27,7 +27,7 @@ type foundFile struct {
 }
 
 func (f foundFile) isRescued() bool { return rescuePrefix.MatchString(f.path) }
-func (f foundFile) isMarked() bool  { return strings.Contains(f.name, away.ChangedMark) }
+func (f foundFile) isMarked() bool  { return strings.Contains(f.name, away.ChangedSuffix) }
 
 // fate is what has become of a closed file.
 type fate = event

@@ -170,7 +170,7 @@ func TestCopyTakesNothingFromAReusedInode(t *testing.T) {
 	cluster.in.Btime.Sec++
 	c := copying{worker: &worker{Session: cluster, interlock: &Interlock{}}, f: f}
 	expect.NoError(t, c.addDurable(t.Context(), f.parts[0].span))
-	if len(c.pending) > 0 || c.mark != away.ChangedMark {
-		t.Errorf("the copy has %d bytes, and the mark %q", len(c.pending), c.mark)
+	if len(c.pending) > 0 || c.suffix != away.ChangedSuffix {
+		t.Errorf("the copy has %d bytes, and the suffix %q", len(c.pending), c.suffix)
 	}
 }

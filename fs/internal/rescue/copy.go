@@ -31,9 +31,9 @@ type progress struct {
 
 // saved describes a whole copy whose link was attempted.
 type saved struct {
-	ino                uint64
-	at                 Entry
-	folder, path, mark string
+	ino                  uint64
+	at                   Entry
+	folder, path, suffix string
 }
 
 // worker rescues files in one session.
@@ -127,7 +127,7 @@ func (w *worker) save(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	return w.link(ctx, f, target, home, c.mark)
+	return w.link(ctx, f, target, home, c.suffix)
 }
 
 // copying is one attempt to write a copy.
@@ -135,7 +135,7 @@ type copying struct {
 	*worker
 	f       *file
 	target  Copy
-	mark    string
+	suffix  string
 	pending []byte // consecutive bytes that are not written yet
 	off     uint64 // of pending
 	written uint64
@@ -170,11 +170,11 @@ func (c *copying) addDurable(ctx context.Context, s span) error {
 		isAnotherFile := d.Inode != nil && d.Inode.Btime != c.f.in.Btime // a restore reuses the numbers after its backup
 		switch {
 		case isGone(err), isAnotherFile:
-			c.mark = away.ChangedMark
+			c.suffix = away.ChangedSuffix
 			return nil
 		case err == nil:
 		case isDamage(err), c.f.failedReads >= readTriesMax && ctx.Err() == nil:
-			c.mark = away.IncompleteMark
+			c.suffix = away.IncompleteSuffix
 			if d.Off < s.off || len(d.Bytes) == 0 { // not even the place of the data is known
 				return nil
 			}
@@ -185,7 +185,7 @@ func (c *copying) addDurable(ctx context.Context, s span) error {
 			return err
 		}
 		if !slices.Contains(c.f.versions, c.interlock.versionOf(c.f, d.Inode)) {
-			c.mark = away.ChangedMark
+			c.suffix = away.ChangedSuffix
 			if !c.f.mayShow(d.Inode) {
 				return nil
 			}

@@ -8,7 +8,7 @@
 //
 // The copy is the file as its writer last saw it, with its holes, owner, mode without set-id bits, times and cached
 // extended attributes. <uid> is that writer, and no other user can reach the copy (writers.go, folder.go). Nothing is
-// merged or overwritten. If the copy may differ from what the writer saw, its name has one of the marks of package away.
+// merged or overwritten. If the copy may differ from what the writer saw, its name has one of the suffixes of package away.
 //
 // These get no copy: a file without a name, a file that has lost only attributes, and the changes of thin clients, which
 // repeat them. Nor do the durable files below a directory whose rename was lost. They stay under its former name,
@@ -35,8 +35,8 @@
 // # Changes by others
 //
 // Each change of a file raises its ctime. The durable part is as the writer saw it if the cluster's inode has the times
-// and the size of a state that the Journal has noted. So another mount's chmod or rename also marks the copy. A ctime
-// is the only evidence, because a program can restore an mtime. A file that was wholly in memory is never marked.
+// and the size of a state that the Journal has noted. So another mount's chmod or rename also gives the copy a suffix. A ctime
+// is the only evidence, because a program can restore an mtime. A file that was wholly in memory never gets one.
 //
 // # Memory
 //

@@ -100,7 +100,7 @@ func numbered(name string, try int) string {
 func (w *worker) descend(ctx context.Context, dir folder, names []string, o Owner) (folder, error) {
 	for _, name := range names {
 		for try := 1; ; try++ {
-			next, ok, err := w.enter(ctx, dir, marked(name, "", try), o, 0o077)
+			next, ok, err := w.enter(ctx, dir, withSuffix(name, "", try), o, 0o077)
 			if err != nil {
 				return folder{}, err
 			}
@@ -139,7 +139,7 @@ func (w *worker) fullPath(ctx context.Context, p *place) ([]string, error) {
 }
 
 // link gives a whole copy its name.
-func (w *worker) link(ctx context.Context, f *file, c Copy, home folder, mark string) error {
+func (w *worker) link(ctx context.Context, f *file, c Copy, home folder, suffix string) error {
 	names, err := w.fullPath(ctx, f.path)
 	if err != nil {
 		return err
@@ -154,8 +154,8 @@ func (w *worker) link(ctx context.Context, f *file, c Copy, home folder, mark st
 		return err
 	}
 	for try := 1; ; try++ {
-		name := marked(names[last], mark, try)
-		f.saved = saved{ino: c.Ino(), at: Entry{dir.ino, name}, folder: top.path, path: dir.path + "/" + name, mark: mark}
+		name := withSuffix(names[last], suffix, try)
+		f.saved = saved{ino: c.Ino(), at: Entry{dir.ino, name}, folder: top.path, path: dir.path + "/" + name, suffix: suffix}
 		if err := c.Link(ctx, f.saved.at); !errors.Is(err, errors.KindExist) {
 			return err
 		}

@@ -81,7 +81,7 @@ func (k *Interlock) finish(f *file) {
 		return
 	}
 	k.releaseSource(f)
-	if f.saved.mark == away.IncompleteMark && len(f.links) > 0 { // a missing disk may return; the copy serves as the note
+	if f.saved.suffix == away.IncompleteSuffix && len(f.links) > 0 { // a missing disk may return; the copy serves as the note
 		k.moves[f.in.Ino] = &protectedMove{note: &note{saved: f.saved}}
 	}
 	if p := k.partials[f.in.Ino]; p != nil && p.loss == f.loss && f.hasContents {

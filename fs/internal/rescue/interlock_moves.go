@@ -101,7 +101,7 @@ func (k *Interlock) checkMove(ctx context.Context, s Source, moved, victim uint6
 			return nil
 		}
 	}
-	if n.saved.mark == away.IncompleteMark {
+	if n.saved.suffix == away.IncompleteSuffix {
 		return errors.New(errors.KindPermission, "the file's move was undone, and its copy is incomplete: move it again, "+
 			"or delete %s", n.saved.path)
 	}

@@ -46,7 +46,7 @@ func (f *file) noteOwnChange(c Change) {
 	}
 }
 
-// versionOf is versionBeforeOwn for the worker. So a chmod or an append on this mount does not mark the copy.
+// versionOf is versionBeforeOwn for the worker. So a chmod or an append on this mount gives the copy no suffix.
 func (k *Interlock) versionOf(f *file, in *layout.Inode) version {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	formerNamesMax = 1 << 14
 	// shownBytesMax bounds a path in a message.
 	shownBytesMax = 512
-	// extensionBytesMax is the length up to which a name's extension stays behind its mark.
+	// extensionBytesMax is the length up to which a name's extension stays behind its suffix.
 	extensionBytesMax = 16
 )
 
@@ -87,11 +87,10 @@ func Path(ino uint64, entryOf func(ino uint64) (Entry, bool)) string {
 	return newPlaces(entryOf).of(ino).String()
 }
 
-// marked adds a mark, and the number of any try but the first, to a name. It shortens the name if they do not fit.
-func marked(name, mark string, try int) string {
-	suffix := ""
-	if mark != "" {
-		suffix = " (" + mark + ")"
+// withSuffix adds a suffix, and the number of any try but the first, to a name. It shortens the name if they do not fit.
+func withSuffix(name, suffix string, try int) string {
+	if suffix != "" {
+		suffix = " (" + suffix + ")"
 	}
 	if try > 1 {
 		suffix += fmt.Sprintf(" (%d)", try)

@@ -217,7 +217,7 @@ func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]
 		} else if f.saved.ino != 0 {
 			r.log.WarnContext(loglimit.Exempt(ctx), "moves were undone: make them again", "list", f.saved.path)
 		}
-		if f.saved.mark != "" {
+		if f.saved.suffix != "" {
 			r.log.WarnContext(ctx, "a rescued file may differ from what was written: check it", "file", f.saved.path)
 		}
 	}

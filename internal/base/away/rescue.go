@@ -13,13 +13,13 @@ func RescueFolderName(n int) string {
 	return RescueFolder + "-" + strconv.Itoa(n)
 }
 
-// The marks in the name of a rescued file that may differ from what its writer last saw. A mark stands in parentheses
+// The suffixes in the name of a rescued file that may differ from what its writer last saw. A suffix stands in parentheses
 // before the extension: "report (incomplete).odt".
 const (
-	// ChangedMark says that the file was changed or removed before its durable part was copied.
-	ChangedMark = "changed meanwhile"
-	// IncompleteMark says that some of the durable part could not be read. Zeros stand in its place.
-	IncompleteMark = "incomplete"
+	// ChangedSuffix says that the file was changed or removed before its durable part was copied.
+	ChangedSuffix = "changed meanwhile"
+	// IncompleteSuffix says that some of the durable part could not be read. Zeros stand in its place.
+	IncompleteSuffix = "incomplete"
 )
 
 // MovesNote is the name of the file, in a rescue's folder, that lists the undone moves of directories.
