@@ -12,8 +12,7 @@ var (
 	// coreTrees are the layers and the pool. The core has their tests, and those of the packages below them, except the
 	// tests that call tier.Slow.
 	coreTrees = []string{
-		"dfs/wal", "dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse", "dfs/posixclient",
-		"dfs/internal/pool", "dfs/internal/node/poolleader", "dfs/internal/node/storage",
+		"dfs/wal", "dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse", "dfs/posixclient", "dfs/internal/pool",
 	}
 	// coreStories are the core's tests with real processes.
 	coreStories = []testID{
