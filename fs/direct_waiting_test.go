@@ -15,6 +15,7 @@ import (
 const (
 	linkBytesPerSecond = 24e6
 	fastDisk, slowDisk = 5 * time.Millisecond, 150 * time.Millisecond
+	writeTime          = 100 * time.Microsecond
 	waitMax            = 300 * time.Millisecond
 )
 
@@ -42,6 +43,8 @@ func besideUploads(t *testing.T, diskTime time.Duration, writeBytes int, test fu
 						return
 					}
 					u.written.Add(int64(writeBytes))
+					// Without this, batches would start at one instant, and the scheduler could send the oldest last.
+					time.Sleep(writeTime + time.Duration(i)*time.Microsecond)
 				}
 			})
 		}
