@@ -97,10 +97,9 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 		s.publish(ss)
 		return
 	}
-	bctx, cancel := s.bound(ctx)
-	defer cancel()
+	// Reclaim has no time limit: if the link goes again, giving up would lose locks that nobody wants.
 	reclaimed := map[away.FileOwner]bool{}
-	for _, o := range ss.be.Away.Reclaim(bctx, s.handles.fileOwners()) {
+	for _, o := range ss.be.Away.Reclaim(ctx, s.handles.fileOwners()) {
 		reclaimed[o] = true
 	}
 	s.oldStores.verify(ctx, ss)

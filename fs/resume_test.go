@@ -22,6 +22,7 @@ type fakeAway struct {
 	flush     func(context.Context) error
 	held      []away.FileLock // at the end of the session
 	isLost    bool            // nothing is reclaimed
+	dropout   time.Duration   // delays the reply to Reclaim
 	onReclaim func()          // runs after the locks are set
 }
 
@@ -48,6 +49,10 @@ func (a *fakeAway) OnLapse(flush func(context.Context) error) { a.flush = flush 
 func (a *fakeAway) AsPredecessor() away.Predecessor { return away.Predecessor{FileLocks: a.held} }
 
 func (a *fakeAway) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner) {
+	time.Sleep(a.dropout)
+	if ctx.Err() != nil {
+		return nil
+	}
 	for _, o := range owners {
 		l := lockserver.FileLock{Owner: o.Owner, End: 1<<63 - 1, Type: lockserver.FileWrite, Flock: o.Flock}
 		if !a.isLost && a.clerk.FileLock(ctx, lockserver.LockID(o.Ino), l, false) == nil {
@@ -121,6 +126,7 @@ func TestLockedDescriptorAfterAFence(t *testing.T) {
 		"nothing contested": {func(s *awayScene) { s.fence() }, 0},
 		"two fences":        {func(s *awayScene) { s.fence(); s.w.attach(s.mount); s.fence() }, 0},
 		"rival reads":       {func(s *awayScene) { s.fence(); s.rival.read(s.theirs, 3, 0) }, 0},
+		"second dropout":    {func(s *awayScene) { s.fence(); s.away.dropout = 10 * time.Minute }, 0},
 		"closed file lost":  {func(s *awayScene) { s.must(s.Release(ctx, dirtyFile(s, RootIno))); s.fence() }, 0},
 		"distant file lost": {func(s *awayScene) {
 			dir, err := s.Mkdir(ctx, root, RootIno, "photos", 0o755)
