@@ -67,7 +67,7 @@ func mountsFUSE() error {
 func tryInDir(what string, try func(dir string) error) error {
 	dir, err := os.MkdirTemp("", "dfs-trial-")
 	if err == nil {
-		defer os.RemoveAll(dir)
+		defer func() { _ = os.RemoveAll(dir) }()
 		err = try(dir)
 	}
 	if err != nil {
