@@ -111,6 +111,13 @@ func (o *Operation) Unknown() {
 	o.answer = 0
 }
 
+// Backdate lets the operation begin together with an earlier one, so that it may take effect before that one.
+func (o *Operation) Backdate(earlier *Operation) {
+	o.history.mu.Lock()
+	defer o.history.mu.Unlock()
+	o.call = min(o.call, earlier.call)
+}
+
 // Void takes an operation that has no effect and no answer to be judged out of the history.
 func (o *Operation) Void() {
 	o.history.mu.Lock()

@@ -56,6 +56,8 @@ type client struct {
 	r        *rand.Rand
 	file     *os.File // nil: it must be opened (again)
 	unsynced check.Unsynced
+	// oldestUnsynced is the first operation since the last fsync, or nil.
+	oldestUnsynced atomic.Pointer[check.Operation]
 
 	steps     atomic.Int64
 	successes atomic.Int64 // steps without an error
@@ -178,6 +180,7 @@ func (c *client) sync() error {
 		return err
 	}
 	c.unsynced.Kept()
+	c.oldestUnsynced.Store(nil)
 	c.sinceSync = 0
 	return nil
 }
@@ -205,6 +208,7 @@ func (c *client) fd() int { return int(c.file.Fd()) }
 // do does an operation: f returns its answer. Errors that are answers are turned into one by f.
 func (c *client) do(in check.Input, f func() (check.Output, error)) error {
 	o := c.history.Begin(c.id, in)
+	c.oldestUnsynced.CompareAndSwap(nil, o)
 	out, err := f()
 	if err != nil {
 		o.Unknown() // of a read that is as good as nothing

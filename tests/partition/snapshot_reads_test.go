@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"dfs/tests/check"
+	"dfs/tests/harness"
 )
 
 // snapshotClient is the client that a snapshot's reads have in the history.
@@ -16,7 +17,7 @@ const snapshotClient = 100
 
 // snapshotRead stands in the history for one part of a snapshot's contents. It begins when the snapshot is requested,
 // and returns when the snapshot is known to exist. So it must show every earlier operation that was not lost with its
-// session, and no later one.
+// session, and no later one. allowForAbsence has the exception.
 type snapshotRead struct {
 	*check.Operation
 	// decode finds the read's result in the contents.
@@ -59,6 +60,37 @@ func beginSnapshotReads(h *check.History) (reads []snapshotRead) {
 		return out, nil
 	})
 	return reads
+}
+
+func (o *operator) oldestUnsynced() map[*client]*check.Operation {
+	oldest := map[*client]*check.Operation{}
+	for _, c := range o.clients {
+		if op := c.oldestUnsynced.Load(); op != nil {
+			oldest[c] = op
+		}
+	}
+	return oldest
+}
+
+func (o *operator) expiredByMount() map[*harness.Mount]int {
+	expired := map[*harness.Mount]int{}
+	for _, m := range o.w.mounts {
+		expired[m] = o.w.expiredLeases([]*harness.Mount{m})
+	}
+	return expired
+}
+
+// allowForAbsence lets a snapshot lack the unsynced operations of the mounts whose leases have expired in this round.
+// A snapshot does not wait for an absent mount, which may still flush them when it returns.
+func (o *operator) allowForAbsence(s *snapshot) {
+	expired := o.expiredByMount()
+	for c, oldest := range s.unsynced {
+		if expired[c.mount] > o.expired[c.mount] {
+			for _, read := range s.reads {
+				read.Backdate(oldest)
+			}
+		}
+	}
 }
 
 // exists lets the snapshot's reads return. fillReads must give them their results before the history is checked.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/tests/check"
 	"dfs/tests/harness"
 )
 
@@ -25,10 +26,11 @@ type snapshot struct {
 	name     string
 	dir      string // of the round that took it
 	reads    []snapshotRead
-	taken    bool              // false while the request's outcome is unknown
-	contents map[string]string // at the first read; nil before that
-	removing bool              // a removal was requested, so it may be gone
-	removed  bool              // the removal has succeeded
+	unsynced map[*client]*check.Operation // each client's oldest unsynced operation at the request
+	taken    bool                         // false while the request's outcome is unknown
+	contents map[string]string            // at the first read; nil before that
+	removing bool                         // a removal was requested, so it may be gone
+	removed  bool                         // the removal has succeeded
 }
 
 // operator takes and removes snapshots with the dfs command during one round.
@@ -38,12 +40,14 @@ type operator struct {
 	cluster string // the addresses at the round's start; the nemesis may replace a node meanwhile
 	calm    chan struct{}
 	ended   sync.WaitGroup
+	expired map[*harness.Mount]int // each mount's expired leases before the faults
 }
 
 // operate takes a snapshot and reads it before the faults begin. It then takes and removes more in the background.
 func (s *run) operate(seed uint64) *operator {
 	s.w.t.Helper()
 	o := &operator{run: s, r: rand.New(rand.NewPCG(seed, 2)), cluster: s.w.c.Addresses(), calm: make(chan struct{})}
+	o.expired = o.expiredByMount()
 	earlier := slices.Clone(s.w.snapshots)
 	s.w.within(s, "the snapshot before the faults", time.Now(), func() {
 		if first, err := o.take(); err != nil {
@@ -89,6 +93,7 @@ func (o *operator) command(verb, name string) error {
 
 func (o *operator) take() (*snapshot, error) {
 	s := &snapshot{name: fmt.Sprint("s", o.w.values.Add(1)), dir: o.dir, reads: beginSnapshotReads(o.history)}
+	s.unsynced = o.oldestUnsynced()
 	o.w.snapshots = append(o.w.snapshots, s)
 	if err := o.command("create", s.name); err != nil {
 		return nil, err
@@ -110,6 +115,7 @@ func (o *operator) read(s *snapshot) {
 		o.wrong("snapshot %s: %v", s.name, err)
 	case s.contents == nil:
 		s.contents = contents
+		o.allowForAbsence(s)
 		if err := s.fillReads(); err != nil {
 			o.wrong("snapshot %s: %v", s.name, err)
 		}
