@@ -2,6 +2,7 @@ package space
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/lockstate"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
@@ -156,6 +158,13 @@ func TestSmallChangesCostLittleInThePoolAndInBackups(t *testing.T) {
 	})
 	want := harness.Hashes(t, m.Dir)
 	m.Kill()
+	var sessions []lockstate.Session
+	must(t, json.Unmarshal([]byte(c.Run("session", "ls", "--json")), &sessions))
+	for _, s := range sessions {
+		if s.MountPoint == m.Dir { // the leader moves no file that an absent mount has locked
+			c.Run("session", "evict", fmt.Sprint(s.ID))
+		}
+	}
 	c.WaitPool("the punched slots to be freed", func(p report.Pool) bool { return p.UsedBytes <= pieces*pieceBytes+2<<20 })
 	if growth := backups.run(); growth > 2<<20 {
 		t.Errorf("the backup has %d bytes", growth)
