@@ -81,14 +81,7 @@ func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span
 
 // waitForKernel waits until another request of the kernel has ended.
 func (ss *session) waitForKernel(ctx context.Context, ended <-chan struct{}) error {
-	bctx, cancel := ss.bound(ctx)
-	defer cancel()
-	select {
-	case <-ended:
-		return nil
-	case <-bctx.Done():
-		return ss.waited(ctx, bctx.Err(), "waiting for another task's call on the file")
-	}
+	return ss.s.await(ctx, ended, "waiting for another task's call on the file")
 }
 
 // lockWrite locks the file for a write. If w is not nil, it first invalidates the pages whose fill overtook the write.

@@ -84,8 +84,7 @@ type nodeTable struct {
 	limit int
 	nodes map[uint64]*node
 	idle  int
-	head  *node // of the idle ones, newest first
-	tail  *node
+	ring  node // joins the ends of the list of idle ones; its next is the newest
 	// forgot is set once a node that had changes was forgotten: a revoke of an unknown inode then answers with floor.
 	floor uint64
 	// attrsOnly has forgotten inodes whose locks are held, and of which the kernel has neither pages nor names. Their
@@ -148,7 +147,7 @@ func (ss *session) put(n *node) {
 		return
 	}
 	durable := uint64(ss.be.Log.Durable())
-	for v, tries := t.tail, 0; v != nil && t.idle > t.limit && tries < 16; tries++ {
+	for v, tries := t.ring.prev, 0; v != &t.ring && t.idle > t.limit && tries < 16; tries++ {
 		before := v.prev
 		if v.passes > 0 && v.in.Load() != nil {
 			v.passes--
@@ -173,27 +172,13 @@ func (ss *session) put(n *node) {
 }
 
 func (t *nodeTable) link(n *node) {
-	n.prev, n.next = nil, t.head
-	if t.head != nil {
-		t.head.prev = n
-	} else {
-		t.tail = n
-	}
-	t.head = n
+	n.prev, n.next = &t.ring, t.ring.next
+	n.prev.next, n.next.prev = n, n
 	t.idle++
 }
 
 func (t *nodeTable) unlink(n *node) {
-	if n.prev != nil {
-		n.prev.next = n.next
-	} else {
-		t.head = n.next
-	}
-	if n.next != nil {
-		n.next.prev = n.prev
-	} else {
-		t.tail = n.prev
-	}
+	n.prev.next, n.next.prev = n.next, n.prev
 	n.prev, n.next = nil, nil
 	t.idle--
 }

@@ -81,6 +81,7 @@ func newSession(s *Server, be Backend) *session {
 		ss.journal = rescue.NewJournal(ss.queue.Durable)
 	}
 	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
+	ss.nodes.ring.prev, ss.nodes.ring.next = &ss.nodes.ring, &ss.nodes.ring
 	if s.opts.Quotas != nil {
 		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())
 	}
