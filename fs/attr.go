@@ -116,6 +116,7 @@ func (ss *session) lockForStat(ctx context.Context, p *pins, ino uint64) error {
 // GetAttr tells the attributes.
 func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err error) {
 	err = s.query(ctx, func(ss *session) error {
+		s.kernel.AwaitVoid(uint64(ino))
 		n := ss.node(uint64(ino))
 		defer ss.put(n)
 		if e, err = ss.getAttr(ctx, c, n); err != nil {

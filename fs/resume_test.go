@@ -300,3 +300,22 @@ func TestRenameThatWaitedPublishesNoCutFile(t *testing.T) {
 		})
 	}
 }
+
+func TestStatWaitsForTheRemovalOfOldPages(t *testing.T) {
+	for removal, wait := range map[time.Duration]time.Duration{time.Millisecond: time.Millisecond, time.Hour: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1<<10)
+			m := w.mount(Options{Invalidator: &hook{f: func() { time.Sleep(removal) }}})
+			ino, _ := m.create(RootIno, "f")
+			m.must(m.SyncAll(ctx))
+			began := time.Now()
+			m.clerk.End(errors.Of(errors.KindSessionEnded))
+			w.attach(m)
+			m.attr(ino)
+			if took := time.Since(began); took != wait {
+				t.Errorf("the pages go after %v, and the stat returns after %v; want %v", removal, took, wait)
+			}
+			time.Sleep(2 * time.Hour)
+		})
+	}
+}

@@ -25,6 +25,21 @@ type voidFiles struct {
 type voidFile struct {
 	loss    Loss // the invalidation after this loss ends the refusal
 	refused bool
+	ended   chan struct{}
+}
+
+// AwaitVoid precedes a GETATTR, with nothing locked. If the kernel discards the reply, read(2) goes on with the pages of
+// the ended session, so those must be gone first. The wait is bounded, because their removal may wait for the cluster.
+func (k *Kernel) AwaitVoid(ino uint64) {
+	k.void.mu.Lock()
+	f := k.void.files[ino]
+	k.void.mu.Unlock()
+	if f != nil && k.Invalidator != nil {
+		select {
+		case <-f.ended:
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 // SessionLost refuses write-back of the open files until InvalidateAll has removed their pages.
@@ -39,7 +54,7 @@ func (k *Kernel) SessionLost(open []uint64) Loss {
 	v.last++
 	v.open = slices.Sorted(slices.Values(open))
 	for _, ino := range open {
-		v.files[ino] = &voidFile{loss: v.last}
+		v.files[ino] = &voidFile{loss: v.last, ended: make(chan struct{})}
 	}
 	return v.last
 }
@@ -124,5 +139,6 @@ func (v *voidFiles) end(ino uint64, loss Loss) (refused bool) {
 		return false
 	}
 	delete(v.files, ino)
+	close(f.ended)
 	return f.refused
 }
