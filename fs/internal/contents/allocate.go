@@ -25,7 +25,7 @@ func (e Edit) Allocate(off, end uint64, mode uint32, pooled bool) (done bool, er
 	case punch || zero:
 		err = e.erase(off, end, punch)
 	default:
-		err = e.fillHoles(off/blockSize, blocksFor(end))
+		err = e.fillHoles(off/blockSize, BlocksFor(end))
 	}
 	e.in.Size = size
 	return true, err
@@ -33,7 +33,7 @@ func (e Edit) Allocate(off, end uint64, mode uint32, pooled bool) (done bool, er
 
 // erase zeroes the bytes [off, end). With punch it frees the whole blocks, and otherwise it allocates all blocks.
 func (e Edit) erase(off, end uint64, punch bool) error {
-	first := blocksFor(off)
+	first := BlocksFor(off)
 	last := max(first, end/blockSize)
 	if err := e.zeroPart(off, min(end, first*blockSize)); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (e Edit) erase(off, end uint64, punch bool) error {
 	if err := e.fillHoles(off/blockSize, first); err != nil {
 		return err
 	}
-	return e.fillHoles(last, blocksFor(end))
+	return e.fillHoles(last, BlocksFor(end))
 }
 
 // zeroPart zeroes the bytes [off, end) of one block, if the block is present.
@@ -62,14 +62,14 @@ func (e Edit) zeroPart(off, end uint64) error {
 	if off >= end {
 		return nil
 	}
-	if there, err := e.f.present(e.ctx, off/blockSize, blocksFor(end)); err != nil || there == 0 {
+	if there, err := e.f.present(e.ctx, off/blockSize, BlocksFor(end)); err != nil || there == 0 {
 		return err
 	}
 	if err := e.patch(zeroBlock[:end-off], off); err != nil {
 		return err
 	}
-	e.c.marks = append(e.c.marks, mark{f: e.f, first: off / blockSize, end: blocksFor(end), present: true})
-	return e.unmap(off/blockSize, blocksFor(end))
+	e.c.marks = append(e.c.marks, mark{f: e.f, first: off / blockSize, end: BlocksFor(end), present: true})
+	return e.unmap(off/blockSize, BlocksFor(end))
 }
 
 // fillHoles makes the absent blocks of [first, end) present.

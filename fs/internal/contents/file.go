@@ -97,4 +97,5 @@ func DataBlocks(in *layout.Inode) uint64 {
 
 func inline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
 
-func blocksFor(bytes uint64) uint64 { return (bytes + blockSize - 1) / blockSize }
+// BlocksFor is the number of blocks that hold so many bytes.
+func BlocksFor(bytes uint64) uint64 { return (bytes + blockSize - 1) / blockSize }

@@ -179,7 +179,7 @@ type Unstored struct{ Holes, Zeros, Pooled uint64 }
 
 // Survey counts the blocks of the bytes [off, end) that the store lacks.
 func (f *File) Survey(ctx context.Context, off, end uint64) (Unstored, error) {
-	first, last := off/blockSize, blocksFor(end)
+	first, last := off/blockSize, BlocksFor(end)
 	present, err := f.present(ctx, first, last)
 	if err != nil {
 		return Unstored{}, err

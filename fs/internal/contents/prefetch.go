@@ -80,7 +80,7 @@ func (f *File) Offer(in *layout.Inode, first, count uint64, fill func(i int, fra
 	case filemap.IsPage(first):
 		isWanted = in.MapPages > 0
 	default:
-		count = min(count, max(blocksFor(in.Size), first)-first)
+		count = min(count, max(BlocksFor(in.Size), first)-first)
 	}
 	if !isWanted {
 		return

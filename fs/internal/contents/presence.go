@@ -259,8 +259,8 @@ func (p *presence) knownAbsent(block uint64) bool {
 
 // Holes counts the absent blocks of the bytes [off, end).
 func (f *File) Holes(ctx context.Context, off, end uint64) (uint64, error) {
-	present, err := f.countPresent(ctx, off/blockSize, blocksFor(end))
-	return blocksFor(end) - off/blockSize - present, err
+	present, err := f.countPresent(ctx, off/blockSize, BlocksFor(end))
+	return BlocksFor(end) - off/blockSize - present, err
 }
 
 // countPresent counts the present blocks of [first, end) without keeping what it learns.

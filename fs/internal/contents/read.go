@@ -51,7 +51,7 @@ func (f *File) ReadAt(ctx context.Context, in *layout.Inode, dst []byte, off uin
 func (f *File) readBlocks(ctx context.Context, dst []byte, off uint64) (err error) {
 	first := off / blockSize
 	run := runPool.Get().(*frameRun)
-	frames := run[:blocksFor(off+uint64(len(dst)))-first]
+	frames := run[:BlocksFor(off+uint64(len(dst)))-first]
 	if f.cache.GetRun(layout.DataAddr(f.ino, first), frames) < len(frames) {
 		err = f.fillMisses(ctx, first, frames)
 	}
@@ -181,7 +181,7 @@ func (f *File) flushZeros(ctx context.Context) error {
 
 // Seek returns the first offset from off on that is in data, or else in a hole. KindNoDevice if there is none.
 func (f *File) Seek(ctx context.Context, in *layout.Inode, off uint64, data bool) (at uint64, err error) {
-	b, end := off/blockSize, blocksFor(in.Size)
+	b, end := off/blockSize, BlocksFor(in.Size)
 	switch dense := inline(in) || in.IsDir(); {
 	case off >= in.Size:
 		return 0, errors.Of(errors.KindNoDevice)

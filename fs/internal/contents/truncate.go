@@ -18,7 +18,7 @@ func oneStep(in *layout.Inode, blocks uint64) bool {
 // Truncate sets the size. If more than a window must be freed, it sets FlagTruncating instead and reports inSteps.
 // The caller then continues with TrimWindow.
 func (e Edit) Truncate(size uint64) (inSteps bool, err error) {
-	in, grows, keep := e.in, size > e.in.Size, blocksFor(size)
+	in, grows, keep := e.in, size > e.in.Size, BlocksFor(size)
 	if inline(in) && size <= uint64(in.InlineRoom()) {
 		e.resizeInline(size)
 		return false, nil

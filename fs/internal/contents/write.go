@@ -33,7 +33,7 @@ func (e Edit) Write(data []byte, off uint64, sparse bool) error {
 		copy(e.resizeInline(max(in.Size, end))[off:], data)
 		return nil
 	}
-	first, last := off/blockSize, blocksFor(end)
+	first, last := off/blockSize, BlocksFor(end)
 	spilled, err := e.spill()
 	if err != nil {
 		return err

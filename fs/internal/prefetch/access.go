@@ -74,12 +74,12 @@ func (p *Prefetcher) LoadListed(ctx context.Context, dir uint64, entries []layou
 	for _, e := range children {
 		p.Access(dir, e, Attrs).Wait(ctx)
 	}
-	cached := slices.IndexFunc(children, func(e layout.Entry) bool { return p.ss.PeekInode(e.Ino) == nil })
-	if cached < 0 {
+	firstMissing := slices.IndexFunc(children, func(e layout.Entry) bool { return p.ss.PeekInode(e.Ino) == nil })
+	if firstMissing < 0 {
 		return entries, nil
 	}
-	if cached > 0 {
-		return entries[:slices.Index(entries, children[cached])], nil
+	if firstMissing > 0 {
+		return entries[:slices.Index(entries, children[firstMissing])], nil
 	}
 	nodes := p.getAll(children)
 	defer p.putAll(nodes)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/blockstore"
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
@@ -28,7 +29,7 @@ func (p *Prefetcher) smallBlocks(in *layout.Inode, need Need) uint64 {
 	if need != Data || !hasPlainBlocks || !p.cachesContents() {
 		return 0
 	}
-	return blocksFor(in.Size)
+	return contents.BlocksFor(in.Size)
 }
 
 func (p *Prefetcher) cachesContents() bool { return p.ss.Cache.Limit() >= 4*batchBlocksMax }
@@ -43,7 +44,8 @@ func (p *Prefetcher) loadSmall(ctx context.Context, nodes []Node, need Need) {
 	runs, _ = firstRuns(runs, batchBlocksMax*blockSize)
 	for len(runs) > 0 {
 		whole, free := p.Budget.room()
-		step, bytes := firstRuns(runs, max(free, whole/4)) // or a reader of a large file would leave each step one file
+		// Read-ahead may fill the budget. Without a minimum, each small file would then cost a round trip.
+		step, bytes := firstRuns(runs, max(free, whole/4))
 		end, began := p.Budget.Begin(bytes), time.Now()
 		fetched := p.loadStep(ctx, step)
 		end(fetched*blockSize, time.Since(began))
@@ -149,5 +151,3 @@ func appendSpan(spans []blockstore.ReadSpan, a wal.Addr, count uint64) []blockst
 	}
 	return append(spans, blockstore.ReadSpan{VDisk: a.VDisk, Block: a.Block, Count: count})
 }
-
-func blocksFor(bytes uint64) uint64 { return (bytes + blockSize - 1) / blockSize }

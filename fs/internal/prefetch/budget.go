@@ -16,9 +16,9 @@ const (
 	// Only a read that takes longRead, beyond the round trips of TCP's slow start, proves a low rate. A shorter one
 	// measures the round trip or a seek.
 	longRead, slowStartTrips = 250 * time.Millisecond, 5
-	// measuredBytesMin is the least that says anything about a rate. A lone small read may have waited for a disk to wake.
+	// measuredBytesMin is the least data in flight that measures a rate. A lone small read may wait for a disk to wake.
 	measuredBytesMin = 16 << 10
-	// slowFor is how long that proof holds. A paused read-ahead then measures the link again.
+	// slowFor is how long a link counts as slow. A paused read-ahead then measures the link again.
 	slowFor = 30 * time.Second
 	// inodeBytesMin is about what an inode without inline contents takes on the link, with its lock. inodeBytesFirst is
 	// the guess for any inode, until some have been read.
@@ -32,7 +32,7 @@ type Budget struct {
 	ReadsAhead atomic.Int32
 
 	link       func() progress.Link
-	batches    atomic.Int32 // that run
+	batches    atomic.Int32 // in progress
 	inodeBytes atomic.Int64 // the mean in the last batch
 
 	mu        sync.Mutex

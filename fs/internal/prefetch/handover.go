@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/blockcache"
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
 	"dfs/internal/pool/filemap"
@@ -172,7 +173,7 @@ func (p *Prefetcher) Header(in *layout.Inode) {
 			}
 			var presence sync.WaitGroup
 			presence.Go(func() { n.Data().PrefetchPresence(ctx, 0) })
-			n.Data().Prefetch(ctx, 0, min(headBlocks, blocksFor(in.Size)))
+			n.Data().Prefetch(ctx, 0, min(headBlocks, contents.BlocksFor(in.Size)))
 			presence.Wait()
 		})
 	})

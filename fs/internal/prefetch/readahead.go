@@ -105,7 +105,7 @@ func (p *Prefetcher) LoadForRead(ctx context.Context, n Node, r *Reader, off, en
 		p.access(n, Data).Wait(ctx)
 	}
 	first := off / blockSize
-	count := max(blocksFor(end), first) - first
+	count := max(contents.BlocksFor(end), first) - first
 	in, err := p.loadAlong(ctx, n, first, count)
 	if err != nil {
 		return Read{}, err
@@ -164,7 +164,7 @@ func (p *Prefetcher) readNow(ctx context.Context, n Node, from, to uint64) {
 	ctx, cancel := briefly(ctx)
 	defer cancel()
 	end, began := p.Budget.Begin(int64(to-from)), time.Now()
-	fetched := n.Data().Prefetch(ctx, from/blockSize, blocksFor(to))
+	fetched := n.Data().Prefetch(ctx, from/blockSize, contents.BlocksFor(to))
 	end(int64(fetched)*blockSize, time.Since(began))
 }
 
@@ -173,12 +173,12 @@ func (p *Prefetcher) readLater(n Node, r *Reader, from, to uint64) {
 	if evictsThemFirst := p.ss.Cache.Limit() < 4*contents.ReadRun; evictsThemFirst || from >= to {
 		return
 	}
-	for first := from / blockSize; first < blocksFor(to); first = (first/contents.ReadRun + 1) * contents.ReadRun {
+	for first := from / blockSize; first < contents.BlocksFor(to); first = (first/contents.ReadRun + 1) * contents.ReadRun {
 		if !p.Budget.admitsReadAhead(p.Rules()) {
 			r.postpone(first * blockSize)
 			return
 		}
-		count := min(contents.ReadRun-first%contents.ReadRun, blocksFor(to)-first)
+		count := min(contents.ReadRun-first%contents.ReadRun, contents.BlocksFor(to)-first)
 		p.Budget.ReadsAhead.Add(1)
 		end, began := p.Budget.Begin(int64(count)*blockSize), time.Now()
 		p.ss.Go(func(ctx context.Context) {

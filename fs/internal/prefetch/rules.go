@@ -13,8 +13,8 @@ type Rules struct {
 	// Patience lengthens a wait that suits a local network: by a request, another far mount's revoke, and jitter.
 	Patience time.Duration
 
-	walkBatches      int32 // a walk fetches ahead while fewer batches run
-	savesSeeks       bool  // rule 4 of groups applies
+	walkBatches      int32 // a walk fetches ahead only while fewer than so many batches run
+	savesSeeks       bool  // scattered inodes are read by range: see rule 4 of groups
 	readsBesideLocks bool  // a batch reads its inodes while it waits for their locks
 	bringsMetadata   bool  // the buckets of a directory and the map of a file follow their inode at once
 
