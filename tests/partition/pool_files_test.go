@@ -9,9 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"dfs/internal/base/away"
 	"dfs/internal/pool/report"
 	"dfs/tests/harness"
 )
@@ -141,4 +143,25 @@ func (p *pooledFiles) check() {
 	}
 	w.tally.Add("pooled files checked", len(p.streams))
 	p.streams = nil
+}
+
+// checkRescued verifies and removes the copies of the streams whose writers were fenced. The mounts must have ended.
+func (p *pooledFiles) checkRescued() {
+	t, m := p.w.t, p.reader
+	m.Start()
+	copies, err := filepath.Glob(m.Path(away.RescueFolder, "*", "*", "round-*", "stream-*"))
+	must(t, err)
+	for _, path := range copies {
+		round, name := filepath.Base(filepath.Dir(path)), filepath.Base(path)
+		got, err := os.ReadFile(path)
+		must(t, err)
+		t.Logf("%s was rescued, with %d bytes", path, len(got))
+		f := stream{path: filepath.Join(round, name), written: len(got)}
+		hasSuffix := strings.Contains(name, " (") // such a copy may differ from what was written
+		if err := f.judge(got); err != nil && !hasSuffix {
+			t.Errorf("rescued: %v", err)
+		}
+	}
+	must(t, os.RemoveAll(m.Path(away.RescueFolder)))
+	m.Unmount()
 }

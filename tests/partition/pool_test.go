@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 
 	"dfs/internal/testing/tier"
@@ -32,6 +33,7 @@ func TestPool(t *testing.T) {
 		{"pool disks rotten", orderFirst, true, rotPoolDisk},
 		{"pool disks frozen", orderFirst, true, freezePoolDisks},
 		{"mounts killed in a bulk write", orderMounts, true, killInBulkWrite},
+		{"mounts fenced in a bulk write", orderMounts, true, fenceInBulkWrite},
 		{"pool disks lost", orderMounts, true, losePoolDisk},
 	}
 	for i := range own {
@@ -44,6 +46,7 @@ func TestPool(t *testing.T) {
 	}
 	w.goOn(seed, 2, 0.8, mixed, plan{most: 2, repeat: 1, durations: durations()})
 	w.finish()
+	w.pooled.checkRescued()
 	w.c.WaitPooled(archiveBytes)
 	if used := w.c.PoolStatus().UsedBytes; used != archiveBytes {
 		t.Errorf("the pool holds %d bytes, but the only large file has %d", used, archiveBytes)
@@ -140,6 +143,25 @@ func killInBulkWrite(w *world, r *rand.Rand) (func(), string) {
 		w.t.Fatalf("only the kill should end the write, but after %d of %d bytes the error is %v", f.written, size, err)
 	}
 	return m.Start, fmt.Sprintf("mount %d killed in a bulk write", i)
+}
+
+// fenceInBulkWrite cuts a writer off until a reader has taken its file, which the writer must then rescue.
+func fenceInBulkWrite(w *world, r *rand.Rand) (func(), string) {
+	order, f := r.Perm(len(w.mounts)), w.pooled.newStream()
+	writer, reader := w.mounts[order[0]], w.mounts[order[1]]
+	var reading sync.WaitGroup
+	err := f.write(writer, streamBytes+mib, func() {
+		w.net.Cut(hosts(w.c.Nodes), []*harness.Host{writer.Host})
+		reading.Go(func() {
+			defer w.net.Heal()
+			if _, err := os.ReadFile(reader.Path(f.path)); err != nil {
+				w.t.Errorf("reading the file of a mount that is cut off: %v", err)
+			}
+		})
+	})
+	reading.Wait()
+	w.t.Logf("the fenced write ended with: %v", err)
+	return func() {}, fmt.Sprintf("mount %d fenced in a bulk write", order[0])
 }
 
 func killStorage(w *world, _ *rand.Rand) (func(), string) {
