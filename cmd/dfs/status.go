@@ -21,6 +21,7 @@ import (
 type statusFlags struct {
 	json, check, strict, waitHealthy bool
 	wait                             time.Duration
+	dismiss                          string
 	namesConfig                      bool // with --config, which the suggested commands lack
 }
 
@@ -36,7 +37,8 @@ func newStatusCommand() *cobra.Command {
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is
 running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup,
-a disk that is left to encrypt, rescued files. dfs notify sends the verdict and the warnings to you.
+a disk that is left to encrypt, rescued files, a machine that has failed a check.
+dfs notify sends the verdict and the warnings to you.
 An absent mount, such as a sleeping laptop, is listed but is no warning.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
@@ -46,6 +48,9 @@ LAG is the number of log entries that the leader has applied and the node has no
   dfs status --json | jq -r .verdict`,
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			f.namesConfig = configDir(c) != ""
+			if c.Flags().Changed("dismiss") && f.dismiss == "" {
+				return usage(c, fmt.Errorf("--dismiss needs the name of a machine"))
+			}
 			if c.Flags().Changed("wait") && !f.waitHealthy {
 				return usage(c, fmt.Errorf("--wait limits --wait-healthy: write --wait-healthy --wait %v", f.wait))
 			}
@@ -56,11 +61,17 @@ LAG is the number of log entries that the leader has applied and the node has no
 	c.Flags().BoolVar(&f.check, "check", false, "exit with 4 if the cluster is degraded or full")
 	c.Flags().BoolVar(&f.strict, "strict", false, "like --check, and also exit with 4 if there is a warning")
 	c.Flags().BoolVar(&f.waitHealthy, "wait-healthy", false, "wait until the cluster is healthy and every node has caught up; else exit with 3 or 4")
+	c.Flags().StringVar(&f.dismiss, "dismiss", "", "first end the warnings that this `machine` has failed a check")
 	durationVar(c.Flags(), &f.wait, "wait", 5*time.Minute, "how long --wait-healthy waits")
 	return operate(c, 0, nil, f.run)
 }
 
 func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
+	if f.dismiss != "" {
+		if err := o.client.DismissFailedChecks(ctx, f.dismiss); err != nil {
+			return err
+		}
+	}
 	var s *admin.Status
 	reached := true
 	if f.waitHealthy {

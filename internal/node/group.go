@@ -62,6 +62,7 @@ func openGroup(opt *Options, h *host) (*group, error) {
 	g := &group{log: opt.Logger, machine: opt.Machine}
 	err := g.openReplica(opt, h.mux)
 	if err == nil {
+		h.reportChecksTo(g.peers, opt)
 		err = g.openIssuer(opt, h)
 	}
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
@@ -41,6 +42,7 @@ type host struct {
 
 	fileCalls fileCalls
 	logins    accounts.Verifier
+	checks    *selfcheckrpc.Sender // nil before reportChecksTo
 
 	guard     *transport.Guard // nil on a plain node
 	enrolment atomic.Pointer[enrolment]
@@ -86,6 +88,12 @@ func openHost(opt *Options) (*host, error) {
 	h.grpc = grpc.NewServer(append(options, grpc.Creds(creds))...)
 	clients.Register(h)
 	return h, nil
+}
+
+// reportChecksTo makes h.checks, which takes the node's failed checks to the leader of peers.
+func (h *host) reportChecksTo(peers *cluster.Cluster, opt *Options) {
+	h.checks = selfcheckrpc.Start(peers, selfcheckrpc.Options{Machine: string(opt.ID), Log: opt.Logger})
+	h.pool.SetReporter(h.checks.Report)
 }
 
 // RegisterService implements grpc.ServiceRegistrar for both servers.
@@ -158,6 +166,9 @@ func (h *host) serve(fatal func(error)) {
 // That wait would have no limit, and would stop virtual time.
 func (h *host) close(ctx context.Context) {
 	h.closing.Store(true)
+	if h.checks != nil {
+		h.checks.Close()
+	}
 	ctx, cancel := context.WithTimeout(ctx, drainWait)
 	defer cancel()
 	drained := make(chan struct{})

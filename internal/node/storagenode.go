@@ -68,6 +68,7 @@ func (s *Storage) open() (err error) {
 	if s.peers, err = cluster.Dial(s.dir.seeds, cluster.Options{Log: opt.Logger, Dialer: opt.Host.Dial}); err != nil {
 		return err
 	}
+	s.host.reportChecksTo(s.peers, opt)
 	if opt.Credentials != nil && opt.Credentials.Dir() != "" {
 		renewer := &enrol.Renewer{Credentials: opt.Credentials, Addrs: s.Members, Dial: opt.Host.Dial}
 		if s.mirror, err = issuer.OpenMirror(renewer, s.peers); err != nil {

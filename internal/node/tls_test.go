@@ -173,7 +173,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA", ".DiskKeys/")
 	},
 	pki.RoleMount: func(m string) bool {
-		return !hasAny(m, ".BlockStore/", ".Lock/", ".Feed/", ".Files/", ".Visitors/Check") && !isStatusCall(m) &&
+		return !hasAny(m, ".BlockStore/", ".Lock/", ".Feed/", ".Files/", ".Visitors/Check", "/RecordFailedCheck") && !isStatusCall(m) &&
 			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room")
 	},
 	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
@@ -182,7 +182,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded")
 	},
 	pki.RoleStorage: func(m string) bool {
-		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster", ".DiskKeys/")
+		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster", ".DiskKeys/", "/RecordFailedCheck")
 	},
 }
 

@@ -88,7 +88,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f),
-		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), linkWarnings)
+		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings)
 	return j
 }
 

@@ -65,6 +65,7 @@ const (
 	WarnNonMember    WarningKind = "unlocks_non_member"
 	WarnRescued      WarningKind = "rescued_files"
 	WarnUnrescued    WarningKind = "unrescued_files"
+	WarnFailedCheck  WarningKind = "failed_check"
 
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"

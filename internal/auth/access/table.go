@@ -102,6 +102,10 @@ var table = map[string]rule{
 	watchpb.Watch_RemoveTarget_FullMethodName: adminAct,
 	watchpb.Watch_TestTarget_FullMethodName:   adminAct,
 
+	watchpb.Watch_RecordFailedCheck_FullMethodName: {
+		roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleStorage}, audited: true},
+	watchpb.Watch_DismissFailedChecks_FullMethodName: adminAct,
+
 	snapshotpb.Snapshots_Overview_FullMethodName:    status,
 	snapshotpb.Snapshots_List_FullMethodName:        adminQuery,
 	snapshotpb.Snapshots_Create_FullMethodName:      adminAct,

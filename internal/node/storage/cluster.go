@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/wire/poolpb"
@@ -18,8 +19,8 @@ type remote struct {
 }
 
 // Connect returns the Cluster behind the given connections, as the named node sees it. It does no I/O.
-func Connect(members *cluster.Cluster, node string, log *slog.Logger) Cluster {
-	return remote{poolrpc.Dial(members, poolrpc.Options{Log: log, LocalNode: node}), members}
+func Connect(members *cluster.Cluster, node string, log *slog.Logger, failed selfcheck.Reporter) Cluster {
+	return remote{poolrpc.Dial(members, poolrpc.Options{Log: log, LocalNode: node, Failed: failed}), members}
 }
 
 func (r remote) ID(ctx context.Context) (string, error) {

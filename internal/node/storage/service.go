@@ -46,6 +46,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
@@ -84,6 +85,8 @@ type Options struct {
 	// Owner divides the file system of the store. It is nil without a store.
 	Owner *diskspace.Owner
 	Log   *slog.Logger
+	// Failed hears of failed self-checks. It may be nil.
+	Failed selfcheck.Reporter
 }
 
 // Service is the pool disks of a node.
@@ -110,6 +113,7 @@ func Open(opt Options) (*Service, error) {
 	opt.Machine = cmp.Or[disk.Machine](opt.Machine, disk.OS{})
 	opt.Log = cmp.Or(opt.Log, slog.New(slog.DiscardHandler))
 	s := &Service{opt: opt, coder: stripe.NewCoder(), traffic: newTraffic(opt.StoreWrites), changing: make(chan struct{}, 1)}
+	s.coder.Failed = opt.Failed
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.reporter = &reporter{service: s, instance: rand.Uint64(), wake: make(chan struct{}, 1),
 		replied: make(chan struct{})}

@@ -21,4 +21,6 @@ var (
 	usageKind = catalog.Kind[usageHistory]{
 		Prefix: "usage/history", Magic: "dfs-usage-history", Format: 1,
 		Remedy: "to start the samples afresh, add any target with dfs notify add, or repeat that command"}
+	failedCheckKind = catalog.Kind[failedCheck]{
+		Prefix: "failed-check/", Magic: "dfs-failed-check", Format: 1, Remedy: "remove it with dfs status --dismiss"}
 )

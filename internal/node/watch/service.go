@@ -126,7 +126,7 @@ func (s service) TestTarget(ctx context.Context, in *watchpb.TargetRequest) (*wa
 
 // Overview implements watchpb.WatchServer.
 func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
-	out := &watchpb.OverviewResponse{UnreadableAccounts: accounts.Unreadable(s.Replica)}
+	out := &watchpb.OverviewResponse{UnreadableAccounts: accounts.Unreadable(s.Replica), FailedChecks: s.recentFailedChecks()}
 	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
 	for _, t := range s.describeAll(targetKind.List(s.Replica)) {
 		if t.GetError() != "" {

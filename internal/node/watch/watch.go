@@ -1,4 +1,5 @@
-// Package watch observes the cluster from each member: it sends notifications, and records how the used space grows.
+// Package watch observes the cluster from each member: it sends notifications, and records failed self-checks and
+// how the used space grows.
 //
 // While there are targets, every member reads the cluster's status and times its problems, so a change of leader
 // restarts no timer. Only the leader sends. It records what each target was told in a send log in the catalog, after

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
@@ -24,7 +25,8 @@ const suspectFor = 30 * time.Second
 // Options of Dial. The zero value is valid.
 type Options struct {
 	Log       *slog.Logger
-	LocalNode string // the node in whose process the client runs
+	LocalNode string             // the node in whose process the client runs
+	Failed    selfcheck.Reporter // hears of wrong parity; may be nil
 }
 
 // Client reads the pool. It is safe for concurrent use.
@@ -57,6 +59,7 @@ func Dial(cl *cluster.Cluster, o Options) *Client {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	c := &Client{Options: o, cluster: cl, peers: newPeers(cl.Link(), cl.Dialer()), coder: stripe.NewCoder(),
 		rotation: rand.IntN(1 << 16), awaitInput: pollInput}
+	c.coder.Failed = o.Failed
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/pagemem"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
@@ -72,6 +73,9 @@ func NewServer(dial transport.DialFunc) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
+
+// SetReporter names who hears of wrong parity. Call it before Serve.
+func (s *Server) SetReporter(failed selfcheck.Reporter) { s.coder.Failed = failed }
 
 // Handle sets the disks. Call it once.
 func (s *Server) Handle(disks Disks) {

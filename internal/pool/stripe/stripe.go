@@ -17,11 +17,15 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool/slot"
 )
 
 // Coder is safe for concurrent use.
 type Coder struct {
+	// Failed hears of parity that came out wrong. It may be nil. Set it before the first Cut.
+	Failed selfcheck.Reporter
+
 	encoders [slot.WidthMax + 1]reedsolomon.Encoder // by width
 	scratch  sync.Pool                              // of *scratch
 	zeros    [slot.BlockSize]byte
@@ -77,6 +81,7 @@ func (c *Coder) encode(whole *slot.Image, parity []*slot.Image) error {
 		}
 		to.SetParitySums(to.Row)
 		if !c.decodesRightly(whole, data, to, memory[width*size:][:size]) {
+			c.Failed.Report(selfcheck.Failure{Check: selfcheck.Parity})
 			return errors.New(errors.KindCorrupt,
 				"the parity of slot %v came out wrong; check this machine's memory and processor", whole.Ref)
 		}

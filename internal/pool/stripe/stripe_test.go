@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/golden"
 )
@@ -197,5 +198,17 @@ func TestParityOfABlockThatHasChangedInMemoryIsNotReturned(t *testing.T) {
 		if err := c.Cut(whole, usedImage(slot.ShardOf(3, 3))); !errors.Is(err, errors.KindCorrupt) {
 			t.Errorf("block %d: %v", block, err)
 		}
+	}
+}
+
+func TestOnlyWrongParityIsReported(t *testing.T) {
+	c := NewCoder()
+	var got []selfcheck.Failure
+	c.Failed = func(f selfcheck.Failure) { got = append(got, f) }
+	cutAll(t, c, wholeSlot(slot.Full), 2)
+	c.encoders[2] = faultyEncoder{Encoder: c.encoders[2], victim: 2}
+	err := c.Cut(wholeSlot(slot.Full), usedImage(slot.ShardOf(2, 2)))
+	if len(got) != 1 || got[0] != (selfcheck.Failure{Check: selfcheck.Parity}) {
+		t.Errorf("reported %v after: %v", got, err)
 	}
 }
