@@ -215,21 +215,37 @@ func (c *Command) CheckRecord() (err error) {
 type CheckedRecord struct {
 	encoded []byte
 	record  *wal.Record
+	restSum uint32 // see sumRest
+}
+
+// sumRest returns a checksum of the data that r has besides whole blocks, which carry their own to the disk.
+func sumRest(r *wal.Record) uint32 {
+	sum := crc.Update(crc.Checksum(r.Sections.Get(wal.SectionPool)), r.Sections.Get(wal.SectionQuota))
+	for i := range r.Ranges {
+		if r.Ranges[i].Sum == 0 {
+			sum = crc.Update(sum, r.Ranges[i].Data)
+		}
+	}
+	return sum
 }
 
 // Checked gives what CheckRecord decoded; ok is false if it has not.
 func (c *Command) Checked() (r CheckedRecord, ok bool) {
-	return CheckedRecord{c.Record, c.checked}, c.checked != nil
+	if c.checked == nil {
+		return r, false
+	}
+	return CheckedRecord{c.Record, c.checked, sumRest(c.checked)}, true
 }
 
 // Adopt makes c one that was checked, if r was decoded from the very bytes in memory that c's record is; it tells
-// whether it was.
+// whether it was. It refuses if data outside the record's whole blocks has changed since.
 func (c *Command) Adopt(r CheckedRecord) bool {
 	same := r.record != nil && len(r.encoded) > 0 && len(r.encoded) == len(c.Record) && &r.encoded[0] == &c.Record[0]
-	if same {
-		c.checked = r.record
+	if !same || sumRest(r.record) != r.restSum {
+		return false
 	}
-	return same
+	c.checked = r.record
+	return true
 }
 
 // outOfBounds says what is wrong with the command's values, "" if nothing. The

@@ -305,9 +305,15 @@ func (c *cluster) startWith(id string, change func(o *Options)) *testNode {
 	if err != nil {
 		c.t.Fatalf("open %s: %v", id, err)
 	}
+	return c.launch(tn)
+}
+
+// launch runs a node that is open.
+func (c *cluster) launch(tn *testNode) *testNode {
+	c.t.Helper()
 	go tn.mux.Serve()
 	c.mu.Lock()
-	c.nodes[c.at(id)] = tn
+	c.nodes[c.at(tn.id)] = tn
 	c.mu.Unlock()
 	if err := tn.Start(context.Background()); err != nil {
 		c.t.Fatal(err)

@@ -7,6 +7,7 @@
 // Propose answers when the command is committed and applied here; an error of kind KindUnavailable means that the outcome is
 // unknown. What was answered survives the loss of any minority of data directories and of power everywhere. An entry that cannot be
 // decoded, a failed disk, or a write past its deadline stops this replica (Options.Fatal); the others go on.
+// An entry is verified before it is stored, and again before it is applied (verify.go).
 //
 // A replica is read at an index that it has applied itself. It is not read while the device may hold bytes of entries
 // that it has not applied again: after a restart until the end of the log as it was then (or an entry of a later term) is

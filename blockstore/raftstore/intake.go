@@ -65,7 +65,7 @@ func (in *intake) backlogged() bool {
 // entries are deferred and do not queue.
 func (in *intake) waitBacklog(r *raft.Raft) {
 	a := in.applier
-	if r.State() == raft.Leader || in.mayStayHeld() || a.Copying() {
+	if in.mayStayHeld() || a.Copying() {
 		return
 	}
 	delivered := r.AppliedIndex()

@@ -350,7 +350,8 @@ func testUndecodableEntryStopsTheNode(t *testing.T) {
 	c := newCluster(t, "a")
 	n := c.start("a")
 	c.leader()
-	bad := n.raft.Load().Apply([]byte("no command"), time.Second)
+	newer := blockstore.Command{Kind: 200}
+	bad := n.raft.Load().Apply(newer.Encode(), time.Second)
 	select {
 	case err := <-n.fatal:
 		if !strings.Contains(err.Error(), "cannot be decoded") {

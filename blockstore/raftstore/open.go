@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
@@ -35,6 +34,7 @@ func (n *Node) open() (err error) {
 	if n.applier, err = applier.New(n.device, n.log, n.opts.Fatal, n.life.closing); err != nil {
 		return err
 	}
+	n.applier.Reload = n.reload
 	last, lastTerm, err := n.stores.LastEntry()
 	if err != nil {
 		return err
@@ -92,13 +92,8 @@ func (n *Node) openStores() (err error) {
 		Dir: n.opts.Dir, Kind: n.opts.LogKind, Seg: n.opts.Seg, Power: n.opts.Power, DiskDeadline: n.limits.DiskDeadline,
 		Logger: n.log, SnapshotLogger: newRaftLogger(n.log, "snapshots"), Closing: n.life.closing, RaftEnded: n.life.raftOver,
 		Promised: self.Record().Lives, MarkPromised: self.MarkPromised, Fail: n.storeFailed,
-		Needed: func(oldest uint64) uint64 { return n.retention.neededLog(oldest) },
-		BeforeAppend: func(logs []*raft.Log) {
-			if r := n.raft.Load(); r != nil {
-				n.intake.waitBacklog(r)
-				n.transport.SendEarly(r, logs)
-			}
-		},
+		Needed:       func(oldest uint64) uint64 { return n.retention.neededLog(oldest) },
+		BeforeAppend: n.beforeAppend,
 	})
 	if err != nil {
 		return err

@@ -63,6 +63,7 @@ func openGroup(opt *Options, h *host) (*group, error) {
 	err := g.openReplica(opt, h.mux)
 	if err == nil {
 		h.reportChecksTo(g.peers, opt)
+		g.replica.SetReporter(h.checks.Report)
 		err = g.openIssuer(opt, h)
 	}
 	if err == nil {

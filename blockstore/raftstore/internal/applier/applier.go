@@ -24,6 +24,9 @@ type Device interface {
 // Applier decodes committed entries, applies them to the state machine, and gives the resulting records to the device.
 // Apply and BeginCheckpoint are called from one goroutine at a time; everything else is safe for concurrent use.
 type Applier struct {
+	// Reload returns a sound copy of an entry that was damaged in memory, or nil. Set it, if at all, before Apply.
+	Reload func(damaged *raft.Log, cause error) *raft.Log
+
 	dev     Device
 	log     *slog.Logger
 	fatal   func(error)
@@ -135,11 +138,10 @@ func (a *Applier) applyLocked(l *raft.Log) (*blockstore.Result, error) {
 	}
 	res := &blockstore.Result{Index: l.Index}
 	if IsCommand(l) {
-		cmd, err := DecodeEntry(l)
+		cmd, err := a.decode(l)
 		if err != nil {
 			return nil, err
 		}
-		a.checked.adopt(&cmd)
 		if *res, err = a.command(l.Index, cmd); err != nil {
 			return nil, err
 		}
@@ -151,6 +153,22 @@ func (a *Applier) applyLocked(l *raft.Log) (*blockstore.Result, error) {
 	}
 	a.Progress.note(l.Index, l.Term)
 	return res, nil
+}
+
+// decode is DecodeEntry, but reloads a damaged entry. If that fails, the state machine judges a damaged record.
+func (a *Applier) decode(l *raft.Log) (blockstore.Command, error) {
+	cmd, err := DecodeEntry(l)
+	damage := stderrors.Unwrap(err)
+	if len(cmd.Record) > 0 {
+		a.checked.adopt(&cmd)
+		damage = cmd.Validate()
+	}
+	if damage != nil && a.Reload != nil {
+		if sound := a.Reload(l, damage); sound != nil {
+			return DecodeEntry(sound)
+		}
+	}
+	return cmd, err
 }
 
 // IsCommand reports whether an entry is for the state machine rather than for raft.

@@ -6,8 +6,8 @@ import (
 	"dfs/blockstore"
 )
 
-// checkedRecords remembers which records the leader verified before proposing them, so that it need not verify the
-// same memory again to apply them. Records from another node or from the log are always verified. Its size is bounded
+// checkedRecords remembers which records the leader verified before proposing them, so that it need not verify their
+// whole blocks again to apply them. Records from another node or from the log are always verified. Its size is bounded
 // by the proposals in flight. The zero value is ready for use.
 type checkedRecords struct {
 	mu      sync.Mutex

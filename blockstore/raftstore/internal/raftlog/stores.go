@@ -36,8 +36,8 @@ type Config struct {
 	Promised bool
 	// MarkPromised runs before every write of the log or the stable store. It records Promised durably.
 	MarkPromised func() error
-	// BeforeAppend runs on raft's main goroutine before entries are written. It may be nil.
-	BeforeAppend func(logs []*raft.Log)
+	// BeforeAppend runs on raft's main goroutine before entries are written, and may refuse them. It may be nil.
+	BeforeAppend func(logs []*raft.Log) error
 	// Needed is Options.Needed.
 	Needed func(oldest uint64) uint64
 	// Fail stops the node after a failure of a store. It must not block.

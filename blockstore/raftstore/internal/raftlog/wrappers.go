@@ -31,7 +31,9 @@ func (w watchedLog) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	if hook := w.stores.cfg.BeforeAppend; hook != nil {
-		hook(logs)
+		if err := hook(logs); err != nil {
+			return err
+		}
 	}
 	defer w.stores.Syncs.observe(logs, time.Now())
 	return w.LogStore.StoreLogs(logs)

@@ -117,8 +117,8 @@ func (t *Transport) reachesMajorityWithout(ctx context.Context, r *raft.Raft, le
 
 // answerHeartbeat lets raft handle a heartbeat of term, and adds this node's complaint to the reply.
 func (t *Transport) answerHeartbeat(rpc raft.RPC, term uint64, handle func(raft.RPC)) {
-	c := t.complaint.Load()
-	if c == nil || c.term != term {
+	c := t.currentComplaint(term)
+	if c == nil {
 		handle(rpc)
 		return
 	}

@@ -11,6 +11,7 @@
 //
 // Followers test the path to their leader (echo.go), and complain about a fault that is the leader's (complain.go).
 // A leader gives way when a majority complains (giveway.go), and voters prefer a candidate without a fault (screen.go).
+// A follower refuses damaged entries, and a leader that finds its own copy damaged gives way (damage.go).
 //
 // # Interventions
 //
@@ -95,6 +96,12 @@
 //	  safe     this equals lost messages
 //	  gains    a firewall or a wrong MTU at the leader stops the cluster for 12 s, and not for good
 //	  test     TestLeaderGivesWay, TestLeaderStaysIfNoOtherIsBetter, TestCrowdedLeaderStays
+//
+//	Damaged entries are not stored (verifyRequest, raftstore's verifyProposals)
+//	  assumes  after a failed StoreLogs, dispatchLogs fails the proposals and steps down
+//	  safe     a follower's refusal equals a lost message; what the leader refuses was neither written nor sent
+//	  gains    a flipped bit costs an election, and not every replica
+//	  test     TestLeaderStoresNoDamagedProposal, TestLeaderWithADamagedCacheGivesWay, TestLeaderStaysIfOneFollowerRefuses
 //
 //	The pre-vote request of a candidate with a faulty path is delayed (screenCandidate)
 //	  assumes  a candidate waits for at least its election timeout

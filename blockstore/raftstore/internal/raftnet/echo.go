@@ -33,6 +33,8 @@ const (
 	noLargePackets pathFault = "large packets"
 	// turnedAway means that the member has refused or closed a connection, as a crowded one does. So the path works.
 	turnedAway pathFault = "turned away"
+	// damagedEntries is found by verifyRequest, and not by an echo.
+	damagedEntries pathFault = "damaged entries"
 )
 
 func (f pathFault) blamesPath() bool { return f == noConnections || f == noLargePackets }
@@ -44,6 +46,8 @@ func (f pathFault) explain() string {
 		return "new connections do not reach it; check its firewall"
 	case noLargePackets:
 		return "large packets to or from it are lost; check the MTU of its interface and of its switch port"
+	case damagedEntries:
+		return "its log entries arrive damaged; check its memory and its link"
 	default:
 		return "it does not accept a new connection now"
 	}

@@ -31,7 +31,7 @@ import (
 //	        26  u16  length of the error (0: none)       data is left out if it has a payload
 //	        28  id, address, error
 //
-// Payloads have no checksum here. They are commands, whose own checksums are verified when they are applied.
+// Payloads have no checksum here. They are commands, whose own checksums are verified before they are stored.
 const (
 	appendMagic    = 0x41736664 // "dfsA"
 	appendVersion  = 1

@@ -81,6 +81,16 @@ func (g *giveWay) heartbeatAnswered(id raft.ServerID, term uint64, resp *raft.Ap
 		"term", term)
 }
 
+// end gives way without a complaint.
+func (g *giveWay) end(term uint64, abstention time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if term > g.endedTerm {
+		g.endedTerm = term
+		g.abstainsUntil = time.Now().Add(abstention)
+	}
+}
+
 // hasEnded reports whether this node has given way in term.
 func (g *giveWay) hasEnded(term uint64) bool {
 	g.mu.Lock()

@@ -28,6 +28,8 @@ type inbox struct {
 	elections *Elections // nil: vote requests pass unchanged
 	// screen may delay a pre-vote request.
 	screen func(candidate raft.ServerAddress)
+	// verify may refuse an append request. It is needed with a replica.
+	verify func(*raft.AppendEntriesRequest) error
 
 	rpcs   chan raft.RPC // raft consumes these
 	closed chan struct{}
@@ -46,8 +48,8 @@ func (in *inbox) forward(other <-chan raft.RPC) {
 		case rpc := <-other:
 			switch req := rpc.Command.(type) {
 			case *raft.AppendEntriesRequest:
-				if !in.prepare(req) {
-					rpc.Respond(nil, errBusy)
+				if err := in.prepare(req); err != nil {
+					rpc.Respond(nil, err)
 					continue
 				}
 			case *raft.InstallSnapshotRequest:
@@ -158,25 +160,28 @@ func trimToSnapshot(req *raft.AppendEntriesRequest, covered uint64) {
 	}
 }
 
-// prepare adjusts an append request for raft. It returns false if the request must be refused for now.
-func (in *inbox) prepare(req *raft.AppendEntriesRequest) bool {
+// prepare adjusts an append request for raft, or returns why it is refused.
+func (in *inbox) prepare(req *raft.AppendEntriesRequest) error {
 	if in.replica == nil {
-		return true
+		return nil
+	}
+	if err := in.verify(req); err != nil {
+		return err
 	}
 	commit := req.LeaderCommitIndex
 	trimToSnapshot(req, in.replica.SnapshotIndex())
 	if len(req.Entries) > 0 && !in.replica.AcceptsEntries(commit) {
-		return false
+		return errBusy
 	}
 	req.LeaderCommitIndex = in.replica.LimitCommit(req.LeaderCommitIndex)
-	return true
+	return nil
 }
 
 // deliver gives an append request to raft. It returns raft's reply and the text of raft's error, or an error if the
 // transport has closed.
 func (in *inbox) deliver(req *raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, string, error) {
-	if !in.prepare(req) {
-		return nil, errBusy.Error(), nil
+	if err := in.prepare(req); err != nil {
+		return nil, err.Error(), nil
 	}
 	got := make(chan raft.RPCResponse, 1)
 	in.give(raft.RPC{Command: req, RespChan: got})

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/mux"
 	"dfs/wal"
 )
@@ -40,6 +41,7 @@ type Config struct {
 	Followers *Followers // updated from the replies
 	Routes    *Routes
 	Meter     *Meter
+	Failed    selfcheck.Reporter // hears of damaged entries; may be nil
 }
 
 // Transport is raft's network transport with the interventions that the package comment lists.
@@ -53,6 +55,10 @@ type Transport struct {
 	complaint atomic.Pointer[complaint] // this node's, as a follower
 	faulty    sync.Map                  // its keys are the addresses of voters whose paths may have a fault
 	giveWay   *giveWay
+
+	refusal atomic.Pointer[complaint] // set while the leader's last entries were damaged
+	damaged atomic.Uint64             // the index of the last FoundDamage
+	failed  selfcheck.Reporter
 
 	id        raft.ServerID
 	log       *slog.Logger
@@ -80,7 +86,7 @@ func New(cfg Config) *Transport {
 	in := newInbox(cfg.Timeout, cfg.Replica, cfg.Elections)
 	wire := newAppendWire(streamOf(cfg.Mux.Append(), mux.DialAppend), in, cfg.Logger.With("part", "raft-entries"))
 	wire.meter = cfg.Meter
-	t := &Transport{NetworkTransport: nt, own: own, wire: wire, early: earlyAppends{send: wire.send},
+	t := &Transport{NetworkTransport: nt, own: own, wire: wire, failed: cfg.Failed,
 		id: cfg.ID, log: cfg.Logger, raft: cfg.Raft, stores: cfg.Stores, elections: cfg.Elections,
 		followers: cfg.Followers}
 	t.giveWay = &giveWay{log: cfg.Logger, heard: map[raft.ServerID]heardComplaint{},
@@ -88,6 +94,8 @@ func New(cfg Config) *Transport {
 		overflows: func() uint64 { return cfg.Mux.Stats().Overflow }}
 	t.beats = &heartbeats{send: t.append, late: cfg.Elections.heartbeat / 5}
 	in.screen = t.screenCandidate
+	in.verify = t.verifyRequest
+	t.early.send = t.sendFrame
 	wire.start(nt.Consumer())
 	return t
 }
@@ -162,7 +170,7 @@ func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 		if t.early.awaits(target, args) {
 			lengthen(args, t.stores.ReadEntry)
 		}
-		if done, err := t.wire.send(target, args, resp); done {
+		if done, err := t.sendFrame(target, args, resp); done {
 			if err == nil && resp.Success {
 				t.early.acknowledged(target, args)
 			} else {
@@ -174,7 +182,16 @@ func (t *Transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 	begun := time.Now()
 	err := t.own.retryStale(target, func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) })
 	t.wire.meter.sent(target, args, begun, err)
+	t.judgeRefusal(target, args, err)
 	return err
+}
+
+// sendFrame is appendWire.send with judgeRefusal.
+func (t *Transport) sendFrame(target raft.ServerAddress, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) (done bool, err error) {
+	done, err = t.wire.send(target, args, resp)
+	t.judgeRefusal(target, args, err)
+	return done, err
 }
 
 // RequestVote omits the candidate's id, because raft's requestVote refuses an id that the voter does not know as a
@@ -192,7 +209,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 // RequestPreVote sends a pre-vote request when Elections allows it.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
-	if t.giveWay.abstains() {
+	if t.giveWay.abstains() || t.holdsDamage() {
 		return errGaveWay
 	}
 	done := t.elections.beforePreVote(target, args, t.wire.inbox.closed)
