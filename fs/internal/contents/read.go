@@ -157,8 +157,8 @@ func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcach
 	for i, frame := range frames {
 		blocks[i] = frame.Target()
 	}
-	if filemap.IsPage(spans[0].Block) {
-		ctx = damage.Report(ctx) // a removal can do without the page
+	if first := spans[0].Block; first < layout.DataBlocksMax || filemap.IsPage(first) {
+		ctx = damage.Report(ctx) // no wait brings such a block back, and a removal can do without a page
 	}
 	ctx = l.Progress.Attach(ctx)
 	var err error

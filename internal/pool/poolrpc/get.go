@@ -54,8 +54,8 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 	return group.Wait()
 }
 
-// get tries the copies until the batch is read. Data is lost only if every copy lacks it, and the leader afterwards
-// lists the same copies.
+// get tries the copies until the batch is read. Data is lost only if every copy lacks it or cannot help, and the
+// leader afterwards lists the same copies.
 func (c *Client) get(ctx context.Context, b *batch) error {
 	sources := c.guessSources(ctx, b.segment)
 	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second, Jitter: true}
@@ -75,8 +75,8 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 		case !slices.Equal(sources, current.sources):
 			sources = current.sources
 			continue
-		case b.unreachable == nil:
-			r := b.reads[0]
+		case b.unreachable == nil, slices.ContainsFunc(b.reads, current.isLost):
+			r := b.reads[max(0, slices.IndexFunc(b.reads, current.isLost))]
 			return errors.New(errors.KindCorrupt, "no copy has piece %d of inode %d intact (slot %v); "+
 				"see dfs pool status --lost", r.Piece, r.Ino, r.Ref)
 		}
