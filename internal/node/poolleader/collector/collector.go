@@ -161,10 +161,6 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 		held, infos = c.split(ctx, v, infos, index)
 		blocks := byOldest{}
 		c.findOldest(ctx, views[:i+1], held, index, blocks)
-		if uint64(v) <= s.Changed { // the snapshot may be older than the drop
-			blocks.add(views[0], lost)
-			held, lost = append(held, lost...), nil
-		}
 		slots, _ := total(held)
 		c.remember(s.ID, heldSlots{v, slots}, blocks)
 		due = due.Minus(slots)
