@@ -36,6 +36,10 @@ type FsckReport struct {
 	Skipped []string
 	// PoolRecovered says that the pool frees nothing, because of dfs node recover.
 	PoolRecovered bool
+	// Losses has every file that lacks data, also beyond Problems, unless LossesOmitted is set. Only a node of release
+	// 0.6 or earlier omits some.
+	Losses        []fsck.Loss
+	LossesOmitted bool
 }
 
 // Err returns an error of KindCorrupt if the check found problems, else nil.
@@ -100,14 +104,19 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := filepb.NewCheckerClient(conn).Fsck(ctx, &filepb.FsckRequest{View: view})
+	stream, err := filepb.NewCheckerClient(conn).Fsck(ctx, &filepb.FsckRequest{View: view, Losses: true})
 	if err != nil {
 		return nil, err
 	}
+	var losses []fsck.Loss
 	for {
 		m, err := stream.Recv()
 		if err != nil {
 			return nil, err
+		}
+		if len(m.GetLosses()) > 0 {
+			losses = appendLosses(losses, m.GetLosses())
+			continue
 		}
 		r := m.GetReport()
 		if r == nil {
@@ -123,6 +132,7 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 			result.Repairs = append(result.Repairs, fsck.Repair{Action: fsck.Action(x.GetAction()), Ino: x.GetIno(),
 				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable(), Slot: slotOfRepair(x)})
 		}
+		result.setLosses(losses, r.GetAllLosses())
 		return result, nil
 	}
 }

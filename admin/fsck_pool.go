@@ -2,12 +2,12 @@ package admin
 
 import (
 	"context"
-	"slices"
 
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
 	"dfs/internal/wire/filepb"
+	"dfs/wal"
 )
 
 // LostFile is a file of which the pool cannot supply a part.
@@ -16,10 +16,12 @@ type LostFile struct {
 	Path        string `json:"path"`        // one of its names; empty if it has none
 	Unreachable bool   `json:"unreachable"` // a disk that does not work now may have the part
 	Text        string `json:"text"`        // how much, and where in the file
+	// Zeroed says that dfs fsck --repair has put zeros in place of the part.
+	Zeroed bool `json:"zeroed,omitempty"`
 }
 
-// LostFiles checks the file system, and returns its files with lost or unreachable data. It does not look into
-// snapshots. If more is true, the check found more problems than it can list.
+// LostFiles checks the file system, and returns its files with lost, unreachable or zeroed data. It does not look into
+// snapshots. If more is true, a node of release 0.6 or earlier has found more problems than it can list.
 func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (files []LostFile, more bool, err error) {
 	checked, err := c.Fsck(ctx, "", progress)
 	if err != nil {
@@ -28,13 +30,36 @@ func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (fi
 	if cause := checked.HeldBecause; cause != nil {
 		return nil, false, errors.New(errors.KindOf(cause), "the search for lost files needs a snapshot: %w", cause)
 	}
-	losses := []fsck.Kind{fsck.LostData, fsck.UnreachableData, fsck.BadPointer, fsck.BadMap}
-	for _, p := range checked.Problems {
-		if kind := fsck.Kind(p.Kind); slices.Contains(losses, kind) && p.Ino != 0 {
-			files = append(files, LostFile{Ino: p.Ino, Path: p.Path, Unreachable: kind == fsck.UnreachableData, Text: p.Text})
+	for _, l := range checked.Losses {
+		files = append(files, LostFile{Ino: l.Ino, Path: l.Path, Text: l.Text,
+			Unreachable: l.Kind == fsck.UnreachableData, Zeroed: l.Kind == fsck.ZeroedData})
+	}
+	return files, checked.LossesOmitted, nil
+}
+
+func appendLosses(losses []fsck.Loss, sent []*filepb.FsckLoss) []fsck.Loss {
+	for _, l := range sent {
+		loss := fsck.Loss{Problem: fsck.Problem{Kind: fsck.Kind(l.GetKind()), Ino: l.GetIno(), Path: l.GetPath(), Text: l.GetText()}}
+		for _, run := range l.GetRuns() {
+			loss.Blocks = append(loss.Blocks, wal.Span{VDisk: l.GetIno(), Block: run.GetBlock(), Count: run.GetCount()})
+		}
+		losses = append(losses, loss)
+	}
+	return losses
+}
+
+// setLosses takes the losses from the problems, unless the node has sent them.
+func (r *FsckReport) setLosses(sent []fsck.Loss, areSent bool) {
+	if areSent {
+		r.Losses = sent
+		return
+	}
+	for _, p := range r.Problems {
+		if problem := (fsck.Problem{Kind: fsck.Kind(p.Kind), Ino: p.Ino, Path: p.Path, Text: p.Text}); problem.IsLoss() {
+			r.Losses = append(r.Losses, fsck.Loss{Problem: problem})
 		}
 	}
-	return files, checked.Omitted > 0, nil
+	r.LossesOmitted = r.Omitted > 0
 }
 
 // ResumeCheckedPool resumes a pool that dfs node recover has paused, if checked is complete and has no problem. checked

@@ -67,7 +67,14 @@ func (c *Checker) Fsck(request *filepb.FsckRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return err
 	}
-	return stream.Send(&filepb.FsckResponse{Report: reportToWire(index, report)})
+	last := reportToWire(index, report)
+	if request.GetLosses() {
+		if err := sendLosses(stream.Send, report.Losses); err != nil {
+			return err
+		}
+		last.AllLosses = true
+	}
+	return stream.Send(&filepb.FsckResponse{Report: last})
 }
 
 // checkHeld checks the live view while the replica applies nothing.

@@ -64,6 +64,7 @@ type checker struct {
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
+	c.noteLoss(k, ino, format, args...)
 	if len(c.rep.Problems) >= c.o.ProblemsMax {
 		c.rep.Dropped++
 		return

@@ -21,7 +21,8 @@
 //
 // A store without a single present block, of which the state machine says the same, was never mounted: Report.Empty.
 //
-// Memory: about 80 bytes an inode, 60 more for a pooled file, 600 for a segment, and the bounded list of problems.
+// Memory: about 80 bytes an inode, 60 more for a pooled file, 600 for a segment, 500 for a file with lost data, and the
+// bounded list of problems.
 package fsck
 
 import (
@@ -131,6 +132,8 @@ func (p Problem) String() string {
 type Report struct {
 	Problems []Problem
 	Dropped  uint64 // problems beyond Options.ProblemsMax
+	// Losses has every file that lacks data, whatever Options.ProblemsMax is.
+	Losses []Loss
 	// Repairs are the changes to make next, in order. Another check may propose more once they are made.
 	Repairs []Repair
 	// Skipped names the parts of the pool that could not be checked.
@@ -194,7 +197,7 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 	c.pool = newPoolCheck(c)
 	for _, step := range []func() error{
 		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments,
-		c.quotas, c.paths,
+		c.quotas, c.zeroedFiles, c.paths,
 	} {
 		if err := step(); err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/zeroed"
 	"dfs/wal"
 )
 
@@ -28,7 +29,15 @@ type gap struct {
 	certain bool            // every copy has replied
 }
 
-type fileLoss struct{ lost, unreachable extent }
+func (g gap) hasEnoughShards() bool {
+	return (&table.Segment{Copies: g.listed}).Decodes(func(c table.Copy) bool { return !c.Pending })
+}
+
+type fileLoss struct {
+	lost, unreachable extent
+	damaged           []wal.Span // all its blocks in the slots that have lost some of them
+	hasLastShards     bool       // it uses a segment that has too few shards left for any healing
+}
 
 // extent counts blocks of a file, in ascending order.
 type extent struct{ first, blocks uint64 }
@@ -74,16 +83,24 @@ func (l *lossCheck) nameFiles() error {
 		return err
 	}
 	for _, ino := range slices.Sorted(maps.Keys(l.files)) {
-		report := func(kind Kind, e extent, where string) {
-			if e.blocks > 0 {
-				l.c.problem(kind, ino, "%d bytes, the first at offset %d, are %s",
-					e.blocks*slot.BlockSize, e.first*slot.BlockSize, where)
-			}
-		}
-		report(LostData, l.files[ino].lost, "on no pool disk")
-		report(UnreachableData, l.files[ino].unreachable, "only on pool disks that do not work now")
+		l.report(ino, l.files[ino])
 	}
 	return l.c.ctx.Err()
+}
+
+func (l *lossCheck) report(ino uint64, file *fileLoss) {
+	problem := func(kind Kind, e extent, where string) {
+		l.c.problem(kind, ino, "%d bytes, the first at offset %d, are %s", e.blocks*slot.BlockSize, e.first*slot.BlockSize, where)
+	}
+	if file.lost.blocks > 0 {
+		problem(LostData, file.lost, "on no pool disk")
+		l.c.rep.Losses[len(l.c.rep.Losses)-1].Blocks = file.damaged
+	} else if file.hasLastShards {
+		l.c.addLoss(LastShards, ino, "it is readable, but uses the remains of lost pieces; replace it by a copy")
+	}
+	if file.unreachable.blocks > 0 {
+		problem(UnreachableData, file.unreachable, "only on pool disks that do not work now")
+	}
 }
 
 func (l *lossCheck) chunk(span wal.Span) error {
@@ -125,10 +142,14 @@ func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {
 	if l.files[owner.Ino] == nil {
 		l.files[owner.Ino] = &fileLoss{}
 	}
-	if file := l.files[owner.Ino]; g.certain {
-		file.lost.add(owner.Piece, lost.Mask)
-	} else {
+	switch file := l.files[owner.Ino]; {
+	case !g.certain:
 		file.unreachable.add(owner.Piece, p.Mask)
+	case lost.Mask != 0:
+		file.lost.add(owner.Piece, lost.Mask)
+		file.damaged = zeroed.AppendPiece(file.damaged, owner, p.Mask)
+	case !g.hasEnoughShards():
+		file.hasLastShards = true
 	}
 }
 

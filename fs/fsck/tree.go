@@ -226,7 +226,7 @@ func (c *checker) climb(n *node) {
 // their ways once.
 func (c *checker) paths() error {
 	names, dirs := map[uint64]string{}, map[uint64]bool{}
-	for _, p := range c.rep.Problems {
+	for _, p := range c.rep.named() {
 		for n := c.node(p.Ino); n != nil && n.from != 0 && n.ino != layout.RootIno; n = c.node(n.from) {
 			if _, ok := names[n.ino]; ok {
 				break
@@ -249,8 +249,7 @@ func (c *checker) paths() error {
 			return err
 		}
 	}
-	for i := range c.rep.Problems {
-		p := &c.rep.Problems[i]
+	for _, p := range c.rep.named() {
 		p.Path = c.path(p.Ino, names)
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
+	"dfs/internal/zeroed"
 )
 
 const (
@@ -41,6 +42,7 @@ type run struct {
 	session  *maintenance.Session
 	server   *fs.Server
 	attached bool
+	zeroed   zeroed.List // as it is stored; nil until it is needed
 }
 
 // Run repairs what it can, and returns the report of the last check:
@@ -48,41 +50,51 @@ type run struct {
 //  1. Take the maintenance lock.
 //  2. Check a snapshot. Stop if the check proposes no repair.
 //  3. Before the first change, take a snapshot that stays.
-//  4. Apply the repairs as an ordinary file server does its operations, and go to step 2.
+//  4. Apply the repairs as an ordinary file server does its operations, and go to step 2. Before one of them zeroes data,
+//     put all files with lost data on the list of package zeroed.
 func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (*admin.FsckReport, error) {
-	disks := poolrpc.Dial(cl, poolrpc.Options{})
-	defer disks.Close()
-	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1,
-		Pool:    func(s blockstore.Session) pool.Client { return disks.Writer(uint64(s.Writer), s.Token) },
-		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())})
+	r, closeRun, err := open(ctx, client, cl, o)
 	if err != nil {
 		return nil, err
 	}
-	session, err := maintenance.Open(ctx, cl, "dfs fsck --repair", server)
-	if err != nil {
-		return nil, err
-	}
-	defer session.Close()
-	defer func() { _ = server.Close(ctx) }() // each round has flushed
-	if err := maintenance.Lock(ctx, session.Clerk, func() { o.Log("waiting for another restore or repair to end") }); err != nil {
-		return nil, err
-	}
-	r := &run{Options: o, client: client, session: session, server: server}
+	defer closeRun()
 	guard := diskGuard{status: client.PoolStatus, log: o.Log}
 	for checks := 1; ; checks++ {
 		report, err := guard.check(ctx, r.check)
 		if err != nil || len(report.Repairs) == 0 || checks == checksMax {
 			return report, err
 		}
-		for _, p := range report.Problems {
-			if kind := fsck.Kind(p.Kind); kind == fsck.LostData || kind == fsck.BadMap { // no later check can name the file
-				o.Log(fsck.Problem{Kind: kind, Ino: p.Ino, Path: p.Path, Text: p.Text}.String())
-			}
-		}
-		if applied, err := r.apply(ctx, report.Repairs); err != nil || !applied {
+		if applied, err := r.apply(ctx, report); err != nil || !applied {
 			return report, err
 		}
 	}
+}
+
+// open begins a run, which has the maintenance lock until closeRun.
+func open(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (_ *run, closeRun func(), _ error) {
+	disks := poolrpc.Dial(cl, poolrpc.Options{})
+	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1,
+		Pool:    func(s blockstore.Session) pool.Client { return disks.Writer(uint64(s.Writer), s.Token) },
+		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())})
+	if err != nil {
+		disks.Close()
+		return nil, nil, err
+	}
+	session, err := maintenance.Open(ctx, cl, "dfs fsck --repair", server)
+	if err != nil {
+		disks.Close()
+		return nil, nil, err
+	}
+	closeRun = func() {
+		_ = server.Close(ctx) // each round has flushed
+		session.Close()
+		disks.Close()
+	}
+	if err := maintenance.Lock(ctx, session.Clerk, func() { o.Log("waiting for another restore or repair to end") }); err != nil {
+		closeRun()
+		return nil, nil, err
+	}
+	return &run{Options: o, client: client, session: session, server: server}, closeRun, nil
 }
 
 func (r *run) check(ctx context.Context) (*admin.FsckReport, error) {
@@ -115,13 +127,20 @@ func (r *run) requireAllNodes(ctx context.Context) error {
 }
 
 // apply reports whether any repair changed something.
-func (r *run) apply(ctx context.Context, repairs []fsck.Repair) (changed bool, err error) {
+func (r *run) apply(ctx context.Context, report *admin.FsckReport) (changed bool, err error) {
 	if !r.attached {
 		if err := r.prepare(ctx); err != nil {
 			return false, err
 		}
 	}
-	for _, repair := range repairs {
+	areListed := false
+	for _, repair := range report.Repairs {
+		if !areListed && len(zeroedBy(repair)) > 0 {
+			if err := r.listBeforeZeroing(ctx, report); err != nil {
+				return false, fmt.Errorf("lost data becomes zeros only after its files are listed: %w", err)
+			}
+			areListed = true
+		}
 		applied, err := r.server.Repair(ctx, repair)
 		if err != nil {
 			return false, errors.New(errors.KindOf(err), "repairing inode %d: %w", repair.Ino, err)
@@ -131,7 +150,7 @@ func (r *run) apply(ctx context.Context, repairs []fsck.Repair) (changed bool, e
 			r.Log(describe(repair))
 		}
 	}
-	r.rewriteRemains(ctx, repairs)
+	r.rewriteRemains(ctx, report.Repairs)
 	return changed, r.server.SyncAll(ctx)
 }
 
@@ -141,6 +160,10 @@ func (r *run) prepare(ctx context.Context) error {
 		return errors.New(errors.KindOf(err), "a repair needs a snapshot: %w", err)
 	}
 	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair; remove it with dfs snapshot rm", stamp))
+	return r.attach(ctx)
+}
+
+func (r *run) attach(ctx context.Context) error {
 	r.attached = true
 	r.session.OnRecall(func() error { return cmp.Or(r.server.EndGrants(), r.server.SyncAll(ctx)) })
 	return r.server.Attach(ctx, seam.Backend(r.session.Store, r.session.Clerk, r.session.Log))

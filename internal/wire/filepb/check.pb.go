@@ -25,7 +25,8 @@ const (
 
 type FsckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	View          uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"` // the snapshot to check; 0 holds the replica
+	View          uint64                 `protobuf:"varint,1,opt,name=view,proto3" json:"view,omitempty"`      // the snapshot to check; 0 holds the replica
+	Losses        bool                   `protobuf:"varint,10,opt,name=losses,proto3" json:"losses,omitempty"` // send them before the report
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,11 +68,19 @@ func (x *FsckRequest) GetView() uint64 {
 	return 0
 }
 
+func (x *FsckRequest) GetLosses() bool {
+	if x != nil {
+		return x.Losses
+	}
+	return false
+}
+
 type FsckResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`     // what is being checked
-	Done          uint64                 `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`    // of it, in its own units
-	Report        *FsckReport            `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"` // in the last message
+	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`      // what is being checked
+	Done          uint64                 `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`     // of it, in its own units
+	Report        *FsckReport            `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"`  // in the last message
+	Losses        []*FsckLoss            `protobuf:"bytes,10,rep,name=losses,proto3" json:"losses,omitempty"` // a message with some has nothing else
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,6 +136,13 @@ func (x *FsckResponse) GetReport() *FsckReport {
 	return nil
 }
 
+func (x *FsckResponse) GetLosses() []*FsckLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 type FsckReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // that was checked
@@ -143,6 +159,7 @@ type FsckReport struct {
 	Repairs       []*FsckRepair          `protobuf:"bytes,12,rep,name=repairs,proto3" json:"repairs,omitempty"` // only for a snapshot
 	Skipped       []string               `protobuf:"bytes,13,rep,name=skipped,proto3" json:"skipped,omitempty"`
 	PoolRecovered bool                   `protobuf:"varint,14,opt,name=pool_recovered,json=poolRecovered,proto3" json:"pool_recovered,omitempty"` // the pool was paused by a recovery when the check began
+	AllLosses     bool                   `protobuf:"varint,20,opt,name=all_losses,json=allLosses,proto3" json:"all_losses,omitempty"`             // they were sent; a node of release 0.6 sends none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -271,6 +288,13 @@ func (x *FsckReport) GetSkipped() []string {
 func (x *FsckReport) GetPoolRecovered() bool {
 	if x != nil {
 		return x.PoolRecovered
+	}
+	return false
+}
+
+func (x *FsckReport) GetAllLosses() bool {
+	if x != nil {
+		return x.AllLosses
 	}
 	return false
 }
@@ -436,6 +460,83 @@ func (x *FsckSlot) GetMask() uint64 {
 	return 0
 }
 
+// FsckLoss is fsck.Loss.
+type FsckLoss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"`
+	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	Runs          []*FsckLoss_Run        `protobuf:"bytes,5,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FsckLoss) Reset() {
+	*x = FsckLoss{}
+	mi := &file_check_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FsckLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FsckLoss) ProtoMessage() {}
+
+func (x *FsckLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_check_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FsckLoss.ProtoReflect.Descriptor instead.
+func (*FsckLoss) Descriptor() ([]byte, []int) {
+	return file_check_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FsckLoss) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *FsckLoss) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *FsckLoss) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FsckLoss) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *FsckLoss) GetRuns() []*FsckLoss_Run {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
 type FsckProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -448,7 +549,7 @@ type FsckProblem struct {
 
 func (x *FsckProblem) Reset() {
 	*x = FsckProblem{}
-	mi := &file_check_proto_msgTypes[5]
+	mi := &file_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +561,7 @@ func (x *FsckProblem) String() string {
 func (*FsckProblem) ProtoMessage() {}
 
 func (x *FsckProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_check_proto_msgTypes[5]
+	mi := &file_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +574,7 @@ func (x *FsckProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FsckProblem.ProtoReflect.Descriptor instead.
 func (*FsckProblem) Descriptor() ([]byte, []int) {
-	return file_check_proto_rawDescGZIP(), []int{5}
+	return file_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FsckProblem) GetKind() string {
@@ -504,17 +605,73 @@ func (x *FsckProblem) GetText() string {
 	return ""
 }
 
+type FsckLoss_Run struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Block         uint64                 `protobuf:"varint,1,opt,name=block,proto3" json:"block,omitempty"`
+	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FsckLoss_Run) Reset() {
+	*x = FsckLoss_Run{}
+	mi := &file_check_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FsckLoss_Run) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FsckLoss_Run) ProtoMessage() {}
+
+func (x *FsckLoss_Run) ProtoReflect() protoreflect.Message {
+	mi := &file_check_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FsckLoss_Run.ProtoReflect.Descriptor instead.
+func (*FsckLoss_Run) Descriptor() ([]byte, []int) {
+	return file_check_proto_rawDescGZIP(), []int{5, 0}
+}
+
+func (x *FsckLoss_Run) GetBlock() uint64 {
+	if x != nil {
+		return x.Block
+	}
+	return 0
+}
+
+func (x *FsckLoss_Run) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 var File_check_proto protoreflect.FileDescriptor
 
 const file_check_proto_rawDesc = "" +
 	"\n" +
-	"\vcheck.proto\x12\vdfs.file.v1\"!\n" +
+	"\vcheck.proto\x12\vdfs.file.v1\"9\n" +
 	"\vFsckRequest\x12\x12\n" +
-	"\x04view\x18\x01 \x01(\x04R\x04view\"g\n" +
+	"\x04view\x18\x01 \x01(\x04R\x04view\x12\x16\n" +
+	"\x06losses\x18\n" +
+	" \x01(\bR\x06losses\"\x96\x01\n" +
 	"\fFsckResponse\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x04R\x04done\x12/\n" +
-	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\"\xa9\x03\n" +
+	"\x06report\x18\x03 \x01(\v2\x17.dfs.file.v1.FsckReportR\x06report\x12-\n" +
+	"\x06losses\x18\n" +
+	" \x03(\v2\x15.dfs.file.v1.FsckLossR\x06losses\"\xc8\x03\n" +
 	"\n" +
 	"FsckReport\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x124\n" +
@@ -532,7 +689,9 @@ const file_check_proto_rawDesc = "" +
 	"\x04text\x18\v \x01(\tR\x04text\x121\n" +
 	"\arepairs\x18\f \x03(\v2\x17.dfs.file.v1.FsckRepairR\arepairs\x12\x18\n" +
 	"\askipped\x18\r \x03(\tR\askipped\x12%\n" +
-	"\x0epool_recovered\x18\x0e \x01(\bR\rpoolRecovered\"\xbd\x01\n" +
+	"\x0epool_recovered\x18\x0e \x01(\bR\rpoolRecovered\x12\x1d\n" +
+	"\n" +
+	"all_losses\x18\x14 \x01(\bR\tallLosses\"\xbd\x01\n" +
 	"\n" +
 	"FsckRepair\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\rR\x06action\x12\x10\n" +
@@ -548,7 +707,16 @@ const file_check_proto_rawDesc = "" +
 	"\asegment\x18\x01 \x01(\x06R\asegment\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x14\n" +
 	"\x05piece\x18\x03 \x01(\x04R\x05piece\x12\x12\n" +
-	"\x04mask\x18\x04 \x01(\x06R\x04mask\"[\n" +
+	"\x04mask\x18\x04 \x01(\x06R\x04mask\"\xba\x01\n" +
+	"\bFsckLoss\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
+	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12-\n" +
+	"\x04runs\x18\x05 \x03(\v2\x19.dfs.file.v1.FsckLoss.RunR\x04runs\x1a1\n" +
+	"\x03Run\x12\x14\n" +
+	"\x05block\x18\x01 \x01(\x04R\x05block\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"[\n" +
 	"\vFsckProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x10\n" +
 	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x12\n" +
@@ -569,27 +737,31 @@ func file_check_proto_rawDescGZIP() []byte {
 	return file_check_proto_rawDescData
 }
 
-var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_check_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_check_proto_goTypes = []any{
 	(*FsckRequest)(nil),  // 0: dfs.file.v1.FsckRequest
 	(*FsckResponse)(nil), // 1: dfs.file.v1.FsckResponse
 	(*FsckReport)(nil),   // 2: dfs.file.v1.FsckReport
 	(*FsckRepair)(nil),   // 3: dfs.file.v1.FsckRepair
 	(*FsckSlot)(nil),     // 4: dfs.file.v1.FsckSlot
-	(*FsckProblem)(nil),  // 5: dfs.file.v1.FsckProblem
+	(*FsckLoss)(nil),     // 5: dfs.file.v1.FsckLoss
+	(*FsckProblem)(nil),  // 6: dfs.file.v1.FsckProblem
+	(*FsckLoss_Run)(nil), // 7: dfs.file.v1.FsckLoss.Run
 }
 var file_check_proto_depIdxs = []int32{
 	2, // 0: dfs.file.v1.FsckResponse.report:type_name -> dfs.file.v1.FsckReport
-	5, // 1: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
-	3, // 2: dfs.file.v1.FsckReport.repairs:type_name -> dfs.file.v1.FsckRepair
-	4, // 3: dfs.file.v1.FsckRepair.slot:type_name -> dfs.file.v1.FsckSlot
-	0, // 4: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
-	1, // 5: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 1: dfs.file.v1.FsckResponse.losses:type_name -> dfs.file.v1.FsckLoss
+	6, // 2: dfs.file.v1.FsckReport.problems:type_name -> dfs.file.v1.FsckProblem
+	3, // 3: dfs.file.v1.FsckReport.repairs:type_name -> dfs.file.v1.FsckRepair
+	4, // 4: dfs.file.v1.FsckRepair.slot:type_name -> dfs.file.v1.FsckSlot
+	7, // 5: dfs.file.v1.FsckLoss.runs:type_name -> dfs.file.v1.FsckLoss.Run
+	0, // 6: dfs.file.v1.Checker.Fsck:input_type -> dfs.file.v1.FsckRequest
+	1, // 7: dfs.file.v1.Checker.Fsck:output_type -> dfs.file.v1.FsckResponse
+	7, // [7:8] is the sub-list for method output_type
+	6, // [6:7] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_check_proto_init() }
@@ -603,7 +775,7 @@ func file_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_check_proto_rawDesc), len(file_check_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
