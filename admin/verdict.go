@@ -54,6 +54,7 @@ const (
 	FaultNetwork     = verdict.FaultNetwork // a warning if it affects only the machine that asks
 	FaultDisk        = verdict.FaultDisk
 	FaultLost        = verdict.FaultLost
+	FaultOldLoss     = verdict.FaultOldLoss // of data that no current file uses
 	FaultUnreachable = verdict.FaultUnreachable
 	FaultCollector   = verdict.FaultCollector
 	FaultRecovered   = verdict.FaultRecovered
@@ -81,6 +82,7 @@ const (
 	WarnNotify       = verdict.WarnNotify
 	WarnSnapshots    = verdict.WarnSnapshots // its Subject is "store" or "pool"
 	WarnOutage       = verdict.WarnOutage
+	WarnZeroed       = verdict.WarnZeroed
 	WarnNarrowing    = verdict.WarnNarrowing
 	WarnAccount      = verdict.WarnAccount      // its Subject is the name, or "" for the record of the uids
 	WarnQuotaFilling = verdict.WarnQuotaFilling // its Subject is the inode number and the limit concerned

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -20,13 +21,20 @@ The exit code is 1 if anything is wrong.
 --repair removes the names of lost inodes, moves files without a name to /lost+found, and corrects
 link counts. In the pool, it frees data that no file uses, and turns blocks that no disk has into
 holes, which read as zeros. It takes a snapshot before its first change.
-The file system may stay in use.`,
+The file system may stay in use.
+
+dfs pool status --lost lists the files with such zeros, until each is restored, removed, or given up
+with --accept-loss.`,
 		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470\n  dfs fsck --repair",
 	}
 	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
 	snapshot := c.Flags().String("snapshot", "", "check this snapshot instead of the current state")
 	repairing := c.Flags().Bool("repair", false, "repair damage that all nodes share")
-	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "snapshot", "repair") }
+	accepted := c.Flags().String("accept-loss", "", "take the zeroed files at or below this `PATH` off the list of lost files")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		return cmp.Or(exclusiveFlags(c, "snapshot", "repair"), exclusiveFlags(c, "accept-loss", "repair"),
+			exclusiveFlags(c, "accept-loss", "snapshot"))
+	}
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) (err error) {
 		if o.usesTLS() {
 			if err := access.CheckAdmin(o.target.Credentials.Identity(), c.CommandPath()); err != nil {
@@ -36,6 +44,8 @@ The file system may stay in use.`,
 		progress := func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) }
 		var report *admin.FsckReport
 		switch {
+		case c.Flags().Changed("accept-loss"):
+			return o.acceptLoss(ctx, c, *accepted, repair.Options{Node: *node, Progress: progress})
 		case *repairing:
 			report, err = o.repair(ctx, *node, progress)
 		case *snapshot != "":
@@ -51,6 +61,7 @@ The file system may stay in use.`,
 		}
 		o.printf("checked %s at index %d\n", report.Address, report.Index)
 		o.printLines(o.plain.Complete(report.Text))
+		o.showLosses(report, *snapshot != "")
 		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
 			o.notice("dfs fsck --repair can repair some or all of this")
 		}

@@ -27,7 +27,7 @@ func newPoolStatusCommand(wait *time.Duration) *cobra.Command {
 	asJSON := c.Flags().Bool("json", false, "print JSON")
 	idle := c.Flags().Bool("wait-idle", false,
 		"wait until nothing is left to move, heal, convert, rebalance or free; without a limit unless --wait is given")
-	lost := c.Flags().Bool("lost", false, "list the files with data that no working disk has; exit with 1 if there are any")
+	lost := c.Flags().Bool("lost", false, "list the files with lost, unreachable or zeroed data; exit with 1 if there are any")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return exclusiveFlags(c, "wait-idle", "lost") }
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		if *lost {
@@ -60,32 +60,6 @@ func newPoolStatusCommand(wait *time.Duration) *cobra.Command {
 	})
 }
 
-func (o *operator) listLost(ctx context.Context, asJSON bool) error {
-	files, more, err := o.client.LostFiles(ctx, func(p admin.FsckProgress) {
-		o.progress.show("checking %s: %d so far", p.Step, p.Done)
-	})
-	switch {
-	case err != nil:
-		return err
-	case asJSON:
-		err = o.printJSON(append([]admin.LostFile{}, files...))
-	case len(files) == 0 && !more:
-		o.printf("no file has lost data; for a snapshot, run dfs fsck --snapshot NAME\n")
-	default:
-		for _, f := range files {
-			o.printf("%q (inode %d): %s\n", f.Path, f.Ino, f.Text)
-		}
-	}
-	if more {
-		o.notice("the list is incomplete, because the check has found too many problems")
-	}
-	if len(files) > 0 || more {
-		return errors.New(errors.KindCorrupt,
-			"these files cannot be read whole: bring their disks back (see: dfs disk ls), or restore them from a backup")
-	}
-	return err
-}
-
 func (o *operator) showPool(p *admin.Pool) {
 	if !p.Enabled {
 		o.printf("the pool is not enabled: add disks with dfs disk add DIR, then run dfs pool enable --parity 1\n")
@@ -112,6 +86,7 @@ func (o *operator) showPool(p *admin.Pool) {
 			o.printf("layout  %s\n", poolLayoutText(p))
 		}
 		o.printf("safety  %s\nwork    %s\n", o.plain.Complete(poolSafetyText(p)), o.plain.Complete(poolWorkText(p)))
+		o.showDamagedSnapshots(p)
 	}
 	if disks := diskRows(p); len(disks) > 0 {
 		o.printf("\n")
@@ -132,6 +107,9 @@ func poolSafetyText(p *admin.Pool) string {
 	switch s := p.Safety; {
 	case p.Settling:
 		parts = append(parts, "unknown until the nodes have reported to the new leader")
+	case s.LostBytes+s.UnreachableBytes > 0 && !s.FilesLackData() && !s.FilesAwaitData():
+		parts = append(parts, fmt.Sprintf("%s lost, %s only on disks that do not work; no current file uses that data",
+			parse.SizeText(s.LostBytes), parse.SizeText(s.UnreachableBytes)))
 	case s.LostBytes > 0 || s.UnreachableBytes > 0:
 		parts = append(parts, fmt.Sprintf("%s lost, %s only on disks that do not work (see: dfs pool status --lost)",
 			parse.SizeText(s.LostBytes), parse.SizeText(s.UnreachableBytes)))
@@ -146,6 +124,9 @@ func poolSafetyText(p *admin.Pool) string {
 			lacking = "a shard"
 		}
 		parts = append(parts, fmt.Sprintf("%d of %d segments lack %s", n, p.Segments, lacking))
+	}
+	if n := p.Losses.ZeroedFiles; n > 0 {
+		parts = append(parts, fmt.Sprintf("zeroed files: %d (see: dfs pool status --lost)", n))
 	}
 	return strings.Join(parts, "; ")
 }

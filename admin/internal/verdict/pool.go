@@ -32,9 +32,9 @@ func (p pool) damage() (faults []Warning) {
 	if p.Pool == nil {
 		return nil
 	}
-	if p.Safety.LostBytes > 0 {
+	if p.Safety.FilesLackData() {
 		faults = append(faults, Warning{Kind: FaultLost, Next: p.lostDataRemedy(),
-			Cause: parse.SizeText(p.Safety.LostBytes) + " of file data is lost"})
+			Cause: parse.SizeText(p.Safety.LostBytes-p.Safety.UnusedLostBytes) + " of file data is lost"})
 	}
 	if p.Safety.Stopped != "" {
 		faults = append(faults, Warning{Kind: FaultCollector,
@@ -47,6 +47,9 @@ func (p pool) damage() (faults []Warning) {
 		if p.hasShards() {
 			where = " of file data has too few shards on the disks that work now"
 		}
+		if !p.Safety.FilesAwaitData() {
+			where += " (snapshots may need it, but no current file does)"
+		}
 		faults = append(faults, Warning{Kind: FaultUnreachable, Next: p.unreachableRemedy(),
 			Cause: parse.SizeText(p.Safety.UnreachableBytes) + where})
 	}
@@ -58,6 +61,9 @@ func (p pool) lostDataRemedy() string {
 		if slices.ContainsFunc(n.Disks, func(d report.Disk) bool { return d.State == report.Refused }) {
 			return "a refused disk of node " + n.ID + " may have that data, so do not erase it; see " + p.dfs.Line("disk ls")
 		}
+	}
+	if !p.Safety.FilesLackData() {
+		return p.snapshotLossRemedy()
 	}
 	return p.dfs.Line("pool status --lost") + " names the files; if a forgotten disk has their data, add it again; " +
 		"otherwise " + advice.ForDamagedFiles
@@ -87,6 +93,7 @@ func (p pool) faults(earlier []Warning, network network) (faults []Warning) {
 		faults = append(faults, Warning{Kind: FaultRecovered, Cause: "the pool frees no space since the cluster was recovered",
 			Next: "start every node that has disks; run " + p.dfs.resumePool()})
 	}
+	faults = append(faults, p.snapshotLoss()...)
 	if p.Safety.DegradedSegments > 0 {
 		faults = append(faults, p.missingCopies())
 	}
@@ -103,8 +110,10 @@ func (p pool) missingCopies() Warning {
 	switch {
 	case p.Safety.UnreachableBytes > 0:
 		healing, next = "healing cannot finish until a disk with that data works", p.unreachableRemedy()
-	case p.Safety.LostBytes > 0:
+	case p.Safety.FilesLackData():
 		healing, next = "healing cannot finish while files have lost data", p.lostDataRemedy()
+	case p.Safety.LostBytes > 0:
+		healing, next = "healing cannot finish until the lost data is freed", p.lostDataRemedy()
 	case p.Work.BlockingSnapshot != "":
 		next = "wait until those snapshots expire, or remove them; " + p.dfs.beforeRemoval(p.Work.BlockingSnapshot) +
 			"; then begin with: " + p.dfs.Line("snapshot rm "+escape.ShellWord(p.Work.BlockingSnapshot))
@@ -188,9 +197,9 @@ func (p pool) countNodes(match func(report.Node) bool) (count int) {
 
 func (p pool) warnings() []Warning {
 	if !p.isKnown() {
-		return nil
+		return p.zeroedWarnings()
 	}
-	return append(slowPoolDisks(p.Nodes, p.dfs), p.narrowing()...)
+	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.narrowing())
 }
 
 // narrowing names the cheap remedy first. A returning or new disk writes a small part of what narrowing does.

@@ -103,6 +103,7 @@ type term struct {
 	number      uint64
 	collector   *collector.Collector
 	examiner    *remains.Examiner
+	losses      losses
 	wake        chan struct{}      // of the healing loop
 	collect     chan chan struct{} // asks the collector for a round, after which it closes the channel
 	shardsFound atomic.Bool        // see holdBackShards
@@ -135,6 +136,8 @@ func (l *Leader) Lead(ctx context.Context, number uint64) {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.runCollector(ctx) })
 	wg.Go(func() { t.runExaminer(ctx) })
+	wg.Go(func() { t.watchSnapshots(ctx) })
+	wg.Go(func() { t.watchZeroed(ctx) })
 	t.runHealing(ctx)
 	wg.Wait()
 }

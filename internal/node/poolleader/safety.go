@@ -32,8 +32,12 @@ func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.D
 			lost, slotBytes := s.Lacking(table.AnyCopy), blocks*slot.BlockSize/uint64(max(1, s.Held().Count()))
 			lacking, damaged := s.Lacking(works), damage[s.ID].Slots
 			out.DamagedBytes += uint64(lacking.Intersect(damaged).Count()) * slotBytes
-			out.LostBytes += uint64(lost.Minus(damaged).Count()) * slotBytes
-			out.UnreachableBytes += uint64(lacking.Minus(lost).Minus(damaged).Count()) * slotBytes
+			lost = lost.Minus(damaged)
+			unreachable := lacking.Minus(lost).Minus(damaged)
+			out.LostBytes += uint64(lost.Count()) * slotBytes
+			out.UnusedLostBytes += uint64(lost.Intersect(s.Dropped).Count()) * slotBytes
+			out.UnreachableBytes += uint64(unreachable.Count()) * slotBytes
+			out.UnusedUnreachableBytes += uint64(unreachable.Intersect(s.Dropped).Count()) * slotBytes
 		}
 	}
 	return out

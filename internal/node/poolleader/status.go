@@ -77,7 +77,9 @@ func (t *term) status() report.Pool {
 	})
 	in.space = t.clusterSpace()
 	in.stalled = t.collector.Stalled()
-	return in.describe()
+	out := in.describe()
+	out.Losses = t.describeLosses()
+	return out
 }
 
 // observation is all that a status depends on.

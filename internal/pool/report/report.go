@@ -24,6 +24,7 @@ type Pool struct {
 	SavedBytes uint64   `json:"saved_bytes,omitempty"` // on the disks, against whole copies that are as safe
 
 	Safety Safety `json:"safety"`
+	Losses Losses `json:"losses,omitzero"`
 	Work   Work   `json:"work"`
 	Nodes  []Node `json:"nodes"`
 }
@@ -48,6 +49,23 @@ type Safety struct {
 
 	// DamagedBytes are in pieces that cannot be rebuilt, although every block that a file or a snapshot uses is readable.
 	DamagedBytes uint64 `json:"damaged_bytes,omitempty"`
+
+	// The parts of LostBytes and UnreachableBytes that no current file uses.
+	UnusedLostBytes        uint64 `json:"unused_lost_bytes,omitempty"`
+	UnusedUnreachableBytes uint64 `json:"unused_unreachable_bytes,omitempty"`
+}
+
+// FilesLackData reports whether a current file uses lost data.
+func (s Safety) FilesLackData() bool { return s.LostBytes > s.UnusedLostBytes }
+
+// FilesAwaitData reports whether a current file uses unreachable data.
+func (s Safety) FilesAwaitData() bool { return s.UnreachableBytes > s.UnusedUnreachableBytes }
+
+// Losses is what remains of lost data after its files were repaired or restored. The leader finds it with some delay.
+type Losses struct {
+	Snapshots   []string `json:"snapshots,omitempty"`    // that have some of Safety.UnusedLostBytes, oldest first
+	ZeroedFiles int      `json:"zeroed_files,omitempty"` // in which a repair has put zeros in place of lost data
+	ListProblem string   `json:"list_problem,omitempty"` // why the list of those files is unreadable, and the remedy
 }
 
 // Work is what the pool has left to do.

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/fs/fsck"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/repair"
+)
+
+func (o *operator) listLost(ctx context.Context, asJSON bool) error {
+	files, more, err := o.client.LostFiles(ctx, func(p admin.FsckProgress) {
+		o.progress.show("checking %s: %d so far", p.Step, p.Done)
+	})
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		err = o.printJSON(append([]admin.LostFile{}, files...))
+	case len(files) == 0 && !more:
+		o.printf("no file has lost data; for a snapshot, run dfs fsck --snapshot NAME\n")
+		if pool, err := o.client.PoolStatus(ctx); err == nil { // the list is right without it
+			o.showDamagedSnapshots(pool)
+		}
+	default:
+		for _, f := range files {
+			o.printf("%q (inode %d): %s\n", f.Path, f.Ino, f.Text)
+		}
+	}
+	if more {
+		o.notice("the list is incomplete, because the check has found too many problems; upgrade the nodes")
+	}
+	if len(files) > 0 && !slices.ContainsFunc(files, func(f admin.LostFile) bool { return !f.Zeroed }) {
+		return errors.New(errors.KindCorrupt,
+			"restore these files from a backup, or remove them; to keep them as they are, run: dfs fsck --accept-loss PATH")
+	}
+	if len(files) > 0 || more {
+		return errors.New(errors.KindCorrupt,
+			"these files cannot be read whole: bring their disks back (see: dfs disk ls), or restore them from a backup")
+	}
+	return err
+}
+
+func (o *operator) showDamagedSnapshots(p *admin.Pool) {
+	for _, name := range p.Losses.Snapshots {
+		o.printf("snapshot %q has lost data\n", name)
+	}
+}
+
+// showLosses names the files that the text of a report leaves out. It only counts the current zeroed files, so that they
+// do not bury the result of each later check.
+func (o *operator) showLosses(report *admin.FsckReport, isSnapshot bool) {
+	shown := map[fsck.Problem]bool{}
+	for _, p := range report.Problems {
+		shown[fsck.Problem{Kind: fsck.Kind(p.Kind), Ino: p.Ino, Path: p.Path, Text: p.Text}] = true
+	}
+	zeroed := 0
+	for _, loss := range report.Losses {
+		if loss.Kind == fsck.ZeroedData && !isSnapshot {
+			zeroed++
+		} else if !shown[loss.Problem] {
+			o.printf("%s\n", loss)
+		}
+	}
+	if zeroed > 0 {
+		o.notice(fmt.Sprintf("some files, %d in all, have zeros in place of lost data (see: dfs pool status --lost)", zeroed))
+	}
+}
+
+func (o *operator) acceptLoss(ctx context.Context, c *cobra.Command, operand string, opt repair.Options) error {
+	path, err := rootedPath(c, operand)
+	if err != nil {
+		return err
+	}
+	cl, err := o.cluster().Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	opt.Log = func(text string) { o.printf("%s\n", text) }
+	return repair.AcceptLoss(ctx, o.client, cl, path, opt)
+}

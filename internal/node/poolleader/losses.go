@@ -1,0 +1,152 @@
+package poolleader
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/retry"
+	"dfs/internal/node/poolleader/remains"
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/zeroed"
+)
+
+const (
+	// lossPauseFactor is the pause after a search for losses, in multiples of the time that the search took.
+	lossPauseFactor = 10
+	// lossRetry is the pause after a search that has failed.
+	lossRetry = 15 * time.Second
+	// A list without a zeroed file is read only once in listRest, if it is older than that. Its repair has ended then.
+	listRest = time.Hour
+)
+
+// losses is what the term has found out about the files and snapshots that lack data.
+type losses struct {
+	mu          sync.Mutex
+	snapshots   []blockstore.View
+	zeroedFiles int
+	listProblem string
+}
+
+func (t *term) describeLosses() (out report.Losses) {
+	var snapshots []blockstore.Snapshot
+	t.Replica.View(func(s *blockstore.State, _ uint64) { snapshots = s.Snapshots() })
+	t.losses.mu.Lock()
+	defer t.losses.mu.Unlock()
+	for _, s := range snapshots {
+		if slices.Contains(t.losses.snapshots, s.View) {
+			out.Snapshots = append(out.Snapshots, s.Name)
+		}
+	}
+	out.ZeroedFiles, out.ListProblem = t.losses.zeroedFiles, t.losses.listProblem
+	return out
+}
+
+// repeatSearch runs a search until ctx ends, for a small share of the time.
+func (t *term) repeatSearch(ctx context.Context, search func() error) {
+	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; {
+		began := time.Now()
+		err := search()
+		pause = max(roundInterval, lossPauseFactor*time.Since(began))
+		if err != nil {
+			t.Log.Debug("cannot search for lost data; will retry", "error", err)
+			pause = max(pause, lossRetry)
+		}
+	}
+}
+
+// watchSnapshots finds the snapshots that need lost slots which no file uses. A new snapshot needs none of them.
+func (t *term) watchSnapshots(ctx context.Context) {
+	var searched map[slot.SegmentID]slot.Set
+	t.repeatSearch(ctx, func() error {
+		slots, index := t.lostDropped()
+		if maps.Equal(slots, searched) {
+			return nil
+		}
+		views, err := remains.SnapshotsWith(ctx, t, slots, index)
+		if err != nil {
+			return err
+		}
+		searched = slots
+		t.losses.mu.Lock()
+		defer t.losses.mu.Unlock()
+		t.losses.snapshots = views
+		return nil
+	})
+}
+
+// lostDropped returns the dropped slots that are lost, and the table's log index.
+func (t *term) lostDropped() (slots map[slot.SegmentID]slot.Set, index uint64) {
+	damage := t.examiner.Damage()
+	var tab *table.Table
+	t.view(func(now *table.Table, applied uint64) { tab, index = now.Clone(), applied })
+	slots = map[slot.SegmentID]slot.Set{}
+	for _, s := range tab.Segments {
+		if s.Dropped == "" {
+			continue
+		}
+		if lost := s.Lacking(table.AnyCopy).Intersect(s.Dropped).Minus(damage[s.ID].Slots); lost != "" {
+			slots[s.ID] = lost
+		}
+	}
+	return slots, index
+}
+
+// watchZeroed counts the files that a repair has zeroed. An idle cluster reads nothing for that.
+func (t *term) watchZeroed(ctx context.Context) {
+	var counted uint64        // a log index; 0 until the pool is enabled
+	var resting *layout.Inode // a list that is not read before restEnds
+	var restEnds time.Time
+	t.repeatSearch(ctx, func() error {
+		var index uint64
+		t.view(func(_ *table.Table, applied uint64) { index = applied })
+		if index == counted {
+			return nil
+		}
+		local := t.Replica.LocalAt(blockstore.Live)
+		view := zeroed.LiveView(ctx, index, local.ReadLocal, local.PresenceLocal)
+		file, err := view.Find()
+		if err != nil {
+			return err
+		}
+		if !isSameVersion(file, resting) || time.Now().After(restEnds) {
+			isEmpty, err := t.countZeroed(view, file)
+			if err != nil {
+				return err
+			}
+			resting = nil
+			if isEmpty && file != nil && time.Since(file.Mtime.Time()) > listRest {
+				resting, restEnds = file, time.Now().Add(listRest)
+			}
+		}
+		counted = index
+		return nil
+	})
+}
+
+func isSameVersion(a, b *layout.Inode) bool {
+	return a != nil && b != nil && a.Ino == b.Ino && a.Change == b.Change
+}
+
+func (t *term) countZeroed(view zeroed.View, file *layout.Inode) (isEmpty bool, _ error) {
+	list, err := view.Load(file)
+	problem := ""
+	if zeroed.IsUnreadable(err) {
+		if now, err := view.Find(); !isSameVersion(file, now) { // it was replaced while it was read
+			return false, err
+		}
+		problem = err.Error()
+	} else if err != nil {
+		return false, err
+	}
+	t.losses.mu.Lock()
+	defer t.losses.mu.Unlock()
+	t.losses.zeroedFiles, t.losses.listProblem = len(list), problem
+	return err == nil && len(list) == 0, nil
+}
