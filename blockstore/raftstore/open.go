@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -70,6 +71,9 @@ func (n *Node) openIdentity() error {
 	o := &n.opts
 	record, err := identity.Load(o.Dir, o.ID)
 	if err != nil {
+		return err
+	}
+	if _, err := logcut.Finish(o.Dir, record); err != nil {
 		return err
 	}
 	switch hasPeers := len(o.Bootstrap)+len(o.Join) > 0; {

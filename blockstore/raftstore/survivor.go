@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	stderrors "errors"
 	"log/slog"
 	"os"
 	"time"
@@ -9,8 +10,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 )
 
@@ -61,6 +64,9 @@ func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivo
 		if errors.Is(err, errors.KindCorrupt) { // its advice is for a node whose cluster runs
 			err = errors.New(errors.KindCorrupt, "%w; but do not empty %s before a cluster runs again: it may hold the last copy", err, dir)
 		}
+		if _, ok := stderrors.AsType[cutplan.Damage](err); ok {
+			err = errors.New(errors.KindOf(err), "%w. If no member has a sound log, add --cut-log (see %s)", err, cutplan.Guide)
+		}
 		return nil, err
 	}
 	return s, nil
@@ -73,11 +79,8 @@ func (s *Survivor) open() (err error) {
 	if s.lock, err = lockDir(s.dir); err != nil {
 		return err
 	}
-	if s.record, err = identity.Read(s.dir); err != nil {
+	if s.record, err = recoverableIdentity(s.dir); err != nil {
 		return err
-	}
-	if s.record.Cluster == "" || !s.record.Lives {
-		return errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover", s.record.Node, s.dir)
 	}
 	// Raft does not run here, so every failure of a store reaches its caller.
 	s.stores, err = raftlog.OpenStores(raftlog.Config{Dir: s.dir, Kind: raftlog.KindIn(s.dir), Logger: s.log,
@@ -93,6 +96,24 @@ func (s *Survivor) open() (err error) {
 		return err
 	}
 	return s.checkWhole()
+}
+
+// recoverableIdentity reads the identity of a locked data directory, and refuses one that needs no recovery.
+func recoverableIdentity(dir string) (*identity.Record, error) {
+	record, err := identity.Read(dir)
+	if err != nil {
+		return nil, err
+	}
+	if record.Cluster == "" || !record.Lives {
+		return nil, errors.New(errors.KindInvalid, "node %s in %s has never been part of a running cluster: there is nothing to recover",
+			record.Node, dir)
+	}
+	finished, err := logcut.Finish(dir, record)
+	if finished {
+		return nil, errors.New(errors.KindInvalid, "an interrupted cut is now finished, so node %s needs no other recovery: "+
+			"start it (see %s)", record.Node, cutplan.Guide)
+	}
+	return record, err
 }
 
 // readLog reads every entry: each must be good, and the last configuration among them counts.
@@ -114,10 +135,17 @@ func (s *Survivor) readLog() error {
 	if err != nil {
 		return err
 	}
+	replay, err := logcut.NewReplay(s.dev)
+	if err != nil {
+		return err
+	}
 	for i := first; i > 0 && i <= last; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
 			return errors.New(errors.KindOf(err), "log entry %d, of %d up to %d, cannot be read: %w", i, first, last, err)
+		}
+		if err := replay.Apply(&l); err != nil {
+			return err
 		}
 		if l.Type == raft.LogConfiguration {
 			conf = raft.DecodeConfiguration(l.Data)

@@ -32,8 +32,11 @@ func MoveAside(file string) string {
 func MoveContentsAside(dir string) string {
 	dir = absolute(dir)
 	return fmt.Sprintf("mkdir %[2]s && find %[1]s -mindepth 1 -maxdepth 1 ! -name 'aside-*' ! -name lost+found -exec mv -t %[2]s {} +",
-		escape.ShellWord(dir+"/"), escape.ShellWord(unused(filepath.Join(dir, "aside-"))))
+		escape.ShellWord(dir+"/"), escape.ShellWord(UnusedAside(dir)))
 }
+
+// UnusedAside returns the first of DIR/aside-1, DIR/aside-2 and so on that does not exist.
+func UnusedAside(dir string) string { return unused(filepath.Join(dir, "aside-")) }
 
 // absolute makes a path independent of the working directory, and keeps it from looking like a flag.
 func absolute(path string) string {

@@ -73,8 +73,8 @@ func (s *Self) update(change func(*Record)) error {
 // WriteFirstConfiguration writes a founder's first log entry, once. Every founder writes the same entry, so any
 // majority of them can start. A term above 1 shows that the cluster has run.
 func (s *Self) WriteFirstConfiguration(stores *raftlog.Stores) error {
-	founders := s.Record().Founders
-	if len(founders) == 0 || stores.SnapshotIndex() > 0 {
+	record := s.Record()
+	if len(record.Founders) == 0 || stores.SnapshotIndex() > 0 {
 		return nil
 	}
 	last, err := stores.Log.LastIndex()
@@ -84,11 +84,7 @@ func (s *Self) WriteFirstConfiguration(stores *raftlog.Stores) error {
 	if term, err := stores.Term(); err != nil || last > 0 || term > 1 {
 		return err
 	}
-	var servers []raft.Server
-	for _, f := range founders {
-		servers = append(servers, f.voter())
-	}
-	return stores.WriteConfiguration(1, 1, servers)
+	return stores.WriteConfiguration(1, 1, record.FirstMembers())
 }
 
 // WriteRecoveredConfiguration writes the entry that Record.Recovered describes, once.
@@ -111,7 +107,18 @@ func (s *Self) WriteRecoveredConfiguration(stores *raftlog.Stores, log *slog.Log
 			"recover it again to go on without the rest", r.Index-1, last)
 	}
 	log.Warn("this node is the one member of a recovered cluster", "cluster", record.Cluster, "from", r.From, "entries", last)
-	return stores.WriteConfiguration(r.Index, r.Term, []raft.Server{Founder{record.Node, r.Address, record.Incarnation}.voter()})
+	return stores.WriteConfiguration(r.Index, r.Term, record.FirstMembers())
+}
+
+// FirstMembers returns the first configuration of the record's cluster, or nil on a node that has joined it.
+func (id *Record) FirstMembers() (servers []raft.Server) {
+	if r := id.Recovered; r != nil {
+		return []raft.Server{Founder{id.Node, r.Address, id.Incarnation}.voter()}
+	}
+	for _, f := range id.Founders {
+		servers = append(servers, f.voter())
+	}
+	return servers
 }
 
 func (f Founder) voter() raft.Server {

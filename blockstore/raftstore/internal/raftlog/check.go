@@ -56,8 +56,8 @@ func (s *Stores) CheckState() error {
 		return err
 	}
 	if s.cfg.Promised && term == 0 {
-		return errors.New(errors.KindCorrupt, "%s in %s holds no term, so this node does not know how it has voted: %s",
-			StableFile, s.cfg.Dir, RebuildAdvice)
+		return markDamage(errors.New(errors.KindCorrupt, "%s in %s holds no term, so this node does not know how it has voted: %s",
+			StableFile, s.cfg.Dir, RebuildAdvice))
 	}
 	return s.cfg.MarkPromised()
 }

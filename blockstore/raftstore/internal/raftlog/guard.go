@@ -74,7 +74,7 @@ func (g *guard) call(op string, harmless func(error) bool, f func() error) error
 		g.fail(errors.New(errors.KindTimeout, "%s: %s has not returned for %v: the disk hangs, and this node must not "+
 			"go on as if it did not", g.what, op, g.deadline))
 	})
-	err := f()
+	err := markDamage(f())
 	timer.Stop()
 	if err != nil && (harmless == nil || !harmless(err)) {
 		g.fail(errors.New(errors.KindOf(err), "%s: %s failed, this node cannot go on: %w", g.what, op, err))

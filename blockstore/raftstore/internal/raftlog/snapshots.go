@@ -57,8 +57,9 @@ func (s *Stores) NewestSnapshot() (newest *raft.SnapshotMeta, err error) {
 		newest, covered = list[0], list[0].Index
 	}
 	if first > covered+1 {
-		return nil, errors.New(errors.KindCorrupt, "the raft log begins with entry %d, but the newest readable manifest in %s "+
+		err := errors.New(errors.KindCorrupt, "the raft log begins with entry %d, but the newest readable manifest in %s "+
 			"covers only the first %d: another is missing or damaged; %s", first, s.path("snapshots"), covered, RebuildAdvice)
+		return nil, markDamage(err)
 	}
 	return newest, nil
 }

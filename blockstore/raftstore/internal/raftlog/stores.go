@@ -71,7 +71,8 @@ type Stores struct {
 }
 
 // OpenStores opens the stores in <cfg.Dir>/raft, and removes the entries that the newest snapshot may contradict.
-func OpenStores(cfg Config) (*Stores, error) {
+func OpenStores(cfg Config) (_ *Stores, err error) {
+	defer func() { err = markDamage(err) }()
 	s := &Stores{cfg: cfg}
 	if err := removeUnfinished(s.path()); err != nil {
 		return nil, err
@@ -157,6 +158,9 @@ func (s *Stores) Term() (uint64, error) {
 	}
 	return term, nil
 }
+
+// SetTerm stores the current term in stores that no node uses.
+func (s *Stores) SetTerm(term uint64) error { return s.stable.SetUint64([]byte(keyCurrentTerm), term) }
 
 // WriteConfiguration stores term and appends a configuration entry, before raft runs. Unlike raft.BootstrapCluster it
 // can be repeated after a crash between the two steps.
