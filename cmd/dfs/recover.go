@@ -25,7 +25,8 @@ import (
 // newRecoverCommand makes dfs node recover: it works on a data directory, not on a cluster.
 func newRecoverCommand() *cobra.Command {
 	var data string
-	var yes bool
+	var yes, cutLog bool
+	var fillFrom []string
 	c := &cobra.Command{
 		Use: "recover [--data DIR]", Short: "rebuild the cluster from one node after most disks are lost", Args: noArgs,
 		Long: `Make a stopped node the only member of a new cluster, with all its data. Use this only if most nodes have
@@ -33,9 +34,17 @@ lost their data permanently. Writes that never reached this node are lost, even 
 The command shows the node's newest log entry, and asks for confirmation. The old nodes cannot rejoin.
 
 If several data directories survive, run the command on each without confirming. Recover the one whose newest
-log entry has the highest term. Among equal terms, choose the highest entry number.`,
-		Example: "  dfs node recover --data /srv/dfs        # asks for confirmation\n  dfs node recover --data /srv/dfs --yes",
+log entry has the highest term. Among equal terms, choose the highest entry number.
+
+--cut-log is for a cluster that cannot start because its logs are damaged. It keeps the log up to the first
+entry that is missing or cannot be applied, shows what that gives up, and moves the old log aside.
+Give it the other members' logs with --fill-from: if they have the missing entries, nothing is lost.`,
+		Example: "  dfs node recover --data /srv/dfs        # asks for confirmation\n  dfs node recover --data /srv/dfs --yes\n" +
+			"  dfs node recover --cut-log --fill-from /mnt/box2 --fill-from /mnt/box3",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if len(fillFrom) > 0 && !cutLog {
+				return usageError{fmt.Errorf("--fill-from needs --cut-log")}
+			}
 			if data == "" {
 				if configured, err := config.Find(configDir(c)); err != nil {
 					return err
@@ -50,54 +59,85 @@ log entry has the highest term. Among equal terms, choose the highest entry numb
 			if err != nil {
 				return err
 			}
-			err = recoverNode(c.Context(), data, configDir(c), yes, c.InOrStdin(), c.OutOrStdout())
+			r := recovery{data: data, configDir: configDir(c), yes: yes, in: c.InOrStdin(), out: c.OutOrStdout(),
+				log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+			if cutLog {
+				err = r.cutLog(c.Context(), fillFrom)
+			} else {
+				err = r.keepLog(c.Context())
+			}
 			return cmp.Or(err, setup.ReturnToOwner(data))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (default: the configured one)")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&cutLog, "cut-log", false, "give up the log from its first damaged entry on")
+	c.Flags().StringArrayVar(&fillFrom, "fill-from", nil,
+		"take missing entries from another member's data directory `DIR`; may be repeated")
 	return c
 }
 
-func recoverNode(ctx context.Context, data, configDir string, yes bool, in io.Reader, out io.Writer) (err error) {
-	s, err := node.OpenSurvivor(data, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
+// recovery is one run of dfs node recover.
+type recovery struct {
+	data, configDir string
+	yes             bool
+	in              io.Reader
+	out             io.Writer
+	log             *slog.Logger
+}
+
+// keepLog recovers a node whose log is sound.
+func (r *recovery) keepLog(ctx context.Context) (err error) {
+	s, err := node.OpenSurvivor(r.data, r.log)
 	if err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, s.Close()) }()
-	if _, err := io.WriteString(out, survivorText(s, data)+survivingKeysText(configDir, string(s.Node))); err != nil {
+	if err := r.confirm(ctx, string(s.Node), survivorText(s, r.data)); err != nil {
 		return err
-	}
-	if !yes {
-		if f, ok := in.(*os.File); ok && !term.IsTerminal(int(f.Fd())) {
-			return usageError{errors.New(errors.KindInvalid, "nothing was changed: without a terminal to ask on, --yes is needed")}
-		}
-		if _, err := fmt.Fprintf(out, "\nGo on? Type the node's id (%s): ", s.Node); err != nil {
-			return err
-		}
-		var answer string
-		err := untilStopped(ctx, func() (err error) {
-			answer, err = bufio.NewReader(in).ReadString('\n')
-			return err
-		})
-		if err != nil && err != io.EOF || strings.TrimSpace(answer) != string(s.Node) {
-			return errors.New(errors.KindInvalid, "nothing was changed")
-		}
 	}
 	cluster, err := s.Recover()
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, `
+	_, err = io.WriteString(r.out, recoveredText(string(s.Node), cluster))
+	return err
+}
+
+// confirm shows the consequences of recovering the node id, and fails unless the user accepts them.
+func (r *recovery) confirm(ctx context.Context, id, consequences string) error {
+	if _, err := io.WriteString(r.out, consequences+survivingKeysText(r.configDir, id)); err != nil || r.yes {
+		return err
+	}
+	if f, ok := r.in.(*os.File); ok && !term.IsTerminal(int(f.Fd())) {
+		return usageError{errors.New(errors.KindInvalid, "nothing was changed: without a terminal to ask on, --yes is needed")}
+	}
+	if _, err := fmt.Fprintf(r.out, "\nGo on? Type the node's id (%s): ", id); err != nil {
+		return err
+	}
+	var answer string
+	err := untilStopped(ctx, func() (err error) {
+		answer, err = bufio.NewReader(r.in).ReadString('\n')
+		return err
+	})
+	if err != nil && err != io.EOF || strings.TrimSpace(answer) != id {
+		return errors.New(errors.KindInvalid, "nothing was changed")
+	}
+	return nil
+}
+
+// recoveredText lists the steps after a recovery.
+func recoveredText(id, cluster string) string {
+	return fmt.Sprintf(`
 Node %s is the one member of the new cluster %s.
   1. start it as before; what the mounts of before had open is free when their lease is over (10 s)
   2. dfs fsck; mount again (the mounts of before belong to the old cluster)
   3. add two nodes, with empty data directories: dfs join TOKEN (from dfs token create --role node);
-     in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT
+     in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT;
+     on a former member, first move its configuration (/etc/dfs) aside too, because its keys are revoked
 With a pool, restart each storage node, and give the new nodes the surviving pool disks (--disk DIR) before
 dfs fsck. The pool frees nothing until that check passes, or until dfs pool resume.
-`, s.Node, cluster)
-	return err
+`, id, cluster)
 }
 
 // survivorText tells what a recovery from here keeps, and what it may lose.

@@ -180,6 +180,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	running, err := node.Start(opt)
 	started()
 	if err != nil {
+		err = node.ExplainDamagedLog(ctx, err, opt, nil)
 		return explainLostAddress(ctx, err, opt, configured)
 	}
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
@@ -200,7 +201,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	if configured != nil {
 		go setup.Attend(ctx, running.Replica(), configured, log)
 	}
-	return awaitStop(ctx, fatal, running, log)
+	return node.ExplainDamagedLog(ctx, awaitStop(ctx, fatal, running, log), opt, running)
 }
 
 // options parses the flags. It asks neither the network nor the disk.

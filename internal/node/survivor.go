@@ -16,11 +16,7 @@ type Survivor struct {
 
 // OpenSurvivor opens the data directory of a stopped node; see raftstore.OpenSurvivor.
 func OpenSurvivor(data string, log *slog.Logger) (*Survivor, error) {
-	node, incarnation, err := raftstore.Identity(data)
-	if err != nil {
-		return nil, err
-	}
-	dev, err := device.Open(filepath.Join(data, "blocks"), device.Options{NodeID: string(node), ClusterID: incarnation, Logger: log})
+	dev, err := openStoppedDevice(data, log)
 	if err != nil {
 		return nil, err
 	}
@@ -30,6 +26,14 @@ func OpenSurvivor(data string, log *slog.Logger) (*Survivor, error) {
 		return nil, err
 	}
 	return &Survivor{Survivor: s, device: dev}, nil
+}
+
+func openStoppedDevice(data string, log *slog.Logger) (*device.Device, error) {
+	node, incarnation, err := raftstore.Identity(data)
+	if err != nil {
+		return nil, err
+	}
+	return device.Open(filepath.Join(data, "blocks"), device.Options{NodeID: string(node), ClusterID: incarnation, Logger: log})
 }
 
 // Close lets the directory go.
