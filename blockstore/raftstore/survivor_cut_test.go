@@ -105,12 +105,12 @@ func TestCutFillsHolesFromOtherLogs(t *testing.T) {
 			{"a start", openAndStart(s.cluster, "a"), errors.KindCorrupt, "log is damaged"},
 			{"a recovery", s.asSurvivor(recovers), errors.KindCorrupt, "--cut-log"},
 		})
-		own, other := checksumsBelow(t, s.path("raft")), checksumsBelow(t, s.dirOf("b"))
+		own, other := checksumsBelow(t, s.path("raft")), checksumsBelow(t, s.dirOf("b/raft"))
 		summary, err := s.cut(s.dirOf("b"))
 		if err != nil || summary.Obstacle != nil || summary.Filled[s.dirOf("b")] == 0 {
 			t.Fatalf("%+v, %v", summary, err)
 		}
-		if !maps.Equal(own, checksumsBelow(t, summary.Aside)) || !maps.Equal(other, checksumsBelow(t, s.dirOf("b"))) {
+		if !maps.Equal(own, checksumsBelow(t, summary.Aside)) || !maps.Equal(other, checksumsBelow(t, s.dirOf("b/raft"))) {
 			t.Error("the cut has changed an old log")
 		}
 		a := s.startsWith('c')

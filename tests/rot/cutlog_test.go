@@ -36,12 +36,25 @@ func loseEntry(t *testing.T, n *harness.Node, index uint64) {
 	must(t, err)
 }
 
+// appendGarbage adds a well-framed command that cannot be decoded to a stopped node's log.
+func appendGarbage(t *testing.T, n *harness.Node) {
+	t.Helper()
+	const headBytes, typeOffset, typeCommand = 28, 1, 0
+	log, err := seglog.Open(filepath.Join(storeOf(t, n), "raft/log"), seglog.Options{})
+	must(t, err)
+	last, err := log.Get(log.Last())
+	must(t, err)
+	last[typeOffset] = typeCommand
+	must(t, log.Append([]seglog.Entry{{Index: log.Last() + 1, Head: last[:headBytes], Data: []byte("garbage")}}))
+	must(t, log.Close())
+}
+
 // failsToStart returns the node's last words.
 func failsToStart(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	n.Start()
 	if !n.Process().Wait(patience) {
-		t.Fatalf("node %s runs with a hole in its log", n.ID)
+		t.Fatalf("node %s runs with a damaged log", n.ID)
 	}
 	return harness.LastWords(n.Log)
 }
@@ -76,6 +89,15 @@ func TestCutLogsWithDifferentHoles(t *testing.T) {
 	c.Refuses(t, "Lost:  entries.*number-3.*--fill-from.*nothing was changed", cut...)
 	c.Says(t, "Lost:  no entry", append(cut, "--yes", "--fill-from", c.Nodes[1].Data, "--fill-from", c.Nodes[2].Data)...)
 	c.Nodes = c.Nodes[:1]
+	a.Start()
+	c.WaitReady()
+
+	a.Kill()
+	appendGarbage(t, a)
+	if said := failsToStart(t, a); !strings.Contains(said, "To bring it back, run dfs node recover --cut-log") {
+		t.Errorf("the only node says: %s", said)
+	}
+	c.Says(t, "cannot be applied", append(cut, "--yes")...)
 	a.Start()
 	c.WaitReady()
 	c.Says(t, "number-0.*number-1.*number-2.*number-3", "snapshot", "ls")
