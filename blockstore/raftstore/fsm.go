@@ -5,7 +5,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -32,12 +31,7 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 // Apply applies one committed entry, or leaves it to the copy that is under way.
-func (f fsm) Apply(l *raft.Log) any {
-	if f.copier.Defer(l.Index) {
-		return &blockstore.Result{Index: l.Index, Err: applier.ErrCopying}
-	}
-	return f.applier.Apply(l)
-}
+func (f fsm) Apply(l *raft.Log) any { return f.copier.Deliver(l) }
 
 // Snapshot begins a checkpoint of the device. There is none during a copy: raft would take it for one of the last entry that it has handed over.
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) {

@@ -41,6 +41,8 @@ type Copier struct {
 	admission admission
 	goalBytes atomic.Int64 // of the blocks at the goal
 
+	delivering sync.Mutex // held while an entry is applied or deferred, so that a repair begins between two
+
 	mu       sync.Mutex
 	progress Progress
 	done     chan struct{} // closed when the latest copy has ended; nil if there was none
@@ -55,6 +57,11 @@ type copyGoal struct {
 	state    *blockstore.State // at index
 	sources  []string
 	replaced bool // this goal has superseded another
+
+	// The rest is set only by Auditor.Repair.
+	majority []string                    // the only addresses to copy from
+	outvoted map[blockstore.ChunkID]bool // fetched whatever their last index
+	floor    uint64                      // the device holds entries up to it, which the newest manifest may lack
 }
 
 // StoredBytes returns the size of the blocks that a state accounts for.
@@ -109,27 +116,33 @@ func (c *Copier) Begin(m *Manifest) error {
 	if err != nil {
 		return c.die(errors.New(errors.KindOf(err), "the state machine in a snapshot's manifest cannot be read: %w", err))
 	}
+	goal := &copyGoal{index: m.Applied, state: state, sources: m.Sources}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.applier.Copying() {
-		c.setGoal(m, state)
+		c.setGoal(goal)
 		c.goal.replaced = true
 		return nil
 	}
 	if m.Applied <= c.applier.Applied() && !c.replacing() {
 		return nil
 	}
-	c.applier.BeginCopy()
-	c.progress, c.deferred, c.done = Progress{Active: true, Since: time.Now()}, 0, make(chan struct{})
-	c.setGoal(m, state)
-	go c.run(c.done)
+	c.start(goal)
 	return nil
 }
 
-// setGoal makes m the goal. The caller holds mu.
-func (c *Copier) setGoal(m *Manifest, state *blockstore.State) {
-	c.goal, c.progress.Manifest = &copyGoal{index: m.Applied, state: state, sources: m.Sources}, m.Applied
-	c.goalBytes.Store(StoredBytes(state))
+// start begins a copy. The caller holds mu.
+func (c *Copier) start(goal *copyGoal) {
+	c.applier.BeginCopy()
+	c.progress, c.deferred, c.done = Progress{Active: true, Since: time.Now()}, 0, make(chan struct{})
+	c.setGoal(goal)
+	go c.run(c.done)
+}
+
+// setGoal replaces the goal. The caller holds mu.
+func (c *Copier) setGoal(goal *copyGoal) {
+	c.goal, c.progress.Manifest = goal, goal.index
+	c.goalBytes.Store(StoredBytes(goal.state))
 }
 
 func (c *Copier) currentGoal() *copyGoal {
@@ -144,7 +157,7 @@ func (c *Copier) run(done chan struct{}) {
 	defer c.update(func(p *Progress) { p.Active = false })
 	for finished := false; !finished; {
 		goal := c.currentGoal()
-		err := c.mark.begin()
+		err := c.mark.begin(goal.floor)
 		if err == nil {
 			err = applier.SetSnapshots(c.dev, goal.index, goal.state)
 		}

@@ -6,8 +6,20 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/internal/base/errors"
 )
+
+// Deliver applies a committed entry, or leaves it to the running copy.
+func (c *Copier) Deliver(l *raft.Log) *blockstore.Result {
+	c.delivering.Lock()
+	defer c.delivering.Unlock()
+	if c.Defer(l.Index) {
+		return &blockstore.Result{Index: l.Index, Err: applier.ErrCopying}
+	}
+	return c.applier.Apply(l)
+}
 
 // Defer reports whether raft's FSM must leave the entry at index to a running copy, which reads it from the log
 // later. Raft's queue to the FSM thus never waits for a copy.

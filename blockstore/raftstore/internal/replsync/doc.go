@@ -32,7 +32,11 @@
 // result of the redo on which a majority agrees. A block without such a replacement stays an error.
 // A request names the version of the block, so that no later bytes get into a snapshot (Source.viewFor).
 //
+// Damage in memory can get a valid checksum, and then only a comparison finds it. Auditor repairs such a replica by a
+// catch-up to its own applied index, which also fetches the outvoted chunks and installs a sound state.
+//
 // # Locks
 //
 // markFile.changing comes before markFile.mu, and Copier.mu before markFile.mu and the applier's leaf locks.
+// Copier.delivering comes before Copier.mu and all locks of the applier.
 package replsync

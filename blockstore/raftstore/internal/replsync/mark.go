@@ -115,10 +115,10 @@ func (f *markFile) set(m Mark) error {
 	return err
 }
 
-// begin records that a copy is running, and keeps the floor of an earlier one.
-func (f *markFile) begin() error {
+// begin records that a copy is running, and keeps a higher floor of an earlier one.
+func (f *markFile) begin(floor uint64) error {
 	m, _ := f.get()
-	return f.set(Mark{Copying: true, Floor: m.Floor})
+	return f.set(Mark{Copying: true, Floor: max(m.Floor, floor)})
 }
 
 // raiseFloor records, during a copy, that the device may hold bytes of entries up to floor. It returns the highest

@@ -28,6 +28,9 @@ type sources struct {
 // list returns the addresses to try: the leader's, the known members', then the manifest's. The latter two may be out
 // of date.
 func (s *sources) list(goal *copyGoal) []string {
+	if len(goal.majority) > 0 {
+		return goal.majority
+	}
 	seen := map[string]bool{s.discovery.Advertise: true, "": true}
 	var out []string
 	for _, addr := range slices.Concat([]string{s.leader()}, s.peers(), goal.sources) {
@@ -243,6 +246,9 @@ func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInf
 				return local, nil
 			}
 			local[info.ChunkID] = info.LastIndex
+			if c.goal.outvoted[info.ChunkID] {
+				local[info.ChunkID] = 0 // no source has that last index
+			}
 			after = &list[i].ChunkID
 		}
 		if len(list) < pullPage {

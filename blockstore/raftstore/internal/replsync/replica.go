@@ -84,7 +84,7 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 		Repairer: repairer,
 		Scrubber: &Scrubber{dev: dev, repairer: repairer, waitReadable: cfg.WaitReadable,
 			limits: cfg.Limits, log: cfg.Logger, state: loadScrubFile(cfg.Dir, cfg.Logger)},
-		Source: &Source{node: node, dev: dev, applier: cfg.Applier, deferral: &cfg.Stores.Deferral, copier: copier,
+		Source: &Source{node: node, dev: dev, applier: cfg.Applier, keepLog: cfg.Stores.Deferral.Renew, copier: copier,
 			repairer: repairer, waitReadable: cfg.WaitReadable},
 	}, nil
 }

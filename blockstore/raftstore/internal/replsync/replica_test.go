@@ -82,7 +82,7 @@ func (r *testReplica) logWrite(t *testing.T) (index uint64) {
 
 // newPull returns a pull whose goal is an empty state at index from, while raft has delivered entries up to to.
 func (r *testReplica) newPull(t *testing.T, from, to uint64) *pull {
-	must(t, r.Copier.mark.begin())
+	must(t, r.Copier.mark.begin(0))
 	p := &pull{copier: r.Copier, goal: &copyGoal{index: from, state: blockstore.NewState()}}
 	r.Copier.goal, r.Copier.deferred = p.goal, to
 	return p

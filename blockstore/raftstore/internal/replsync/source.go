@@ -6,7 +6,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
-	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
 )
 
@@ -16,7 +15,7 @@ type Source struct {
 	node         blockstore.NodeID
 	dev          Device
 	applier      *applier.Applier
-	deferral     *raftlog.Deferral
+	keepLog      func() // defers log compaction for a while
 	copier       *Copier
 	repairer     *Repairer
 	waitReadable func(ctx context.Context, index uint64) error
@@ -41,7 +40,7 @@ func (s *Source) list(ctx context.Context, page func() ([]blockstore.ChunkInfo, 
 	if err := s.waitReadable(ctx, 0); err != nil {
 		return nil, 0, err
 	}
-	s.deferral.Renew()
+	s.keepLog()
 	list, err := page()
 	if err != nil {
 		return nil, 0, err
@@ -81,7 +80,7 @@ func (s *Source) verifiedLayer(ctx context.Context, q LayerRequest, read applier
 	if err := s.waitReadable(ctx, q.MinApplied); err != nil {
 		return PeerLayer{}, err
 	}
-	s.deferral.Renew()
+	s.keepLog()
 	lost := map[version]error{}
 	for try := 0; ; try++ {
 		l, bad, err := s.applier.ReadLayer(read)
