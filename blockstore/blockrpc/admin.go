@@ -180,33 +180,26 @@ func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.Se
 		return err
 	}
 	defer release()
-	var after *blockstore.ChunkID
-	for {
-		list, _, err := a.s.peer.ServeStacks(ctx, after, hashPage)
+	walk, err := newHashWalk(hashSourceOf(a.s.peer), in)
+	if err != nil {
+		return err
+	}
+	for !walk.ended {
+		out, err := walk.next(ctx)
 		if err != nil {
 			return err
 		}
-		out := &blockpb.ChunkHashesResponse{Index: held}
-		for _, info := range list {
-			h, applied, err := hashStack(ctx, a.s.peer, info.ChunkID)
-			if err != nil {
-				return err
-			}
-			if !in.Hold {
-				out.Index = applied
-			}
-			if h != nil {
-				out.Chunks = append(out.Chunks, h)
-			}
+		if in.Hold {
+			out.Index = held
 		}
 		if in.Hold && !a.node.Held() {
 			return errors.New(errors.KindTimeout, "node %s could not be held at index %d long enough; compare without holding", a.s.opts.Node, held)
 		}
-		if err := stream.Send(out); err != nil || len(list) == 0 {
+		if err := stream.Send(out); err != nil {
 			return err
 		}
-		after = &list[len(list)-1].ChunkID
 	}
+	return nil
 }
 
 // hold holds the node's apply if asked to.

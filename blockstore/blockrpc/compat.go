@@ -109,6 +109,14 @@ func completePeer(src PeerSource) layerSource {
 	return liveSource{src}
 }
 
+// hashSourceOf returns a source that defers no log compaction, if src has one.
+func hashSourceOf(src layerSource) hashSource {
+	if node, ok := src.(*raftstore.Node); ok {
+		return node.Auditor()
+	}
+	return src
+}
+
 // layersOf hides the layers of src from a caller that has not asked for them, such as a node of the first release.
 func layersOf(src layerSource, asked bool) layerSource {
 	if asked {

@@ -15,11 +15,11 @@ import (
 // the last read. For a chunk of one layer the hash is ChunkHash.
 //
 // The deletion of a snapshot merges layers and so changes the hash. It therefore counts as a change of every chunk.
-func hashStack(ctx context.Context, src layerSource, id blockstore.ChunkID) (*blockpb.ChunkHash, uint64, error) {
+func hashStack(ctx context.Context, src hashSource, id blockstore.ChunkID, minApplied uint64) (*blockpb.ChunkHash, uint64, error) {
 	var hash []byte
 	var lastDeletion uint64
 	for from := blockstore.View(0); ; {
-		l, err := src.ServeLayer(ctx, raftstore.LayerRequest{Chunk: id, From: from})
+		l, err := src.ServeLayer(ctx, raftstore.LayerRequest{Chunk: id, From: from, MinApplied: minApplied})
 		switch {
 		case from != 0 && (errors.Is(err, errors.KindStale) || err == nil && l.LastDeletion != lastDeletion):
 			from = 0

@@ -852,9 +852,14 @@ func (x *CatchUpProgress) GetLastError() string {
 }
 
 type ChunkHashesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Hold          bool                   `protobuf:"varint,1,opt,name=hold,proto3" json:"hold,omitempty"`   // hold this node's apply still meanwhile (a follower only)
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // with hold: at this index; 0: where it is
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Hold  bool                   `protobuf:"varint,1,opt,name=hold,proto3" json:"hold,omitempty"`   // hold this node's apply still meanwhile (a follower only)
+	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // with hold: at this index; 0: where it is
+	// Releases up to 0.6 ignore the rest.
+	After         *ChunkID   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32     `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                             // of the chunks that are walked; 0: none
+	Only          []*ChunkID `protobuf:"bytes,5,rep,name=only,proto3" json:"only,omitempty"`                                // these chunks, in place of a walk
+	MinApplied    uint64     `protobuf:"varint,6,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"` // that the node waits for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +904,34 @@ func (x *ChunkHashesRequest) GetHold() bool {
 func (x *ChunkHashesRequest) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
+	}
+	return 0
+}
+
+func (x *ChunkHashesRequest) GetAfter() *ChunkID {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *ChunkHashesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ChunkHashesRequest) GetOnly() []*ChunkID {
+	if x != nil {
+		return x.Only
+	}
+	return nil
+}
+
+func (x *ChunkHashesRequest) GetMinApplied() uint64 {
+	if x != nil {
+		return x.MinApplied
 	}
 	return 0
 }
@@ -973,8 +1006,9 @@ func (x *ChunkHash) GetLastIndex() uint64 {
 
 type ChunkHashesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`  // held: the index held at; else what was applied after these were read
-	Chunks        []*ChunkHash           `protobuf:"bytes,2,rep,name=chunks,proto3" json:"chunks,omitempty"` // ascending
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                         // held: the index held at; else what was applied after these were read
+	Chunks        []*ChunkHash           `protobuf:"bytes,2,rep,name=chunks,proto3" json:"chunks,omitempty"`                        // ascending
+	StoppedAt     *ChunkID               `protobuf:"bytes,3,opt,name=stopped_at,json=stoppedAt,proto3" json:"stopped_at,omitempty"` // in the last message, if the limit was reached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1023,11 +1057,19 @@ func (x *ChunkHashesResponse) GetChunks() []*ChunkHash {
 	return nil
 }
 
+func (x *ChunkHashesResponse) GetStoppedAt() *ChunkID {
+	if x != nil {
+		return x.StoppedAt
+	}
+	return nil
+}
+
 var File_admin_proto protoreflect.FileDescriptor
 
 const file_admin_proto_rawDesc = "" +
 	"\n" +
-	"\vadmin.proto\x12\fdfs.block.v1\"\x0f\n" +
+	"\vadmin.proto\x12\fdfs.block.v1\x1a\n" +
+	"peer.proto\"\x0f\n" +
 	"\rStatusRequest\"$\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04json\x18\x01 \x01(\fR\x04json\"\x10\n" +
@@ -1073,19 +1115,26 @@ const file_admin_proto_rawDesc = "" +
 	"\rchunks_pulled\x18\x06 \x01(\x04R\fchunksPulled\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\b \x01(\tR\tlastError\">\n" +
+	"last_error\x18\b \x01(\tR\tlastError\"\xcd\x01\n" +
 	"\x12ChunkHashesRequest\x12\x12\n" +
 	"\x04hold\x18\x01 \x01(\bR\x04hold\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"j\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
+	"\x05after\x18\x03 \x01(\v2\x15.dfs.block.v1.ChunkIDR\x05after\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12)\n" +
+	"\x04only\x18\x05 \x03(\v2\x15.dfs.block.v1.ChunkIDR\x04only\x12\x1f\n" +
+	"\vmin_applied\x18\x06 \x01(\x04R\n" +
+	"minApplied\"j\n" +
 	"\tChunkHash\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x04 \x01(\x04R\tlastIndex\"\\\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\"\x92\x01\n" +
 	"\x13ChunkHashesResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12/\n" +
-	"\x06chunks\x18\x02 \x03(\v2\x17.dfs.block.v1.ChunkHashR\x06chunks2\xc2\x05\n" +
+	"\x06chunks\x18\x02 \x03(\v2\x17.dfs.block.v1.ChunkHashR\x06chunks\x124\n" +
+	"\n" +
+	"stopped_at\x18\x03 \x01(\v2\x15.dfs.block.v1.ChunkIDR\tstoppedAt2\xc2\x05\n" +
 	"\x05Admin\x12C\n" +
 	"\x06Status\x12\x1b.dfs.block.v1.StatusRequest\x1a\x1c.dfs.block.v1.StatusResponse\x12F\n" +
 	"\aMembers\x12\x1c.dfs.block.v1.MembersRequest\x1a\x1d.dfs.block.v1.MembersResponse\x12F\n" +
@@ -1132,33 +1181,37 @@ var file_admin_proto_goTypes = []any{
 	(*ChunkHashesRequest)(nil),         // 17: dfs.block.v1.ChunkHashesRequest
 	(*ChunkHash)(nil),                  // 18: dfs.block.v1.ChunkHash
 	(*ChunkHashesResponse)(nil),        // 19: dfs.block.v1.ChunkHashesResponse
+	(*ChunkID)(nil),                    // 20: dfs.block.v1.ChunkID
 }
 var file_admin_proto_depIdxs = []int32{
 	3,  // 0: dfs.block.v1.MembersResponse.members:type_name -> dfs.block.v1.AdminMember
-	18, // 1: dfs.block.v1.ChunkHashesResponse.chunks:type_name -> dfs.block.v1.ChunkHash
-	0,  // 2: dfs.block.v1.Admin.Status:input_type -> dfs.block.v1.StatusRequest
-	2,  // 3: dfs.block.v1.Admin.Members:input_type -> dfs.block.v1.MembersRequest
-	5,  // 4: dfs.block.v1.Admin.AddNode:input_type -> dfs.block.v1.AddNodeRequest
-	7,  // 5: dfs.block.v1.Admin.Promote:input_type -> dfs.block.v1.PromoteRequest
-	9,  // 6: dfs.block.v1.Admin.RemoveNode:input_type -> dfs.block.v1.RemoveNodeRequest
-	11, // 7: dfs.block.v1.Admin.TransferLeadership:input_type -> dfs.block.v1.TransferLeadershipRequest
-	13, // 8: dfs.block.v1.Admin.Scrub:input_type -> dfs.block.v1.ScrubRequest
-	15, // 9: dfs.block.v1.Admin.CatchUp:input_type -> dfs.block.v1.CatchUpRequest
-	17, // 10: dfs.block.v1.Admin.ChunkHashes:input_type -> dfs.block.v1.ChunkHashesRequest
-	1,  // 11: dfs.block.v1.Admin.Status:output_type -> dfs.block.v1.StatusResponse
-	4,  // 12: dfs.block.v1.Admin.Members:output_type -> dfs.block.v1.MembersResponse
-	6,  // 13: dfs.block.v1.Admin.AddNode:output_type -> dfs.block.v1.AddNodeResponse
-	8,  // 14: dfs.block.v1.Admin.Promote:output_type -> dfs.block.v1.PromoteResponse
-	10, // 15: dfs.block.v1.Admin.RemoveNode:output_type -> dfs.block.v1.RemoveNodeResponse
-	12, // 16: dfs.block.v1.Admin.TransferLeadership:output_type -> dfs.block.v1.TransferLeadershipResponse
-	14, // 17: dfs.block.v1.Admin.Scrub:output_type -> dfs.block.v1.ScrubProgress
-	16, // 18: dfs.block.v1.Admin.CatchUp:output_type -> dfs.block.v1.CatchUpProgress
-	19, // 19: dfs.block.v1.Admin.ChunkHashes:output_type -> dfs.block.v1.ChunkHashesResponse
-	11, // [11:20] is the sub-list for method output_type
-	2,  // [2:11] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	20, // 1: dfs.block.v1.ChunkHashesRequest.after:type_name -> dfs.block.v1.ChunkID
+	20, // 2: dfs.block.v1.ChunkHashesRequest.only:type_name -> dfs.block.v1.ChunkID
+	18, // 3: dfs.block.v1.ChunkHashesResponse.chunks:type_name -> dfs.block.v1.ChunkHash
+	20, // 4: dfs.block.v1.ChunkHashesResponse.stopped_at:type_name -> dfs.block.v1.ChunkID
+	0,  // 5: dfs.block.v1.Admin.Status:input_type -> dfs.block.v1.StatusRequest
+	2,  // 6: dfs.block.v1.Admin.Members:input_type -> dfs.block.v1.MembersRequest
+	5,  // 7: dfs.block.v1.Admin.AddNode:input_type -> dfs.block.v1.AddNodeRequest
+	7,  // 8: dfs.block.v1.Admin.Promote:input_type -> dfs.block.v1.PromoteRequest
+	9,  // 9: dfs.block.v1.Admin.RemoveNode:input_type -> dfs.block.v1.RemoveNodeRequest
+	11, // 10: dfs.block.v1.Admin.TransferLeadership:input_type -> dfs.block.v1.TransferLeadershipRequest
+	13, // 11: dfs.block.v1.Admin.Scrub:input_type -> dfs.block.v1.ScrubRequest
+	15, // 12: dfs.block.v1.Admin.CatchUp:input_type -> dfs.block.v1.CatchUpRequest
+	17, // 13: dfs.block.v1.Admin.ChunkHashes:input_type -> dfs.block.v1.ChunkHashesRequest
+	1,  // 14: dfs.block.v1.Admin.Status:output_type -> dfs.block.v1.StatusResponse
+	4,  // 15: dfs.block.v1.Admin.Members:output_type -> dfs.block.v1.MembersResponse
+	6,  // 16: dfs.block.v1.Admin.AddNode:output_type -> dfs.block.v1.AddNodeResponse
+	8,  // 17: dfs.block.v1.Admin.Promote:output_type -> dfs.block.v1.PromoteResponse
+	10, // 18: dfs.block.v1.Admin.RemoveNode:output_type -> dfs.block.v1.RemoveNodeResponse
+	12, // 19: dfs.block.v1.Admin.TransferLeadership:output_type -> dfs.block.v1.TransferLeadershipResponse
+	14, // 20: dfs.block.v1.Admin.Scrub:output_type -> dfs.block.v1.ScrubProgress
+	16, // 21: dfs.block.v1.Admin.CatchUp:output_type -> dfs.block.v1.CatchUpProgress
+	19, // 22: dfs.block.v1.Admin.ChunkHashes:output_type -> dfs.block.v1.ChunkHashesResponse
+	14, // [14:23] is the sub-list for method output_type
+	5,  // [5:14] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -1166,6 +1219,7 @@ func file_admin_proto_init() {
 	if File_admin_proto != nil {
 		return
 	}
+	file_peer_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
