@@ -1,24 +1,20 @@
 package admin
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	stderrors "errors"
-	"io"
-	"maps"
-	"slices"
 	"time"
 
-	"dfs/admin/internal/verdict"
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/wire/blockpb"
+	"dfs/internal/client/compare"
 )
 
-// compareInterval is the pause before replicas that are not at the same state are compared again.
-const compareInterval = 300 * time.Millisecond
+const (
+	// compareInterval is the pause before replicas that are not at the same state are compared again.
+	compareInterval = 300 * time.Millisecond
+	comparePage     = 4096 // chunks
+)
 
 // ChunkCopy is what one replica holds of a chunk.
 type ChunkCopy struct {
@@ -27,7 +23,7 @@ type ChunkCopy struct {
 	Hash      []byte
 }
 
-// Difference is a chunk whose copies differ although the same log entry changed them last.
+// Difference is a chunk whose copies differ at the same point of the log.
 type Difference struct {
 	blockstore.ChunkID
 	Copies []ChunkCopy
@@ -37,109 +33,115 @@ type Difference struct {
 type Comparison struct {
 	Replicas, Chunks int
 	Differences      []Difference // in the order of the chunks
+	// States has the hashes of the members' state machines, if they differ. The pool's table is a part of them.
+	States []ChunkCopy
+	// Outvoted lists the members that differ from a majority. Tied forbids their repair: some difference has no majority,
+	// or every member is outvoted somewhere.
+	Outvoted []string
+	Tied     bool
+	// Repaired lists the members that CompareAndRepair has repaired. The other fields describe what is left.
+	Repaired []string
+	// Old lists the members whose release cannot compare its state machine.
+	Old []string
 }
 
 // Err returns an error of KindCorrupt if the replicas differ, else nil.
 func (c *Comparison) Err() error {
-	if len(c.Differences) == 0 {
-		return nil
+	switch {
+	case len(c.Differences) > 0:
+		return errors.New(errors.KindCorrupt, "the replicas differ in %d chunks at the same log entry", len(c.Differences))
+	case len(c.States) > 0:
+		return errors.New(errors.KindCorrupt, "the replicas differ in their state, which includes the pool's table")
 	}
-	return errors.New(errors.KindCorrupt, "the replicas differ in %d chunks that the same log entry changed last", len(c.Differences))
+	return nil
 }
 
-// Compare compares every chunk of every replica. While replicas are at different log entries it tries again, for up
-// to wait (KindTimeout), and reports each reason to progress. Differences are in the result and are no error.
+// Compare compares the state and every chunk of every replica. While replicas are at different log entries it tries
+// again, for up to wait (KindTimeout), and reports each reason to progress. Differences are in the result and are no
+// error. The cluster records the result for its status.
 func (c *Client) Compare(ctx context.Context, wait time.Duration, progress func(reason error)) (*Comparison, error) {
+	return c.compare(ctx, compare.Comparer{Patience: wait, Waiting: progress})
+}
+
+// CompareAndRepair is Compare, but a member that the majority outvotes copies from that majority. If it leads, it steps
+// down first. Nothing is repaired once the result is Tied, or while a member is Old.
+func (c *Client) CompareAndRepair(ctx context.Context, wait time.Duration, progress func(reason error)) (*Comparison, error) {
+	return c.compare(ctx, compare.Comparer{Patience: wait, Waiting: progress, Repair: true})
+}
+
+func (c *Client) compare(ctx context.Context, comparer compare.Comparer) (*Comparison, error) {
+	wait := comparer.Patience
 	deadline := time.Now().Add(wait)
 	for {
-		result, err := c.compareOnce(ctx)
-		if !errors.Is(err, errors.KindNotReached) {
-			return result, err
+		err := c.compareOnce(ctx, &comparer)
+		if err == nil {
+			c.noteComparison(ctx, comparer.Findings())
+			return comparisonOf(&comparer), nil
 		}
-		if time.Now().After(deadline) {
+		if !errors.Is(err, errors.KindNotReached) {
+			return nil, err
+		}
+		if !time.Now().Before(deadline) {
 			return nil, errors.New(errors.KindTimeout, "the replicas did not reach the same state within %v: %w; see dfs status", wait, err)
 		}
-		report(progress, err)
+		report(comparer.Waiting, err)
 		if retry.Sleep(ctx, compareInterval) != nil {
 			return nil, ctx.Err()
 		}
+		comparer.Result = compare.Result{Repaired: comparer.Repaired}
+		comparer.Patience = time.Until(deadline)
 	}
 }
 
-// image is the chunks of one replica.
-type image map[blockstore.ChunkID]ChunkCopy
-
 // compareOnce fails with KindNotReached if one pass does not decide.
-func (c *Client) compareOnce(ctx context.Context) (*Comparison, error) {
+func (c *Client) compareOnce(ctx context.Context, comparer *compare.Comparer) (err error) {
+	if comparer.Members, err = c.ComparedMembers(ctx); err != nil {
+		return err
+	}
+	if err := comparer.CompareStates(ctx); err != nil {
+		return err
+	}
+	after, err := comparer.ComparePage(ctx, nil, comparePage)
+	for err == nil && after != nil {
+		after, err = comparer.ComparePage(ctx, after, comparePage)
+	}
+	if err == nil && comparer.Unsettled > 0 && !comparer.Findings().Differs() {
+		return compare.UnsettledError(comparer.Unsettled)
+	}
+	return err
+}
+
+// For dfs's own packages, ComparedMembers returns connections to all members. It fails if one does not reply.
+func (c *Client) ComparedMembers(ctx context.Context) (members []compare.Member, _ error) {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
-	images := make([]image, len(status.members))
-	for i, n := range status.members {
+	for _, n := range status.members {
 		if !n.Replies() {
 			return nil, unreachable(n)
 		}
-		images[i], err = c.imageOf(ctx, n)
-		if errors.Is(err, errors.KindNotReached) {
-			return nil, errors.New(errors.KindNotReached, "node %s still replays its log after a start, or copies from another node", n.ID)
-		}
-		if err != nil {
-			return nil, errors.New(errors.KindOf(err), "node %s: %w", n.ID, err)
-		}
-	}
-	differences, changing := diff(images)
-	if len(differences) == 0 && changing > 0 {
-		return nil, errors.New(errors.KindNotReached, "%d chunks are at different log entries on different replicas", changing)
-	}
-	return &Comparison{Replicas: len(images), Chunks: len(images[0]), Differences: differences}, nil
-}
-
-func (c *Client) imageOf(ctx context.Context, n verdict.Node) (image, error) {
-	node, err := c.adminAt(n.ReachedAt)
-	if err != nil {
-		return nil, err
-	}
-	stream, err := node.ChunkHashes(ctx, &blockpb.ChunkHashesRequest{})
-	if err != nil {
-		return nil, err
-	}
-	chunks := image{}
-	for {
-		page, err := stream.Recv()
-		if stderrors.Is(err, io.EOF) {
-			return chunks, nil
-		}
+		conn, err := c.cluster.Conn(n.ReachedAt)
 		if err != nil {
 			return nil, err
 		}
-		for _, h := range page.GetChunks() {
-			id := blockstore.ChunkID{VDisk: h.GetVdisk(), Chunk: h.GetChunk()}
-			chunks[id] = ChunkCopy{Node: n.ID, LastIndex: h.GetLastIndex(), Hash: h.GetHash()}
-		}
+		members = append(members, compare.Member{ID: n.ID, Conn: conn})
 	}
+	return members, nil
 }
 
-// diff returns the chunks that differ at the same log entry, and counts those that are at different entries.
-func diff(images []image) (differences []Difference, changing int) {
-	all := image{}
-	for _, chunks := range images {
-		maps.Copy(all, chunks)
-	}
-	copies := make([]ChunkCopy, len(images))
-	for id, sample := range all {
-		for i, chunks := range images {
-			copies[i] = chunks[id]
+func comparisonOf(c *compare.Comparer) *Comparison {
+	named := func(copies []compare.Copy) (list []ChunkCopy) {
+		for i, held := range copies {
+			list = append(list, ChunkCopy{Node: c.Members[i].ID, LastIndex: held.Index, Hash: []byte(held.Hash)})
 		}
-		switch {
-		case slices.ContainsFunc(copies, func(c ChunkCopy) bool { return c.LastIndex != sample.LastIndex }):
-			changing++
-		case slices.ContainsFunc(copies, func(c ChunkCopy) bool { return !bytes.Equal(c.Hash, sample.Hash) }):
-			differences = append(differences, Difference{ChunkID: id, Copies: slices.Clone(copies)})
-		}
+		return list
 	}
-	slices.SortFunc(differences, func(a, b Difference) int {
-		return cmp.Or(cmp.Compare(a.VDisk, b.VDisk), cmp.Compare(a.Chunk, b.Chunk))
-	})
-	return differences, changing
+	findings := c.Findings()
+	result := &Comparison{Replicas: len(c.Members), Chunks: c.Chunks, States: named(c.States),
+		Outvoted: findings.Outvoted, Tied: findings.Tied, Repaired: c.Repaired, Old: c.Old}
+	for _, d := range c.Differences {
+		result.Differences = append(result.Differences, Difference{ChunkID: blockstore.ChunkID(d.Chunk), Copies: named(d.Copies)})
+	}
+	return result
 }

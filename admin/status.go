@@ -64,6 +64,8 @@ type Status struct {
 	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
 	// BackupJobs lists the jobs by name, if the leader has reported them.
 	BackupJobs []BackupJob `json:"backup_jobs,omitempty"`
+	// AutoCheck has the last results of fsck and compare, if the leader has reported them.
+	AutoCheck *CheckRecord `json:"autocheck,omitempty"`
 	// Pool is nil if the pool is not enabled, or if the leader did not report on it.
 	Pool *Pool `json:"pool,omitempty"`
 	// Quotas is empty if there are none, or if the leader did not report on them.
@@ -133,7 +135,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	return &Status{Cluster: c.cluster.ID(), Verdict: j.Verdict, Full: j.Full, Cause: j.Cause, Next: j.Next,
 		Critical: j.Critical, Survives: j.Survives, Space: j.Space, LimitedBy: j.LimitedBy,
 		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings,
-		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader,
+		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader, AutoCheck: f.Checks,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
 		Encryption: j.Encryption, CannotAnnounce: tooOldToAnnounce(f.Sessions), Absent: absentOf(f.Sessions),
 		members: f.Members, others: f.Others, commands: f.Commands}, nil

@@ -99,6 +99,7 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 	})
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
 		asks.Go(func() { f.Snapshots, _ = snapshots.Overview(ctx, &snapshotpb.OverviewRequest{}) })
+		asks.Go(func() { askChecks(ctx, conn, f) })
 	}
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog) {
 		asks.Go(func() { f.Watch, _ = watchpb.NewWatchClient(conn).Overview(ctx, &watchpb.OverviewRequest{}) })

@@ -70,6 +70,9 @@ const (
 	WarnSlowDisk     = verdict.WarnSlowDisk
 	WarnSlowLink     = verdict.WarnSlowLink
 	WarnScrub        = verdict.WarnScrub
+	WarnFsck         = verdict.WarnFsck
+	WarnReplicas     = verdict.WarnReplicas
+	WarnAutoCheck    = verdict.WarnAutoCheck // its Subject is "fsck" or "compare", or "" for their record
 	WarnLagging      = verdict.WarnLagging
 	WarnFilling      = verdict.WarnFilling
 	WarnCertificate  = verdict.WarnCertificate

@@ -56,6 +56,9 @@ with --accept-loss.`,
 		if err != nil {
 			return err
 		}
+		if *snapshot == "" {
+			o.client.NoteFsck(ctx, report)
+		}
 		if report.HeldBecause != nil {
 			o.notice("the node was held for the check, because no snapshot could be taken: " + report.HeldBecause.Error())
 		}

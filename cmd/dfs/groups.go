@@ -22,7 +22,7 @@ func addCommands(root *cobra.Command) {
 	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())
 	group("Control access:", newUserCommand(), newTokenCommand(), newCertCommand(), newEncryptionCommand(),
 		newUnlockCommand())
-	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand())
+	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand(), newAutoCheckCommand())
 	group("Find the cause of a problem:",
 		newDoctorCommand(), newSessionCommand(), newLockCommand(), newBenchCommand(), newDebugCommand())
 	group("Use files without a mount:", append(fileCommands(), newWatchCommand())...)

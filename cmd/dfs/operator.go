@@ -117,34 +117,6 @@ func newScrubCommand() *cobra.Command {
 	})
 }
 
-func newCompareCommand() *cobra.Command {
-	var wait time.Duration
-	c := &cobra.Command{
-		Use: "compare [CLUSTER]", Short: "check that all members have the same store",
-		Long: `Check that all members have the same store, while the cluster is in use. Data that is being written is
-compared again, for up to --wait. The exit code is 1 if the members differ. dfs scrub checks the pool.`,
-		Example: "  dfs compare 127.0.0.1:7470\n  dfs compare --wait 5m 127.0.0.1:7470    # under heavy writes",
-	}
-	durationVar(c.Flags(), &wait, "wait", time.Minute, "how long to wait for the replicas to reach the same state")
-	return operate(c, 0, nil, func(ctx context.Context, o *operator) error {
-		result, err := o.client.Compare(ctx, wait, nil)
-		if err != nil {
-			return err
-		}
-		for _, d := range result.Differences {
-			var copies strings.Builder
-			for _, c := range d.Copies {
-				fmt.Fprintf(&copies, " %s %.8x@%d", c.Node, c.Hash, c.LastIndex)
-			}
-			o.printf("vdisk %#x chunk %d:%s\n", d.VDisk, d.Chunk, &copies)
-		}
-		if len(result.Differences) == 0 {
-			o.printf("%d replicas are identical: %d chunks\n", result.Replicas, result.Chunks)
-		}
-		return result.Err()
-	})
-}
-
 // leaderGroup completes a command whose subcommands ask the leader, and returns their --wait.
 func leaderGroup(c *cobra.Command) *time.Duration {
 	c.Args = noArgs

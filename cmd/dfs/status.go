@@ -138,6 +138,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("node %s has the least disk space and limits the capacity, since every member holds the whole store\n", s.LimitedBy)
 	}
 	o.printScrubStatus(s.Nodes)
+	o.printCheckStatus(s.AutoCheck)
 	if s.Encryption != nil {
 		o.printf("%s (see: dfs encryption status)\n", encryptionSummary(s.Encryption))
 	}

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/net/linkcheck"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/accounts"
+	"dfs/internal/node/autocheck"
 	"dfs/internal/node/encryption"
 	"dfs/internal/node/issuer"
 	"dfs/internal/node/jobs"
@@ -52,6 +53,7 @@ type group struct {
 	quotas    *quotas.Service
 	watcher   *watch.Watcher
 	jobs      *jobs.Runner
+	autoCheck *autocheck.Runner
 
 	cancel context.CancelFunc // of the background work; nil before start
 	wg     sync.WaitGroup
@@ -145,6 +147,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	accounts.Register(server,
 		accounts.Options{Replica: g.replica, Locks: g.locks, Peers: g.peers, Quotas: g.quotas, Log: g.log})
 	server.logins.Replica = g.replica
+	g.openAutoCheck(opt, server)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil

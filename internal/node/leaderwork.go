@@ -17,10 +17,11 @@ func (g *group) startLeaderWork(ctx context.Context) {
 		})
 	}
 	start(g.snapshots.RunSchedule)
+	start(g.autoCheck.Run)
 	start(g.quotas.RunWalks)
 	start(g.watcher.SampleUsage)
 	start(g.pool.mover.Run)
-	start(func(ctx context.Context) { maintenance.RemoveAbandoned(ctx, g.replica, g.log) })
+	start(func(ctx context.Context) { maintenance.RemoveAbandoned(ctx, g.replica, g.autoCheck.Uses, g.log) })
 	start(func(ctx context.Context) {
 		fileserver.CollectOrphans(ctx, g.replica, g.locks.KeptOrphans(), g.peers, g.log)
 	})

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/client/checkrecord"
 	"dfs/internal/net/linkcheck"
 	"dfs/internal/pool/report"
 	"dfs/internal/wire/encryptionpb"
@@ -47,6 +48,9 @@ type Figures struct {
 	Quotas     []quota.Report
 	Sessions   []lockstate.Session
 	Rescued    []*sessionpb.RescuedDirectory
+
+	Checks           *checkrecord.Record // from the leader, or nil
+	ChecksUnreadable bool
 
 	MemberStates  []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes     []report.Node               // from the leader, also before the pool is enabled
@@ -87,7 +91,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 		spaceWarnings = space.warnings(j.Shortages, j.Survives)
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
-		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f),
+		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f), autoCheckWarnings(f),
 		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings)
 	return j
 }

@@ -4,6 +4,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/checkpb"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/enrolpb"
@@ -65,6 +66,14 @@ var table = map[string]rule{
 	blockpb.Admin_Scrub_FullMethodName:              adminAct,
 	blockpb.Admin_CatchUp_FullMethodName:            status,
 	blockpb.Admin_ChunkHashes_FullMethodName:        adminQuery,
+
+	checkpb.AutoCheck_Get_FullMethodName:            status,
+	checkpb.AutoCheck_SetSchedule_FullMethodName:    adminAct,
+	checkpb.AutoCheck_NoteFsck_FullMethodName:       adminAct,
+	checkpb.AutoCheck_NoteComparison_FullMethodName: adminAct,
+	checkpb.Replica_HashState_FullMethodName:        adminQuery,
+	checkpb.Replica_FetchState_FullMethodName:       nodesOnly,
+	checkpb.Replica_Repair_FullMethodName:           adminAct,
 
 	upgradepb.Upgrade_Status_FullMethodName: status,
 	upgradepb.Upgrade_Finish_FullMethodName: adminAct,

@@ -12,12 +12,16 @@ import (
 
 const abandonedPoll = time.Second
 
-// RemoveAbandoned removes the temporary snapshots of ended sessions, until ctx ends. It is work for leading.Run.
-func RemoveAbandoned(ctx context.Context, replica blockstore.Proposer, log *slog.Logger) {
+// RemoveAbandoned removes the temporary snapshots of ended sessions, until ctx ends. It spares those that this
+// node uses. It is work for leading.Run.
+func RemoveAbandoned(ctx context.Context, replica blockstore.Proposer, uses func(name string) bool, log *slog.Logger) {
 	for retry.Sleep(ctx, abandonedPoll) == nil {
 		var snapshots []blockstore.Snapshot
 		replica.View(func(state *blockstore.State, _ uint64) { snapshots = abandoned(state) })
 		for _, s := range snapshots {
+			if uses(s.Name) {
+				continue
+			}
 			if _, err := replica.Propose(ctx, blockstore.DeleteSnapshotCommand(s.View)); err != nil {
 				break // the next leader or round tries again
 			}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/internal/client/checkrecord"
+)
+
+func newAutoCheckCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "autocheck [CLUSTER]", Short: "show or change when the cluster runs compare and fsck by itself",
+		Long: `The leader runs compare and fsck in the background, by default every 7 days at 03:00. A check that was missed
+runs once the cluster is on again. It repairs a member that the majority outvotes, and nothing else.
+dfs status and dfs notify report what it finds.
+
+Without flags, the command shows the schedule and the last results.`,
+		Example: "  dfs autocheck\n  dfs autocheck --every 30d --at 12:00\n  dfs autocheck --off",
+	}
+	var every time.Duration
+	var schedule admin.CheckSchedule
+	durationVar(c.Flags(), &every, "every", checkrecord.Weekly().Job().Every(), "the time between two checks, such as 30d")
+	c.Flags().StringVar(&schedule.At, "at", "", "the time of day on the leader, as `HH:MM` (default: start now)")
+	off := c.Flags().Bool("off", false, "stop the checks")
+	asJSON := c.Flags().Bool("json", false, "print JSON")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if *off {
+			return cmp.Or(exclusiveFlags(c, "off", "every"), exclusiveFlags(c, "off", "at"))
+		}
+		if c.Flags().Changed("at") && schedule.At == "" {
+			return usage(c, stderrors.New("--at must be a time from 00:00 to 23:59"))
+		}
+		schedule.EverySeconds = int64(every / time.Second)
+		if err := schedule.Job().Validate(); err != nil {
+			return usage(c, err)
+		}
+		return nil
+	}
+	call := func(client *admin.Client, ctx context.Context) (admin.CheckRecord, error) {
+		if *off || c.Flags().Changed("every") || c.Flags().Changed("at") {
+			return client.SetCheckSchedule(ctx, schedule)
+		}
+		return client.CheckRecord(ctx)
+	}
+	return operate(c, 0, nil, query(asJSON, call, (*operator).printCheckRecord))
+}
+
+func (o *operator) printCheckRecord(r admin.CheckRecord) {
+	o.printf("schedule: %s\n", checkScheduleText(r.Schedule))
+	o.printf("last compare: %s%s\n", compareText(r.Compare), nextCheckText(r.Compare.Attempts))
+	o.printf("last fsck: %s%s\n", fsckText(r.Fsck), nextCheckText(r.Fsck.Attempts))
+}
+
+func (o *operator) printCheckStatus(r *admin.CheckRecord) {
+	if r != nil {
+		o.printf("autocheck: %s; last compare: %s; last fsck: %s\n",
+			checkScheduleText(r.Schedule), compareText(r.Compare), fsckText(r.Fsck))
+	}
+}
+
+func checkScheduleText(s admin.CheckSchedule) string {
+	if s.Off() {
+		return "off"
+	}
+	return jobSchedule(s.Job())
+}
+
+func compareText(c checkrecord.Compare) string {
+	switch ended := c.Ended.Local().Format(timeLayout); {
+	case c.Ended.IsZero():
+		return "none yet"
+	case c.Differs():
+		return ended + ", the replicas differ"
+	case c.Unsettled > 0:
+		return fmt.Sprintf("%s, no difference, without %d chunks that were being written", ended, c.Unsettled)
+	default:
+		return ended + ", no difference"
+	}
+}
+
+func fsckText(f checkrecord.Fsck) string {
+	if f.Ended.IsZero() {
+		return "none yet"
+	}
+	return fmt.Sprintf("%s, %d problems", f.Ended.Local().Format(timeLayout), f.Problems)
+}
+
+func nextCheckText(a checkrecord.Attempts) string {
+	switch {
+	case a.Unfinished > 0:
+		return "; the next has begun"
+	case a.Error != "":
+		return "; the next waits: " + a.Error
+	case a.Due.IsZero():
+		return ""
+	}
+	return "; the next is due " + a.Due.Local().Format(timeLayout)
+}

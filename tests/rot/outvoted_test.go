@@ -1,0 +1,80 @@
+package rot
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+	"strconv"
+	"testing"
+
+	"dfs/admin"
+	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+// forgeBlock flips a bit in a node's copies of a block, and gives them fitting checksums.
+func forgeBlock(t *testing.T, c *testcluster.Cluster, n *harness.Node, content []byte) {
+	c.WaitApplied()
+	written := c.StatusOf(n).Applied
+	harness.Eventually(t, patience, "a checkpoint, so that no redo repairs the block", func() bool {
+		harness.WriteRandom(t, c.Mounts[0].Path("filler"), "filler", 1, 60<<10)
+		must(t, os.Remove(c.Mounts[0].Path("filler")))
+		return c.StatusOf(n).Details.CheckpointIndex >= written
+	})
+	n.Process().Stop()
+	difference := make([]byte, blockSize)
+	difference[0] = 1
+	for _, f := range liveBlocks(t, n.Data) {
+		if bytes.Equal(f.read(t), content) {
+			writeAt(t, f.file, f.at, []byte{content[0] ^ 1})
+			sum := f.sum ^ ^crc32.Update(^uint32(0), castagnoli, difference)
+			writeAt(t, f.sums(), f.at/blockSize*4, binary.LittleEndian.AppendUint32(nil, sum))
+		}
+	}
+	n.Start()
+	c.WaitReady()
+}
+
+func TestOutvotedBlockIsRepaired(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.FUSE)
+	c := testcluster.Start(t, testcluster.Options{Mounts: 1, NodeFlags: []string{"--checkpoint", "1048576"}})
+	block := bytes.Repeat([]byte("sound..."), blockSize/8)
+	content := append(bytes.Repeat([]byte("x"), blockSize), block...)
+	must(t, os.WriteFile(c.Mounts[0].Path("file"), content, 0o644))
+	for i := range 100 { // several pages of chunks
+		name := "small-" + strconv.Itoa(i)
+		harness.WriteRandom(t, c.Mounts[0].Path(name), name, 1, 2*blockSize)
+	}
+	harness.WriteRandom(t, c.Mounts[0].Path("film"), "film", 1, 4<<20)
+	c.Says(t, `autocheck: every 7d at 03:00; last compare: none yet`, "status")
+	c.Refuses(t, `--every must be`, "autocheck", "--every", "0s")
+	c.CheckNoErrorLogged()
+
+	first := c.Followers()[0]
+	forgeBlock(t, c, first, block)
+	c.Refuses(t, `outvotes node `+first.ID+`.*dfs compare --repair`, "compare")
+	c.Says(t, `warning: the store of node `+first.ID+` differs`, "status")
+	c.Says(t, `node `+first.ID+` was outvoted.*\n3 replicas are identical`, "compare", "--repair")
+
+	second := c.WaitLeader()
+	forgeBlock(t, c, second, block)
+	c.Do(t, "node", "stepdown", "--to", second.ID)
+	c.Refuses(t, `outvotes node `+second.ID, "compare")
+	c.Do(t, "autocheck", "--every", "2s")
+	harness.Eventually(t, patience, "the scheduled repair of the leader, beside a writer", func() bool {
+		harness.WriteRandom(t, c.Mounts[0].Path("busy"), "busy", 1, 1<<20)
+		must(t, os.Remove(c.Mounts[0].Path("busy")))
+		record := testcluster.Query[admin.CheckRecord](t, c, "autocheck")
+		return !record.Compare.Differs() && record.Fsck.SoundIndex > 0
+	})
+	c.Says(t, `schedule: off\nlast compare: .*no difference.*\nlast fsck: .*, 0 problems`, "autocheck", "--off")
+	c.Says(t, `warning: .*`+second.ID+`.*memory`, "status")
+	c.Check()
+	if got, err := os.ReadFile(c.Mount().Path("file")); err != nil || !bytes.Equal(got, content) {
+		t.Errorf("the file has changed: %v", err)
+	}
+}
