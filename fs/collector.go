@@ -122,5 +122,8 @@ func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan, isKept
 		}
 		return nil
 	})
+	if isNoInode(err) {
+		return true, nil
+	}
 	return due, err
 }

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	stderrors "errors"
 	"syscall"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lockstate"
 	"dfs/lockserver"
 )
 
@@ -73,9 +75,9 @@ func (ss *session) peek(ctx context.Context, c *Caller, dir uint64, name string)
 // they must not be kept, and the kernel then asks GetAttr before it uses them: a stat gets the right ones (R1). The type, all that it uses without asking, never changes.
 func (s *Server) Lookup(ctx context.Context, c *Caller, dir Ino, name string) (e Entry, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		for first := c == nil || !c.Holds; ; first = false {
+		for try := (lookupTry{prefetches: c == nil || !c.Holds}); ; try.prefetches = false {
 			var again bool
-			e, again, err = ss.lookup(ctx, c, uint64(dir), name, first)
+			e, again, err = ss.lookup(ctx, c, uint64(dir), name, &try)
 			if err != nil || !again {
 				return err
 			}
@@ -84,7 +86,13 @@ func (s *Server) Lookup(ctx context.Context, c *Caller, dir Ino, name string) (e
 	return e, err
 }
 
-func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name string, first bool) (e Entry, again bool, err error) {
+// lookupTry is what one try of a lookup passes to the next.
+type lookupTry struct {
+	prefetches bool
+	missing    uint64 // a child that did not exist; its name may have been removed meanwhile
+}
+
+func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name string, try *lookupTry) (e Entry, again bool, err error) {
 	var p pins
 	if err := ss.lock(ctx, &p, shared(dir)); err != nil {
 		return e, false, err
@@ -102,7 +110,10 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	if child == dir {
 		return ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Dispensable)), false, ss.answer(ctx, false)
 	}
-	if first {
+	if child == try.missing { // numbers are not reused, so the name has outlived its inode
+		return e, false, ss.entryError(ctx, entryAt{dir, name}, staleInode(child))
+	}
+	if try.prefetches {
 		if b := ss.prefetch.Access(dir, found, prefetch.Attrs); b != nil {
 			p.unlock()
 			b.Wait(ctx)
@@ -114,15 +125,35 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		if err == nil {
 			err = ss.answer(ctx, false)
 		}
-		return e, false, err // KindStale, too: the directory is still locked, so another look would find the same
+		return e, false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
 	ss.noteEntry(child, entryAt{dir, name})
 	nameIndex := ss.minIndex(n.id())
 	p.unlock()
 	if c != nil && c.Check {
-		return ss.lookupBoth(ctx, c, dir, child, name)
+		e, again, err = ss.lookupBoth(ctx, c, dir, child, name)
+	} else {
+		e, err = ss.lookupLoose(ctx, dir, found, name, nameIndex)
 	}
-	return ss.lookupLoose(ctx, dir, found, name, nameIndex)
+	if isNoInode(err) {
+		try.missing = child
+		return e, true, nil
+	}
+	return e, again, err
+}
+
+func isNoInode(err error) bool { return stderrors.Is(err, lockstate.ErrNoInode) }
+
+// entryError converts the error of locking or loading the inode of an entry that still exists. A missing inode is
+// damage then, except for the ".." of a removed directory.
+func (ss *session) entryError(ctx context.Context, at entryAt, err error) error {
+	if !isNoInode(err) || at.name == ".." {
+		return err
+	}
+	if err := ss.answer(ctx, false); err != nil { // without a lease, the cached entry proves nothing
+		return err
+	}
+	return errors.New(errors.KindCorrupt, "the entry %q of directory %d is damaged: %v; run dfs fsck", at.name, at.dir, err)
 }
 
 // HoldNames implements NameHolder.
@@ -219,7 +250,7 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 
 // lookupLoose answers a kernel about a child whose lock is not held; see Lookup.
 func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Entry, name string,
-	nameIndex uint64) (e Entry, again bool, err error) {
+	nameIndex uint64) (e Entry, err error) {
 	child := found.Ino
 	wctx, cancel := context.WithTimeout(away.Optional(ctx), childWait+ss.prefetch.Rules().Patience)
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
@@ -232,23 +263,18 @@ func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Ent
 		// Sticky: the next round finds it held, unless it goes at once.
 		defer ss.be.Clerk.Unpin(req.ID)
 		if e, ok, err := ss.childHeld(ctx, entryAt{dir, name}, child); ok {
-			return e, false, ss.answer(ctx, false)
-		} else if errors.Is(err, errors.KindStale) {
-			return e, true, nil
+			return e, ss.answer(ctx, false)
 		} else if err != nil {
-			return e, false, err
+			return e, err
 		}
 	} else if isSessionEnd(err) || ctx.Err() != nil {
-		return e, false, err
+		return e, err
 	}
 	e, err = ss.childLoose(ctx, entryAt{dir, name}, child, nameIndex)
-	if errors.Is(err, errors.KindStale) {
-		return e, true, nil // removed meanwhile
-	}
 	if err != nil {
-		return e, false, err
+		return e, err
 	}
-	return e, false, ss.answer(ctx, false)
+	return e, ss.answer(ctx, false)
 }
 
 // childLoose answers about an inode without waiting for its lock. That can make the kernel discard all replies in flight,

@@ -50,7 +50,7 @@ func TestLookupOfFreedInode(t *testing.T) {
 			_, err = b.Lookup(ctx, c, dir.Attr.Ino, "..")
 			want(t, "the removed parent", err, syscall.ESTALE)
 			_, err = b.Lookup(ctx, c, RootIno, "wiped")
-			want(t, "a name without its inode", err, syscall.ESTALE)
+			want(t, "a name without its inode", err, syscall.EIO)
 		}
 	}
 }

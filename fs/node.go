@@ -229,7 +229,7 @@ func (ss *session) fetchInode(ctx context.Context, ino, minIndex uint64) (*layou
 var freedInode = new(layout.Inode)
 
 func staleInode(ino uint64) error {
-	return errors.New(errors.KindStale, "inode %d does not exist any more", ino)
+	return errors.New(errors.KindStale, "inode %d %w any more", ino, lockstate.ErrNoInode)
 }
 
 // loaded takes an inode that was read. The caller has n pinned and locked.

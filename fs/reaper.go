@@ -67,7 +67,11 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 		return err
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(ino)); err != nil {
+	if err := ss.lock(ctx, &p, exclusive(ino)); isNoInode(err) { // the list is damaged
+		t := ss.newTx()
+		defer t.done()
+		return t.commitUnlisted(ctx, ino)
+	} else if err != nil {
 		return err
 	}
 	defer p.unlock()
@@ -96,6 +100,11 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 		}
 		t.free(n)
 	}
+	return t.commitUnlisted(ctx, ino)
+}
+
+// commitUnlisted takes an inode off this writer's orphan list, and commits.
+func (t *tx) commitUnlisted(ctx context.Context, ino uint64) error {
 	t.clearOrphan(ino, layout.OrphanUnlinked)
 	t.clearOrphan(ino, layout.OrphanTruncating)
 	return t.commit(ctx)

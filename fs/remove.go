@@ -57,7 +57,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	}
 	var p pins
 	if err := ss.lock(ctx, &p, exclusive(dir), exclusive(child)); err != nil {
-		return false, err
+		return false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
 	defer p.unlock()
 	dn, n := p.of(dir), p.of(child)
@@ -66,7 +66,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return err == nil, err
 	}
 	if _, err := ss.load(ctx, n); err != nil {
-		return false, err
+		return false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
 	t := ss.newTx()
 	defer t.done()

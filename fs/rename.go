@@ -94,7 +94,10 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	}
 	var p pins
 	if err := ss.lock(ctx, &p, exclusive(r.dir), exclusive(r.newDir), exclusive(r.child), exclusive(r.victim), exclusive(r.whiteout)); err != nil {
-		return false, err
+		if r.victim > r.child { // a number that was never allocated is above all others
+			return false, ss.entryError(ctx, entryAt{r.newDir, r.newName}, err)
+		}
+		return false, ss.entryError(ctx, entryAt{r.dir, r.name}, err)
 	}
 	defer p.unlock()
 	if again, err := ss.renameRecheck(ctx, &p, r); err != nil || again {
@@ -230,12 +233,12 @@ func (ss *session) renameRecheck(ctx context.Context, p *pins, r *renaming) (aga
 		return true, nil
 	}
 	if _, err := ss.load(ctx, r.cn); err != nil {
-		return false, err
+		return false, ss.entryError(ctx, entryAt{r.dir, r.name}, err)
 	}
 	if r.victim != 0 {
 		r.vn = p.of(r.victim)
 		if _, err := ss.load(ctx, r.vn); err != nil {
-			return false, err
+			return false, ss.entryError(ctx, entryAt{r.newDir, r.newName}, err)
 		}
 	}
 	return false, nil

@@ -86,7 +86,9 @@ func (w *sweeper) sweep(ctx context.Context, seen map[blockstore.WriterID]bool) 
 			}
 		}
 		if seen != nil && o.Kind == layout.OrphanUnlinked {
-			if err := w.noteIfUnopened(ctx, o.Ino); unlessDeclined(err) != nil {
+			if err := w.noteIfUnopened(ctx, o.Ino); isNoInode(err) {
+				w.unopened[o.Ino] = true
+			} else if unlessDeclined(err) != nil {
 				return err
 			}
 			if !w.unopened[o.Ino] || !unopenedBefore[o.Ino] {

@@ -64,7 +64,8 @@ func (c *SessionClerk) helloPart() away.ClientPart {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.away.predecessor
-	return away.ClientPart{MayBeAbsent: c.away.isAllowed, Predecessor: away.Predecessor{Writer: p.Writer, Token: p.Token}}
+	return away.ClientPart{MayBeAbsent: c.away.isAllowed, KnowsUnallocated: true,
+		Predecessor: away.Predecessor{Writer: p.Writer, Token: p.Token}}
 }
 
 // heardLocked notes a message of a leader that has accepted the claims.

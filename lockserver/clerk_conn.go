@@ -352,6 +352,7 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	for _, id := range m.away.Declined {
 		c.declinedLocked(LockID(id))
 	}
+	c.unallocatedLocked(m.away.Unallocated)
 	k.prefetch.finish(m.Prefetched)
 	for _, f := range m.Files {
 		c.files.replied(f, &c.out)

@@ -77,7 +77,7 @@ type Clerk interface {
 	// another's request waiting that stands before one's own. Such a wait ends with KindDeadlock
 	// after ClerkOptions.DeadlockAfter: unpin, and acquire again. Pins do not exclude each
 	// other within one session: a file server orders its own operations by locks of its own.
-	// Errors: KindTimeout, KindInterrupted, KindSessionEnded, KindDeadlock.
+	// Errors: KindTimeout, KindInterrupted, KindSessionEnded, KindDeadlock; KindStale for an inode that was never allocated.
 	Acquire(ctx context.Context, reqs ...Request) error
 	// TryAcquire pins the lock if it is held already in that mode and not being revoked,
 	// without any message or waiting.

@@ -30,6 +30,8 @@ type serverStream struct {
 	wake   chan struct{}
 	over   chan struct{} // closed with the stream
 
+	knowsUnallocated bool // by its hello
+
 	out     ServerMsg                        // collects what is to be sent next
 	reads   map[LockID][]blockstore.ReadSpan // asked for along with locks that are not granted yet
 	bring   []granted                        // to go with out
@@ -53,7 +55,7 @@ func (st *serverStream) close(err error) {
 
 // queued wakes the sender, and ends a stream whose client does not read.
 func (st *serverStream) queued() {
-	if n := len(st.out.Grants) + len(st.out.Revokes) + len(st.out.Files) + len(st.out.away.Declined); n > st.r.s.o.QueueMax {
+	if n := st.out.items(); n > st.r.s.o.QueueMax {
 		st.close(errors.New(errors.KindUnavailable, "session %d has %d unread messages: closing its connection", st.writer, n))
 	}
 	chans.Wake(st.wake)
@@ -168,7 +170,7 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 		old.close(errors.New(errors.KindUnavailable, "session %d has reconnected", writer))
 	}
 	st := &serverStream{r: r, number: r.lastStream, writer: writer, token: h.Token, wake: make(chan struct{}, 1), over: make(chan struct{}),
-		reads: map[LockID][]blockstore.ReadSpan{}}
+		reads: map[LockID][]blockstore.ReadSpan{}, knowsUnallocated: first.away.KnowsUnallocated}
 	st.out.Epoch = r.epoch
 	r.streams[writer] = st
 	r.flush()
@@ -261,6 +263,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 		return errNotLeader()
 	}
 	now := time.Now()
+	m = st.refuseUnallocated(now, m)
 	if why := r.suspicious(now, m); why != "" {
 		r.table.End(st.writer, fmt.Sprintf("protocol violation: session %d %s", st.writer, why))
 		r.flush()
@@ -306,7 +309,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 }
 
 // suspicious tells what in a message only a defective or lying client can say:
-// an index that was never given to anybody, or a lock of an inode that does not exist.
+// an index that was never given to anybody. It also tells of a request that refuseUnallocated could not refuse.
 func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 	newest := uint64(0)
 	for i := range m.Releases {
@@ -322,11 +325,7 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 		}
 	}
 	for _, a := range m.Acquires {
-		if uint64(a.ID) < r.nextInode || uint64(a.ID) >= blockstore.InodeMax {
-			continue
-		}
-		r.refresh(now, false) // its range may be new
-		if uint64(a.ID) >= r.nextInode {
+		if r.isUnallocated(now, a.ID) {
 			return fmt.Sprintf("requested the lock on inode %d, which was never allocated", a.ID)
 		}
 	}
@@ -384,14 +383,16 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		more := len(m.Grants) > 0
 		if more {
 			piece.Revokes, piece.Files, piece.Prefetched, piece.away.Declined = nil, nil, 0, nil
+			piece.away.Unallocated = nil
 		} else {
 			piece.Revokes, m.Revokes = split(m.Revokes)
 			piece.Files, m.Files = split(m.Files)
 			piece.away.Declined, m.away.Declined = split(m.away.Declined)
-			more = len(m.Revokes)+len(m.Files)+len(m.away.Declined) > 0
+			piece.away.Unallocated, m.away.Unallocated = split(m.away.Unallocated)
+			more = m.items() > 0
 		}
 		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || piece.demand != 0
-		if piece.Claimed != nil || hasNumber || len(piece.Grants)+len(piece.Revokes)+len(piece.Files)+len(piece.away.Declined) > 0 {
+		if piece.Claimed != nil || hasNumber || piece.items() > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
 			}
@@ -401,6 +402,11 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		}
 		m.Claimed, m.Seen, m.Renewed, m.Brought, m.Sync, m.Blockers = nil, 0, 0, nil, 0, nil
 	}
+}
+
+// items counts what sendPieces may have to split.
+func (m *ServerMsg) items() int {
+	return len(m.Grants) + len(m.Revokes) + len(m.Files) + len(m.away.Declined) + len(m.away.Unallocated)
 }
 
 func split[T any](items []T) (piece, rest []T) {

@@ -19,6 +19,9 @@ import (
 // Locks is a lock service that the clerks of several file servers share. Grants are FIFO for
 // each lock; a conflicting holder is revoked as the real clerk does it: PrepareRevoke, then, without pins, Revoke.
 type Locks struct {
+	// ExpectsUnallocated allows requests for inodes that were never allocated.
+	ExpectsUnallocated bool
+
 	mu     sync.Mutex
 	locks  map[lockserver.LockID]*lockState
 	files  []fileLock
@@ -213,17 +216,24 @@ func (c *Clerk) Prefetch(_ context.Context, mode lockserver.Mode, ids []lockserv
 	}
 }
 
-// checkGiven notes a request for the lock of an inode that does not exist yet: the real lock service ends a session for it.
-func (d *Disk) checkGiven(id lockserver.LockID) {
+// checkGiven refuses the lock of an inode that does not exist yet. Unless the test expects that, it is a defect, because a
+// released leader ends the session.
+func (d *Disk) checkGiven(id lockserver.LockID, isExpected bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !id.Fixed() && uint64(id) >= d.nextIno && d.defect == nil {
+	if id.Fixed() || uint64(id) < d.nextIno {
+		return nil
+	}
+	if !isExpected && d.defect == nil {
 		d.defect = fmt.Errorf("the lock of inode %d was asked for, which was never given out", id)
 	}
+	return errors.New(errors.KindStale, "inode %d %w", id, lockstate.ErrNoInode)
 }
 
 func (c *Clerk) acquire(ctx context.Context, r lockserver.Request) error {
-	c.store.d.checkGiven(r.ID)
+	if err := c.store.d.checkGiven(r.ID, c.t.ExpectsUnallocated); err != nil {
+		return err
+	}
 	c.t.mu.Lock()
 	if c.ended {
 		c.t.mu.Unlock()

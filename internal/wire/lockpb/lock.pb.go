@@ -727,7 +727,8 @@ type Hello struct {
 	MayBeAbsent      bool                   `protobuf:"varint,7,opt,name=may_be_absent,json=mayBeAbsent,proto3" json:"may_be_absent,omitempty"` // the client knows the rules of absence; see package away
 	Predecessor      uint64                 `protobuf:"varint,8,opt,name=predecessor,proto3" json:"predecessor,omitempty"`                      // the same mount's previous session, 0: none
 	PredecessorToken []byte                 `protobuf:"bytes,9,opt,name=predecessor_token,json=predecessorToken,proto3" json:"predecessor_token,omitempty"`
-	Unpacks          bool                   `protobuf:"varint,10,opt,name=unpacks,proto3" json:"unpacks,omitempty"` // the client understands Brought.packed
+	Unpacks          bool                   `protobuf:"varint,10,opt,name=unpacks,proto3" json:"unpacks,omitempty"`                                           // the client understands Brought.packed
+	KnowsUnallocated bool                   `protobuf:"varint,11,opt,name=knows_unallocated,json=knowsUnallocated,proto3" json:"knows_unallocated,omitempty"` // the client understands ServerMessage.unallocated
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -828,6 +829,13 @@ func (x *Hello) GetPredecessorToken() []byte {
 func (x *Hello) GetUnpacks() bool {
 	if x != nil {
 		return x.Unpacks
+	}
+	return false
+}
+
+func (x *Hello) GetKnowsUnallocated() bool {
+	if x != nil {
+		return x.KnowsUnallocated
 	}
 	return false
 }
@@ -1553,6 +1561,7 @@ type ServerMessage struct {
 	EndGrants     bool                   `protobuf:"varint,14,opt,name=end_grants,json=endGrants,proto3" json:"end_grants,omitempty"` // with sync: also end all grants of pool slots
 	Demand        uint64                 `protobuf:"varint,15,opt,name=demand,proto3" json:"demand,omitempty"`                        // odd: announce changes; even: stop; 0: no news
 	Declined      []uint64               `protobuf:"varint,16,rep,packed,name=declined,proto3" json:"declined,omitempty"`             // locks whose optional acquires get no grant
+	Unallocated   []uint64               `protobuf:"varint,17,rep,packed,name=unallocated,proto3" json:"unallocated,omitempty"`       // requested inodes that were never allocated, and get no grant
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1695,6 +1704,13 @@ func (x *ServerMessage) GetDemand() uint64 {
 func (x *ServerMessage) GetDeclined() []uint64 {
 	if x != nil {
 		return x.Declined
+	}
+	return nil
+}
+
+func (x *ServerMessage) GetUnallocated() []uint64 {
+	if x != nil {
+		return x.Unallocated
 	}
 	return nil
 }
@@ -2177,7 +2193,7 @@ const file_lock_proto_rawDesc = "" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
-	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xa9\x02\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xd6\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
@@ -2189,7 +2205,8 @@ const file_lock_proto_rawDesc = "" +
 	"\vpredecessor\x18\b \x01(\x04R\vpredecessor\x12+\n" +
 	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\x12\x18\n" +
 	"\aunpacks\x18\n" +
-	" \x01(\bR\aunpacks\"\xb2\x01\n" +
+	" \x01(\bR\aunpacks\x12+\n" +
+	"\x11knows_unallocated\x18\v \x01(\bR\x10knowsUnallocated\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -2238,7 +2255,7 @@ const file_lock_proto_rawDesc = "" +
 	"\x02op\x18\x02 \x01(\x0e2\x13.dfs.lock.v1.FileOpR\x02op\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12)\n" +
 	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x12\n" +
-	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xbd\x04\n" +
+	"\x04wait\x18\x05 \x01(\bR\x04wait\"\xdf\x04\n" +
 	"\rServerMessage\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12.\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.dfs.lock.v1.WelcomeR\awelcome\x12.\n" +
@@ -2259,7 +2276,8 @@ const file_lock_proto_rawDesc = "" +
 	"\n" +
 	"end_grants\x18\x0e \x01(\bR\tendGrants\x12\x16\n" +
 	"\x06demand\x18\x0f \x01(\x04R\x06demand\x12\x1a\n" +
-	"\bdeclined\x18\x10 \x03(\x04R\bdeclined\"\x8c\x01\n" +
+	"\bdeclined\x18\x10 \x03(\x04R\bdeclined\x12 \n" +
+	"\vunallocated\x18\x11 \x03(\x04R\vunallocated\"\x8c\x01\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
 	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +
