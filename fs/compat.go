@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/packed"
+	"dfs/internal/base/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -34,6 +35,7 @@ type completeClerk struct {
 	lockPrefetcher
 	lockDiscarder
 	lockExpecter
+	aborter
 }
 
 type (
@@ -42,6 +44,7 @@ type (
 	}
 	lockDiscarder interface{ Discard(lockstate.FreedInode) }
 	lockExpecter  interface{ ExpectFileLocks(lockstate.OpenedFile) }
+	aborter       interface{ Abort(selfcheck.Failure) }
 	announcer     interface{ Outbox() *feed.Outbox }
 	absentee      interface{ Away() away.Clerk }
 )
@@ -51,7 +54,7 @@ type (
 func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
-		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b), compat.Or[lockExpecter](c, b)}
+		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b), compat.Or[lockExpecter](c, b), compat.Or[aborter](c, b)}
 	outbox := compat.Or[announcer](c, b).Outbox()
 	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
 	absence := compat.Or[absentee](c, b).Away()
@@ -68,6 +71,7 @@ func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool         
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
 func (basicBackend) Discard(lockstate.FreedInode)                                   {}
 func (basicBackend) ExpectFileLocks(lockstate.OpenedFile)                           {}
+func (basicBackend) Abort(selfcheck.Failure)                                        {}
 func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
 func (basicBackend) Away() away.Clerk                                               { return nil }
 

@@ -71,7 +71,7 @@
 // # Parts
 //
 // Package layout encodes inodes, directories and attributes. pin.go has the order of locks, and revoke.go the steps that
-// give a lock to another file server.
+// give a lock to another file server. verify.go has the checks against faults of memory.
 //
 //	internal/contents        a file's bytes: where they are stored, and how they are read and changed
 //	internal/blockcache      cached blocks and their replacement

@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 )
 
 // sessionState is where a session is in its life. It only moves down this table, and may skip rows. All transitions are
@@ -16,9 +17,9 @@ import (
 //	state     entered by                           takes calls  commits  answers revokes
 //	starting  Attach                               no           yes      yes
 //	live      publish, when Attach has succeeded   yes          yes      yes
-//	lapsed    flushLapsed, called by the clerk     yes          no       yes
+//	lapsed    the clerk's flushLapsed; failCheck   yes          no       yes
 //	stopped   Close, SaveUnsent, a failed Attach   no           no       yes
-//	ended     SessionEnded, called by the clerk    no           no       no
+//	ended     the clerk's SessionEnded; failCheck  no           no       no
 //
 // A stopped session still has its locks, and can flush its log. An ended one has lost both. A call that a session does
 // not take or commit waits for the next session (Server.do), unless the Server is closed.
@@ -134,15 +135,34 @@ func (ss *session) endsLosslessly(ctx context.Context) bool {
 // SessionEnded drops the session. What was not durable is lost, and each descriptor of such a file reports that (loss).
 // Descriptors with a file lock fail from now on (but see resume.go), and the kernel's caches are void.
 func (s *Server) SessionEnded(cause error) {
-	ss := s.latest()
-	if ss == nil {
-		return
+	if ss := s.latest(); ss != nil {
+		s.end(ss, cause)
 	}
+}
+
+// failCheck ends a session whose memory is not to be trusted (verify.go), without a flush. It does not wait. The call
+// that has found the fault gets EIO, because a defect would fail each repetition too. Later calls go to the next session.
+// The error is not KindCorrupt, which would let a removal or a repair discard sound data.
+func (ss *session) failCheck(finding error) error {
+	if ss.hasFailedCheck.Swap(true) {
+		return errors.Of(errors.KindSessionEnded)
+	}
+	failure := selfcheck.Failure{Check: selfcheck.Metadata}
+	err := errors.New(errors.KindIO, "metadata has failed a check in this machine's memory: %v", finding)
+	ss.advance(stateLapsed, err)
+	ss.be.Clerk.Abort(failure)
+	ss.s.log.Error("metadata has failed a check, so the session ends; test this machine's memory", "cause", finding)
+	ss.s.reporter.Report(failure)
+	go ss.s.end(ss, err)
+	return err
+}
+
+func (s *Server) end(ss *session, cause error) {
 	reason := cmp.Or(cause, errors.Of(errors.KindSessionEnded))
 	s.resuming.Lock() // resume either sees the end or has published ss, and settled waits until the loss is noted
 	tookNoCalls := s.cur.Load() != ss && !s.closed.Load()
 	from := ss.advance(stateEnded, errors.New(errors.KindSessionEnded, "the session with the cluster ended: %w", reason))
-	if from == stateEnded {
+	if from == stateEnded || s.latest() != ss {
 		s.resuming.Unlock()
 		return
 	}

@@ -155,6 +155,11 @@ func (f movingFiles) adoptInQueue(ctx context.Context, n *node, m *contents.Move
 	if err := t.blocks.Edit(ctx, &n.data, in).Adopt(m); err != nil {
 		return false, err
 	}
+	t.inodes[0].encoded = t.blocks.Scratch()
+	in.EncodeInto(t.inodes[0].encoded)
+	if err := t.verify(); err != nil {
+		return false, err
+	}
 	pageAbsent := in.MapPages > n.in.Load().MapPages
 
 	ss.commitMu.Lock() // the record that ends the grant then comes behind the rewritten writes

@@ -28,7 +28,7 @@ type node struct {
 
 	// in is the decoded inode as last committed; nil: not loaded. Loaded under lk shared,
 	// changed under lk exclusive. What it points to never changes.
-	in atomic.Pointer[layout.Inode]
+	in cachedInode
 	// lastGen is the generation of the last record that touched this inode; 0: none in this session.
 	lastGen atomic.Uint64
 	// changedGen is lastGen without moves, whose loss loses no data.
@@ -193,6 +193,9 @@ func (ss *session) minIndex(id lockserver.LockID) uint64 {
 func (ss *session) load(ctx context.Context, n *node) (*layout.Inode, error) {
 	ss.prefetch.KeepBrought(n)
 	if in := n.in.Load(); in != nil {
+		if err := ss.verifyCached(n); err != nil {
+			return nil, err
+		}
 		return n.found(in)
 	}
 	in, err := ss.fetchInode(ctx, n.ino, ss.minIndex(n.id()))

@@ -103,6 +103,7 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 	}
 	r.t = ss.newTx()
 	defer r.t.done()
+	r.t.raw = true
 	switch r.Action {
 	case fsck.RemoveName:
 		return r.removeName(ctx)

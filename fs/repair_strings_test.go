@@ -17,7 +17,7 @@ func TestRepairOfInvalidFields(t *testing.T) {
 		_, err := old.make(ctx, making{dir: layout.RootIno, name: name, mode: syscall.S_IFLNK | 0o777, target: target})
 		old.must(err)
 	}
-	_, err := old.make(ctx, making{dir: layout.RootIno, name: "fifo", mode: 0x10000 | syscall.S_IFIFO})
+	fifo, err := old.make(ctx, making{dir: layout.RootIno, name: "fifo", mode: syscall.S_IFIFO})
 	old.must(err)
 	for name, value := range map[string]string{"user.a\x00": "first", "user.a?": "second", "user.\x00b": bigContent} {
 		set := func(_ *session, t *tx, n *node, in *layout.Inode) error {
@@ -27,6 +27,7 @@ func TestRepairOfInvalidFields(t *testing.T) {
 	}
 	old.close()
 	old.clerk.End(nil)
+	d.overwriteInode(uint64(fifo.e.Attr.Ino), 18, "\x01") // adds 0x10000 to the mode
 
 	wantStrays(t, d.repairAll(d.mount(Options{})))
 	m := d.mount(Options{})

@@ -149,7 +149,8 @@ func (ss *session) keepLost() {
 		return
 	}
 	ss.lostKept.Do(func() {
-		ss.s.rescuer.Take(rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry})
+		ss.s.rescuer.Take(rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry,
+			IsSuspect: ss.hasFailedCheck.Load()})
 		ss.nodes.mu.Lock()
 		defer ss.nodes.mu.Unlock()
 		for _, n := range ss.nodes.nodes {

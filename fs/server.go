@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/progress"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -41,7 +42,7 @@ type Backend struct {
 //	lock        all locks, in order; re-check what was looked up, start again if it changed
 //	check       arguments, permissions, limits
 //	change      in a tx: copies of inodes and directory blocks, data; an error drops the tx
-//	commit      reserve space, hand the operation to the log, swap the copies into the caches
+//	commit      verify the changes, reserve space, hand the operation to the log, swap the copies into the caches
 //	answer      the lease is looked at now; unlock; reply
 type Server struct {
 	opts  Options
@@ -63,6 +64,8 @@ type Server struct {
 	link    progress.Link
 	rescuer *rescue.Rescuer // nil without EnableRescue
 	spool   *rescue.Spool   // nil without EnableUnsent
+
+	reporter selfcheck.Reporter
 
 	// resuming is held from resume's last look at the descriptors until the session takes calls: see settled.
 	resuming  sync.Mutex
@@ -251,7 +254,7 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 			return err
 		}
 	}
-	if ss.be.Clerk.LeaseLeft() > 0 {
+	if ss.be.Clerk.LeaseLeft() > 0 && !ss.hasFailedCheck.Load() {
 		return nil
 	}
 	bctx, cancel := ss.bound(ctx)
@@ -259,6 +262,9 @@ func (ss *session) answer(ctx context.Context, committed bool) error {
 	err := ss.be.Clerk.WaitLease(bctx)
 	for err == nil && ss.be.Clerk.LeaseLeft() <= 0 {
 		err = ss.be.Clerk.WaitLease(bctx)
+	}
+	if ss.hasFailedCheck.Load() { // a clerk without Abort keeps its lease
+		err = errors.Of(errors.KindSessionEnded)
 	}
 	err = ss.waited(ctx, err, "waiting for the lease")
 	switch {

@@ -21,8 +21,9 @@ type session struct {
 	s  *Server
 	be completeBackend
 
-	state       atomic.Int32 // a sessionState; written under Server.mu
-	hasSavedAll atomic.Bool  // the result of flushLapsed, which may arrive in any state from lapsed on
+	state          atomic.Int32 // a sessionState; written under Server.mu
+	hasSavedAll    atomic.Bool  // the result of flushLapsed, which may arrive in any state from lapsed on
+	hasFailedCheck atomic.Bool
 
 	ctx    context.Context // is done from stateStopped on
 	cancel context.CancelCauseFunc
@@ -73,7 +74,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.reader.pool, s.log)
 	ss.queue = direct.New(ss.ctx, direct.Options{
 		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.link, Go: ss.spawn,
-		CacheBytes: int64(s.opts.CacheBlocks) * blockSize,
+		CacheBytes: int64(s.opts.CacheBlocks) * blockSize, FailCheck: ss.failCheck,
 	})
 	ss.be.Log = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)

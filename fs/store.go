@@ -112,3 +112,5 @@ func (s contentsSource) Bound(ctx context.Context) (context.Context, context.Can
 func (s contentsSource) Waited(ctx context.Context, err error, what string) error {
 	return s.ss.waited(ctx, err, what)
 }
+
+func (s contentsSource) FailCheck(finding error) error { return s.ss.failCheck(finding) }

@@ -34,6 +34,7 @@ type tx struct {
 	known  bool // its unlinked inode is left to the kernel: see knownTable
 	needed bool // for removing anything, or promised by fallocate: a full store does not refuse its blocks
 	past   bool // of a write past the kernel's pages that may fail yet, and be taken back
+	raw    bool // it may change blocks of none of its inodes, and leave damage in a block
 	// completion is what it means for the thin client's request that it is part of.
 	completion completion
 	overwrite  stock.Overwrite // what admitOverwrites took
@@ -50,6 +51,8 @@ type txInode struct {
 	old   *layout.Inode // nil: made by this operation
 	new   *layout.Inode
 	freed bool
+
+	encoded []byte // new, unless it is freed
 }
 
 func (ss *session) newTx() *tx {
@@ -154,6 +157,9 @@ func (t *tx) commit(ctx context.Context) error {
 		delta += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
 		t.assembleInode(&t.inodes[i])
 	}
+	if err := t.verify(); err != nil {
+		return err
+	}
 	taken := max(0, delta)
 	if t.stream.Streams && t.blocks.FreesPage() {
 		taken++ // see direct.Write
@@ -208,6 +214,7 @@ func (t *tx) assembleInode(ti *txInode) {
 	fresh := t.blocks.Scratch()
 	ti.new.Change++
 	ti.new.EncodeInto(fresh)
+	ti.encoded = fresh
 	if ti.old == nil {
 		op.Ranges = append(op.Ranges, layout.DiffRanges(a, nil, fresh)...)
 		return

@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/base/selfcheck"
 )
 
 // OrphanReporter may be implemented by a Holder too: Close asks it, after everything has been
@@ -50,6 +51,15 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 	}
 	c.abandon()
 	return err
+}
+
+// For dfs's own packages: Abort ends the session as a crash would. It does not wait, and tells neither the holder nor the
+// leader. So the locks stay until the lease is over, and with it all that a kernel has cached.
+func (c *SessionClerk) Abort(failure selfcheck.Failure) {
+	c.mu.Lock()
+	c.finishLocked(errors.New(errors.KindSessionEnded, "session %d has failed a check of its %s", c.ses.Writer, failure.Check))
+	c.mu.Unlock()
+	c.stop()
 }
 
 func (c *SessionClerk) giveAllUp(ctx context.Context, held []*clerkLock) error {

@@ -258,11 +258,15 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := st.r
-	if s.reign != r || st.closed() {
+	if s.reign != st.r || st.closed() {
 		return errNotLeader()
 	}
-	now := time.Now()
+	return st.take(time.Now(), m)
+}
+
+// take applies a valid message to the table. The caller holds Server.mu.
+func (st *serverStream) take(now time.Time, m *ClientMsg) error {
+	r := st.r
 	m = st.refuseUnallocated(now, m)
 	if why := r.suspicious(now, m); why != "" {
 		r.table.End(st.writer, fmt.Sprintf("protocol violation: session %d %s", st.writer, why))

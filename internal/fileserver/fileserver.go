@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/retry"
+	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
@@ -76,6 +77,7 @@ type FileServer struct {
 	inval   lateInvalidator
 	views   *snapview.Pool
 	pool    *poolrpc.Client
+	checks  *selfcheckrpc.Sender
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -153,9 +155,11 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	f.pool = dialPool(cl, &opt)
 	go f.pool.Prepare()
+	f.checks = selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
 	defer func() {
 		if err != nil {
 			f.pool.Close()
+			f.checks.Close()
 		}
 	}()
 	o := opt.FS
@@ -172,6 +176,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
+	f.SetReporter(f.checks.Report)
 	f.SetLink(cl.Link())
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
@@ -180,7 +185,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if opt.Unsent != nil {
 		f.EnableUnsent(*opt.Unsent)
 	}
-	if f.views, err = newViews(cl, o); err != nil {
+	if f.views, err = newViews(cl, o, f.checks.Report); err != nil {
 		return nil, err
 	}
 	if opt.SessionFile != "" {
@@ -394,6 +399,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	err = cmp.Or(err, now.log.Close())
 	now.store.Close()
 	f.pool.Close()
+	f.checks.Close()
 	leaving, cancelLeaving := context.WithTimeout(context.Background(), leftWait) // the cluster may have used up ctx
 	defer cancelLeaving()
 	f.awaitLeft(leaving)

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/leading"
 	"dfs/internal/base/quota"
 	"dfs/internal/client/quotarpc"
+	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
@@ -68,6 +69,9 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	if err != nil {
 		return 0, err
 	}
+	checks := selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
+	defer checks.Close()
+	server.SetReporter(checks.Report)
 	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
 	be, err := openBackend(opening, cl, server, opt, away.Predecessor{})

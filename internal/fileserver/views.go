@@ -6,6 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/fs"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
 	"dfs/wal"
@@ -15,7 +16,7 @@ import (
 const viewCacheDivisor = 4
 
 // newViews returns the snapshots of a file server that has the options o.
-func newViews(cl *cluster.Cluster, o fs.Options) (*snapview.Pool, error) {
+func newViews(cl *cluster.Cluster, o fs.Options, failed selfcheck.Reporter) (*snapview.Pool, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -24,7 +25,7 @@ func newViews(cl *cluster.Cluster, o fs.Options) (*snapview.Pool, error) {
 		return nil, err
 	}
 	budget := int64(o.CacheBlocks) * wal.BlockSize / viewCacheDivisor
-	options := snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Logger: o.Logger}
+	options := snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Failed: failed, Logger: o.Logger}
 	return snapview.NewPool(reader, options), nil
 }
 

@@ -23,6 +23,7 @@ package blockcache
 import (
 	"sync"
 
+	"dfs/internal/base/crc"
 	"dfs/wal"
 )
 
@@ -50,6 +51,8 @@ type Frame struct {
 	stamp        uint64  // Cache.inserts at its insertion
 	protected    bool
 	gone         bool // it was dropped while referenced
+	hasSum       bool
+	sum          uint32 // of a metadata block
 	list         *frameList
 	prev, next   *Frame // in list
 	vprev, vnext *Frame // in the vdisk's list
@@ -61,6 +64,13 @@ func (f *Frame) Data() []byte { return f.buf[:wal.BlockSize:wal.BlockSize] }
 
 // Target is Data for a Load. Its capacity covers the next frames in memory, so that adjacent ones can share a read.
 func (f *Frame) Target() []byte { return f.buf }
+
+func (f *Frame) setSum() { f.sum, f.hasSum = crc.Checksum(f.Data()), true }
+
+// IsIntact reports whether the frame holds the block a, and matches its checksum if it has one.
+func (f *Frame) IsIntact(a wal.Addr) bool {
+	return f.addr == a && (!f.hasSum || f.sum == crc.Checksum(f.Data()))
+}
 
 // New returns a cache of limit frames. durable reports the newest durable generation of the log.
 func New(limit int, durable func() wal.Gen) *Cache {
@@ -142,8 +152,8 @@ func (c *Cache) newFrame() *Frame {
 	return f
 }
 
-// Put stores one block, which is dirty until gen is durable. Metadata is protected at once. The caller holds the
-// owner's lock exclusive, and no load of a is in progress.
+// Put stores one block, which is dirty until gen is durable. Metadata is protected at once, and gets a checksum. The caller
+// holds the owner's lock exclusive, and no load of a is in progress.
 func (c *Cache) Put(a wal.Addr, content []byte, gen wal.Gen, meta bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,6 +167,10 @@ func (c *Cache) putLocked(a wal.Addr, content []byte, gen wal.Gen, meta bool) {
 		f = c.insert(a, meta)
 	}
 	copy(f.buf, content)
+	f.hasSum = false
+	if meta {
+		f.setSum()
+	}
 	f.gen = gen
 	f.list.remove(f)
 	c.dirty.pushFront(f)

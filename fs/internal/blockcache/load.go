@@ -14,7 +14,8 @@ const JoinTimeout = 2 * time.Second
 
 // Load is a read from the store that fills one or more frames.
 type Load struct {
-	Progress progress.Meter // the loader attaches it to its read
+	Progress   progress.Meter // the loader attaches it to its read
+	IsMetadata bool           // its frames get checksums
 
 	done     chan struct{} // closed by Loaded
 	err      error
@@ -96,6 +97,11 @@ func (c *Cache) Claim(a wal.Addr, n int, l *Load) []*Frame {
 // Loaded ends l. Without an error its frames are valid, and the caller keeps their references. With an error they are
 // dropped.
 func (c *Cache) Loaded(frames []*Frame, l *Load, err error) {
+	if l.IsMetadata && err == nil {
+		for _, f := range frames {
+			f.setSum()
+		}
+	}
 	c.mu.Lock()
 	l.err = err
 	for _, f := range frames {

@@ -182,6 +182,9 @@ func (v *vdisk) Get(block uint64) ([]byte, error) {
 			return nil, err
 		}
 		v.c.refs = append(v.c.refs, frame)
+		if err := v.f.verifyFrame(frame, block); err != nil {
+			return nil, err
+		}
 		b = v.entry(block)
 		b.old = frame.Data()
 	case b.data != nil:

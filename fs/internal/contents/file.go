@@ -37,6 +37,8 @@ type Session interface {
 	// Bound limits a wait for the cluster. Waited converts the error of such a wait into the operation's error.
 	Bound(ctx context.Context) (context.Context, context.CancelFunc)
 	Waited(ctx context.Context, err error, what string) error
+	// FailCheck ends the session, whose memory is not to be trusted, and returns the operation's error.
+	FailCheck(finding error) error
 }
 
 // File is the contents of one inode in one session. The caller keeps it until the inode's last change is durable.

@@ -2,6 +2,7 @@ package contents
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"iter"
 	"math"
@@ -61,7 +62,11 @@ func (f *File) Pointer(ctx context.Context, piece uint64) (filemap.Pointer, erro
 		return filemap.Pointer{}, err
 	}
 	defer f.cache.Unref(frame)
-	return filemap.Get(frame.Data(), f.owner(piece))
+	p, err := filemap.Get(frame.Data(), f.owner(piece))
+	if err != nil { // the page's checksum tells whether the damage came from the store
+		return p, cmp.Or(f.verifyFrame(frame, filemap.Block(piece)), err)
+	}
+	return p, nil
 }
 
 // skipPooled moves first towards end, past the pieces in which the cached map shows no hole. grep and cp look

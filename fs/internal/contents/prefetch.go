@@ -47,6 +47,7 @@ func (f *File) PrefetchMetadata(ctx context.Context, blocks []uint64) error {
 		return nil
 	}
 	l := blockcache.NewLoad(false)
+	l.IsMetadata = true
 	var frames []*blockcache.Frame
 	var spans []wal.Span
 	for _, b := range blocks[miss:] {
@@ -86,6 +87,7 @@ func (f *File) Offer(in *layout.Inode, first, count uint64, fill func(i int, fra
 		return
 	}
 	l := blockcache.NewLoad(false)
+	l.IsMetadata = !in.IsRegular() || filemap.IsPage(first)
 	frames := f.cache.Claim(layout.DataAddr(f.ino, first), int(count), l)
 	for i, frame := range frames {
 		fill(i, frame.Data())

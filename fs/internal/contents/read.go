@@ -114,13 +114,12 @@ func (f *File) fetchRun(ctx context.Context, first uint64, want int, late bool) 
 	if err := f.flushZeros(ctx); err != nil {
 		return nil, err
 	}
-	return f.fetch(ctx, first, want, late)
+	return f.fetch(ctx, first, want, blockcache.NewLoad(late))
 }
 
 // fetch reads up to want blocks into the cache, and returns their frames with references. It stops at
-// a block that is cached or, unless late, being read; see Cache.Get.
-func (f *File) fetch(ctx context.Context, first uint64, want int, late bool) ([]*blockcache.Frame, error) {
-	l := blockcache.NewLoad(late)
+// a block that is cached or, unless l takes over, being read; see Cache.Get.
+func (f *File) fetch(ctx context.Context, first uint64, want int, l *blockcache.Load) ([]*blockcache.Frame, error) {
 	frames := f.cache.Claim(layout.DataAddr(f.ino, first), want, l)
 	if len(frames) == 0 {
 		return nil, nil
@@ -138,7 +137,9 @@ func (f *File) frame(ctx context.Context, block uint64, meta bool) (*blockcache.
 		if frame != nil || err != nil {
 			return frame, err
 		}
-		frames, err := f.fetch(ctx, block, 1, late)
+		l := blockcache.NewLoad(late)
+		l.IsMetadata = meta
+		frames, err := f.fetch(ctx, block, 1, l)
 		if err != nil {
 			return nil, err
 		}

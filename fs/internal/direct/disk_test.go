@@ -218,3 +218,5 @@ func (d *disk) Bound(ctx context.Context) (context.Context, context.CancelFunc) 
 }
 
 func (d *disk) Waited(_ context.Context, err error, _ string) error { return err }
+
+func (d *disk) FailCheck(finding error) error { return finding }

@@ -44,6 +44,7 @@ type entry struct {
 	Operation
 	gen     wal.Gen
 	bytes   int64         // what it counts for against the limit; Rewrite does not change that
+	owners  []uint64      // of the blocks that it changed when it was added
 	buffer  *buffer       // has the data of the record's ranges
 	pending *pendingPiece // nil unless it is a write that has waited for the pool
 	pooled  bool          // Rewrite has made the write point to a slot
@@ -61,6 +62,7 @@ func newEntry(op Operation) *entry {
 	e.Trims = slices.Clone(op.Trims)
 	e.Zeros = slices.Clone(op.Zeros)
 	e.Ranges = slices.Clone(op.Ranges)
+	e.noteOwners()
 	free := e.buffer.bytes
 	for i, r := range e.Ranges {
 		n := copy(free, r.Data)

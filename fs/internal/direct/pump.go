@@ -85,8 +85,7 @@ func (q *Queue) sendFirst() (pooledBytes int64) {
 }
 
 func (q *Queue) commit(e *entry) {
-	e.encodeInodes()
-	gen, err := q.log.Commit(&e.Op)
+	gen, err := q.commitVerified(e)
 	if err != nil {
 		q.err = err
 		q.bypass(q.entries)

@@ -45,6 +45,8 @@ type Options struct {
 	Link  progress.Link
 	// Go runs f in the background. It may drop f when the session is ending.
 	Go func(f func(ctx context.Context))
+	// FailCheck is that of contents.Session. It does not wait, or call the Queue.
+	FailCheck func(finding error) error
 	// CacheBytes is the size of the cache in which the waiting blocks stay.
 	CacheBytes int64
 }
@@ -58,6 +60,7 @@ type Queue struct {
 	space Space
 	link  progress.Link
 	spawn func(f func(ctx context.Context))
+	fail  func(finding error) error
 	gens  generations
 	wake  chan struct{} // makes the pump look at the first entry again
 	bytes atomic.Int64  // of the entries; changes under mu
@@ -84,6 +87,7 @@ func New(ctx context.Context, opts Options) *Queue {
 		space:   opts.Space,
 		link:    opts.Link,
 		spawn:   opts.Go,
+		fail:    opts.FailCheck,
 		wake:    make(chan struct{}, 1),
 		pending: pendingPieces{open: map[slot.Owner]*pendingPiece{}},
 		limit:   newSizeLimit(opts.CacheBytes, opts.Link),

@@ -39,6 +39,7 @@ type storedFile struct {
 	Versions []storedVersion `json:"versions,omitempty"`
 	Complete int             `json:"complete,omitempty"`
 	Parts    []storedPart    `json:"parts,omitempty"`
+	Suspect  bool            `json:"suspect,omitempty"`
 }
 
 type storedNote struct {
@@ -108,6 +109,7 @@ func (f *file) stored() storedFile {
 		}
 		return s
 	}
+	s.Suspect = f.isSuspect
 	s.Inode = map[int][]byte{}
 	block := f.in.Encode()
 	for off := 0; off < blockSize; off += pieceBytes {
@@ -177,6 +179,7 @@ func (s storedFile) file(data []byte) (_ *file, err error) {
 		return nil, errInvalidFile
 	}
 	f := &file{writer: s.Writer, links: entriesOf(s.Links), complete: s.Complete, xattrs: map[string][]byte{}}
+	f.isSuspect = s.Suspect
 	f.bytes = fileBytes + int64(len(data))
 	for _, n := range slices.Backward(s.Path) {
 		f.path = &place{ino: n.Ino, name: string(n.Name), parent: f.path}

@@ -174,3 +174,15 @@ func TestCopyTakesNothingFromAReusedInode(t *testing.T) {
 		t.Errorf("the copy has %d bytes, and the suffix %q", len(c.pending), c.suffix)
 	}
 }
+
+func TestBundleKeepsAFileSuspect(t *testing.T) {
+	f := sampleFiles()[0]
+	f.isSuspect = true
+	var b bytes.Buffer
+	expect.Value(writeBundle(&b, sampleOrigin, sampleChanges, []*file{f}))
+	r := expect.Value(unsent.NewReader(bytes.NewReader(b.Bytes()), int64(b.Len())))
+	expect.Value(r.Frame())
+	if got := expect.Value(readFile(r, map[string]*loss{})); !got.isSuspect {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -120,6 +120,9 @@ func (w *worker) save(ctx context.Context, f *file) error {
 	}
 	defer target.Close(ctx)
 	c := copying{worker: w, f: f, target: target, pending: w.out[:0]}
+	if f.isSuspect {
+		c.suffix = away.SuspectSuffix
+	}
 	err = c.run(ctx)
 	if isNoRoom(err) {
 		f.full, f.fitBytes = err, c.written

@@ -28,6 +28,8 @@ type file struct {
 	writer User   // whose folder gets the copy
 	moves  []Move // of a note
 
+	isSuspect bool // see Ended
+
 	links    []Entry   // the names that it may have lost
 	versions []version // that the cluster may have, oldest first
 	// complete is the index of the first version that has all of the contents. It is 0 if only names were lost.

@@ -204,6 +204,20 @@ func (j *Journal) forget(durable wal.Gen) {
 	}
 }
 
+// restoreInodes takes each file's number, size and times from the Journal's own notes. The inodes are shared with the
+// cache, where a wrong size would cut a copy short. The caller holds j.mu.
+func (j *Journal) restoreInodes() {
+	for ino, h := range j.files {
+		if len(h.steps) == 0 {
+			continue
+		}
+		in, last := *h.in, h.steps[len(h.steps)-1].after
+		in.Ino = ino
+		in.Size, in.Mtime, in.Ctime = last.size, last.mtime, last.ctime
+		h.in = &in
+	}
+}
+
 // close makes the Journal drop all changes, also later ones. The caller holds j.mu.
 func (j *Journal) close() { j.files, j.order, j.moves, j.access = nil, nil, nil, nil }
 

@@ -71,6 +71,8 @@ type Ended struct {
 	Cache   *blockcache.Cache
 	// EntryOf returns the name under which an inode was last seen.
 	EntryOf func(ino uint64) (Entry, bool)
+	// IsSuspect says that the session's memory has failed a check.
+	IsSuspect bool
 }
 
 // Take copies the lost files out of an ended session, whose cache may be closed afterwards.
@@ -81,6 +83,9 @@ func (r *Rescuer) Take(e Ended) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	durable := e.Cache.Freeze()
+	if e.IsSuspect {
+		j.restoreInodes()
+	}
 	lost := j.atRisk(durable)
 	defer j.close()
 	r.Interlock.sessionEnded()
@@ -95,8 +100,12 @@ func (r *Rescuer) Take(e Ended) {
 	l := &loss{name: strings.TrimSpace(e.At.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
 	paths := newPlaces(e.EntryOf)
 	spareBytes := min(cleanBytesMax, (r.HeldBytesMax-r.heldBytes.Load())/2)
+	if e.IsSuspect { // the cluster has a better copy of each clean block
+		spareBytes = 0
+	}
 	for _, h := range lost {
 		f := newFile(h, e.Cache, durable, &spareBytes)
+		f.isSuspect = e.IsSuspect
 		f.loss = l
 		if len(f.links) > 0 {
 			f.path = paths.at(f.in.Ino, f.links[len(f.links)-1])

@@ -20,6 +20,8 @@ const (
 	ChangedSuffix = "changed meanwhile"
 	// IncompleteSuffix says that some of the durable part could not be read. Zeros stand in its place.
 	IncompleteSuffix = "incomplete"
+	// SuspectSuffix says that the copy comes from memory that has failed a check. The other suffixes take precedence.
+	SuspectSuffix = "suspect"
 )
 
 // MovesNote is the name of the file, in a rescue's folder, that lists the undone moves of directories.

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/packed"
+	"dfs/internal/base/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -30,6 +31,7 @@ type Clerk interface {
 	lockserver.Clerk
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
+	Abort(failure selfcheck.Failure)
 	Away() away.Clerk
 	Discard(freed lockstate.FreedInode)
 	ExpectFileLocks(file lockstate.OpenedFile)

@@ -10,6 +10,7 @@ import (
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
 	"dfs/internal/base/packed"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/seam"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -70,6 +71,7 @@ func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
 func (grantingClerk) Discard(lockstate.FreedInode)                         {}
 func (grantingClerk) ExpectFileLocks(lockstate.OpenedFile)                 {}
+func (grantingClerk) Abort(selfcheck.Failure)                              {}
 func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
 func (grantingClerk) Away() away.Clerk                                     { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }

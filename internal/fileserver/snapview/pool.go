@@ -20,6 +20,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool"
 )
 
@@ -43,6 +44,7 @@ type Options struct {
 	CacheBytes int64                                // for the blocks of all views together
 	QuorumWait time.Duration                        // as in fs.Options
 	Slots      func(blockstore.Session) pool.Client // fs.Options.Pool; only reads are made
+	Failed     selfcheck.Reporter
 	Logger     *slog.Logger
 }
 
@@ -50,6 +52,7 @@ type Options struct {
 type Pool struct {
 	source  Source
 	options fs.Options // of each server
+	failed  selfcheck.Reporter
 	list    listing
 
 	mu      sync.Mutex
@@ -76,7 +79,7 @@ func NewPool(source Source, o Options) *Pool {
 	cacheBytes := max(o.CacheBytes/serversMax, 1)
 	wait := cmp.Or(o.QuorumWait, time.Minute)
 	return &Pool{
-		source: source, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
+		source: source, failed: o.Failed, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
 		list: listing{source: source, wait: wait, turn: make(chan struct{}, 1)},
 		options: fs.Options{
 			CacheBytes: cacheBytes, CacheInodes: inodesCached, ReadAheadBytes: int(min(cacheBytes/2+1, readAheadBytesMax)),
@@ -193,7 +196,8 @@ func (p *Pool) evictLocked() bool {
 	return true
 }
 
-// start opens the snapshot's file system, unless another user has done so.
+// start opens the snapshot's file system, unless another user has done so. It also replaces a session that has
+// failed a check.
 func (p *Pool) start(ctx context.Context, s *server) error {
 	select {
 	case s.start <- struct{}{}:
@@ -202,12 +206,18 @@ func (p *Pool) start(ctx context.Context, s *server) error {
 		return errors.New(errors.KindOf(ctx.Err()), "waiting for a snapshot to open: %w", ctx.Err())
 	}
 	if s.files != nil {
-		return nil
+		if s.files.Live() {
+			return nil
+		}
+		return s.files.Attach(ctx, backend(p.source.At(s.view)))
 	}
-	files, err := fs.New(p.options)
+	options := p.options
+	options.SessionEnded = func(error) { _ = p.start(context.Background(), s) } // the next user tries again
+	files, err := fs.New(options)
 	if err != nil {
 		return err
 	}
+	files.SetReporter(p.failed)
 	switch err := files.Attach(ctx, backend(p.source.At(s.view))); {
 	case errors.Is(err, errors.KindReadOnly): // the server wanted to format the store
 		return errors.New(errors.KindNotExist, "the snapshot is older than the file system")

@@ -4,6 +4,7 @@ import (
 	"dfs/internal/base/away"
 	"dfs/internal/base/feed"
 	"dfs/internal/base/lockstate"
+	"dfs/internal/base/selfcheck"
 )
 
 // The calls of a Clerk that change no lock, and that a test can observe.
@@ -23,3 +24,6 @@ func (c *Clerk) Discard(freed lockstate.FreedInode) {
 		c.OnDiscard(freed)
 	}
 }
+
+// Abort does nothing. The locks stay until End, which stands for the end of the lease.
+func (c *Clerk) Abort(selfcheck.Failure) {}

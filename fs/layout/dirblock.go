@@ -1,0 +1,26 @@
+package layout
+
+import "encoding/binary"
+
+// CheckDirBlock checks what one block of the directory ino shows by itself: its header, the form of its entries, and
+// their counts. KindForeign, KindTooNew, KindCorrupt.
+func CheckDirBlock(ino uint64, block []byte) error {
+	if len(block) != BlockSize {
+		return corruptInode(ino, "short directory block")
+	}
+	bucket := binary.LittleEndian.Uint64(block[16:])
+	b, err := checkBucket(ino, bucket, block)
+	if err != nil {
+		return err
+	}
+	count, live := 0, 0
+	isWellFormed := entriesOf(b.body(), func(e entryView) bool {
+		count++
+		live += e.size()
+		return true
+	})
+	if !isWellFormed || count != b.count() || live != b.live() {
+		return corruptDir(ino, bucket, "entries do not add up to the counts")
+	}
+	return nil
+}
