@@ -130,7 +130,8 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 		}
 		for _, x := range r.GetRepairs() {
 			result.Repairs = append(result.Repairs, fsck.Repair{Action: fsck.Action(x.GetAction()), Ino: x.GetIno(),
-				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable(), Slot: slotOfRepair(x)})
+				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable(), Slot: slotOfRepair(x),
+				Type: x.GetType(), Unlinked: x.GetUnlinked(), LeadsTo: x.GetLeadsTo(), Writer: x.GetWriter(), Page: x.GetPage()})
 		}
 		result.setLosses(losses, r.GetAllLosses())
 		return result, nil

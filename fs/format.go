@@ -23,6 +23,9 @@ func (ss *session) format(ctx context.Context) (err error) {
 			_ = ss.be.Clerk.GiveBack(bctx, lockserver.LockID(layout.RootIno))
 		}
 	}()
+	if ss.s.opts.ForRepair {
+		return ss.checkFormatForRepair(bctx)
+	}
 	if err := ss.checkFormat(bctx); !errors.Is(err, errors.KindNotExist) {
 		return err
 	}
@@ -33,6 +36,11 @@ func (ss *session) format(ctx context.Context) (err error) {
 	defer p.unlock()
 	if err := ss.readSuper(bctx, p.of(layout.RootIno)); !errors.Is(err, errors.KindNotExist) {
 		return err
+	}
+	if b, err := ss.readStored(bctx, p.of(layout.RootIno).id(), layout.InodeAddr(layout.RootIno)); err != nil {
+		return err
+	} else if b.present {
+		return errors.New(errors.KindCorrupt, "the store has a root directory, but no superblock; run dfs fsck")
 	}
 	super := layout.Super{Made: layout.TimeOf(ss.s.opts.Now()), RootMade: true}
 	if _, err := rand.Read(super.UUID[:]); err != nil {

@@ -18,6 +18,8 @@ const blockSize = layout.BlockSize
 
 // Options are a Server's settings. The zero value of a field means its default.
 type Options struct {
+	// ForRepair makes Attach accept a damaged or missing superblock, which Repair can then rewrite.
+	ForRepair bool
 	// CacheBytes bounds the block cache, in bytes (default 256 MiB); at least one block.
 	// Dirty blocks may exceed it for a moment (their bytes are bounded by the log's own limit).
 	CacheBytes int64

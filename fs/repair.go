@@ -9,6 +9,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/lockserver"
@@ -17,23 +18,29 @@ import (
 const (
 	lostAndFound = "lost+found"
 	// unreadableWait is how long a repair waits for a block of which the check found no good copy. A read of such a block
-	// never fails by itself.
+	// fails by itself only once every member has replied.
 	unreadableWait = 2 * time.Second
 )
 
 // Repair applies one repair that a check has proposed, under the locks of the inodes concerned. It returns false if
 // the problem no longer exists. The caller must keep other repairs out from before that check until it is done.
 func (s *Server) Repair(ctx context.Context, r fsck.Repair) (applied bool, err error) {
+	job := repair{Repair: r, locked: r.Ino}
+	switch r.Action {
+	case fsck.RewriteSuper:
+		job.locked = layout.RootIno
+	case fsck.CorrectOrphans:
+		job.locked = 0
+	}
 	// The lock service ends a session that asks for an inode number that was never given out.
-	if err := s.Given(ctx, Ino(r.Ino)); errors.Is(err, errors.KindStale) {
-		if r.Action != fsck.RemoveName {
-			return false, nil
-		}
-		r.Ino = 0
+	if err := s.Given(ctx, Ino(job.locked)); errors.Is(err, errors.KindStale) {
+		job.locked = 0
 	} else if err != nil {
 		return false, err
 	}
-	job := repair{Repair: r}
+	if job.locked == 0 && needsInode(r.Action) {
+		return false, nil
+	}
 	if r.Action == fsck.Reattach || r.Action == fsck.Salvage && r.Ino != layout.RootIno {
 		if job.Dir, err = s.openLostAndFound(ctx); err != nil {
 			return false, err
@@ -45,6 +52,15 @@ func (s *Server) Repair(ctx context.Context, r fsck.Repair) (applied bool, err e
 		return err
 	})
 	return applied, err
+}
+
+// needsInode reports whether an action is void unless its inode number was given out.
+func needsInode(a fsck.Action) bool {
+	switch a {
+	case fsck.RemoveName, fsck.ChargeBlocks, fsck.ChargeFiles, fsck.CorrectOrphans, fsck.AdjustUsed:
+		return false
+	}
+	return true
 }
 
 // openLostAndFound makes the directory if it is missing. It refuses one that some user has put in its place, who could
@@ -70,6 +86,7 @@ func (s *Server) openLostAndFound(ctx context.Context) (uint64, error) {
 // repair is one repair under a session. Dir is lost+found if the inode gets a name.
 type repair struct {
 	fsck.Repair
+	locked uint64 // the inode to lock besides Dir, or 0
 	ss     *session
 	t      *tx
 	n, dir *node // locked; nil where the number is 0
@@ -80,7 +97,7 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return false, err
 	}
-	if r.Action == fsck.Reattach { // it may change a directory's parent
+	if r.Action == fsck.Reattach || r.Action == fsck.CorrectEntry { // it may change a directory's parent
 		if err := ss.be.Clerk.Acquire(ctx, lockserver.Request{ID: lockserver.LockRename, Mode: lockserver.Exclusive}); err != nil {
 			return false, err
 		}
@@ -91,12 +108,12 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		defer ss.treeMu.unlock(true)
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(r.Ino), exclusive(r.Dir)); err != nil {
+	if err := ss.lock(ctx, &p, exclusive(r.locked), exclusive(r.Dir)); err != nil {
 		return false, err
 	}
 	defer p.unlock()
-	if r.Ino != 0 {
-		r.n = p.of(r.Ino)
+	if r.locked != 0 {
+		r.n = p.of(r.locked)
 	}
 	if r.Dir != 0 {
 		r.dir = p.of(r.Dir)
@@ -104,7 +121,32 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 	r.t = ss.newTx()
 	defer r.t.done()
 	r.t.raw = true
+	r.t.needed = true // damage may be what keeps the owner from removing files
+	return r.apply(ctx)
+}
+
+func (r *repair) apply(ctx context.Context) (applied bool, err error) {
 	switch r.Action {
+	case fsck.RewriteSuper:
+		return r.rewriteSuper(ctx)
+	case fsck.CorrectInode, fsck.RebuildDir, fsck.AcceptHoles:
+		return r.correctInode(ctx)
+	case fsck.CorrectPointers:
+		return r.correctPointers(ctx)
+	case fsck.ForgetSlot:
+		return r.forgetSlot(ctx)
+	case fsck.ZeroPastEnd:
+		return r.zeroPastEnd(ctx)
+	case fsck.CorrectEntry:
+		return r.correctEntry(ctx)
+	case fsck.DetachName:
+		return r.detachName(ctx)
+	case fsck.CorrectOrphans:
+		return r.correctOrphans(ctx)
+	case fsck.ListOrphan:
+		return r.listOrphan(ctx)
+	case fsck.AdjustUsed:
+		return r.adjustUsed(ctx)
 	case fsck.RemoveName:
 		return r.removeName(ctx)
 	case fsck.Salvage:
@@ -137,7 +179,7 @@ func (r *repair) isLost(ctx context.Context) (bool, error) {
 	reading := ctx
 	if r.Unreadable {
 		var cancel context.CancelFunc
-		reading, cancel = progress.WithTimeout(ctx, unreadableWait)
+		reading, cancel = progress.WithTimeout(damage.Report(ctx), unreadableWait)
 		defer cancel()
 	}
 	_, err := r.ss.load(reading, r.n)
@@ -167,12 +209,16 @@ func (r *repair) removeName(ctx context.Context) (bool, error) {
 	if lost, err := r.isLost(ctx); err != nil || !lost {
 		return false, err
 	}
+	return true, r.commitRemoval(ctx)
+}
+
+func (r *repair) commitRemoval(ctx context.Context) error {
 	d := r.t.dir(ctx, r.dir)
 	if err := d.Remove(r.Name); err != nil {
-		return false, err
+		return err
 	}
 	r.ss.stampChange(d.In, true)
-	return true, r.t.commit(ctx)
+	return r.t.commit(ctx)
 }
 
 func (r *repair) relink(ctx context.Context) (bool, error) {
@@ -268,13 +314,11 @@ func (r *repair) commitFree(ctx context.Context) (bool, error) {
 
 // replacement returns a new inode for the kept data.
 func (r *repair) replacement(ctx context.Context, left contents.Remains) (*layout.Inode, error) {
-	now, o := r.ss.now(), &r.ss.s.opts
-	in := &layout.Inode{Ino: r.Ino, Atime: now, Mtime: now, Ctime: now, Btime: now}
 	if r.Ino == layout.RootIno {
-		in.Mode, in.UID, in.GID = syscall.S_IFDIR|o.RootMode, o.RootUID, o.RootGID
-		in.NewDir(layout.RootIno, randomSeed())
-		return in, nil
+		return r.newDir(), nil
 	}
+	now := r.ss.now()
+	in := &layout.Inode{Ino: r.Ino, Atime: now, Mtime: now, Ctime: now, Btime: now}
 	in.Mode, in.Nlink, in.Blocks, in.Size = syscall.S_IFREG|0o600, 1, left.Blocks, left.Size
 	if in.Pooled, in.MapPages = left.Pooled, left.MapPages; in.MapPages > 0 {
 		in.Flags = layout.FlagMapped

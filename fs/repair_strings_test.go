@@ -42,7 +42,7 @@ func TestRepairOfInvalidFields(t *testing.T) {
 			t.Errorf("%s is %.20q, %v", name, got, err)
 		}
 	}
-	if m.names(RootIno)["fifo"] != 0 {
-		t.Error("the inode with the invalid mode still has its name")
+	if mode := m.attr(m.names(RootIno)["fifo"]).Mode; mode != syscall.S_IFIFO {
+		t.Errorf("the invalid mode has become %#o", mode)
 	}
 }

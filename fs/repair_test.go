@@ -85,6 +85,9 @@ func (d damagedTree) repairAll(m *mount) map[string]Ino {
 	}
 	m.must(m.SyncAll(ctx))
 	d.fsck()
+	if m.names(RootIno)[lostAndFound] == 0 {
+		return nil
+	}
 	return m.names(m.lookup(RootIno, lostAndFound).Attr.Ino)
 }
 
@@ -110,8 +113,8 @@ func (m *mount) content(ino uint64) string {
 func TestRepairOfLostInodes(t *testing.T) {
 	for name, lose := range map[string]func(damagedTree, uint64){
 		"absent":  damagedTree.trimInode,
-		"garbage": func(d damagedTree, ino uint64) { d.overwriteInode(ino, 0, "junk") },
-		"invalid": func(d damagedTree, ino uint64) { d.overwriteInode(ino, 200, "junk") },
+		"garbage": func(d damagedTree, ino uint64) { d.overwriteInode(ino, 0, strings.Repeat("junk", 4)) },
+		"invalid": func(d damagedTree, ino uint64) { d.overwriteInode(ino, 16, strings.Repeat("junk", 60)) },
 	} {
 		t.Run(name+" file", func(t *testing.T) {
 			d := newDamagedTree(t)
@@ -174,8 +177,9 @@ func TestRepairLeavesSoundInodesAlone(t *testing.T) {
 		}
 	}
 	d.overwriteInode(d.dir, 4, "\x09")
+	d.overwriteInode(d.file, 4, "\x09")
 	if repairs := d.proposed(m); len(repairs) > 0 {
-		t.Errorf("repairs for an inode of a newer format: %+v", repairs)
+		t.Errorf("repairs for inodes of a newer format: %+v", repairs)
 	}
 }
 

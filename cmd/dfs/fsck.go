@@ -18,7 +18,8 @@ func newFsckCommand() *cobra.Command {
 snapshot. If no snapshot can be taken, one follower stops applying changes during the check.
 The exit code is 1 if anything is wrong.
 
---repair removes the names of lost inodes, moves files without a name to /lost+found, and corrects
+--repair corrects damaged fields, rebuilds damaged directories, and rewrites the superblock.
+It removes the names of lost inodes, moves files without a name to /lost+found, and corrects
 link counts. In the pool, it frees data that no file uses, and turns blocks that no disk has into
 holes, which read as zeros. It takes a snapshot before its first change.
 The file system may stay in use.

@@ -110,7 +110,7 @@ func reportToWire(index uint64, r *fsck.Report) *filepb.FsckReport {
 	for _, x := range r.Repairs {
 		out.Repairs = append(out.Repairs, &filepb.FsckRepair{
 			Action: uint32(x.Action), Ino: x.Ino, Dir: x.Dir, Name: []byte(x.Name), Links: x.Links, Unreadable: x.Unreadable,
-			Slot: slotToWire(x.Slot)})
+			Slot: slotToWire(x.Slot), Type: x.Type, Unlinked: x.Unlinked, LeadsTo: x.LeadsTo, Writer: x.Writer, Page: x.Page})
 	}
 	for _, part := range r.Skipped {
 		out.Skipped = append(out.Skipped, readable(part))

@@ -1,6 +1,7 @@
 package fsck
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -27,7 +28,7 @@ type node struct {
 	state             nodeState
 }
 
-type nodeState uint8
+type nodeState uint16
 
 const (
 	damaged     nodeState = 1 << iota // the inode block does not decode: nothing else is said of it
@@ -37,6 +38,9 @@ const (
 	hasVDisk                          // has present blocks
 	unreadable                        // damaged, and its block does not fit its checksum
 	namedInTree                       // has a name under the quota that is charged for it
+	faulty                            // has a problem that CorrectInode removes
+	misnamed                          // a name disagrees with its type or its ".."
+	inLoop                            // a directory that is its own ancestor
 )
 
 func (n *node) typ() uint32 { return n.mode & syscall.S_IFMT }
@@ -45,7 +49,7 @@ func (n *node) dir() bool   { return n.typ() == syscall.S_IFDIR && n.state&damag
 // orphanState is how an inode is listed.
 type orphanState struct {
 	unlinked, truncating bool
-	writer               uint64 // on whose list it was found last
+	writer, page         uint64 // where it was found last
 }
 
 // checker is one run of Check; the steps are its methods.
@@ -61,6 +65,9 @@ type checker struct {
 	pool    *poolCheck
 
 	recounted quota.Table
+	formats   formats
+	xattrSums map[uint64]uint64 // by inode: the sum of the block numbers of its large attributes
+	scratch   [layout.BlockSize]byte
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
@@ -70,6 +77,12 @@ func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
 		return
 	}
 	c.rep.Problems = append(c.rep.Problems, Problem{Kind: k, Ino: ino, Text: fmt.Sprintf(format, args...)})
+}
+
+// fault reports a problem that CorrectInode removes.
+func (c *checker) fault(k Kind, n *node, format string, args ...any) {
+	n.state |= faulty
+	c.problem(k, n.ino, format, args...)
 }
 
 func (c *checker) progress(step string, done uint64) {
@@ -150,24 +163,17 @@ func (c *checker) countBlocks(span wal.Span) (present []byte, n uint64, err erro
 	return present, n, err
 }
 
-// super checks the superblock.
-func (c *checker) super() error {
-	data, _, err := c.r.Read(c.ctx, wal.Span{VDisk: layout.SuperVDisk, Count: 1})
-	if err == nil {
-		var s *layout.Super
-		if s, err = layout.DecodeSuper(data); err == nil && !s.RootMade {
-			c.problem(BadSuper, 0, "it says that the root has not been made")
-		}
-		if err != nil {
-			c.problem(BadSuper, 0, "%v", err)
-			c.repairs.unsafe = true
-		}
-		return nil
+func (c *checker) readBlock(a wal.Addr) ([]byte, error) {
+	data, _, err := c.r.Read(c.ctx, wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1})
+	return data, err
+}
+
+func (c *checker) readInode(ino uint64) (*layout.Inode, error) {
+	data, err := c.readBlock(layout.InodeAddr(ino))
+	if err != nil {
+		return nil, err
 	}
-	if errors.Is(err, errors.KindCorrupt) {
-		return nil // reported where the blocks are counted
-	}
-	return err
+	return layout.DecodeInode(ino, data)
 }
 
 // tables reads all inodes.
@@ -197,25 +203,23 @@ func (c *checker) tables() error {
 func (c *checker) inode(ino uint64, data []byte) {
 	in, err := layout.DecodeInode(ino, data)
 	if err != nil {
-		c.problem(BadInode, ino, "%v", err)
-		c.nodes.add(node{ino: ino, state: damaged})
-		c.repairs.add(Repair{Action: Salvage, Ino: ino})
-		c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
+		c.undecodable(ino, data, err)
 		return
 	}
 	n := node{ino: ino, blocks: in.Blocks, size: in.Size, parent: in.Parent, mode: in.Mode, nlink: in.Nlink, flags: in.Flags}
 	n.tree = in.Tree()
-	in.XattrBlocks(func(_, count uint64) { n.xattrBlocks += uint32(count) })
+	in.XattrBlocks(func(first, count uint64) {
+		n.xattrBlocks += uint32(count)
+		for i := range count {
+			c.xattrSums[ino] += first + i
+		}
+	})
 	c.nodes.add(n)
 	c.recount(in)
 	if in.MapPages > 0 {
 		c.maps[ino] = mapCounts{in.MapPages, in.Pooled}
 	}
-	if in.Flags&layout.FlagClient != 0 {
-		if err := layout.CheckClient(in); err != nil {
-			c.problem(BadInode, ino, "%v", err)
-		}
-	}
+	c.checkFields(c.nodes.at(c.nodes.count-1), in, data)
 	if in.Nlink == 0 {
 		return
 	}
@@ -230,6 +234,31 @@ func (c *checker) inode(ino uint64, data []byte) {
 		c.rep.Symlinks++
 	default:
 		c.rep.Others++
+	}
+}
+
+// checkFields looks for what the decoder of inodes lets pass.
+func (c *checker) checkFields(n *node, in *layout.Inode, data []byte) {
+	in.EncodeInto(c.scratch[:])
+	if !bytes.Equal(c.scratch[:], data) {
+		c.fault(BadInode, n, "it has bytes between its inline data and its attributes")
+	}
+	truncating := in.Flags&layout.FlagTruncating != 0 && in.Nlink > 0
+	if truncating && (!in.IsRegular() || in.TrimFrom*layout.BlockSize < in.Size) {
+		c.fault(BadInode, n, "it is marked for a truncation that would free blocks in use")
+	}
+	if in.Ino == layout.RootIno && (in.Quota.Within != 0 || in.Nlink == 0) {
+		c.fault(BadInode, n, "the root is unlinked, or lies within another quota")
+	}
+	if in.Flags&layout.FlagClient == 0 {
+		return
+	}
+	err := layout.CheckClient(in)
+	if errors.Is(err, errors.KindTooNew) {
+		c.unknownFormat(format{"client table", versionOf(in.Inline)}, layout.InodeAddr(in.Ino))
+	}
+	if err != nil {
+		c.fault(BadInode, n, "%v", err)
 	}
 }
 
@@ -253,21 +282,25 @@ func (c *checker) fixedVDisks() error {
 				}
 			})
 		case layout.VDiskOrphans:
-			return c.eachBlock(span, func(_ uint64, data []byte) {
-				if data != nil {
-					c.orphanPage(layout.WriterOf(span.VDisk), data)
-				}
+			return c.eachBlock(span, func(page uint64, data []byte) {
+				c.orphanPage(layout.WriterOf(span.VDisk), page, data)
 			})
 		}
 		return c.unknown(span)
 	})
 }
 
-// orphanPage takes note of a page of a writer's orphan list.
-func (c *checker) orphanPage(writer uint64, data []byte) {
+// orphanPage takes note of a page of a writer's orphan list. data is nil if the page is unreadable.
+func (c *checker) orphanPage(writer, page uint64, data []byte) {
 	list, err := layout.DecodeOrphans(writer, data)
+	if errors.Is(err, errors.KindTooNew) {
+		c.unknownFormat(format{"orphan page", versionOf(data)}, layout.OrphanAddr(writer, page))
+	}
 	if err != nil {
-		c.problem(BadOrphans, 0, "writer %d: %v", writer, err)
+		if data != nil {
+			c.problem(BadOrphans, 0, "writer %d: %v", writer, err)
+		}
+		c.repairs.add(Repair{Action: CorrectOrphans, Writer: writer, Page: page})
 		return
 	}
 	for _, o := range list {
@@ -278,8 +311,9 @@ func (c *checker) orphanPage(writer uint64, data []byte) {
 		// Two lists may have it: who takes over a list frees that only when everything on it stands on the own one.
 		if s.writer == writer && (o.Kind == layout.OrphanUnlinked && s.unlinked || o.Kind == layout.OrphanTruncating && s.truncating) {
 			c.problem(BadOrphans, o.Ino, "listed twice by writer %d", writer)
+			c.repairs.add(Repair{Action: CorrectOrphans, Ino: o.Ino, Writer: writer, Page: page})
 		}
-		s.writer = writer
+		s.writer, s.page = writer, page
 		s.unlinked = s.unlinked || o.Kind == layout.OrphanUnlinked
 		s.truncating = s.truncating || o.Kind == layout.OrphanTruncating
 		// A free inode may be listed: who closes an unlinked file last frees it, and the list's owner clears the slot when it next looks.

@@ -194,10 +194,11 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 		}
 	}
 	c := &checker{ctx: ctx, r: r, o: o, rep: &Report{}, orphans: map[uint64]orphanState{}, maps: map[uint64]mapCounts{}}
+	c.formats.first, c.xattrSums = map[format]wal.Addr{}, map[uint64]uint64{}
 	c.pool = newPoolCheck(c)
 	for _, step := range []func() error{
 		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments,
-		c.quotas, c.zeroedFiles, c.paths,
+		c.quotas, c.corrections, c.zeroedFiles, c.paths,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -205,8 +206,9 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 	}
 	if o.UsedBlocks != nil && *o.UsedBlocks != c.rep.UsedBlocks {
 		c.problem(UsedCount, 0, "the state machine counts %d blocks, %d are present", *o.UsedBlocks, c.rep.UsedBlocks)
+		c.repairs.add(Repair{Action: AdjustUsed, Links: int64(c.rep.UsedBlocks - *o.UsedBlocks)})
 	}
-	c.rep.Repairs = c.repairs.next()
+	c.rep.Repairs = c.dueRepairs()
 	return c.rep, nil
 }
 

@@ -3,6 +3,7 @@ package fsck
 import (
 	"syscall"
 
+	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
@@ -43,6 +44,9 @@ func (c *checker) eachPointer(at filemap.PageAddr, f func(slot.Owner, filemap.Po
 	}
 	for e, err := range at.Entries(page) {
 		if err != nil {
+			if damage == nil && correction.Pointers(at, page) != nil {
+				c.repairs.add(Repair{Action: CorrectPointers, Ino: at.VDisk, Page: at.Number()})
+			}
 			damage = err
 			c.repairs.unsafe = c.repairs.unsafe || errors.Is(err, errors.KindTooNew)
 		} else {
@@ -71,6 +75,7 @@ func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
 			at.Number(), at.Covered().Block*slot.BlockSize, damage)
 	} else if err == nil && m.pooled == before {
 		c.problem(BadMap, ino, "page %d is present, but has no pointer", at.Number())
+		c.repairs.add(Repair{Action: ClearPointers, Ino: ino})
 	}
 	return err
 }
@@ -82,10 +87,10 @@ func (c *checker) mapDone(n *node, m mapScan) uint64 {
 		m.pooled = counted.pooled
 	}
 	if m.pages > 0 && (n.typ() != syscall.S_IFREG || n.flags&(layout.FlagInline|layout.FlagTruncating) == layout.FlagInline) {
-		c.problem(Misplaced, n.ino, "%d map pages are where such an inode has none", m.pages)
+		c.fault(Misplaced, n, "%d map pages are where such an inode has none", m.pages)
 	}
 	if m.mapCounts != counted {
-		c.problem(BlockCount, n.ino, "it counts %d pooled blocks in %d map pages, but has %d in %d",
+		c.fault(BlockCount, n, "it counts %d pooled blocks in %d map pages, but has %d in %d",
 			counted.pooled, counted.pages, m.pooled, m.pages)
 	}
 	if m.twice > 0 {

@@ -77,6 +77,9 @@ func (k *poolCheck) pointer(owner slot.Owner, p filemap.Pointer) {
 	}
 	u, bit := k.usageOf(p.Segment), byte(1)<<(p.Slot%8)
 	fault := k.stateFault(p.Ref)
+	if k.lostInRecovery(p.Ref) {
+		k.c.repairs.add(Repair{Action: ForgetSlot, Ino: owner.Ino, Slot: slot.Info{Ref: p.Ref, Owner: owner, Mask: p.Mask}})
+	}
 	if u.slots[p.Slot/8]&bit != 0 {
 		fault = "used by another piece too"
 	}
@@ -88,6 +91,15 @@ func (k *poolCheck) pointer(owner slot.Owner, p filemap.Pointer) {
 	u.slots[p.Slot/8] |= bit
 	u.blocks += uint64(p.Stored)
 	u.owners += k.fingerprint(p.Slot, owner, p.Stored)
+}
+
+// lostInRecovery reports whether a recovered table lacks a slot. Without a recovery, this member's table may be at fault.
+func (k *poolCheck) lostInRecovery(ref slot.Ref) bool {
+	if k.Table == nil || !k.Table.Recovered {
+		return false
+	}
+	s := k.Table.Segment(ref.Segment)
+	return s == nil || !s.Held().Has(ref.Slot)
 }
 
 // stateFault says why the view must not point to a slot. No slot is freed while a snapshot points to it.

@@ -131,9 +131,12 @@ var poolCases = map[string]struct {
 		m.hold()
 		m.meanwhile(func(s *table.Segment) { s.Copies = []table.Copy{{Disk: 3}} })
 	}},
-	"wrong count": {func(m *pooledImage) { m.point(0, 0, 0b110) }, []Kind{BlockCount}, nil},
-	"two places":  {func(m *pooledImage) { m.point(1, 1, 0b111) }, []Kind{StoredTwice}, nil},
-	"damaged pointer": {func(m *pooledImage) { m.page()[9]++ }, []Kind{BadMap, LeakedSlots},
+	"wrong count": {func(m *pooledImage) { m.point(0, 0, 0b110) }, []Kind{BlockCount},
+		[]Repair{{Action: AcceptHoles, Ino: pieceInfo(0).Ino}}},
+	"two places": {func(m *pooledImage) { m.point(1, 1, 0b111) }, []Kind{StoredTwice}, nil},
+	"flipped bit": {func(m *pooledImage) { m.page()[9] ^= 1 }, []Kind{BadMap, LeakedSlots},
+		[]Repair{{Action: CorrectPointers, Ino: pieceInfo(0).Ino}}},
+	"damaged pointer": {func(m *pooledImage) { m.page()[9] ^= 3 }, []Kind{BadMap, LeakedSlots},
 		[]Repair{{Action: ClearPointers, Ino: pieceInfo(0).Ino}}},
 	"swapped":         {func(m *pooledImage) { m.point(0, 1, 0b1110); m.point(1, 0, 0b1110) }, []Kind{BadPointer}, nil},
 	"free":            {func(m *pooledImage) { m.segment.Free, m.segment.Changed = slot.SetOf(1), 11 }, []Kind{BadPointer}, nil},

@@ -28,6 +28,18 @@ func (c *checker) checkCharge(dir, file *node, name string) {
 	}
 }
 
+// checkDirCharge reports a subdirectory whose label names another tree than that of its directory.
+func (c *checker) checkDirCharge(dir, sub *node, name string) {
+	within := sub.tree
+	if top := c.recounted.Trees[sub.ino]; !top.Limit.IsZero() {
+		within = top.Within
+	}
+	if within != dir.tree && len(c.recounted.Walks) == 0 {
+		c.problem(BadQuota, sub.ino, "it is not labelled with the quota around it")
+		c.repairs.add(Repair{Action: MoveCharge, Ino: sub.ino, Dir: dir.ino, Name: name})
+	}
+}
+
 // quotas compares the cluster's ledger with the recount.
 func (c *checker) quotas() error {
 	kept, found := c.o.Quotas, &c.recounted.Ledger

@@ -1,8 +1,6 @@
 package fsck
 
 import (
-	"slices"
-
 	"dfs/internal/pool/slot"
 )
 
@@ -29,6 +27,21 @@ const (
 	ClearPointers // turn the blocks behind the damaged pointers of Ino into holes
 	AdjustZeros   // add Links blocks to the pool's count of allocated zeros
 	MoveCharge    // charge Ino to the quota around Dir, where it has Name
+
+	RewriteSuper    // write a valid superblock
+	CorrectInode    // make the fields of Ino agree with each other and with its blocks, and rebuild a directory's buckets
+	RebuildDir      // make a new inode for the lost directory Ino, with the names in its blocks
+	CorrectPointers // undo flipped bits in Page of the map of Ino
+	CorrectEntry    // make Name in Dir, which leads to LeadsTo, a name of Ino with the right type and ".."
+	DetachName      // remove Name from Dir, where it wrongly leads to Ino
+	CorrectOrphans  // clear the invalid slots in Page of Writer's orphan list, and those of Ino
+	ListOrphan      // put Ino, which is unlinked or being truncated, on an orphan list
+	AdjustUsed      // add Links to the state machine's count of present blocks
+	AcceptHoles     // recount the blocks of Ino, some of which have vanished
+	ForgetSlot      // clear the pointer of Ino to Slot, which a recovered pool has never given to it
+	ZeroPastEnd     // zero the unreadable block number Page, which lies past the end of Ino
+
+	actionsEnd
 )
 
 // Repair is one change that removes a problem. It stays right while the file system is in use, as long as no other
@@ -41,11 +54,16 @@ type Repair struct {
 	Links      int64
 	Unreadable bool      // the block of Ino does not fit its checksum
 	Slot       slot.Info // for dfs's own use
+
+	Type         uint32 // the S_IFMT bits in the entries of Ino; 0: it has none
+	Unlinked     bool   // Ino has no name, and is listed as unlinked
+	LeadsTo      uint64
+	Writer, Page uint64
 }
 
 // repairPlan collects repairs by action.
 type repairPlan struct {
-	lists  [MoveCharge + 1][]Repair
+	lists  [actionsEnd][]Repair
 	unsafe bool // the file system has formats that this binary cannot judge
 }
 
@@ -57,17 +75,27 @@ func (p *repairPlan) add(r Repair) {
 	}
 }
 
-// next returns the repairs that are due first. Links are repaired only when no inode is lost, because the children of a
-// directory that turns out to be readable would get a second name. No inode is salvaged before all its names are gone.
-func (p *repairPlan) next() []Repair {
+// next returns the repairs of the first stage that has any. Each stage relies on what the earlier ones have corrected:
+// the children of a damaged directory, for example, seem to have no name. No inode is salvaged before all its names are gone.
+func (p *repairPlan) next() (list []Repair) {
 	if p.unsafe {
 		return nil
 	}
-	list := slices.Concat(p.lists[RemoveName], p.lists[Salvage])
-	if len(list) == 0 {
-		list = slices.Concat(p.lists[AdjustLinks], p.lists[Reattach], p.lists[ReplaceNULs], p.lists[DropSlot], p.lists[PunchLost],
-			p.lists[ChargeBlocks], p.lists[ChargeFiles], p.lists[DeclareQuota], p.lists[ClearPointers], p.lists[AdjustZeros],
-			p.lists[MoveCharge])
+	for _, stage := range [][]Action{
+		{RewriteSuper, CorrectPointers},
+		{CorrectInode, RebuildDir},
+		{CorrectEntry, DetachName},
+		{RemoveName, Salvage},
+		{CorrectOrphans, ListOrphan, AdjustLinks, Reattach, ReplaceNULs, DropSlot, PunchLost,
+			ChargeBlocks, ChargeFiles, DeclareQuota, AcceptHoles, ForgetSlot, ZeroPastEnd, ClearPointers,
+			AdjustZeros, MoveCharge, AdjustUsed},
+	} {
+		for _, action := range stage {
+			list = append(list, p.lists[action]...)
+		}
+		if len(list) > 0 {
+			break
+		}
 	}
 	return list[:min(len(list), repairsMax)]
 }

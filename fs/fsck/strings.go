@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/wal"
@@ -33,11 +34,15 @@ func (c *checker) checkTarget(ino uint64, target []byte) {
 func (c *checker) checkTargetBlock(n *node) error {
 	data, _, err := c.r.Read(c.ctx, wal.Span{VDisk: n.ino, Count: 1})
 	if errors.Is(err, errors.KindCorrupt) {
-		c.problem(BadBlock, n.ino, "block 0: %v", err)
+		c.fault(BadBlock, n, "block 0: %v", err)
 		return nil
 	}
-	if err == nil {
-		c.checkTarget(n.ino, data[:n.size])
+	if err != nil {
+		return err
 	}
-	return err
+	if length := correction.TargetLength(n.size, data[:layout.SymlinkMax]); length != n.size {
+		c.fault(BadInode, n, "its size is %d, but its target has %d bytes", n.size, length)
+	}
+	c.checkTarget(n.ino, data[:n.size])
+	return nil
 }

@@ -22,6 +22,17 @@ type vdiskBlocks struct {
 const readAhead = 64 // blocks
 
 func (v *vdiskBlocks) Get(block uint64) ([]byte, error) {
+	data, err := v.read(block)
+	if err != nil {
+		return nil, err
+	}
+	if version := layout.OpenDir(v.in, v).UnknownVersion(data); version != 0 {
+		v.c.unknownFormat(format{"bucket", uint32(version)}, layout.DataAddr(v.in.Ino, block))
+	}
+	return data, nil
+}
+
+func (v *vdiskBlocks) read(block uint64) ([]byte, error) {
 	count := uint64(1)
 	if block < v.in.Dir.Buckets {
 		count = min(readAhead, v.in.Dir.Buckets-block)
@@ -49,12 +60,7 @@ func (v *vdiskBlocks) Free(uint64)        {}
 
 // openDir reads the inode of a directory again.
 func (c *checker) openDir(ino uint64) (*layout.Dir, error) {
-	a := layout.InodeAddr(ino)
-	data, _, err := c.r.Read(c.ctx, wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1})
-	if err != nil {
-		return nil, err
-	}
-	in, err := layout.DecodeInode(ino, data)
+	in, err := c.readInode(ino)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +69,15 @@ func (c *checker) openDir(ino uint64) (*layout.Dir, error) {
 
 // directories walks every directory and counts references.
 func (c *checker) directories() error {
+	return c.eachDir(func(n *node, d *layout.Dir) error {
+		if n.nlink == 0 && !d.Empty() {
+			c.fault(NotEmpty, n, "the directory is unlinked and holds %d names", d.Len())
+		}
+		return d.Check(func(text string) { c.fault(BadDir, n, "%s", text) }, func(e layout.Entry) { c.entry(n, e) })
+	})
+}
+
+func (c *checker) eachDir(f func(*node, *layout.Dir) error) error {
 	done := uint64(0)
 	for n := range c.nodes.all {
 		if !n.dir() || n.flags&layout.FlagTruncating != 0 { // the latter is being freed
@@ -75,12 +90,8 @@ func (c *checker) directories() error {
 		if err != nil {
 			return err
 		}
-		report := func(text string) { c.problem(BadDir, n.ino, "%s", text) }
-		if err := d.Check(report, func(e layout.Entry) { c.entry(n, e) }); err != nil {
+		if err := f(n, d); err != nil {
 			return err
-		}
-		if n.nlink == 0 && !d.Empty() {
-			c.problem(NotEmpty, n.ino, "the directory is unlinked and holds %d names", d.Len())
 		}
 		done++
 		c.progress("directories", done)
@@ -100,11 +111,14 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 	if n.from == 0 {
 		n.from = dir.ino
 	}
-	if n.state&damaged != 0 {
+	if n.state&(damaged|faulty) == damaged {
 		c.repairs.add(Repair{Action: RemoveName, Ino: e.Ino, Dir: dir.ino, Name: e.Name, Unreadable: n.state&unreadable != 0})
+	}
+	if n.state&damaged != 0 {
 		return
 	}
 	if e.Type != n.typ() {
+		n.state |= misnamed
 		c.problem(BadType, dir.ino, "its name %q says type %#o, inode %d is of type %#o", e.Name, e.Type, e.Ino, n.typ())
 	}
 	if !n.dir() {
@@ -116,7 +130,9 @@ func (c *checker) entry(dir *node, e layout.Entry) {
 		c.problem(DirTwice, n.ino, "name %q in directory %d leads to it, too", e.Name, dir.ino)
 		return
 	}
+	c.checkDirCharge(dir, n, e.Name)
 	if n.parent != dir.ino {
+		n.state |= misnamed
 		c.problem(BadParent, n.ino, "it is in directory %d as %q, but its \"..\" leads to %d", dir.ino, e.Name, n.parent)
 	}
 }
@@ -127,34 +143,46 @@ func (c *checker) links() error {
 		if n.state&damaged != 0 {
 			continue
 		}
-		o := c.orphans[n.ino]
-		file := n.typ() == syscall.S_IFREG
-		switch {
-		case n.nlink == 0 && !o.unlinked:
-			c.problem(OrphanMismatch, n.ino, "its link count is 0, but no orphan list has it")
-		case n.nlink != 0 && o.unlinked && !file: // a file may have got its first name (O_TMPFILE) from another than the list's owner, who clears the slot
-			c.problem(OrphanMismatch, n.ino, "an orphan list has it, but its link count is %d", n.nlink)
-		case n.nlink == 0:
-			c.rep.Orphans++
-		}
-		if marked := n.flags&layout.FlagOrphan != 0; marked != (n.nlink == 0) {
-			c.problem(OrphanMismatch, n.ino, "its link count is %d, its orphan mark %v", n.nlink, marked)
-		}
-		// A file may be listed whose truncation another has finished: the list's owner clears the slot when it next looks.
-		truncating := n.flags&layout.FlagTruncating != 0
-		if truncating && !o.truncating && !o.unlinked || !truncating && o.truncating && !file {
-			c.problem(OrphanMismatch, n.ino, "marked as being truncated: %v; so listed: %v", truncating, o.truncating)
-		}
+		c.orphan(n)
 		c.linkCount(n)
 	}
 	return nil
+}
+
+// orphan compares an inode's link count and flags with the orphan lists.
+func (c *checker) orphan(n *node) {
+	o := c.orphans[n.ino]
+	list, unlist := Repair{Action: ListOrphan, Ino: n.ino}, Repair{Action: CorrectOrphans, Ino: n.ino, Writer: o.writer, Page: o.page}
+	file := n.typ() == syscall.S_IFREG
+	switch {
+	case n.nlink == 0 && !o.unlinked:
+		c.problem(OrphanMismatch, n.ino, "its link count is 0, but no orphan list has it")
+		c.repairs.add(list)
+	case n.nlink != 0 && o.unlinked && !file: // a file may have got its first name (O_TMPFILE) from another than the list's owner, who clears the slot
+		c.problem(OrphanMismatch, n.ino, "an orphan list has it, but its link count is %d", n.nlink)
+		c.repairs.add(unlist)
+	case n.nlink == 0:
+		c.rep.Orphans++
+	}
+	if marked := n.flags&layout.FlagOrphan != 0; marked != (n.nlink == 0) {
+		c.fault(OrphanMismatch, n, "its link count is %d, its orphan mark %v", n.nlink, marked)
+	}
+	// A file may be listed whose truncation another has finished: the list's owner clears the slot when it next looks.
+	switch truncating := n.flags&layout.FlagTruncating != 0; {
+	case truncating && !o.truncating && !o.unlinked:
+		c.problem(OrphanMismatch, n.ino, "it is being truncated, but no orphan list has it")
+		c.repairs.add(list)
+	case !truncating && o.truncating && !file:
+		c.problem(OrphanMismatch, n.ino, "an orphan list has it, but it is not being truncated")
+		c.repairs.add(unlist)
+	}
 }
 
 // linkCount compares the link count of an inode with the names that lead to it.
 func (c *checker) linkCount(n *node) {
 	root := n.ino == layout.RootIno
 	if root && n.parent != layout.RootIno {
-		c.problem(BadParent, n.ino, "the root's \"..\" leads to %d", n.parent)
+		c.fault(BadParent, n, "the root's \"..\" leads to %d", n.parent)
 	}
 	if n.refs == 0 && n.nlink > 0 && !root {
 		c.problem(Unreferenced, n.ino, "its link count is %d, but no name leads to it", n.nlink)
@@ -203,8 +231,15 @@ func (c *checker) climb(n *node) {
 	var way []*node
 	mark := cutOff
 	for at := n; ; {
-		if at == nil || at.state&visiting != 0 {
-			break // no name, or a loop
+		if at == nil {
+			break // no name
+		}
+		if at.state&visiting != 0 {
+			// A second name may lead out of the loop, and is settled first.
+			if !slices.ContainsFunc(way, func(w *node) bool { return w.refs > 1 }) {
+				at.state |= inLoop
+			}
+			break
 		}
 		if at.state&(linked|cutOff) != 0 {
 			mark = at.state & (linked | cutOff)

@@ -15,6 +15,7 @@ type regions struct {
 	vdisk                       uint64
 	data, overflow, xattr, none uint64
 	pastEnd                     uint64 // data blocks past what the inode may have
+	xattrSum                    uint64 // of their block numbers
 	mapped                      mapScan
 }
 
@@ -65,6 +66,7 @@ func (c *checker) chunk(n *node, cur *regions, span wal.Span) error {
 			cur.none++
 		case block >= layout.XattrBase:
 			cur.xattr++
+			cur.xattrSum += block
 		case block >= layout.OverflowBase:
 			cur.overflow++
 		case filemap.IsPage(block):
@@ -107,6 +109,9 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 	data, _, err := c.r.Read(c.ctx, wal.Span{VDisk: n.ino, Block: block, Count: 1})
 	if errors.Is(err, errors.KindCorrupt) {
 		c.problem(BadBlock, n.ino, "block %d: %v", block, err)
+		if block*layout.BlockSize >= n.size {
+			c.repairs.add(Repair{Action: ZeroPastEnd, Ino: n.ino, Page: block})
+		}
 		return nil
 	}
 	if err != nil {
@@ -117,9 +122,22 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 		tail = n.size % layout.BlockSize
 	}
 	if len(bytes.TrimLeft(data[tail:], "\x00")) > 0 {
-		c.problem(StaleData, n.ino, "block %d holds bytes past the end of the file (%d bytes)", block, n.size)
+		c.fault(StaleData, n, "block %d holds bytes past the end of the file (%d bytes)", block, n.size)
 	}
 	return nil
+}
+
+// vanished returns how many blocks a file lacks, if its size or its count of pooled blocks confirms its count of blocks.
+func (c *checker) vanished(n *node, r regions, stored uint64) uint64 {
+	present, counted := stored+r.mapped.pooled, c.maps[n.ino]
+	if n.typ() != syscall.S_IFREG || n.flags&layout.FlagInline != 0 || r.mapped.damaged || n.blocks <= present {
+		return 0
+	}
+	dense := n.blocks-r.xattr-counted.pages == (n.size+layout.BlockSize-1)/layout.BlockSize
+	if dense || counted.pooled > r.mapped.pooled {
+		return n.blocks - present
+	}
+	return 0
 }
 
 // vdiskDone compares what is present in a vdisk with its inode (nil: none).
@@ -136,11 +154,16 @@ func (c *checker) vdiskDone(n *node, r regions) {
 		return
 	}
 	n.state |= hasVDisk
-	if total += c.mapDone(n, r.mapped); total != n.blocks {
-		c.problem(BlockCount, n.ino, "it counts %d blocks, %d are present", n.blocks, total)
+	if vanished := c.vanished(n, r, total); vanished > 0 {
+		c.problem(BlockCount, n.ino, "%d of its blocks have vanished, and read as zeros", vanished)
+		c.repairs.add(Repair{Action: AcceptHoles, Ino: n.ino})
+	} else if total += c.mapDone(n, r.mapped); total != n.blocks {
+		c.fault(BlockCount, n, "it counts %d blocks, %d are present", n.blocks, total)
 	}
 	if r.xattr != uint64(n.xattrBlocks) && n.flags&layout.FlagTruncating == 0 {
-		c.problem(Misplaced, n.ino, "its extended attributes have %d blocks, %d are present", n.xattrBlocks, r.xattr)
+		c.fault(Misplaced, n, "its extended attributes have %d blocks, %d are present", n.xattrBlocks, r.xattr)
+	} else if r.xattrSum != c.xattrSums[n.ino] && n.flags&layout.FlagTruncating == 0 {
+		c.fault(Misplaced, n, "its extended attributes have other blocks than are present")
 	}
 	misplaced := r.none + r.pastEnd
 	switch typ := n.typ(); {
@@ -152,7 +175,7 @@ func (c *checker) vdiskDone(n *node, r regions) {
 		if n.flags&layout.FlagInline != 0 {
 			misplaced += r.data + r.overflow
 		} else if want := n.size / layout.BlockSize; r.data+r.overflow != want {
-			c.problem(Misplaced, n.ino, "the directory has %d blocks, %d are present", want, r.data+r.overflow)
+			c.fault(Misplaced, n, "the directory has %d blocks, %d are present", want, r.data+r.overflow)
 		}
 	case typ == syscall.S_IFLNK:
 		misplaced += r.overflow
@@ -161,12 +184,12 @@ func (c *checker) vdiskDone(n *node, r regions) {
 			want = 0
 		}
 		if r.data != want {
-			c.problem(Misplaced, n.ino, "the symlink's target has %d blocks, %d are present", want, r.data)
+			c.fault(Misplaced, n, "the symlink's target has %d blocks, %d are present", want, r.data)
 		}
 	default:
 		misplaced += r.data + r.overflow
 	}
 	if misplaced > 0 {
-		c.problem(Misplaced, n.ino, "%d blocks are where such an inode has none", misplaced)
+		c.fault(Misplaced, n, "%d blocks are where such an inode has none", misplaced)
 	}
 }

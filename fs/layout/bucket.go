@@ -128,7 +128,7 @@ func checkBucket(ino, bucket uint64, block []byte) (bucketBlock, error) {
 	case string(block[:4]) != bucketMagic:
 		return nil, errors.New(errors.KindForeign, "directory %d: block of bucket %d is no directory block; run dfs fsck", ino, bucket)
 	case le.Uint16(b[4:]) > bucketVersion:
-		return nil, errors.New(errors.KindTooNew, "directory %d: bucket %d has format version %d, this binary knows %d: upgrade it",
+		return nil, errors.New(errors.KindTooNew, "directory %d: bucket %d has format version %d, this binary knows %d: upgrade it"+orDamaged,
 			ino, bucket, le.Uint16(b[4:]), bucketVersion)
 	case le.Uint16(b[4:]) == 0 || le.Uint64(b[8:]) != ino || le.Uint64(b[16:]) != bucket:
 		return nil, corruptDir(ino, bucket, "the block is another's")

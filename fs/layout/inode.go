@@ -199,26 +199,19 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 	b, le := block, binary.LittleEndian
 	label, reserved := readLabel(b)
 	if v := le.Uint16(b[4:]); v > inodeVersion && label == (quota.Label{}) {
-		return nil, errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it", ino, v, inodeVersionLabelled)
+		return nil, errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it"+orDamaged,
+			ino, v, inodeVersionLabelled)
 	} else if v == 0 {
 		return nil, corruptInode(ino, "format version 0")
 	}
-	in := &Inode{
-		Flags: Flags(le.Uint16(b[6:])), Ino: le.Uint64(b[8:]),
-		Mode: le.Uint32(b[16:]), UID: le.Uint32(b[20:]), GID: le.Uint32(b[24:]), Nlink: le.Uint32(b[28:]),
-		Size: le.Uint64(b[32:]), Blocks: le.Uint64(b[40:]), Rdev: le.Uint32(b[48:]),
-		Change: le.Uint64(b[104:]), Parent: le.Uint64(b[112:]), TrimFrom: le.Uint64(b[120:]),
-		Pooled: le.Uint64(b[176:]), MapPages: le.Uint64(b[184:]), Quota: label,
-		Dir: DirHeader{Seed: le.Uint64(b[128:]), Buckets: le.Uint64(b[136:]), Entries: le.Uint64(b[144:]),
-			LiveBytes: le.Uint64(b[152:]), NextOverflow: le.Uint64(b[160:]), Overflows: le.Uint64(b[168:])},
-	}
-	for i, t := range [...]*Time{&in.Atime, &in.Mtime, &in.Ctime, &in.Btime} {
-		*t = Time{int64(le.Uint64(b[56+8*i:])), le.Uint32(b[88+4*i:])}
+	in := readHeader(b)
+	in.Quota = label
+	for _, t := range in.times() {
 		if t.Nsec >= 1e9 {
 			return nil, corruptInode(ino, "nanoseconds out of range")
 		}
 	}
-	inlineLen, xattrLen := int(le.Uint16(b[52:])), int(le.Uint16(b[54:]))
+	inlineLen, xattrLen := inlineLength(b), xattrLength(b)
 	if inlineLen+xattrLen > BodySize {
 		return nil, corruptInode(ino, "inline data and attributes overlap")
 	}
@@ -233,6 +226,29 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 	}
 	return in, in.validate(ino)
 }
+
+// readHeader returns the fields before the quota label, unchecked.
+func readHeader(b []byte) *Inode {
+	le := binary.LittleEndian
+	in := &Inode{
+		Flags: Flags(le.Uint16(b[6:])), Ino: le.Uint64(b[8:]),
+		Mode: le.Uint32(b[16:]), UID: le.Uint32(b[20:]), GID: le.Uint32(b[24:]), Nlink: le.Uint32(b[28:]),
+		Size: le.Uint64(b[32:]), Blocks: le.Uint64(b[40:]), Rdev: le.Uint32(b[48:]),
+		Change: le.Uint64(b[104:]), Parent: le.Uint64(b[112:]), TrimFrom: le.Uint64(b[120:]),
+		Pooled: le.Uint64(b[176:]), MapPages: le.Uint64(b[184:]),
+		Dir: DirHeader{Seed: le.Uint64(b[128:]), Buckets: le.Uint64(b[136:]), Entries: le.Uint64(b[144:]),
+			LiveBytes: le.Uint64(b[152:]), NextOverflow: le.Uint64(b[160:]), Overflows: le.Uint64(b[168:])},
+	}
+	for i, t := range in.times() {
+		*t = Time{int64(le.Uint64(b[56+8*i:])), le.Uint32(b[88+4*i:])}
+	}
+	return in
+}
+
+func (in *Inode) times() [4]*Time { return [...]*Time{&in.Atime, &in.Mtime, &in.Ctime, &in.Btime} }
+
+func inlineLength(block []byte) int { return int(binary.LittleEndian.Uint16(block[52:])) }
+func xattrLength(block []byte) int  { return int(binary.LittleEndian.Uint16(block[54:])) }
 
 // dying reports whether the inode is unlinked and its blocks are being freed: then its
 // size says nothing about what is left of it.
@@ -258,7 +274,8 @@ func (in *Inode) validate(ino uint64) error {
 	case ino == 0 || ino > MaxIno:
 		bad = "inode number out of range"
 	case in.Flags&^flagsKnown != 0:
-		return errors.New(errors.KindTooNew, "inode %d has flags %#x that this binary does not know: upgrade it", ino, in.Flags)
+		return errors.New(errors.KindTooNew, "inode %d has flags %#x that this binary does not know: upgrade it"+orDamaged,
+			ino, in.Flags)
 	case !validType(in.Mode):
 		bad = "unknown file type"
 	case (in.Flags&FlagMapped != 0) != (in.MapPages > 0) || in.MapPages == 0 && in.Pooled > 0:
@@ -306,6 +323,9 @@ func validType(mode uint32) bool {
 	}
 	return false
 }
+
+// orDamaged ends the error for an unknown version or flag that no checksum has confirmed.
+const orDamaged = "; if no newer dfs has written it, run dfs fsck"
 
 // corruptInode is the error for damage in an inode.
 func corruptInode(ino uint64, what string) error {

@@ -77,7 +77,8 @@ func DecodeOrphans(writer uint64, page []byte) ([]Orphan, error) {
 		return nil, errors.New(errors.KindForeign, "orphan page of writer %d is not one; run dfs fsck", writer)
 	}
 	if v := le.Uint16(page[4:]); v > orphanVersion {
-		return nil, errors.New(errors.KindTooNew, "orphan list of writer %d has format version %d, this binary knows %d: upgrade it", writer, v, orphanVersion)
+		return nil, errors.New(errors.KindTooNew, "orphan list of writer %d has format version %d, this binary knows %d: upgrade it"+orDamaged,
+			writer, v, orphanVersion)
 	} else if v == 0 || le.Uint64(page[8:]) != writer {
 		return nil, errors.New(errors.KindCorrupt, "orphan page of writer %d is damaged; run dfs fsck", writer)
 	}

@@ -28,9 +28,13 @@ func readLabel(block []byte) (l quota.Label, reserved int) {
 	if binary.LittleEndian.Uint16(block[4:]) != inodeVersionLabelled {
 		return l, labelAt
 	}
+	return labelFields(block), labelEnd
+}
+
+func labelFields(block []byte) quota.Label {
 	field := func(i int) uint64 { return binary.LittleEndian.Uint64(block[labelAt+8*i:]) }
 	limit := quota.Amount{Blocks: int64(field(1)), Files: int64(field(2))}
-	return quota.Label{Within: field(0), Limit: limit, Walk: field(3)}, labelEnd
+	return quota.Label{Within: field(0), Limit: limit, Walk: field(3)}
 }
 
 // Tree is for dfs's own use. It returns the quota tree that is charged for the inode, or 0.

@@ -63,10 +63,11 @@ func DecodeSuper(block []byte) (*Super, error) {
 		if string(b) == string(zeroBlock[:]) {
 			return nil, errors.New(errors.KindNotExist, "the store holds no file system yet")
 		}
-		return nil, errors.New(errors.KindForeign, "the superblock is not of dfs")
+		return nil, errors.New(errors.KindForeign, "the superblock is not of dfs; run dfs fsck")
 	}
 	if v := le.Uint32(b[8:]); v > superVersion {
-		return nil, errors.New(errors.KindTooNew, "the file system has format version %d, this binary knows %d: upgrade it", v, superVersion)
+		return nil, errors.New(errors.KindTooNew, "the file system has format version %d, this binary knows %d: upgrade it"+orDamaged,
+			v, superVersion)
 	}
 	flags := le.Uint32(b[60:])
 	if le.Uint32(b[superCRC:]) != crc.Checksum(b[:superCRC]) || le.Uint32(b[8:]) == 0 || le.Uint32(b[56:]) >= 1e9 {

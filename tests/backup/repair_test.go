@@ -18,11 +18,20 @@ import (
 	"dfs/wal"
 )
 
-// destroyInode overwrites the start of an inode on every replica, as a defective writer would.
-func destroyInode(t *testing.T, c *testcluster.Cluster, path string) {
+func inodeOf(t *testing.T, path string) uint64 {
 	info, err := os.Stat(path)
 	must(t, err)
-	ino := info.Sys().(*syscall.Stat_t).Ino
+	return info.Sys().(*syscall.Stat_t).Ino
+}
+
+// destroyInode overwrites the start of an inode beyond recognition.
+func destroyInode(t *testing.T, c *testcluster.Cluster, path string) {
+	ino := inodeOf(t, path)
+	overwrite(t, c, ino, layout.InodeAddr(ino), 0, strings.Repeat("junk", 4))
+}
+
+// overwrite changes a block on every replica under the lock of ino, as a defective writer would.
+func overwrite(t *testing.T, c *testcluster.Cluster, ino uint64, a wal.Addr, off uint32, data string) {
 	cl, err := cluster.Dial(strings.Split(c.Addresses(), ","), cluster.Options{})
 	must(t, err)
 	defer cl.Close()
@@ -32,7 +41,7 @@ func destroyInode(t *testing.T, c *testcluster.Cluster, path string) {
 	must(t, s.Clerk.Acquire(t.Context(), lockserver.Request{ID: lockserver.LockID(ino), Mode: lockserver.Exclusive}))
 	defer s.Clerk.Unpin(lockserver.LockID(ino))
 	var op wal.Op
-	op.Write(layout.InodeAddr(ino), 0, []byte("junk"))
+	op.Ranges = []wal.Range{{Addr: a, Off: off, Data: []byte(data)}}
 	_, err = s.Log.Commit(&op)
 	must(t, err)
 	must(t, s.Log.Flush(t.Context(), 0))

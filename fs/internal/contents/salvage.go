@@ -49,21 +49,27 @@ func (c *Changes) Salvage(ctx context.Context, f *File, keep uint64) (Remains, e
 
 // scan returns how many blocks of span the store has, and the block after the last of them.
 func (f *File) scan(ctx context.Context, span wal.Span) (count, end uint64, err error) {
+	err = f.eachStored(ctx, span, func(block uint64) { count, end = count+1, block+1 })
+	return count, end, err
+}
+
+// eachStored calls visit for the blocks of span that the store has, in ascending order.
+func (f *File) eachStored(ctx context.Context, span wal.Span, visit func(block uint64)) (err error) {
 	for limit := span.Block + span.Count; span.Block < limit; span.Block += span.Count {
 		span.Block, err = f.ss.SkipAbsent(ctx, f.ino, wal.Addr{VDisk: span.VDisk, Block: span.Block})
 		if err != nil || span.Block >= limit {
-			return count, end, err
+			return err
 		}
 		span.Count = min(WindowBlocks, limit-span.Block)
 		bitmap, err := f.ss.Presence(ctx, f.ino, span)
 		if err != nil {
-			return 0, 0, err
+			return err
 		}
 		for i, b := range bitmap {
-			if b != 0 {
-				count, end = count+uint64(bits.OnesCount8(b)), span.Block+uint64(8*i+bits.Len8(b))
+			for ; b != 0; b &= b - 1 {
+				visit(span.Block + uint64(8*i+bits.TrailingZeros8(b)))
 			}
 		}
 	}
-	return count, end, nil
+	return nil
 }

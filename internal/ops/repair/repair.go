@@ -64,6 +64,7 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 		if err != nil || len(report.Repairs) == 0 || checks == checksMax {
 			return report, err
 		}
+		r.logCauses(report)
 		if applied, err := r.apply(ctx, report); err != nil || !applied {
 			return report, err
 		}
@@ -73,7 +74,7 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 // open begins a run, which has the maintenance lock until closeRun.
 func open(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (_ *run, closeRun func(), _ error) {
 	disks := poolrpc.Dial(cl, poolrpc.Options{})
-	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1,
+	server, err := fs.New(fs.Options{CacheBytes: cacheBytes, OrphanInterval: -1, ForRepair: true,
 		Pool:    func(s blockstore.Session) pool.Client { return disks.Writer(uint64(s.Writer), s.Token) },
 		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())})
 	if err != nil {
@@ -201,5 +202,5 @@ func describe(r fsck.Repair) string {
 	case r.Action == fsck.Reattach:
 		return fmt.Sprintf("inode %d had no name, and is now /lost+found/#%d", r.Ino, r.Ino)
 	}
-	return fmt.Sprintf("changed the link count of inode %d by %+d", r.Ino, r.Links)
+	return describeCorrection(r)
 }

@@ -20,9 +20,9 @@ import (
 // zeroedBy returns the blocks of a file that a repair may turn into holes.
 func zeroedBy(r fsck.Repair) []wal.Span {
 	switch r.Action {
-	case fsck.PunchLost:
+	case fsck.PunchLost, fsck.ForgetSlot:
 		return zeroed.AppendPiece(nil, r.Slot.Owner, r.Slot.Mask)
-	case fsck.ClearPointers: // it clears whatever it finds damaged
+	case fsck.ClearPointers, fsck.AcceptHoles: // they take whatever they find damaged
 		return []wal.Span{{VDisk: r.Ino, Count: layout.DataBlocksMax}}
 	}
 	return nil

@@ -42,7 +42,10 @@ func (c Checked) Chunks(ctx context.Context, after *blockstore.ChunkID, limit in
 
 // Presence tells which blocks are there.
 func (c Checked) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
-	_, present, _ := c.Read(ctx, span) // a rotten block is present
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
+	present := make([]byte, (span.Count+7)/8)
+	c.d.eachPresent(span, c.d.index, func(i uint64) { present[i/8] |= 1 << (i % 8) })
 	return present, nil
 }
 

@@ -309,6 +309,11 @@ type FsckRepair struct {
 	Links         int64                  `protobuf:"zigzag64,5,opt,name=links,proto3" json:"links,omitempty"`
 	Unreadable    bool                   `protobuf:"varint,6,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	Slot          *FsckSlot              `protobuf:"bytes,7,opt,name=slot,proto3" json:"slot,omitempty"`
+	Type          uint32                 `protobuf:"varint,12,opt,name=type,proto3" json:"type,omitempty"`
+	Unlinked      bool                   `protobuf:"varint,13,opt,name=unlinked,proto3" json:"unlinked,omitempty"`
+	LeadsTo       uint64                 `protobuf:"varint,14,opt,name=leads_to,json=leadsTo,proto3" json:"leads_to,omitempty"`
+	Writer        uint64                 `protobuf:"varint,15,opt,name=writer,proto3" json:"writer,omitempty"`
+	Page          uint64                 `protobuf:"varint,16,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +395,41 @@ func (x *FsckRepair) GetSlot() *FsckSlot {
 		return x.Slot
 	}
 	return nil
+}
+
+func (x *FsckRepair) GetType() uint32 {
+	if x != nil {
+		return x.Type
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetUnlinked() bool {
+	if x != nil {
+		return x.Unlinked
+	}
+	return false
+}
+
+func (x *FsckRepair) GetLeadsTo() uint64 {
+	if x != nil {
+		return x.LeadsTo
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
+}
+
+func (x *FsckRepair) GetPage() uint64 {
+	if x != nil {
+		return x.Page
+	}
+	return 0
 }
 
 type FsckSlot struct {
@@ -691,7 +731,7 @@ const file_check_proto_rawDesc = "" +
 	"\askipped\x18\r \x03(\tR\askipped\x12%\n" +
 	"\x0epool_recovered\x18\x0e \x01(\bR\rpoolRecovered\x12\x1d\n" +
 	"\n" +
-	"all_losses\x18\x14 \x01(\bR\tallLosses\"\xbd\x01\n" +
+	"all_losses\x18\x14 \x01(\bR\tallLosses\"\xb4\x02\n" +
 	"\n" +
 	"FsckRepair\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\rR\x06action\x12\x10\n" +
@@ -702,7 +742,12 @@ const file_check_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x06 \x01(\bR\n" +
 	"unreadable\x12)\n" +
-	"\x04slot\x18\a \x01(\v2\x15.dfs.file.v1.FsckSlotR\x04slot\"b\n" +
+	"\x04slot\x18\a \x01(\v2\x15.dfs.file.v1.FsckSlotR\x04slot\x12\x12\n" +
+	"\x04type\x18\f \x01(\rR\x04type\x12\x1a\n" +
+	"\bunlinked\x18\r \x01(\bR\bunlinked\x12\x19\n" +
+	"\bleads_to\x18\x0e \x01(\x04R\aleadsTo\x12\x16\n" +
+	"\x06writer\x18\x0f \x01(\x04R\x06writer\x12\x12\n" +
+	"\x04page\x18\x10 \x01(\x04R\x04page\"b\n" +
 	"\bFsckSlot\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\x06R\asegment\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x14\n" +
