@@ -73,7 +73,11 @@ func TestOutvotedBlockIsRepaired(t *testing.T) {
 	})
 	c.Says(t, `schedule: off\nlast compare: .*no difference.*\nlast fsck: .*, 0 problems`, "autocheck", "--off")
 	c.Says(t, `warning: .*`+second.ID+`.*memory`, "status")
+	scheduled := testcluster.Query[admin.CheckRecord](t, c, "autocheck").Fsck.SoundIndex
 	c.Check()
+	if testcluster.Query[admin.CheckRecord](t, c, "autocheck").Fsck.SoundIndex <= scheduled {
+		t.Error("the result of dfs fsck was not recorded")
+	}
 	if got, err := os.ReadFile(c.Mount().Path("file")); err != nil || !bytes.Equal(got, content) {
 		t.Errorf("the file has changed: %v", err)
 	}

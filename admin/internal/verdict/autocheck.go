@@ -25,7 +25,7 @@ func autoCheckWarnings(f *Figures) (warnings []Warning) {
 		warnings = append(warnings, Warning{Kind: WarnFsck,
 			Cause: fmt.Sprintf("the fsck of %s has found %d problems (the first: %s)",
 				fsck.Ended.UTC().Format("2006-01-02 15:04 UTC"), fsck.Problems, fsck.First),
-			Next: "to list them, run " + f.Commands.Line("fsck") + "; then run " + f.Commands.Line("fsck", "--repair")})
+			Next: "to see them and their remedy, run " + f.Commands.Line("fsck")})
 	}
 	warnIfStalled := func(check string, a checkrecord.Attempts) {
 		if a.Stalled() {
