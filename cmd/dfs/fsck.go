@@ -60,11 +60,7 @@ with --accept-loss.`,
 		if *snapshot == "" {
 			o.client.NoteFsck(ctx, report)
 		}
-		if report.HeldBecause != nil {
-			o.notice("the node was held for the check, because no snapshot could be taken: " + report.HeldBecause.Error())
-		}
-		o.printf("checked %s at index %d\n", report.Address, report.Index)
-		o.printLines(o.plain.Complete(report.Text))
+		o.printFsckReport(report)
 		o.showLosses(report, *snapshot != "")
 		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
 			o.notice("dfs fsck --repair can repair some or all of this")
@@ -74,6 +70,14 @@ with --accept-loss.`,
 		}
 		return o.resumeCheckedPool(ctx, report)
 	})
+}
+
+func (o *operator) printFsckReport(report *admin.FsckReport) {
+	if report.HeldBecause != nil {
+		o.notice("the node was held for the check, because no snapshot could be taken: " + report.HeldBecause.Error())
+	}
+	o.printf("checked %s at index %d\n", report.Address, report.Index)
+	o.printLines(o.plain.Complete(report.Text))
 }
 
 func (o *operator) resumeCheckedPool(ctx context.Context, report *admin.FsckReport) error {
