@@ -47,7 +47,7 @@ func (o *operator) listLost(ctx context.Context, asJSON bool) error {
 }
 
 func (o *operator) showDamagedSnapshots(p *admin.Pool) {
-	for _, name := range p.Losses.Snapshots {
+	for _, name := range p.DamagedSnapshots {
 		o.printf("snapshot %q has lost data\n", name)
 	}
 }

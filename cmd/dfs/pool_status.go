@@ -125,7 +125,7 @@ func poolSafetyText(p *admin.Pool) string {
 		}
 		parts = append(parts, fmt.Sprintf("%d of %d segments lack %s", n, p.Segments, lacking))
 	}
-	if n := p.Losses.ZeroedFiles; n > 0 {
+	if n := p.ZeroedFiles; n > 0 {
 		parts = append(parts, fmt.Sprintf("zeroed files: %d (see: dfs pool status --lost)", n))
 	}
 	return strings.Join(parts, "; ")

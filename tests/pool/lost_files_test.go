@@ -62,7 +62,7 @@ func TestTwoDisksDieUnderManyPhotos(t *testing.T) {
 	s.Refuses(t, "no file at or below", "fsck", "--accept-loss", "/photo")
 	s.wantPhotosNamed(photos-3, "fsck", "--accept-loss", "/")
 	s.WaitPool("only snapshots to lack data", func(p report.Pool) bool {
-		return p.Losses.ZeroedFiles == 0 && len(p.Losses.Snapshots) == 2
+		return p.ZeroedFiles == 0 && len(p.DamagedSnapshots) == 2
 	})
 	s.Says(t, `no file has lost data.*snapshot "night"`, "pool", "status", "--lost")
 	advice := s.advice(admin.FaultOldLoss)

@@ -22,7 +22,7 @@ func (p pool) snapshotLoss() []Warning {
 }
 
 func (p pool) snapshotLossRemedy() string {
-	names := p.Losses.Snapshots
+	names := p.DamagedSnapshots
 	if len(names) == 0 {
 		return "wait until the pool has freed that data, or has found the snapshots that have it; see " + p.dfs.Line("pool status")
 	}
@@ -41,12 +41,12 @@ func (p pool) snapshotLossRemedy() string {
 func (p pool) zeroedWarnings() []Warning {
 	switch {
 	case p.Pool == nil:
-	case p.Losses.ListProblem != "":
+	case p.ZeroedProblem != "":
 		return []Warning{{Kind: WarnZeroed, Cause: "some files may have zeros in place of lost data",
-			Next: escape.FirstLine(p.Losses.ListProblem)}}
-	case p.Losses.ZeroedFiles > 0:
+			Next: escape.FirstLine(p.ZeroedProblem)}}
+	case p.ZeroedFiles > 0:
 		return []Warning{{Kind: WarnZeroed,
-			Cause: fmt.Sprintf("a repair has put zeros in place of the lost data of some files, %d in all", p.Losses.ZeroedFiles),
+			Cause: fmt.Sprintf("a repair has put zeros in place of the lost data of some files, %d in all", p.ZeroedFiles),
 			Next: p.dfs.Line("pool status --lost") + " names the files; restore them from a backup or remove them; " +
 				"to keep them as they are, run " + p.dfs.Line("fsck --accept-loss PATH")}}
 	}

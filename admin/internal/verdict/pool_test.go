@@ -131,13 +131,13 @@ var poolVerdictCases = map[string]struct {
 	"blocked drain": {func(p *pooledCluster) { p.Work.Blocked = "no room" }, `^healthy.*\ndrain_blocked: .*no room$`},
 	"only snapshots have lost data": {func(p *pooledCluster) {
 		p.Safety = report.Safety{LostBytes: 1, UnusedLostBytes: 1, DegradedSegments: 1}
-		p.Losses.Snapshots = []string{"my day", "b", "c", "d", "e", "f"}
+		p.DamagedSnapshots = []string{"my day", "b", "c", "d", "e", "f"}
 	}, `^degraded: one more .*no current file uses.* diff .*is in 'my day', b, c, d, e and 1 more.*dfs snapshot rm .*'my day'`},
 	"lost data is about to be freed": {func(p *pooledCluster) { p.Safety.LostBytes, p.Safety.UnusedLostBytes = 1, 1 },
 		`^degraded: 1 more .*Next: wait until the pool has freed`},
-	"zeroed files": {func(p *pooledCluster) { p.Losses.ZeroedFiles = 1200 },
+	"zeroed files": {func(p *pooledCluster) { p.ZeroedFiles = 1200 },
 		`^healthy.*\nzeroed_files: .*1200 in all$`},
-	"an unreadable list of zeroed files": {func(p *pooledCluster) { p.Losses.ListProblem = "move it aside" },
+	"an unreadable list of zeroed files": {func(p *pooledCluster) { p.ZeroedProblem = "move it aside" },
 		`^healthy.*\nzeroed_files: some files may have zeros`},
 	"lost data comes first": {func(p *pooledCluster) { p.Safety.LostBytes = 1 << 20; delete(p.reports, "c:1") },
 		`^degraded: CRITICAL: .*1.0 MiB of file data is lost.*Next: dfs pool status --lost`},

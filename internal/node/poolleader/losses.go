@@ -34,18 +34,17 @@ type losses struct {
 	listProblem string
 }
 
-func (t *term) describeLosses() (out report.Losses) {
+func (t *term) describeLosses(out *report.Pool) {
 	var snapshots []blockstore.Snapshot
 	t.Replica.View(func(s *blockstore.State, _ uint64) { snapshots = s.Snapshots() })
 	t.losses.mu.Lock()
 	defer t.losses.mu.Unlock()
 	for _, s := range snapshots {
 		if slices.Contains(t.losses.snapshots, s.View) {
-			out.Snapshots = append(out.Snapshots, s.Name)
+			out.DamagedSnapshots = append(out.DamagedSnapshots, s.Name)
 		}
 	}
-	out.ZeroedFiles, out.ListProblem = t.losses.zeroedFiles, t.losses.listProblem
-	return out
+	out.ZeroedFiles, out.ZeroedProblem = t.losses.zeroedFiles, t.losses.listProblem
 }
 
 // repeatSearch runs a search until ctx ends, for a small share of the time.

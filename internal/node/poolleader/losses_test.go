@@ -68,7 +68,7 @@ func (s lossSite) wantLost(want string) {
 	if got := strings.Join(names, " "); got != want {
 		s.t.Fatalf("the lost files are %q, want %q", got, want)
 	}
-	s.await("the count", func(p report.Pool) bool { return p.Losses.ZeroedFiles == strings.Count(want, "0") })
+	s.await("the count", func(p report.Pool) bool { return p.ZeroedFiles == strings.Count(want, "0") })
 }
 
 func TestZeroedFilesStayListed(t *testing.T) {
@@ -132,9 +132,9 @@ func TestStatusNamesTheSnapshotWithLostData(t *testing.T) {
 			s.remove(name)
 		}
 		s.await("the snapshot's name", func(p report.Pool) bool {
-			return !p.Safety.FilesLackData() && slices.Equal(p.Losses.Snapshots, []string{"night"})
+			return !p.Safety.FilesLackData() && slices.Equal(p.DamagedSnapshots, []string{"night"})
 		})
 		s.must(s.operator.RemoveSnapshot(s.t.Context(), "night"))
-		s.await("no loss", func(p report.Pool) bool { return p.Safety.LostBytes == 0 && len(p.Losses.Snapshots) == 0 })
+		s.await("no loss", func(p report.Pool) bool { return p.Safety.LostBytes == 0 && len(p.DamagedSnapshots) == 0 })
 	})
 }

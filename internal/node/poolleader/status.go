@@ -78,7 +78,7 @@ func (t *term) status() report.Pool {
 	in.space = t.clusterSpace()
 	in.stalled = t.collector.Stalled()
 	out := in.describe()
-	out.Losses = t.describeLosses()
+	t.describeLosses(&out)
 	return out
 }
 

@@ -23,8 +23,12 @@ type Pool struct {
 	Layouts    []Layout `json:"layouts,omitempty"`     // the widest first; none in a pool of whole copies
 	SavedBytes uint64   `json:"saved_bytes,omitempty"` // on the disks, against whole copies that are as safe
 
+	// What remains of lost data after its files were repaired or restored. The leader finds it with some delay.
+	DamagedSnapshots []string `json:"damaged_snapshots,omitempty"` // with some of Safety.UnusedLostBytes, oldest first
+	ZeroedFiles      int      `json:"zeroed_files,omitempty"`      // in which a repair has put zeros in place of lost data
+	ZeroedProblem    string   `json:"zeroed_problem,omitempty"`    // why the list of those files is unreadable, and the remedy
+
 	Safety Safety `json:"safety"`
-	Losses Losses `json:"losses,omitzero"`
 	Work   Work   `json:"work"`
 	Nodes  []Node `json:"nodes"`
 }
@@ -60,13 +64,6 @@ func (s Safety) FilesLackData() bool { return s.LostBytes > s.UnusedLostBytes }
 
 // FilesAwaitData reports whether a current file uses unreachable data.
 func (s Safety) FilesAwaitData() bool { return s.UnreachableBytes > s.UnusedUnreachableBytes }
-
-// Losses is what remains of lost data after its files were repaired or restored. The leader finds it with some delay.
-type Losses struct {
-	Snapshots   []string `json:"snapshots,omitempty"`    // that have some of Safety.UnusedLostBytes, oldest first
-	ZeroedFiles int      `json:"zeroed_files,omitempty"` // in which a repair has put zeros in place of lost data
-	ListProblem string   `json:"list_problem,omitempty"` // why the list of those files is unreadable, and the remedy
-}
 
 // Work is what the pool has left to do.
 type Work struct {
