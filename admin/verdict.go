@@ -67,6 +67,7 @@ const (
 	ShortSnapshots = verdict.ShortSnapshots // its Subject is "store" or "pool"
 	ShortDisk      = verdict.ShortDisk
 
+	WarnUnerased     = verdict.WarnUnerased
 	WarnSlowDisk     = verdict.WarnSlowDisk
 	WarnSlowLink     = verdict.WarnSlowLink
 	WarnScrub        = verdict.WarnScrub

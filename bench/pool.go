@@ -24,7 +24,8 @@ var storeUsed = regexp.MustCompile(`"UsedBlocks": *(\d+)`)
 
 // benchPool fills a pool of unequal disks, empties it, and adds a disk.
 func benchPool(c config) (r []result, err error) {
-	s, err := startSite(context.Background(), c, siteDFS{pool: true, storeSize: "64M"}, unequalDisks, lab.Limits{})
+	software := siteDFS{pool: true, storeSize: "64M", eraseAtOnce: true}
+	s, err := startSite(context.Background(), c, software, unequalDisks, lab.Limits{})
 	defer func() { err = cmp.Or(err, s.stop()) }()
 	if err == nil {
 		err = os.Mkdir(s.work(0, ""), 0o755)

@@ -18,8 +18,9 @@ type siteDFS struct {
 	pool   bool
 	parity int // 0: three copies
 	// storeSize, if set, is the store's capacity, and keeps the store off the boxes' disks.
-	storeSize string
-	encrypt   bool
+	storeSize   string
+	encrypt     bool
+	eraseAtOnce bool // for a figure that counts the disks' free bytes after a removal
 }
 
 // dfs runs a command with a box's configuration.
@@ -90,6 +91,9 @@ func (d siteDFS) startNode(s *site, i int) (err error) {
 		data = filepath.Join(b.disks[0].Dir, "store")
 	} else if i < farmNodes {
 		server = append(server, "--capacity", d.storeSize)
+	}
+	if d.eraseAtOnce {
+		server = append(server, "--erase-after", "0")
 	}
 	flags := []string{"--no-start", "--id", b.name, "--listen", b.Address + ":7470", "--data", data}
 	for _, disk := range b.disks {

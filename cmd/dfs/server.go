@@ -43,6 +43,7 @@ type serverFlags struct {
 	limits                                       raftstore.Limits
 	insecure, storage                            bool
 	disks                                        []string
+	eraseAfter                                   time.Duration
 }
 
 func newServerCommand() *cobra.Command {
@@ -90,6 +91,7 @@ func (f *serverFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.advertise, "advertise", "", "host:port at which the others reach this node (default: --listen)")
 	c.Flags().StringVar(&f.data, "data", "", "the directory for the node's state and a member's store (needed without a configuration)")
 	addDiskFlag(c, &f.disks)
+	addEraseFlag(c, &f.eraseAfter)
 	c.Flags().BoolVar(&f.storage, "storage", false, "run a storage node: pool disks, but no replica and no vote")
 	c.Flags().StringVar(&f.bootstrap, "bootstrap", "", "the first members, the same list on each: a=host:port,b=host:port,…")
 	c.Flags().StringVar(&f.join, "join", "", "members of the cluster to join: host:port,…")

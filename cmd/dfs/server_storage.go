@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"dfs/internal/client/config"
 	"dfs/internal/node"
+	"dfs/internal/node/storage"
 	"dfs/internal/observe/web"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
@@ -18,12 +20,23 @@ func addDiskFlag(c *cobra.Command, dirs *[]string) {
 	c.Flags().StringArrayVar(dirs, "disk", nil, "a `DIR` for the pool, usually a disk's mount point (repeatable)")
 }
 
+const eraseAfterMax = 24 * time.Hour
+
+func addEraseFlag(c *cobra.Command, wait *time.Duration) {
+	durationVar(c.Flags(), wait, "erase-after", storage.DefaultEraseAfter,
+		"how long deleted data stays on this node's pool disks, unless its space is needed")
+}
+
 // parseDisks fills in the node's part in the pool.
 func (f *serverFlags) parseDisks(opt *node.Options) (err error) {
 	if opt.Storage = f.storage; f.storage && (f.bootstrap != "" || f.capacity != "" || f.allowIDs != "") {
 		return errors.New("a node with --storage has no vote, no store and no file service: " +
 			"leave out --bootstrap, --capacity and --allow-ids, and name the members with --join")
 	}
+	if f.eraseAfter < 0 || f.eraseAfter > eraseAfterMax {
+		return fmt.Errorf("--erase-after %v is outside 0 to %gh", f.eraseAfter, eraseAfterMax.Hours())
+	}
+	opt.EraseAfter = f.eraseAfter
 	opt.Disks, err = setup.DiskPaths(f.disks)
 	return err
 }

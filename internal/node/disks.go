@@ -14,7 +14,8 @@ func openDisks(opt *Options, h *host, peers *cluster.Cluster, storeWrites func()
 		keys = storage.ConnectKeys(peers)
 	}
 	disks, err := storage.Open(storage.Options{
-		Node: string(opt.ID), Address: opt.Advertise, Storage: storeWrites == nil, StoreWrites: storeWrites,
+		EraseAfter: opt.EraseAfter,
+		Node:       string(opt.ID), Address: opt.Advertise, Storage: storeWrites == nil, StoreWrites: storeWrites,
 		Features: uint64(blockstore.AnnouncedFeatures()), Data: opt.Data, Disks: opt.Disks, Machine: opt.Host.Disks,
 		Cluster: storage.Connect(peers, string(opt.ID), opt.Logger, h.checks.Report), Failed: h.checks.Report,
 		Keys: keys, Log: opt.Logger, Owner: opt.disk,

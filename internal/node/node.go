@@ -52,6 +52,8 @@ type Options struct {
 
 	// Disks are absolute paths of pool disks to add. The node also opens the disks that it remembers.
 	Disks []string
+	// EraseAfter is that of storage.Options.
+	EraseAfter time.Duration
 	// Storage marks the options of a storage node, which StartStorage runs.
 	Storage bool
 	// NarrowAfter is that of poolleader.Options.

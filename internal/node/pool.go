@@ -24,7 +24,7 @@ func (g *group) openPool(opt *Options, h *host) {
 		Replica: g.replica, Sessions: g.locks, Orphans: g.locks.KeptOrphans(), Log: g.log,
 		Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
-		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g},
+		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g}, Peers: g.peers, Failed: h.checks.Report,
 	})
 	g.pool.leader.Register(h)
 }

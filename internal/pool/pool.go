@@ -8,7 +8,7 @@
 //  1. A record may point to a slot only after every copy of its segment has synced that slot.
 //  2. A slot is written once. A writer never sends other bytes to a slot, even after a failure.
 //  3. An adopted slot is freed only if the table calls it dropped, and no view points to it.
-//  4. Only a committed entry deletes.
+//  4. Only a committed entry deletes. A disk erases only what the tables of two members have given up.
 //  5. Missing is never zeros: a reader verifies each block.
 //  6. While the pool cannot take writes, data goes to the block store.
 //

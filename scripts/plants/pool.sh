@@ -57,7 +57,7 @@ edit internal/pool/poolrpc/rowread.go 'r.head = head' \
 # An order to discard one shard deletes all of the disk's shards of that segment.
 plant discard-ignores-shard internal/node/storage TestADiskHasTwoLayoutsUntilAnOrderNamesOne
 violates TestParitySimulation 'parity rule 4'
-edit internal/node/storage/check.go 'if err := k.disk.Discard(ctx, o.part, o.id)' 'for other := range k.disk.Copies() {
+edit internal/node/storage/check.go 'bytes, err := k.disk.CopyBytes(' 'for other := range k.disk.Copies() {
 	if id, _ := k.disk.CopyID(other); PLANTED && other.Segment == o.part.Segment && other != o.part {
 		k.disk.Discard(ctx, other, id)
 	}

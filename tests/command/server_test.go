@@ -133,6 +133,7 @@ func TestUnreachableAddresses(t *testing.T) {
 		"--listen nowhere.test --bootstrap a=nowhere.test":   `unknown host nowhere.test: check the spelling`,
 		"--listen boxb --bootstrap a=boxb":                   "192.0.2.2 is not an address of this machine",
 		"--heartbeat-timeout 800 --bootstrap a=127.0.0.1":    "13m20s is outside 100ms to 10s",
+		"--erase-after 2d --bootstrap a=127.0.0.1":           "48h0m0s is outside 0 to 24h",
 		"--heartbeat-timeout 10ms --bootstrap a=127.0.0.1":   "10ms is outside 100ms to 10s",
 		"--checkpoint 0.5M --bootstrap a=127.0.0.1":          "must be 1M at least",
 		"--allow-ids 2000-1000 --bootstrap a=127.0.0.1:7470": `--allow-ids "2000-1000"`,

@@ -136,6 +136,12 @@ func (d *Disk) requireMounted() {
 // Rot flips one byte in the first stored slot of each copy, and returns the number of copies that it has changed.
 func (d *Disk) Rot() (damaged int) {
 	d.t.Helper()
+	return d.rot(0)
+}
+
+// rot is Rot, but goes on through so many further stored bytes of each copy.
+func (d *Disk) rot(furtherBytes int64) (damaged int) {
+	d.t.Helper()
 	const run = 64 << 10 // of stored bytes, which only file data has
 	for _, path := range d.files(4 * run) {
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -143,17 +149,19 @@ func (d *Disk) Rot() (damaged int) {
 			continue
 		}
 		d.check(err)
-		for start, err := f.Seek(0, unix.SEEK_DATA); err == nil; {
+		var flips int64
+		for start, err := f.Seek(0, unix.SEEK_DATA); err == nil && flips*run <= furtherBytes; {
 			end, _ := f.Seek(start, unix.SEEK_HOLE)
 			var b [1]byte
 			if _, err := f.ReadAt(b[:], start+run); err == nil && end-start > run {
 				_, err = f.WriteAt([]byte{^b[0]}, start+run)
 				d.check(err)
-				damaged++
-				break
+				flips++
+				end = start + run
 			}
 			start, err = f.Seek(max(end, start+1), unix.SEEK_DATA)
 		}
+		damaged += int(min(flips, 1))
 		d.check(f.Close())
 	}
 	return damaged

@@ -40,6 +40,8 @@ type Cluster struct {
 	network *Network // nil: all are on loopback
 	admin   *Host    // where commands run
 	encrypt bool
+
+	eraseFlags []string // see EraseAfter
 }
 
 // Node is one node process.
@@ -180,7 +182,7 @@ func (n *Node) Start() {
 	} else if n.Host != nil {
 		args = append(args, "--insecure-listen")
 	}
-	n.proc = startOn(t, n.Host, n.Log, n.cluster.bin, args...)
+	n.proc = startOn(t, n.Host, n.Log, n.cluster.bin, append(args, n.cluster.eraseFlags...)...)
 }
 
 // Process is the node's running process, nil before its first start.

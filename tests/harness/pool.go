@@ -73,6 +73,11 @@ func (n *Node) JoinStorage(flags ...string) {
 	n.enrol(append([]string{"join", n.cluster.token("storage")}, flags...)...)
 }
 
+// EraseAfter gives each node that starts from now on this --erase-after. It is for tests that look at the disks' files.
+func (c *Cluster) EraseAfter(wait time.Duration) {
+	c.eraseFlags = []string{"--erase-after", wait.String()}
+}
+
 // DiskFlags returns a --disk for each of the node's disks.
 func (n *Node) DiskFlags() (flags []string) {
 	for _, d := range n.Disks {

@@ -38,15 +38,15 @@ func (c *Cluster) FullestDisk() (node *Node, disk *Disk) {
 func (c *Cluster) RotPool() (repair func()) {
 	c.t.Helper()
 	n, d := c.FullestDisk()
-	before := d.In(c.PoolStatus()).RepairedSlots
-	if d.Rot() == 0 {
+	before := d.In(c.PoolStatus())
+	if d.rot(int64(before.ErasableBytes)) == 0 { // a copy may begin with deleted slots
 		c.t.Fatalf("no copy on %s was damaged", d.Dir)
 	}
 	return func() {
 		c.t.Helper()
 		c.Run("scrub", "--node", n.ID)
 		c.WaitPool("a repaired slot", func(p report.Pool) bool {
-			return d.In(p).RepairedSlots > before && p.Safety.DegradedSegments == 0
+			return d.In(p).RepairedSlots > before.RepairedSlots && p.Safety.DegradedSegments == 0
 		})
 	}
 }

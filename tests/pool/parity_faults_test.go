@@ -16,6 +16,9 @@ import (
 	"dfs/tests/harness"
 )
 
+// eraseAtOnce lets a test tell the layouts from the files on the disks.
+func eraseAtOnce(c *harness.Cluster) { c.EraseAfter(0) }
+
 // convertHalfway begins a conversion that cannot end before resume is called, because the first member's disk hangs.
 func (s *site) convertHalfway(to layout, settings ...string) (resume func()) {
 	s.t.Helper()
@@ -32,7 +35,7 @@ func (s *site) convertHalfway(to layout, settings ...string) (resume func()) {
 func TestInterruptedConversions(t *testing.T) {
 	tier.Long(t)
 	parity := layout{data: 2, spare: 1}
-	s := newSite(t, testcluster.Options{NoPool: true})
+	s := newSite(t, testcluster.Options{NoPool: true, Prepare: eraseAtOnce})
 	s.Nodes[0].AddDisk(s.NewExt4Disk(128 * mib))
 	s.Nodes[1].AddDisk(s.NewDisk(96 * mib))
 	s.Nodes[2].AddDisk(s.NewDisk(96 * mib))
@@ -179,7 +182,7 @@ func TestRecoveryFromBeforeAConversion(t *testing.T) {
 }
 
 func recoverFromBeforeAConversion(t *testing.T, settings ...string) {
-	s := newSite(t, testcluster.Options{NoPool: true})
+	s := newSite(t, testcluster.Options{NoPool: true, Prepare: eraseAtOnce})
 	s.addBoxes(2, 48*mib)
 	s.Run(append([]string{"pool", "enable", "--heal-after", "1h"}, settings...)...)
 	s.writeFilms(3)

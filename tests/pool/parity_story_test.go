@@ -34,6 +34,7 @@ func TestParityStory(t *testing.T) {
 	s.Run("backup", repository)
 
 	s.UseBinary(harness.Binary(t))
+	s.EraseAfter(0) // for checkDiskUse
 	for _, n := range s.Nodes {
 		s.restart(n)
 	}

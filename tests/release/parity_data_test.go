@@ -138,6 +138,7 @@ func TestOpensReleasedConversion(t *testing.T) {
 	if s.glob("disk-*/*.copy") == nil || s.glob("disk-*/*.shard") == nil || s.glob("disk-store/*.shard") != nil {
 		t.Fatalf("the archive is not in mid-conversion: %v", s.glob("disk-*/*"))
 	}
+	s.nodeFlags = []string{"--erase-after", "1s"}
 	s.startNodes(siteNodes...)
 	s.checkPooledTree(tree) // the conversion cannot end without the storage node
 

@@ -71,7 +71,7 @@ func (s *site) newDisk(node string) string {
 
 func (s *site) startStorageNode() {
 	s.t.Helper()
-	s.start("server", "--config", s.path(storageNode))
+	s.start(append([]string{"server", "--config", s.path(storageNode)}, s.nodeFlags...)...)
 }
 
 // enablePool makes a pool of the disks of addDisks.

@@ -24,6 +24,7 @@ type site struct {
 	binary, dir string
 	env         []string // further variables for commands
 	input       string   // their standard input
+	nodeFlags   []string // for each dfs server
 	processes   []*harness.Process
 }
 
@@ -94,7 +95,7 @@ func (s *site) start(args ...string) (log string) {
 func (s *site) startNodes(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, smallLog...)...)
+		s.start(append([]string{"server", "--config", s.path(name), "--capacity", "1G"}, slices.Concat(smallLog, s.nodeFlags)...)...)
 	}
 }
 

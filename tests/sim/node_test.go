@@ -108,7 +108,7 @@ func (n *node) start() error {
 	n.disk.onFatal = func() { go n.ended(life, errDisk) }
 	n.disk.mu.Unlock()
 	run, err := dfsnode.Start(dfsnode.Options{ID: blockstore.NodeID(n.id), Listen: addrOf(n.id), Data: n.dir, Bootstrap: boot, Join: n.join,
-		LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 20, Limits: n.w.limits(), NarrowAfter: narrowAfter,
+		LogKind: raftstore.LogSeg, CapacityBlocks: 1 << 20, Limits: n.w.limits(), NarrowAfter: narrowAfter, EraseAfter: eraseAfter,
 		Host: dfsnode.Host{Listen: n.host.Listen, Dial: n.host.Dial, Volume: simdisk.Volume{Disk: n.disk.Disk}, Power: n.disk,
 			Disks: &n.bay,
 			Seg: seglog.Options{SegmentBytes: n.w.logSegmentBytes(), SpareAfter: 32 << 10, IdleRelease: 1000 * time.Hour,

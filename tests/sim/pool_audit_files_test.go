@@ -59,6 +59,13 @@ func (d auditedDir) Open(name string, create bool) (pooldisk.File, error) {
 	return auditedCopy{f, d.disk, part}, nil
 }
 
+// Used shows the audit each order to discard. A node measures the copy before it reports the order as done, and erases
+// the copy later.
+func (d auditedDir) Used(name string) (uint64, error) {
+	d.disk.audit.observe()
+	return d.Dir.Used(name)
+}
+
 func (d auditedDir) Remove(name string) error {
 	if part, id, isCopy := parseCopyName(name); isCopy && !d.disk.Off() {
 		d.disk.audit.checkDeletion(d.disk, part, id)

@@ -141,7 +141,7 @@ func (n *storageNode) start() {
 	var err error
 	n.run, err = dfsnode.StartStorage(dfsnode.Options{ID: blockstore.NodeID(n.id), Listen: addrOf(n.id),
 		Data: filepath.Join(n.w.dir, n.id), Join: n.w.memberAddresses(), Logger: n.w.logger(n.id), Fatal: fatal,
-		Host: dfsnode.Host{Listen: n.host.Listen, Dial: n.host.Dial, Disks: &n.bay}}, nil)
+		Host: dfsnode.Host{Listen: n.host.Listen, Dial: n.host.Dial, Disks: &n.bay}, EraseAfter: eraseAfter}, nil)
 	if err != nil {
 		fatal(err)
 	}

@@ -126,6 +126,7 @@ var copyOutsets = []outset{{layout: withCopies(2), storage: 2}, {layout: withCop
 const (
 	healAfter   = 6 * time.Second
 	narrowAfter = 4 * time.Second
+	eraseAfter  = 2 * time.Second
 )
 
 func withCopies(n uint32) admin.PoolLayout {

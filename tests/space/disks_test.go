@@ -55,8 +55,9 @@ type diskSite struct {
 	mount *harness.Mount
 }
 
-func newDiskSite(t *testing.T) *diskSite {
-	c := testcluster.Start(t, testcluster.Options{Plain: true, NodeFlags: []string{"--capacity", "16M"}, NoPool: true})
+func newDiskSite(t *testing.T, nodeFlags ...string) *diskSite {
+	nodeFlags = append(nodeFlags, "--capacity", "16M")
+	c := testcluster.Start(t, testcluster.Options{Plain: true, NodeFlags: nodeFlags, NoPool: true})
 	return &diskSite{Cluster: c, t: t}
 }
 
@@ -141,7 +142,7 @@ func TestPoolDisksFillAsDFPromisesAndEmpty(t *testing.T) {
 func TestAScrubPunchesTheHolesThatRsyncHasFilled(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	s := newDiskSite(t)
+	s := newDiskSite(t, "--erase-after", "0") // the removals must leave holes
 	copied := s.NewLoopDisk(harness.Ext4, 64<<20).Sub("pool")
 	s.enable(copied, s.NewDisk(64<<20))
 	want := map[string]string{}

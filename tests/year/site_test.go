@@ -74,6 +74,7 @@ type drive struct {
 
 func newSite(t testing.TB, days calendar) *site {
 	c := testcluster.Start(t, testcluster.Options{NoPool: true, Prepare: func(c *harness.Cluster) {
+		c.EraseAfter(10 * time.Second) // a day takes seconds, and the year ends with empty disks
 		for _, n := range c.Nodes {
 			m := storeMedia[n.ID]
 			n.StoreOn(c.NewLoopDisk(m.kind, m.bytes))

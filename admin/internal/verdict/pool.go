@@ -199,7 +199,7 @@ func (p pool) warnings() []Warning {
 	if !p.isKnown() {
 		return p.zeroedWarnings()
 	}
-	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.narrowing())
+	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.narrowing())
 }
 
 // narrowing names the cheap remedy first. A returning or new disk writes a small part of what narrowing does.

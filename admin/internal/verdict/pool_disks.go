@@ -90,6 +90,19 @@ func slowPoolDisks(nodes []report.Node, dfs Commands) (warnings []Warning) {
 	return warnings
 }
 
+// unerased has one warning for each node that lacks the members' agreement to erase some data.
+func (p pool) unerased() (warnings []Warning) {
+	for _, n := range p.Nodes {
+		if i := slices.IndexFunc(n.Disks, func(d report.Disk) bool { return d.EraseProblem != "" }); i >= 0 {
+			warnings = append(warnings, Warning{Kind: WarnUnerased, Node: n.ID,
+				Cause: fmt.Sprintf("node %s does not erase some data: %s", n.ID, escape.FirstLine(n.Disks[i].EraseProblem)),
+				Next: fmt.Sprintf("make sure that node %s reaches all members, and run %s; if that finds no difference, "+
+					"restart node %[1]s", n.ID, p.dfs.Line("compare"))})
+		}
+	}
+	return warnings
+}
+
 // lacksDisks reports whether the pool is smaller than usual, because some of its disks do not work.
 func (p pool) lacksDisks() bool {
 	return p.isKnown() && slices.ContainsFunc(p.Nodes, func(n report.Node) bool {

@@ -75,6 +75,8 @@ var poolVerdictCases = map[string]struct {
 		p.Work.MoveWaits = "the pool is full"
 	}, `the rewrite of a damaged piece waits: the pool is full`},
 	"draining disk": {func(p *pooledCluster) { p.Nodes[1].Disks[0].State = report.Draining }, `^healthy.*$`},
+	"unerased data": {func(p *pooledCluster) { p.Nodes[3].Disks[0].EraseProblem = "the tables differ" },
+		`^healthy.*\nunerased: node s does not erase some data: the tables differ.*$`},
 	"slow disk": {func(p *pooledCluster) {
 		p.Nodes[3].Disks[0].Slow, p.Nodes[3].Disks[0].WriteBytesPerSecond = true, 1<<20
 	},

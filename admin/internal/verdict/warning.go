@@ -35,6 +35,7 @@ const (
 	ShortSnapshots WarningKind = "snapshots_full"
 	ShortDisk      WarningKind = "disk_full"
 
+	WarnUnerased     WarningKind = "unerased"
 	WarnSlowDisk     WarningKind = "slow_disk"
 	WarnSlowLink     WarningKind = "slow_link"
 	WarnScrub        WarningKind = "scrub"

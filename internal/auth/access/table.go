@@ -147,10 +147,11 @@ var table = map[string]rule{
 	blockpb.BlockStore_Snapshots_FullMethodName:  blocks,
 	blockpb.BlockStore_Changes_FullMethodName:    blocks,
 
-	poolpb.Pool_Grant_FullMethodName:  blocks,
-	poolpb.Pool_Space_FullMethodName:  blocks,
-	poolpb.Pool_Locate_FullMethodName: blocks,
-	poolpb.Pool_Report_FullMethodName: {roles: []pki.Role{pki.RoleStorage}},
+	poolpb.Pool_Grant_FullMethodName:   blocks,
+	poolpb.Pool_Space_FullMethodName:   blocks,
+	poolpb.Pool_Locate_FullMethodName:  {roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleStorage}},
+	poolpb.Pool_FindUse_FullMethodName: nodesOnly,
+	poolpb.Pool_Report_FullMethodName:  {roles: []pki.Role{pki.RoleStorage}},
 
 	poolpb.DiskKeys_Prepare_FullMethodName: diskKeys,
 	poolpb.DiskKeys_Store_FullMethodName:   diskKeys,

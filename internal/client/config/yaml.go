@@ -32,6 +32,7 @@ var serverKeys = []serverKey{
 	{name: "checkpoint", check: parsedBy(parse.Size)},
 	{name: "keep-log", check: parsedBy(parse.Size)},
 	{name: "heartbeat-timeout", check: parsedBy(parse.Duration)},
+	{name: "erase-after", check: parsedBy(parse.Duration)},
 	{name: "raft-log", check: oneOf("seglog", "boltdb")},
 	{name: "allow-ids", check: parsedBy(parse.IDs), list: true},
 	{name: "log-level", check: oneOf("debug", "info", "warn", "error")},

@@ -29,7 +29,8 @@ func (r *reportSet) conditions(tab *table.Table) conditions {
 				Readable: report.is(poolpb.Health_HEALTH_FAILED)}
 			continue
 		}
-		offered := report.FreeBytes / slot.BlockSize / max(1, sharers[report.FileSystem])
+		shared := (report.FreeBytes - report.ErasableBytes) / max(1, sharers[report.FileSystem])
+		offered := (shared + report.ErasableBytes) / slot.BlockSize
 		size := report.UsedBytes/slot.BlockSize + offered
 		taken := tab.DiskBlocks[d.ID] + report.overhead
 		c := healing.Condition{Working: true, Readable: true, Checked: report.checked, Slow: report.slow(),

@@ -1,6 +1,7 @@
 package poolleader
 
 import (
+	"context"
 	"log/slog"
 
 	"golang.org/x/sync/semaphore"
@@ -9,12 +10,18 @@ import (
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/remains"
+	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
 
 // ViewsOf returns what the collector reads of a replica.
 func ViewsOf(replica *raftstore.Node) collector.Cluster {
-	return &term{Options: Options{Replica: replica}}
+	return &term{Options: Options{Replica: replica}, views: views{replica}}
+}
+
+// Confirm asks the other members about a slot, as the collector does.
+func Confirm(ctx context.Context, opt Options, unused slot.Info) bool {
+	return (&term{Options: opt}).Confirm(ctx, []slot.Info{unused})
 }
 
 // Services is what a Leader registers.
@@ -29,7 +36,7 @@ func ServicesOf(replica *raftstore.Node, encryption Encryption, log *slog.Logger
 	l := New(Options{Replica: replica, Encryption: encryption, Log: log,
 		Backlog: func() backlog.Status { return backlog.Status{} }})
 	t := &term{Options: l.opt, number: replica.Leadership().Term, changing: semaphore.NewWeighted(1),
-		reports: newReportSet()}
+		reports: newReportSet(), views: views{replica}}
 	t.collector = collector.New(t, log)
 	t.examiner = remains.New(t, nil)
 	l.term.Store(t)

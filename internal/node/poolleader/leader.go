@@ -23,7 +23,9 @@ import (
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/backlog"
+	"dfs/internal/net/cluster"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/node/poolleader/remains"
@@ -48,6 +50,8 @@ type Sessions interface {
 // Options are the parts of a node that a Leader uses.
 type Options struct {
 	Replica   *raftstore.Node
+	Peers     *cluster.Cluster
+	Failed    selfcheck.Reporter
 	Sessions  Sessions
 	Orphans   away.KeptOrphans // may be nil
 	Inspector pool.Inspector
@@ -100,6 +104,7 @@ type adminService struct {
 // term is one period in which this node leads.
 type term struct {
 	Options
+	views
 	number      uint64
 	collector   *collector.Collector
 	examiner    *remains.Examiner
@@ -123,6 +128,7 @@ type term struct {
 func (l *Leader) Lead(ctx context.Context, number uint64) {
 	t := &term{Options: l.opt, number: number, wake: make(chan struct{}, 1), collect: make(chan chan struct{}),
 		changing: semaphore.NewWeighted(1), granting: semaphore.NewWeighted(1)}
+	t.views = views{t.Replica}
 	t.collector = collector.New(t, t.Log)
 	t.examiner = remains.New(t, t.Repair)
 	for t.loadNarrowing(ctx) != nil || t.recordRecovery(ctx) != nil {
@@ -192,6 +198,9 @@ func (t *term) Propose(ctx context.Context, changes ...table.Change) (err error)
 			err, changes = tab.Apply(table.Entry{}, changes...), nil
 		}
 	})
+	if slices.ContainsFunc(changes, freesSpace) {
+		defer t.announce(ctx)
+	}
 	return cmp.Or(err, t.commit(ctx, blockstore.Session{}, changes...))
 }
 

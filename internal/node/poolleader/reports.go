@@ -76,8 +76,9 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 		return errors.New(errors.KindPermission, "%s may not report for node %q", id, in.Node)
 	}
 	malformed := func(d *poolpb.DiskReport) bool {
-		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage)) > pathMax ||
-			max(len(d.Model), len(d.Serial), len(d.Recovery)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax
+		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage), len(d.EraseProblem)) > pathMax ||
+			max(len(d.Model), len(d.Serial), len(d.Recovery)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax ||
+			d.ErasableBytes > d.FreeBytes
 	}
 	if in.Node == "" || in.Address == "" || max(len(in.Node), len(in.Address), len(in.Version)) > nameMax ||
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
@@ -293,6 +294,9 @@ func (r *reportSet) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb
 		}
 		if !n.has(tab, tab.DiskChanged[id]) {
 			changed[id] = true
+		}
+		if listed, _ := tab.Disk(id); listed.State == table.DiskDraining {
+			out.Draining = append(out.Draining, d.Id)
 		}
 		for _, order := range tab.DiscardsOn(id) {
 			if len(out.Discards) < listMax && r.disks[id].working() && !needed(tab, order, r.reliable) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
@@ -179,11 +180,14 @@ func (t *term) Summary(ctx context.Context, disk slot.DiskID, part slot.Part) ([
 	return t.Inspector.Summary(ctx, at, part.Segment)
 }
 
-// Page implements collector.Cluster.
-func (t *term) Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error) {
+// views reads a member's replica.
+type views struct{ replica *raftstore.Node }
+
+// Page implements collector.Views.
+func (r views) Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	results, _, err := t.Replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{at.Span()}, minIndex)
+	results, _, err := r.replica.LocalAt(v).ReadLocal(ctx, []blockstore.ReadSpan{at.Span()}, minIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -218,8 +222,8 @@ func (t *term) EachPage(ctx context.Context, v blockstore.View, minIndex uint64,
 	}
 }
 
-// Snapshots implements collector.Cluster.
-func (t *term) Snapshots() (views []blockstore.View) {
-	t.Replica.View(func(s *blockstore.State, _ uint64) { views = s.Views() })
-	return views
+// Snapshots implements collector.Views.
+func (r views) Snapshots() (list []blockstore.View) {
+	r.replica.View(func(s *blockstore.State, _ uint64) { list = s.Views() })
+	return list
 }

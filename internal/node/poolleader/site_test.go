@@ -25,6 +25,7 @@ import (
 	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node"
+	"dfs/internal/node/storage"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/pooltest"
 	"dfs/internal/testing/simdisk"
@@ -77,17 +78,21 @@ func runOn(t *testing.T, accounting simdisk.Accounting, diskMiB []int, test func
 		}
 		defer time.Sleep(time.Minute) // lets Raft's timers end
 		defer s.stop("a", "b", "c", "d", "e")
-		var err error
-		s.client, err = cluster.Dial([]string{"a:1", "b:1", "c:1"}, cluster.Options{Dialer: s.dial})
-		s.must(err)
-		defer s.client.Close()
+		s.dialClient()
+		defer func() { s.client.Close() }()
 		s.await("the disks", func(p report.Pool) bool { return len(p.Nodes) == len(disks) })
-		_, err = s.admin().Configure(t.Context(), &poolpb.ConfigureRequest{Enable: true, Copies: 2, HealAfterSeconds: 20})
+		_, err := s.admin().Configure(t.Context(), &poolpb.ConfigureRequest{Enable: true, Copies: 2, HealAfterSeconds: 20})
 		s.must(err)
 		s.files = s.mount()
 		defer func() { s.must(s.files.Close(t.Context())) }()
 		test(s, disks)
 	})
+}
+
+func (s *site) dialClient() {
+	var err error
+	s.client, err = cluster.Dial([]string{"a:1", "b:1", "c:1"}, cluster.Options{Dialer: s.dial})
+	s.must(err)
 }
 
 func (s *site) must(err error) {
@@ -131,8 +136,8 @@ func (s *site) start(id string, disk *simdisk.Disk) {
 	s.listeners.Store(id+":1", listener)
 	s.drives[id] = new(pooltest.Drive)
 	opt := node.Options{ID: blockstore.NodeID(id), Listen: id + ":1", Data: filepath.Join(s.dir, id),
-		Bootstrap: s.founders,
-		LogKind:   raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
+		Bootstrap: s.founders, EraseAfter: storage.DefaultEraseAfter,
+		LogKind: raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
 		Limits: raftstore.Limits{CommitTimeout: 500 * time.Millisecond, CheckpointBytes: 4 * mib,
 			TrailingBytes: mib, ScrubPause: -1},
 		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },

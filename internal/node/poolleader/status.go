@@ -239,8 +239,13 @@ func (r *reportSet) caughtUp(tab *table.Table) bool {
 	return !slices.ContainsFunc(tab.Disks, func(d table.Disk) bool {
 		n, disk := r.nodes[d.Node], r.disks[d.ID]
 		return disk.working() &&
-			(n == nil || !n.quiet || !n.has(tab, tab.DiskChanged[d.ID]) || disk.Backlog > 0 || len(tab.DiscardsOn(d.ID)) > 0)
+			(n == nil || !n.quiet || !n.has(tab, tab.DiskChanged[d.ID]) || disk.Backlog > 0 || r.isDiscarding(tab, d))
 	})
+}
+
+// isDiscarding reports whether a working disk has orders left, or must still erase data to be drained.
+func (r *reportSet) isDiscarding(tab *table.Table, d table.Disk) bool {
+	return len(tab.DiscardsOn(d.ID)) > 0 || d.State == table.DiskDraining && r.disks[d.ID].ErasableBytes > 0
 }
 
 func (r *reportSet) healStartsIn(tab *table.Table) (seconds uint64) {
@@ -302,6 +307,7 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 		Encryption: report.Encryption(in.GetEncryption()), Recovery: in.GetRecovery()}
 	if c.Working {
 		out.UsedBytes = in.UsedBytes
+		out.ErasableBytes, out.EraseProblem = in.ErasableBytes, in.EraseProblem
 		out.Checking = !c.Checked || r.nodes[d.Node].mayHaveLostSlots(tab, d.ID)
 	}
 	if c.Slow {
@@ -311,7 +317,7 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 		out.Scrubbed = time.Unix(at, 0).UTC()
 	}
 	switch draining := d.State == table.DiskDraining; {
-	case draining && segments == 0 && (!c.Working || len(tab.DiscardsOn(d.ID)) == 0):
+	case draining && segments == 0 && (!c.Working || !r.isDiscarding(tab, d)):
 		out.State = report.Drained
 	case !r.nodes[d.Node].up():
 		out.State = report.Offline

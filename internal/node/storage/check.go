@@ -8,6 +8,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
 )
@@ -50,10 +51,15 @@ func (k *keeper) nextCheck() (part slot.Part, urgent, ok bool) {
 	return part, urgent, k.checking
 }
 
-// isChecking reports whether the disk may lag behind the table.
-func (k *keeper) isChecking() bool {
+// mayFree reports whether the disk may have space that the table calls free.
+func (k *keeper) mayFree() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	for _, e := range k.erasures {
+		if e.problem == "" {
+			return true
+		}
+	}
 	return k.checking || len(k.urgent.order) > 0
 }
 
@@ -78,12 +84,20 @@ func (k *keeper) check(ctx context.Context, part slot.Part) error {
 	return k.checkUnlisted(ctx, part)
 }
 
+// discard turns an order into an erasure. The order counts as done while that waits, so it delays nothing at the leader.
+// After a restart the copy is a stray, on which the leader decides again.
 func (k *keeper) discard(ctx context.Context, o order) error {
-	if err := k.disk.Discard(ctx, o.part, o.id); err != nil {
+	bytes, err := k.disk.CopyBytes(ctx, o.part)
+	if err != nil && !errors.Is(err, errors.KindNotExist) {
 		return err
 	}
+	stored, exists := k.disk.CopyID(o.part)
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	isCurrent := k.copies[o.part] == nil && slices.Contains(k.discards[o.part], o.id)
+	if isCurrent && exists && stored.Compare(o.id) <= 0 {
+		k.planErasure(o.part, k.erasures[o.part].last().free, o.id, bytes)
+	}
 	k.discards[o.part] = slices.DeleteFunc(k.discards[o.part], func(id slot.Stamp) bool { return id == o.id })
 	if len(k.discards[o.part]) == 0 {
 		delete(k.discards, o.part)
@@ -97,6 +111,12 @@ func (k *keeper) discard(ctx context.Context, o order) error {
 }
 
 func (k *keeper) checkUnlisted(ctx context.Context, part slot.Part) error {
+	k.mu.Lock()
+	isDiscarded := k.erasures[part].last().isWhole()
+	k.mu.Unlock()
+	if isDiscarded {
+		return nil
+	}
 	id, _ := k.disk.CopyID(part)
 	held, err := k.disk.Held(ctx, part)
 	if errors.Is(err, errors.KindNotExist) {
@@ -115,7 +135,7 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 	before := *c
 	c.suspect = ""
 	k.mu.Unlock()
-	held, err := k.conform(ctx, before)
+	held, unpunched, err := k.conform(ctx, before)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -123,6 +143,11 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 	if err != nil || k.copies[part] != c {
 		c.suspect = c.suspect.Union(before.suspect)
 		return err
+	}
+	if unpunched.Slots == "" {
+		delete(k.erasures, part)
+	} else {
+		k.planErasure(part, before.segment.Free, slot.Stamp{}, unpunched.Bytes)
 	}
 	missing := before.segment.Held().Minus(held)
 	if missing == "" && c.Complete() {
@@ -143,22 +168,21 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 	return nil
 }
 
-// conform creates the copy, punches its free slots and verifies its suspect ones. It returns what the copy then holds.
-func (k *keeper) conform(ctx context.Context, c listedCopy) (slot.Set, error) {
+// conform creates the copy, and verifies its suspect slots. It returns what the copy then holds, and what is left to punch.
+func (k *keeper) conform(ctx context.Context, c listedCopy) (held slot.Set, unpunched disk.Unpunched, err error) {
 	part := c.part()
 	if err := k.disk.Create(ctx, part, c.ID); err != nil {
 		if _, exists := k.disk.CopyID(part); !exists && errors.Is(err, errors.KindNoSpace) {
-			return "", nil
+			return "", unpunched, nil
 		}
-		return "", err
+		return "", unpunched, err
 	}
-	if err := k.disk.Punch(ctx, part, c.segment.Free); err != nil {
-		return "", err
+	if unpunched, err = k.disk.PreparePunch(ctx, part, c.segment.Free); err != nil {
+		return "", unpunched, err
 	}
-	held, err := k.disk.Held(ctx, part)
-	if err != nil {
-		return "", err
+	if held, err = k.disk.Held(ctx, part); err != nil {
+		return "", unpunched, err
 	}
-	bad, _, err := k.verify(ctx, part, c.suspect.Intersect(held))
-	return held.Minus(bad), err
+	bad, _, err := k.verify(ctx, part, c.suspect.Intersect(held).Minus(c.segment.Free))
+	return held.Minus(bad), unpunched, err
 }

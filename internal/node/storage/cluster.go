@@ -3,13 +3,17 @@ package storage
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/fields"
 	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool/poolrpc"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -49,6 +53,28 @@ func (r remote) Report(ctx context.Context, req *poolpb.ReportRequest) (*poolpb.
 		err = errors.New(errors.KindNotImpl, "the leader %s runs a release without the pool; upgrade it", leader.Leader)
 	}
 	return reply, leader.Term, err
+}
+
+func (r remote) Members() []cluster.Member {
+	// An address without an id is a seed, and two seeds may lead to one member.
+	return slices.DeleteFunc(r.members.Members(), func(m cluster.Member) bool { return m.Node == "" })
+}
+
+func (r remote) Segment(ctx context.Context, member cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error) {
+	conn, err := r.members.Conn(member.Address)
+	if err != nil {
+		return nil, 0, err
+	}
+	reply, err := poolpb.NewPoolClient(conn).Locate(ctx, &poolpb.LocateRequest{Segments: []uint64{uint64(id)}})
+	if err != nil || len(reply.Segments) == 0 {
+		return nil, reply.GetIndex(), err
+	}
+	reader := &fields.Reader{Rest: reply.Segments[0]}
+	segment := table.ReadSegment(reader)
+	if reader.Bad || segment.ID != id {
+		return nil, 0, errors.New(errors.KindCorrupt, "cannot decode segment %v from node %s", id, member.Node)
+	}
+	return segment, reply.Index, nil
 }
 
 // ConnectKeys returns Options.Keys. Each call waits for a leader until its context ends.

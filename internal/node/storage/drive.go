@@ -134,6 +134,7 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 	work, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { k.runChecks(work) })
+	wg.Go(func() { k.runErasures(work) })
 	wg.Go(func() { k.runPulls(work) })
 	wg.Go(func() { k.runScrubs(work) })
 	wg.Go(func() { k.runSpeedTests(work) })
@@ -158,6 +159,7 @@ func (d *drive) watch(ctx context.Context, k *keeper) error {
 		if err := k.disk.Poll(ctx); err != nil {
 			return err
 		}
+		chans.Wake(k.wakeErasures) // time has passed, and the free space may have changed
 		if k.isListed() {
 			k.disk.Probe(ctx)
 		}
@@ -243,8 +245,15 @@ func (d *drive) report() *poolpb.DiskReport {
 		if r.Problem == "" {
 			r.Backlog = k.backlog()
 		}
+		erasable, problem := k.erasable()
+		r.EraseProblem = escape.Text(problem)
 		room := k.disk.Room() // after the backlog: without one, the leader expects no more space to be freed
-		r.UsedBytes, r.FreeBytes, r.Shortage = room.UsedBytes, room.FreeBytes, escape.Text(room.Shortage)
+		// A disk that offers nothing may lack more than it can erase; see space.PoolDiskRoom.
+		if room.FreeBytes > 0 {
+			r.ErasableBytes = min(erasable, room.UsedBytes)
+		}
+		r.UsedBytes, r.FreeBytes = room.UsedBytes-r.ErasableBytes, room.FreeBytes+r.ErasableBytes
+		r.Shortage = escape.Text(room.Shortage)
 	}
 	return r
 }

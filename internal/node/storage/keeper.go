@@ -13,7 +13,7 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// keeper keeps one open disk equal to the table. Its goroutines check, pull, scrub, and test the disk's speed.
+// keeper keeps one open disk equal to the table. Its goroutines check, erase, pull, scrub, and test the disk's speed.
 type keeper struct {
 	drive *drive
 	disk  *disk.Disk
@@ -21,7 +21,7 @@ type keeper struct {
 	log   *slog.Logger
 	pacer *pacer // of the work that only reads this disk
 
-	wakeChecks, wakePulls, wakeScrubs chan struct{}
+	wakeChecks, wakeErasures, wakePulls, wakeScrubs chan struct{}
 
 	mu    sync.Mutex
 	speed speed
@@ -30,9 +30,12 @@ type keeper struct {
 
 // agenda is what a keeper knows of the table, and what is left to do.
 type agenda struct {
-	listed    bool // copies has all that the table lists on this disk
+	listed    bool       // copies has all that the table lists on this disk
+	stamp     slot.Stamp // of the leader's last reply
+	draining  bool
 	copies    map[slot.Part]*listedCopy
 	repairs   map[slot.Part]*repair
+	erasures  map[slot.Part]*erasure
 	strays    map[slot.Part]*poolpb.StrayCopy
 	discards  map[slot.Part][]slot.Stamp // the orders that are not done
 	discarded map[order]bool             // all orders; true: done, and to be reported
@@ -61,7 +64,7 @@ func newKeeper(d *drive, opened *disk.Disk) *keeper {
 	id := opened.Label().ID
 	k := &keeper{drive: d, disk: opened, id: id, log: d.service.opt.Log.With("disk", id),
 		pacer: d.service.traffic.newPacer(), wakeChecks: make(chan struct{}, 1), wakePulls: make(chan struct{}, 1),
-		wakeScrubs: make(chan struct{}, 1)}
+		wakeScrubs: make(chan struct{}, 1), wakeErasures: make(chan struct{}, 1)}
 	k.suspend()
 	return k
 }
@@ -72,7 +75,7 @@ func (k *keeper) suspend() {
 	defer k.mu.Unlock()
 	k.agenda = agenda{copies: map[slot.Part]*listedCopy{}, repairs: map[slot.Part]*repair{},
 		strays: map[slot.Part]*poolpb.StrayCopy{}, discards: map[slot.Part][]slot.Stamp{},
-		discarded: map[order]bool{}}
+		discarded: map[order]bool{}, erasures: map[slot.Part]*erasure{}}
 }
 
 func (k *keeper) isListed() bool {
@@ -89,6 +92,19 @@ func (k *keeper) lookup(part slot.Part) (listedCopy, bool) {
 		return *c, true
 	}
 	return listedCopy{}, false
+}
+
+// follow takes in the stamp of a reply, before its segments. A recovery voids what the old cluster has given up.
+func (k *keeper) follow(stamp slot.Stamp, draining bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if stamp.Timeline != k.stamp.Timeline {
+		for part := range k.erasures {
+			k.cancelErasure(part)
+		}
+	}
+	k.stamp = stamp
+	k.draining = draining
 }
 
 // list takes in segments of the table, and schedules a check where the disk may have to change.
@@ -120,6 +136,7 @@ func (k *keeper) listCopy(part slot.Part, s *table.Segment, own *table.Copy, rou
 		k.copies[part] = c
 		delete(k.repairs, part)
 		delete(k.strays, part)
+		delete(k.erasures, part)
 		k.schedule(part, k.listed || !own.Complete())
 	case *c.Copy != *own || c.segment.Free != s.Free || c.segment.Held() != s.Held():
 		k.schedule(part, true)
@@ -149,6 +166,11 @@ func (k *keeper) endListing(round uint64) {
 	for part, c := range k.copies {
 		if c.round != round {
 			k.unlist(part)
+		}
+	}
+	for part, e := range k.erasures {
+		if e.problem != "" { // another leader may decide otherwise
+			k.cancelErasure(part)
 		}
 	}
 	for _, part := range stored {
@@ -214,7 +236,7 @@ func (k *keeper) backlog() uint64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n := len(k.urgent.order) + len(k.routine.order)
-	if k.checking || !k.listed || cloned {
+	if k.checking || !k.listed || cloned || k.isErasing() {
 		n++
 	}
 	for _, r := range k.repairs {
@@ -246,8 +268,9 @@ func (k *keeper) addNews(req *poolpb.ReportRequest) {
 			req.Strays = append(req.Strays, stray)
 		}
 	}
+	needsSpace := k.needsSpace()
 	for o, done := range k.discarded {
-		if done && len(req.Discarded) < reportListMax {
+		if done && !k.erasures[o.part].isUnderWay(needsSpace) && len(req.Discarded) < reportListMax {
 			req.Discarded = append(req.Discarded, k.name(o.part, o.id))
 		}
 	}

@@ -217,6 +217,7 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 	}
 	for _, d := range drives {
 		if d.keeper != nil {
+			d.keeper.follow(stampFromWire(reply.Stamp), slices.Contains(reply.Draining, uint64(d.ID)))
 			d.keeper.list(segments, r.rounds)
 			d.keeper.order(req.Discarded, reply.Discards)
 			if moved {

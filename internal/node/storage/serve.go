@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool"
@@ -108,20 +109,24 @@ func (k *keeper) writeChecked(ctx context.Context, write func() error, slots ...
 	}
 	if stored, exists := k.disk.CopyID(part); !exists || stored.Compare(c.ID) < 0 {
 		defer k.recheck(part, "") // finds the stray if the copy was discarded meanwhile
-		if err := k.disk.Create(ctx, part, c.ID); err != nil {
+		if err := k.writeAfterPunches(ctx, func() error { return k.disk.Create(ctx, part, c.ID) }); err != nil {
 			return err
 		}
 	}
 	return k.writeAfterPunches(ctx, write)
 }
 
-// writeAfterPunches waits for the checks if the disk is full, because the leader grants the room of free slots at once.
+// writeAfterPunches waits for erasures if the disk is full, because the leader grants the room of free slots at once.
 func (k *keeper) writeAfterPunches(ctx context.Context, write func() error) error {
 	for began := time.Now(); ; {
-		mayFree := k.isChecking()
+		mayFree := k.mayFree()
 		err := write()
 		worthWaiting := mayFree && errors.Is(err, errors.KindNoSpace) && time.Since(began) < punchWait
-		if !worthWaiting || retry.Sleep(ctx, punchPoll) != nil {
+		if !worthWaiting {
+			return err
+		}
+		chans.Wake(k.wakeErasures)
+		if retry.Sleep(ctx, punchPoll) != nil {
 			return err
 		}
 	}

@@ -12,6 +12,13 @@
 // from another node, too. No fault of a pool disk stops the node.
 // While the table does not change, a disk sees one read a day between scrubs, unless it is slow (speed.go).
 //
+// # Erasing
+//
+// A free slot or a discarded copy stays on the disk for Options.EraseAfter, because a power cut may still take the entry
+// from stores whose drives lie about flushes. A disk that is short of space or draining does not wait (erasures.go).
+// Reports count the waiting bytes as free, and as no backlog. Just before it erases, the node reads the segment from the
+// members' tables, and two of them must agree (erase.go). No lack of space skips that.
+//
 // # Encrypted disks
 //
 // A new disk of an encrypted cluster becomes a vault. Its key is wrapped for the recovery key, and then committed to the
@@ -47,11 +54,13 @@ import (
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/selfcheck"
+	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/stripe"
+	"dfs/internal/pool/table"
 	"dfs/internal/space/diskspace"
 	"dfs/internal/wire/poolpb"
 )
@@ -62,6 +71,10 @@ type Cluster interface {
 	ID(ctx context.Context) (string, error)
 	// Report makes one attempt to call the leader, and returns the leader's term too.
 	Report(ctx context.Context, req *poolpb.ReportRequest) (reply *poolpb.ReportResponse, term uint64, err error)
+	// Members returns the members, from memory.
+	Members() []cluster.Member
+	// Segment returns a segment of one member's table, or nil, and the index of that table. It makes one attempt.
+	Segment(ctx context.Context, member cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error)
 	// Pull is poolrpc.Client.Pull.
 	Pull(ctx context.Context, from []pool.Location, part slot.Part, slots slot.Set,
 		each func(*poolrpc.Slot) error) (missing slot.Set, err error)
@@ -77,6 +90,8 @@ type Options struct {
 	Disks         []string // to be added, unless they are remembered or forgotten
 	Machine       disk.Machine
 	Cluster       Cluster // the Service closes it
+	// EraseAfter is how long deleted data stays on a disk that has room.
+	EraseAfter time.Duration
 	// Keys calls the leader. It is nil on a node without a credentials directory, whose cluster cannot be encrypted.
 	Keys       poolpb.DiskKeysClient
 	VaultFiles vault.Files // of new disks; tests cut the power with it

@@ -140,6 +140,10 @@ type Disk struct {
 	RepairedSlots uint64    `json:"repaired_slots"` // likewise
 	Scrubbed      time.Time `json:"scrubbed,omitzero"`
 
+	// ErasableBytes are deleted data that the disk keeps for a while. They count as free, and are no part of UsedBytes.
+	ErasableBytes uint64 `json:"erasable_bytes,omitempty"`
+	EraseProblem  string `json:"erase_problem,omitempty"` // why the disk cannot erase other deleted data
+
 	// Slow is no State, because an older client takes a disk in an unknown state for missing.
 	Slow                bool   `json:"slow,omitempty"`
 	WriteBytesPerSecond uint64 `json:"write_bytes_per_second,omitempty"` // only of a slow disk

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
@@ -73,6 +74,20 @@ func (c *Cluster) ID(context.Context) (string, error) {
 		return "", errors.New(errors.KindUnavailable, "no leader")
 	}
 	return c.Name, nil
+}
+
+// Members implements storage.Cluster.
+func (*Cluster) Members() []cluster.Member {
+	return []cluster.Member{{Node: "m1", Voter: true}, {Node: "m2", Voter: true}, {Node: "m3", Voter: true}}
+}
+
+// Segment implements storage.Cluster. All members have the same table.
+func (c *Cluster) Segment(ctx context.Context, _ cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error) {
+	if _, err := c.ID(ctx); err != nil {
+		return nil, 0, err
+	}
+	t, index := c.Table()
+	return t.Segment(id), index, nil
 }
 
 // Close implements storage.Cluster.

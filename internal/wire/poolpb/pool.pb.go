@@ -500,6 +500,170 @@ func (x *LocateResponse) GetIndex() uint64 {
 	return 0
 }
 
+type FindUseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Segment       uint64                 `protobuf:"fixed64,1,opt,name=segment,proto3" json:"segment,omitempty"`
+	Slots         []*OwnedSlot           `protobuf:"bytes,2,rep,name=slots,proto3" json:"slots,omitempty"` // at most 4,096
+	MinIndex      uint64                 `protobuf:"varint,3,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindUseRequest) Reset() {
+	*x = FindUseRequest{}
+	mi := &file_pool_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindUseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindUseRequest) ProtoMessage() {}
+
+func (x *FindUseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindUseRequest.ProtoReflect.Descriptor instead.
+func (*FindUseRequest) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FindUseRequest) GetSegment() uint64 {
+	if x != nil {
+		return x.Segment
+	}
+	return 0
+}
+
+func (x *FindUseRequest) GetSlots() []*OwnedSlot {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
+func (x *FindUseRequest) GetMinIndex() uint64 {
+	if x != nil {
+		return x.MinIndex
+	}
+	return 0
+}
+
+type OwnedSlot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Slot          uint32                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"`
+	Piece         uint64                 `protobuf:"varint,3,opt,name=piece,proto3" json:"piece,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnedSlot) Reset() {
+	*x = OwnedSlot{}
+	mi := &file_pool_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnedSlot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnedSlot) ProtoMessage() {}
+
+func (x *OwnedSlot) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnedSlot.ProtoReflect.Descriptor instead.
+func (*OwnedSlot) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *OwnedSlot) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *OwnedSlot) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *OwnedSlot) GetPiece() uint64 {
+	if x != nil {
+		return x.Piece
+	}
+	return 0
+}
+
+type FindUseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Used          bool                   `protobuf:"varint,1,opt,name=used,proto3" json:"used,omitempty"` // a file or a snapshot points to one of the slots
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindUseResponse) Reset() {
+	*x = FindUseResponse{}
+	mi := &file_pool_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindUseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindUseResponse) ProtoMessage() {}
+
+func (x *FindUseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindUseResponse.ProtoReflect.Descriptor instead.
+func (*FindUseResponse) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FindUseResponse) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
+}
+
 type SpaceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Settle        bool                   `protobuf:"varint,1,opt,name=settle,proto3" json:"settle,omitempty"` // first free what no snapshot holds, in the pool and in the store
@@ -509,7 +673,7 @@ type SpaceRequest struct {
 
 func (x *SpaceRequest) Reset() {
 	*x = SpaceRequest{}
-	mi := &file_pool_proto_msgTypes[5]
+	mi := &file_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +685,7 @@ func (x *SpaceRequest) String() string {
 func (*SpaceRequest) ProtoMessage() {}
 
 func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[5]
+	mi := &file_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +698,7 @@ func (x *SpaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceRequest.ProtoReflect.Descriptor instead.
 func (*SpaceRequest) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{5}
+	return file_pool_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SpaceRequest) GetSettle() bool {
@@ -564,7 +728,7 @@ type SpaceResponse struct {
 
 func (x *SpaceResponse) Reset() {
 	*x = SpaceResponse{}
-	mi := &file_pool_proto_msgTypes[6]
+	mi := &file_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +740,7 @@ func (x *SpaceResponse) String() string {
 func (*SpaceResponse) ProtoMessage() {}
 
 func (x *SpaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[6]
+	mi := &file_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +753,7 @@ func (x *SpaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceResponse.ProtoReflect.Descriptor instead.
 func (*SpaceResponse) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{6}
+	return file_pool_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SpaceResponse) GetEnabled() bool {
@@ -680,7 +844,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_pool_proto_msgTypes[7]
+	mi := &file_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +856,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[7]
+	mi := &file_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +869,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{7}
+	return file_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Stamp) GetGeneration() uint32 {
@@ -734,7 +898,7 @@ type CopyName struct {
 
 func (x *CopyName) Reset() {
 	*x = CopyName{}
-	mi := &file_pool_proto_msgTypes[8]
+	mi := &file_pool_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +910,7 @@ func (x *CopyName) String() string {
 func (*CopyName) ProtoMessage() {}
 
 func (x *CopyName) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[8]
+	mi := &file_pool_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +923,7 @@ func (x *CopyName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyName.ProtoReflect.Descriptor instead.
 func (*CopyName) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{8}
+	return file_pool_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CopyName) GetDisk() uint64 {
@@ -816,16 +980,18 @@ type DiskReport struct {
 	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
 	// if the node has not seen the disk since it started.
 	Encryption    string `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
-	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                         // a leader has accepted the disk on this node before
-	RecoveryDate  int64  `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"` // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
+	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
+	RecoveryDate  int64  `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
+	ErasableBytes uint64 `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
+	EraseProblem  string `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_pool_proto_msgTypes[9]
+	mi := &file_pool_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +1003,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[9]
+	mi := &file_pool_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +1016,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{9}
+	return file_pool_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DiskReport) GetId() uint64 {
@@ -1021,6 +1187,20 @@ func (x *DiskReport) GetRecoveryDate() int64 {
 	return 0
 }
 
+func (x *DiskReport) GetErasableBytes() uint64 {
+	if x != nil {
+		return x.ErasableBytes
+	}
+	return 0
+}
+
+func (x *DiskReport) GetEraseProblem() string {
+	if x != nil {
+		return x.EraseProblem
+	}
+	return ""
+}
+
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
 // until the table agrees.
 type CopyReport struct {
@@ -1033,7 +1213,7 @@ type CopyReport struct {
 
 func (x *CopyReport) Reset() {
 	*x = CopyReport{}
-	mi := &file_pool_proto_msgTypes[10]
+	mi := &file_pool_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1225,7 @@ func (x *CopyReport) String() string {
 func (*CopyReport) ProtoMessage() {}
 
 func (x *CopyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[10]
+	mi := &file_pool_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1238,7 @@ func (x *CopyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyReport.ProtoReflect.Descriptor instead.
 func (*CopyReport) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{10}
+	return file_pool_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CopyReport) GetCopy() *CopyName {
@@ -1086,7 +1266,7 @@ type StrayCopy struct {
 
 func (x *StrayCopy) Reset() {
 	*x = StrayCopy{}
-	mi := &file_pool_proto_msgTypes[11]
+	mi := &file_pool_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1278,7 @@ func (x *StrayCopy) String() string {
 func (*StrayCopy) ProtoMessage() {}
 
 func (x *StrayCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[11]
+	mi := &file_pool_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1291,7 @@ func (x *StrayCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StrayCopy.ProtoReflect.Descriptor instead.
 func (*StrayCopy) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{11}
+	return file_pool_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StrayCopy) GetCopy() *CopyName {
@@ -1141,14 +1321,14 @@ type ReportRequest struct {
 	After         uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
 	Copies        []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
 	Strays        []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
-	Discarded     []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"` // orders that are done, durably
+	Discarded     []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"` // orders that are taken; a copy that outlasts a restart is a stray
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_pool_proto_msgTypes[12]
+	mi := &file_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1340,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[12]
+	mi := &file_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1353,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{12}
+	return file_pool_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportRequest) GetNode() string {
@@ -1272,7 +1452,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_pool_proto_msgTypes[13]
+	mi := &file_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1464,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[13]
+	mi := &file_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1477,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{13}
+	return file_pool_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Refusal) GetDisk() uint64 {
@@ -1337,13 +1517,14 @@ type ReportResponse struct {
 	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`           // the leader's time of day, by which all nodes pace background work; 0 from an older leader
 	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the recovery key; empty in a cluster without encryption
 	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key; 0 from an older leader
+	Draining      []uint64    `protobuf:"fixed64,12,rep,packed,name=draining,proto3" json:"draining,omitempty"`                     // of the reported disks; they erase without a wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_pool_proto_msgTypes[14]
+	mi := &file_pool_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1536,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[14]
+	mi := &file_pool_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1549,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{14}
+	return file_pool_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportResponse) GetEnabled() bool {
@@ -1448,6 +1629,13 @@ func (x *ReportResponse) GetRecoveryMade() int64 {
 	return 0
 }
 
+func (x *ReportResponse) GetDraining() []uint64 {
+	if x != nil {
+		return x.Draining
+	}
+	return nil
+}
+
 var File_pool_proto protoreflect.FileDescriptor
 
 const file_pool_proto_rawDesc = "" +
@@ -1482,7 +1670,17 @@ const file_pool_proto_rawDesc = "" +
 	"\x0eLocateResponse\x12\x1a\n" +
 	"\bsegments\x18\x01 \x03(\fR\bsegments\x12+\n" +
 	"\x05disks\x18\x02 \x03(\v2\x15.dfs.pool.v1.LocationR\x05disks\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"&\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"u\n" +
+	"\x0eFindUseRequest\x12\x18\n" +
+	"\asegment\x18\x01 \x01(\x06R\asegment\x12,\n" +
+	"\x05slots\x18\x02 \x03(\v2\x16.dfs.pool.v1.OwnedSlotR\x05slots\x12\x1b\n" +
+	"\tmin_index\x18\x03 \x01(\x04R\bminIndex\"G\n" +
+	"\tOwnedSlot\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\rR\x04slot\x12\x10\n" +
+	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x14\n" +
+	"\x05piece\x18\x03 \x01(\x04R\x05piece\"%\n" +
+	"\x0fFindUseResponse\x12\x12\n" +
+	"\x04used\x18\x01 \x01(\bR\x04used\"&\n" +
 	"\fSpaceRequest\x12\x16\n" +
 	"\x06settle\x18\x01 \x01(\bR\x06settle\"\xbb\x02\n" +
 	"\rSpaceResponse\x12\x18\n" +
@@ -1508,7 +1706,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x89\x06\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xd5\x06\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1544,7 +1742,9 @@ const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"remembered\x18\x17 \x01(\bR\n" +
 	"remembered\x12#\n" +
-	"\rrecovery_date\x18\x18 \x01(\x03R\frecoveryDate\"Q\n" +
+	"\rrecovery_date\x18\x18 \x01(\x03R\frecoveryDate\x12%\n" +
+	"\x0eerasable_bytes\x18\x19 \x01(\x04R\rerasableBytes\x12#\n" +
+	"\rerase_problem\x18\x1a \x01(\tR\feraseProblem\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
@@ -1569,7 +1769,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\x92\x03\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xae\x03\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1583,7 +1783,8 @@ const file_pool_proto_rawDesc = "" +
 	"unix_nanos\x18\t \x01(\x03R\tunixNanos\x12\x1a\n" +
 	"\brecovery\x18\n" +
 	" \x01(\tR\brecovery\x12#\n" +
-	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade*e\n" +
+	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade\x12\x1a\n" +
+	"\bdraining\x18\f \x03(\x06R\bdraining*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
@@ -1594,10 +1795,11 @@ const file_pool_proto_rawDesc = "" +
 	"\fSPEED_NORMAL\x10\x00\x12\x11\n" +
 	"\rSPEED_LAGGING\x10\x01\x12\x0e\n" +
 	"\n" +
-	"SPEED_SLOW\x10\x022\x8c\x02\n" +
+	"SPEED_SLOW\x10\x022\xd2\x02\n" +
 	"\x04Pool\x12>\n" +
 	"\x05Grant\x12\x19.dfs.pool.v1.GrantRequest\x1a\x1a.dfs.pool.v1.GrantResponse\x12A\n" +
-	"\x06Locate\x12\x1a.dfs.pool.v1.LocateRequest\x1a\x1b.dfs.pool.v1.LocateResponse\x12>\n" +
+	"\x06Locate\x12\x1a.dfs.pool.v1.LocateRequest\x1a\x1b.dfs.pool.v1.LocateResponse\x12D\n" +
+	"\aFindUse\x12\x1b.dfs.pool.v1.FindUseRequest\x1a\x1c.dfs.pool.v1.FindUseResponse\x12>\n" +
 	"\x05Space\x12\x19.dfs.pool.v1.SpaceRequest\x1a\x1a.dfs.pool.v1.SpaceResponse\x12A\n" +
 	"\x06Report\x12\x1a.dfs.pool.v1.ReportRequest\x1a\x1b.dfs.pool.v1.ReportResponseB\x1aZ\x18dfs/internal/wire/poolpbb\x06proto3"
 
@@ -1614,56 +1816,62 @@ func file_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_pool_proto_goTypes = []any{
-	(Health)(0),            // 0: dfs.pool.v1.Health
-	(Speed)(0),             // 1: dfs.pool.v1.Speed
-	(*Location)(nil),       // 2: dfs.pool.v1.Location
-	(*GrantRequest)(nil),   // 3: dfs.pool.v1.GrantRequest
-	(*GrantResponse)(nil),  // 4: dfs.pool.v1.GrantResponse
-	(*LocateRequest)(nil),  // 5: dfs.pool.v1.LocateRequest
-	(*LocateResponse)(nil), // 6: dfs.pool.v1.LocateResponse
-	(*SpaceRequest)(nil),   // 7: dfs.pool.v1.SpaceRequest
-	(*SpaceResponse)(nil),  // 8: dfs.pool.v1.SpaceResponse
-	(*Stamp)(nil),          // 9: dfs.pool.v1.Stamp
-	(*CopyName)(nil),       // 10: dfs.pool.v1.CopyName
-	(*DiskReport)(nil),     // 11: dfs.pool.v1.DiskReport
-	(*CopyReport)(nil),     // 12: dfs.pool.v1.CopyReport
-	(*StrayCopy)(nil),      // 13: dfs.pool.v1.StrayCopy
-	(*ReportRequest)(nil),  // 14: dfs.pool.v1.ReportRequest
-	(*Refusal)(nil),        // 15: dfs.pool.v1.Refusal
-	(*ReportResponse)(nil), // 16: dfs.pool.v1.ReportResponse
+	(Health)(0),             // 0: dfs.pool.v1.Health
+	(Speed)(0),              // 1: dfs.pool.v1.Speed
+	(*Location)(nil),        // 2: dfs.pool.v1.Location
+	(*GrantRequest)(nil),    // 3: dfs.pool.v1.GrantRequest
+	(*GrantResponse)(nil),   // 4: dfs.pool.v1.GrantResponse
+	(*LocateRequest)(nil),   // 5: dfs.pool.v1.LocateRequest
+	(*LocateResponse)(nil),  // 6: dfs.pool.v1.LocateResponse
+	(*FindUseRequest)(nil),  // 7: dfs.pool.v1.FindUseRequest
+	(*OwnedSlot)(nil),       // 8: dfs.pool.v1.OwnedSlot
+	(*FindUseResponse)(nil), // 9: dfs.pool.v1.FindUseResponse
+	(*SpaceRequest)(nil),    // 10: dfs.pool.v1.SpaceRequest
+	(*SpaceResponse)(nil),   // 11: dfs.pool.v1.SpaceResponse
+	(*Stamp)(nil),           // 12: dfs.pool.v1.Stamp
+	(*CopyName)(nil),        // 13: dfs.pool.v1.CopyName
+	(*DiskReport)(nil),      // 14: dfs.pool.v1.DiskReport
+	(*CopyReport)(nil),      // 15: dfs.pool.v1.CopyReport
+	(*StrayCopy)(nil),       // 16: dfs.pool.v1.StrayCopy
+	(*ReportRequest)(nil),   // 17: dfs.pool.v1.ReportRequest
+	(*Refusal)(nil),         // 18: dfs.pool.v1.Refusal
+	(*ReportResponse)(nil),  // 19: dfs.pool.v1.ReportResponse
 }
 var file_pool_proto_depIdxs = []int32{
 	2,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
 	2,  // 1: dfs.pool.v1.LocateResponse.disks:type_name -> dfs.pool.v1.Location
-	9,  // 2: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
-	0,  // 3: dfs.pool.v1.DiskReport.health:type_name -> dfs.pool.v1.Health
-	1,  // 4: dfs.pool.v1.DiskReport.speed:type_name -> dfs.pool.v1.Speed
-	10, // 5: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
-	10, // 6: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
-	11, // 7: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
-	9,  // 8: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
-	12, // 9: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
-	13, // 10: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
-	10, // 11: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
-	9,  // 12: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
-	2,  // 13: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
-	10, // 14: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
-	15, // 15: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
-	3,  // 16: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
-	5,  // 17: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
-	7,  // 18: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
-	14, // 19: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
-	4,  // 20: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
-	6,  // 21: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
-	8,  // 22: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
-	16, // 23: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
-	20, // [20:24] is the sub-list for method output_type
-	16, // [16:20] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 2: dfs.pool.v1.FindUseRequest.slots:type_name -> dfs.pool.v1.OwnedSlot
+	12, // 3: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
+	0,  // 4: dfs.pool.v1.DiskReport.health:type_name -> dfs.pool.v1.Health
+	1,  // 5: dfs.pool.v1.DiskReport.speed:type_name -> dfs.pool.v1.Speed
+	13, // 6: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
+	13, // 7: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
+	14, // 8: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
+	12, // 9: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
+	15, // 10: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
+	16, // 11: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
+	13, // 12: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
+	12, // 13: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
+	2,  // 14: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
+	13, // 15: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
+	18, // 16: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
+	3,  // 17: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
+	5,  // 18: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
+	7,  // 19: dfs.pool.v1.Pool.FindUse:input_type -> dfs.pool.v1.FindUseRequest
+	10, // 20: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
+	17, // 21: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
+	4,  // 22: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
+	6,  // 23: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
+	9,  // 24: dfs.pool.v1.Pool.FindUse:output_type -> dfs.pool.v1.FindUseResponse
+	11, // 25: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
+	19, // 26: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
+	22, // [22:27] is the sub-list for method output_type
+	17, // [17:22] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_pool_proto_init() }
@@ -1677,7 +1885,7 @@ func file_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_proto_rawDesc), len(file_pool_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

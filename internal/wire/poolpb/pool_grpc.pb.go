@@ -21,22 +21,25 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Pool_Grant_FullMethodName  = "/dfs.pool.v1.Pool/Grant"
-	Pool_Locate_FullMethodName = "/dfs.pool.v1.Pool/Locate"
-	Pool_Space_FullMethodName  = "/dfs.pool.v1.Pool/Space"
-	Pool_Report_FullMethodName = "/dfs.pool.v1.Pool/Report"
+	Pool_Grant_FullMethodName   = "/dfs.pool.v1.Pool/Grant"
+	Pool_Locate_FullMethodName  = "/dfs.pool.v1.Pool/Locate"
+	Pool_FindUse_FullMethodName = "/dfs.pool.v1.Pool/FindUse"
+	Pool_Space_FullMethodName   = "/dfs.pool.v1.Pool/Space"
+	Pool_Report_FullMethodName  = "/dfs.pool.v1.Pool/Report"
 )
 
 // PoolClient is the client API for Pool service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Pool is served by the leader, except for Locate.
+// Pool is served by the leader, except for Locate and FindUse.
 type PoolClient interface {
 	// Grant is pool.Client.Grant. A pool that cannot take writes replies with KindBusy, which no client retries.
 	Grant(ctx context.Context, in *GrantRequest, opts ...grpc.CallOption) (*GrantResponse, error)
 	// Locate returns segments from the table of any member. A follower's table may be stale.
 	Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error)
+	// FindUse repeats the collector's reads on any member's replica.
+	FindUse(ctx context.Context, in *FindUseRequest, opts ...grpc.CallOption) (*FindUseResponse, error)
 	Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*SpaceResponse, error)
 	// Report is sent each second, and at once after news, by storage nodes and by members with disks. It works before
 	// the pool is enabled too. The reply has only what is committed.
@@ -71,6 +74,16 @@ func (c *poolClient) Locate(ctx context.Context, in *LocateRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *poolClient) FindUse(ctx context.Context, in *FindUseRequest, opts ...grpc.CallOption) (*FindUseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindUseResponse)
+	err := c.cc.Invoke(ctx, Pool_FindUse_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *poolClient) Space(ctx context.Context, in *SpaceRequest, opts ...grpc.CallOption) (*SpaceResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SpaceResponse)
@@ -95,12 +108,14 @@ func (c *poolClient) Report(ctx context.Context, in *ReportRequest, opts ...grpc
 // All implementations must embed UnimplementedPoolServer
 // for forward compatibility.
 //
-// Pool is served by the leader, except for Locate.
+// Pool is served by the leader, except for Locate and FindUse.
 type PoolServer interface {
 	// Grant is pool.Client.Grant. A pool that cannot take writes replies with KindBusy, which no client retries.
 	Grant(context.Context, *GrantRequest) (*GrantResponse, error)
 	// Locate returns segments from the table of any member. A follower's table may be stale.
 	Locate(context.Context, *LocateRequest) (*LocateResponse, error)
+	// FindUse repeats the collector's reads on any member's replica.
+	FindUse(context.Context, *FindUseRequest) (*FindUseResponse, error)
 	Space(context.Context, *SpaceRequest) (*SpaceResponse, error)
 	// Report is sent each second, and at once after news, by storage nodes and by members with disks. It works before
 	// the pool is enabled too. The reply has only what is committed.
@@ -120,6 +135,9 @@ func (UnimplementedPoolServer) Grant(context.Context, *GrantRequest) (*GrantResp
 }
 func (UnimplementedPoolServer) Locate(context.Context, *LocateRequest) (*LocateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Locate not implemented")
+}
+func (UnimplementedPoolServer) FindUse(context.Context, *FindUseRequest) (*FindUseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindUse not implemented")
 }
 func (UnimplementedPoolServer) Space(context.Context, *SpaceRequest) (*SpaceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Space not implemented")
@@ -184,6 +202,24 @@ func _Pool_Locate_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Pool_FindUse_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindUseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolServer).FindUse(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Pool_FindUse_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolServer).FindUse(ctx, req.(*FindUseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Pool_Space_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SpaceRequest)
 	if err := dec(in); err != nil {
@@ -234,6 +270,10 @@ var Pool_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Locate",
 			Handler:    _Pool_Locate_Handler,
+		},
+		{
+			MethodName: "FindUse",
+			Handler:    _Pool_FindUse_Handler,
 		},
 		{
 			MethodName: "Space",

@@ -3,6 +3,7 @@
 // For each segment it reads the dropped slots, then the live view, then the list of snapshots, then each snapshot. No
 // read is older than the one before; spec/pool.md says why. A failed read keeps a slot. A live pointer to a dropped
 // slot stops the collector. A slot that a snapshot holds is examined again only when that snapshot is removed.
+// Before a slot with a known owner is freed, a second member repeats those reads on its own replica.
 package collector
 
 import (
@@ -30,14 +31,13 @@ const (
 
 // Cluster is what a Collector needs of the leader. It is safe for concurrent use.
 type Cluster interface {
+	Views
 	// Summary lists the slots in one copy, within a bounded time.
 	Summary(ctx context.Context, disk slot.DiskID, part slot.Part) ([]slot.Info, error)
-	// Page reads a map page, at minIndex or later. An absent page is all zeros.
-	Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error)
 	// EachPage calls f with each map page that a view has, at minIndex or later.
 	EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(filemap.PageAddr) error) error
-	// Snapshots lists the snapshots, oldest first. The list is as new as each page that was read before.
-	Snapshots() []blockstore.View
+	// Confirm reports whether a second member finds no use of some slots of one segment either.
+	Confirm(ctx context.Context, unused []slot.Info) bool
 	// Propose returns when the changes are applied.
 	Propose(ctx context.Context, changes ...table.Change) error
 }
@@ -150,7 +150,7 @@ func (c *Collector) due(s *table.Segment) slot.Set {
 
 func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set, index uint64) error {
 	infos, lost := c.owners(ctx, s, due)
-	live, infos := c.split(ctx, blockstore.Live, infos, index)
+	live, infos := split(ctx, c.cluster, blockstore.Live, infos, index)
 	if len(live) > 0 {
 		c.stop(live[0])
 		return nil
@@ -158,12 +158,15 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 	views := c.cluster.Snapshots()
 	for i, v := range slices.Backward(views) {
 		var held []slot.Info
-		held, infos = c.split(ctx, v, infos, index)
+		held, infos = split(ctx, c.cluster, v, infos, index)
 		blocks := byOldest{}
 		c.findOldest(ctx, views[:i+1], held, index, blocks)
 		slots, _ := total(held)
 		c.remember(s.ID, heldSlots{v, slots}, blocks)
 		due = due.Minus(slots)
+	}
+	if len(infos) > 0 && !c.cluster.Confirm(ctx, infos) {
+		infos = nil
 	}
 	slots, blocks := total(infos)
 	c.mu.Lock()
@@ -206,7 +209,7 @@ func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Se
 }
 
 // split divides slots by whether a view points to them. A slot whose pointer cannot be read is in neither list.
-func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.Info,
+func split(ctx context.Context, views Views, v blockstore.View, infos []slot.Info,
 	index uint64) (used, unused []slot.Info) {
 	byPage := map[filemap.PageAddr][]slot.Info{}
 	for _, info := range infos {
@@ -214,7 +217,7 @@ func (c *Collector) split(ctx context.Context, v blockstore.View, infos []slot.I
 		byPage[at] = append(byPage[at], info)
 	}
 	for at, infos := range byPage {
-		page, err := c.cluster.Page(ctx, v, at, index)
+		page, err := views.Page(ctx, v, at, index)
 		if err != nil {
 			continue
 		}

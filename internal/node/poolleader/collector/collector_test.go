@@ -23,6 +23,7 @@ type cluster struct {
 	beforeRead func()
 	reads      int
 	freed      bool
+	second     *cluster // another member's replica, if it differs
 }
 
 var dropped = slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: 7, Piece: 130}, Mask: 7}
@@ -62,6 +63,14 @@ func (c *cluster) EachPage(_ context.Context, _ blockstore.View, _ uint64, f fun
 
 func (c *cluster) Snapshots() []blockstore.View { return slices.Sorted(maps.Keys(c.pages))[1:] }
 
+func (c *cluster) Confirm(ctx context.Context, unused []slot.Info) bool {
+	if c.second == nil {
+		return true
+	}
+	used, err := FindUse(ctx, c.second, unused, c.segment.Changed)
+	return !used && err == nil
+}
+
 func (c *cluster) Propose(context.Context, ...table.Change) error {
 	c.freed = true
 	return nil
@@ -95,6 +104,28 @@ func TestWhatIsFreed(t *testing.T) {
 		collector.Round(t.Context(), c.table(), 10)
 		if _, why := collector.Status(); c.freed != test.freed || (why != "") != test.stopped {
 			t.Errorf("%s: freed is %v, stopped is %q", name, c.freed, why)
+		}
+	}
+}
+
+func TestASecondMemberReadsTheViews(t *testing.T) {
+	for name, test := range map[string]struct {
+		view  blockstore.View
+		page  []byte
+		freed bool
+	}{
+		"no pointer":           {view: 5, page: page(false), freed: true},
+		"live pointer":         {page: page(true)},
+		"snapshot":             {view: 5, page: page(true)},
+		"unreadable live view": {},
+		"unreadable snapshot":  {view: 5},
+	} {
+		c, collector := newCluster()
+		c.second, _ = newCluster()
+		c.second.pages[test.view] = test.page
+		collector.Round(t.Context(), c.table(), 10)
+		if c.freed != test.freed || collector.Stalled() == test.freed {
+			t.Errorf("%s: freed is %v, stalled is %v", name, c.freed, collector.Stalled())
 		}
 	}
 }

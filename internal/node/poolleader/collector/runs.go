@@ -25,7 +25,7 @@ func (c *Collector) findOldest(ctx context.Context, views []blockstore.View, hel
 		return
 	}
 	half := len(views) / 2
-	_, newer := c.split(ctx, views[half-1], held, index)
+	_, newer := split(ctx, c.cluster, views[half-1], held, index)
 	newerSlots, _ := total(newer)
 	var older []slot.Info
 	for _, info := range held {

@@ -1,0 +1,176 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/base/selfcheck"
+	"dfs/internal/net/cluster"
+	"dfs/internal/node/opinion"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+)
+
+const (
+	opinionTimeout = 5 * time.Second
+	// silenceMax is how long too few members may reply before the node reports that.
+	silenceMax = time.Minute
+	// The pauses before an erasure is tried again, without and with a reported problem.
+	eraseRetryPause, problemRetryPause = time.Second, 10 * time.Second
+)
+
+// runErasures takes the steps that are due, until ctx ends or the disk fails.
+func (k *keeper) runErasures(ctx context.Context) {
+	for ctx.Err() == nil && k.disk.Status().Failure == nil {
+		if part, e, s := k.nextErasure(); e != nil {
+			k.attemptErasure(ctx, part, e, s)
+			continue
+		}
+		select {
+		case <-k.wakeErasures:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// nextErasure chooses the oldest step, so that a full disk keeps what was freed last.
+func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	needsSpace, now := k.needsSpace(), time.Now()
+	for id, e := range k.erasures {
+		s := e.steps[e.next()]
+		isReady := !now.Before(e.retryAt) && (needsSpace || !now.Before(s.due))
+		isOlder := s.due.Before(oldest.due) || s.due.Equal(oldest.due) && id.Compare(part) < 0
+		if isReady && (next == nil || isOlder) {
+			part, next, oldest = id, e, s
+		}
+	}
+	return part, next, oldest
+}
+
+// attemptErasure takes a step if the members agree.
+func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure, s step) {
+	service := k.drive.service
+	tally := opinion.Poll(ctx, service.opt.Cluster.Members(), func(ctx context.Context, m cluster.Member) opinion.Opinion {
+		return k.ask(ctx, m, part, s)
+	})
+	k.mu.Lock()
+	isCancelled := k.erasures[part] != e
+	k.mu.Unlock()
+	if isCancelled || ctx.Err() != nil {
+		return
+	}
+	if !tally.Allows() {
+		k.postponeErasure(part, e, tally)
+		return
+	}
+	err := k.erase(ctx, part, s)
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.problem, e.silentSince = "", time.Time{}
+	switch {
+	case k.erasures[part] != e:
+	case err != nil && !errors.Is(err, errors.KindNotExist):
+		k.log.Debug("cannot erase", "segment", part, "error", err)
+		e.retryAt = time.Now().Add(eraseRetryPause)
+	case e.last() == s:
+		delete(k.erasures, part)
+	default:
+		e.steps = slices.Delete(e.steps, 0, slices.Index(e.steps, s)+1)
+	}
+	delete(k.strays, part)
+	k.schedule(part, true) // counts what is left
+	if s.isWhole() && !k.isErasing() {
+		service.reporter.notify()
+	}
+}
+
+// erase is the only place at which a node destroys slots.
+func (k *keeper) erase(ctx context.Context, part slot.Part, s step) error {
+	if s.isWhole() {
+		return k.disk.Discard(ctx, part, s.order)
+	}
+	return k.disk.Punch(ctx, part, s.free)
+}
+
+// ask waits until a member's table is new enough, and compares it with a step.
+func (k *keeper) ask(ctx context.Context, m cluster.Member, part slot.Part, s step) opinion.Opinion {
+	ctx, cancel := context.WithTimeout(ctx, opinionTimeout)
+	defer cancel()
+	for backoff := (retry.Backoff{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}); ; {
+		segment, index, err := k.drive.service.opt.Cluster.Segment(ctx, m, part.Segment)
+		switch {
+		case errors.Is(err, errors.KindPermission): // release 0.6 shows its table to no storage node
+			return opinion.Abstains
+		case err != nil:
+			return opinion.Silent
+		}
+		found := s.compare(segment, k.id, part.Shard)
+		// Free is final. But a table that lacks a segment or a copy may just not have heard of it yet.
+		isFinal := found == opinion.Agrees && segment != nil && !s.isWhole()
+		if isFinal || index >= s.index {
+			return found
+		}
+		if backoff.Wait(ctx) != nil {
+			return opinion.Silent
+		}
+	}
+}
+
+// compare judges a step by a member's version of the segment, which is nil if that table lacks it. The free slots count
+// for a whole copy too: the copy that replaces it has not pulled them.
+func (s step) compare(segment *table.Segment, disk slot.DiskID, shard slot.Shard) opinion.Opinion {
+	switch {
+	case segment == nil:
+		return opinion.Agrees
+	case s.free.Minus(segment.Free) != "":
+		return opinion.Contradicts
+	case !s.isWhole():
+		return opinion.Agrees
+	}
+	switch i := segment.Find(disk, shard); {
+	case i >= 0 && segment.Copies[i].ID.Compare(s.order) <= 0:
+		return opinion.Contradicts
+	case i >= 0 || segment.Lacking(table.AnyCopy) != "":
+		return opinion.Overtaken
+	}
+	return opinion.Agrees
+}
+
+// postponeErasure follows a poll that has not allowed a step.
+func (k *keeper) postponeErasure(part slot.Part, e *erasure, tally opinion.Tally) {
+	service := k.drive.service
+	if member, found := tally.Outvoted(); found {
+		service.opt.Failed.Report(selfcheck.Failure{Check: selfcheck.Table, Machine: member})
+	}
+	_, noLeader := service.Contact()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e.silentSince.IsZero() || noLeader != nil {
+		e.silentSince = time.Now()
+	}
+	names := func(o opinion.Opinion) string { return strings.Join(tally.Members[o], ", ") }
+	before := e.problem
+	switch {
+	case tally.Count(opinion.Contradicts) > 0:
+		e.problem = fmt.Sprintf("the pool's table on %s still uses data that the leader has given up", names(opinion.Contradicts))
+	case tally.Count(opinion.Overtaken) > 0:
+		k.cancelErasure(part) // the copy is a stray now, which the leader takes in
+	case time.Since(e.silentSince) >= silenceMax:
+		e.problem = "no second member confirms the deletion: no current reply from " + names(opinion.Silent)
+	}
+	if e.problem != before {
+		k.log.Warn("a pool disk keeps deleted data", "segment", part, "because", e.problem)
+	}
+	e.retryAt = time.Now().Add(eraseRetryPause)
+	if e.problem != "" {
+		e.retryAt = time.Now().Add(problemRetryPause)
+	}
+}

@@ -1,0 +1,123 @@
+package storage
+
+import (
+	"slices"
+	"time"
+
+	"dfs/internal/base/chans"
+	"dfs/internal/pool/slot"
+)
+
+const (
+	// DefaultEraseAfter is far longer than a drive keeps writes in its cache.
+	DefaultEraseAfter = 10 * time.Minute
+	// stepsPerWait bounds the steps of an erasure. Slots that are freed within one minute of the ten share a step.
+	stepsPerWait = 10
+
+	// A disk needs the space when less than an eighth of it is free, within these bounds. So erasing begins well before
+	// a write finds the disk full.
+	shortFraction, shortBytesMin, shortBytesMax = 8, 4 << 20, 4 << 30
+)
+
+// erasure is what the leader has given up of one copy, and the disk still has. It is only in memory, so the wait begins
+// anew each time that the disk is opened.
+type erasure struct {
+	steps []step // oldest first, and never empty; each includes the earlier ones
+	bytes uint64 // that the last step frees, roughly
+
+	retryAt     time.Time
+	silentSince time.Time // since when too few members reply, although the leader does
+	problem     string    // why the erasure is not expected to happen soon
+}
+
+// step is what the leader had given up of a copy at one time.
+type step struct {
+	free  slot.Set   // all free slots of the segment
+	order slot.Stamp // not zero: the whole copy goes, unless its id is newer
+	index uint64     // a table at this index knows of the step
+	due   time.Time
+}
+
+func (s step) isWhole() bool { return s.order != slot.Stamp{} }
+
+// last returns the zero step for a nil erasure.
+func (e *erasure) last() step {
+	if e == nil {
+		return step{}
+	}
+	return e.steps[len(e.steps)-1]
+}
+
+// next returns the position of the newest step that is due, or else of the oldest.
+func (e *erasure) next() (i int) {
+	for i+1 < len(e.steps) && time.Until(e.steps[i+1].due) <= 0 {
+		i++
+	}
+	return i
+}
+
+// planErasure adds a step to a copy's erasure, unless that has the step already. It needs mu.
+func (k *keeper) planErasure(part slot.Part, free slot.Set, order slot.Stamp, bytes uint64) {
+	e := k.erasures[part]
+	if isTakenBack := e.last().free.Minus(free) != ""; isTakenBack {
+		e = nil
+	}
+	last, wait := e.last(), k.drive.service.opt.EraseAfter
+	added := step{free: free, order: order, index: k.stamp.Index, due: time.Now().Add(wait + wait/stepsPerWait)}
+	switch {
+	case e == nil:
+		e = &erasure{steps: []step{added}}
+	case last.free == free && last.order == order:
+	case time.Until(last.due) >= wait:
+		added.due = last.due
+		e.steps[len(e.steps)-1] = added
+	default:
+		e.steps = append(slices.Delete(e.steps, 0, e.next()), added)
+	}
+	e.bytes = bytes
+	k.erasures[part] = e
+	chans.Wake(k.wakeErasures)
+}
+
+// cancelErasure makes the keeper look at a copy anew. It needs mu.
+func (k *keeper) cancelErasure(part slot.Part) {
+	delete(k.erasures, part)
+	k.schedule(part, true)
+}
+
+// needsSpace reports whether erasures skip their wait. A draining disk is about to leave the pool, after which nothing
+// would free its space. It needs mu.
+func (k *keeper) needsSpace() bool {
+	room := k.disk.Room()
+	short := min(max((room.UsedBytes+room.FreeBytes)/shortFraction, shortBytesMin), shortBytesMax)
+	return k.draining || room.FreeBytes < short
+}
+
+// isUnderWay reports whether an erasure, which may be nil, is about to free space. It needs mu.
+func (e *erasure) isUnderWay(needsSpace bool) bool {
+	return e != nil && e.problem == "" && (needsSpace || time.Until(e.steps[0].due) <= 0)
+}
+
+// isErasing needs mu.
+func (k *keeper) isErasing() bool {
+	needsSpace := k.needsSpace()
+	for _, e := range k.erasures {
+		if e.isUnderWay(needsSpace) {
+			return true
+		}
+	}
+	return false
+}
+
+// erasable returns the space that the disk can free when it needs to, and the reason if there is more that it cannot.
+func (k *keeper) erasable() (bytes uint64, problem string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.erasures {
+		if e.problem == "" {
+			bytes += e.bytes
+		}
+		problem = max(problem, e.problem) // the same one in each report
+	}
+	return bytes, problem
+}
