@@ -5,9 +5,13 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"dfs/internal/net/cluster"
 )
+
+// objectionWait is how long the other members may still object to a deletion that rests on an abstention.
+const objectionWait = 500 * time.Millisecond
 
 // Opinion is what one member's replica says about a deletion.
 type Opinion int
@@ -48,6 +52,8 @@ func Poll(ctx context.Context, members []cluster.Member, ask func(context.Contex
 			}
 			if t.Count(Agrees) >= t.needed {
 				cancel()
+			} else if t.Allows() {
+				time.AfterFunc(objectionWait, cancel)
 			}
 		})
 	}

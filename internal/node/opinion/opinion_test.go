@@ -26,6 +26,7 @@ func TestPoll(t *testing.T) {
 		"a bad leader":             {opinions: []Opinion{Contradicts, Agrees, Contradicts}, outvoted: "b"},
 		"no third member":          {opinions: []Opinion{Agrees, Contradicts}},
 		"needed again":             {opinions: []Opinion{Agrees, Overtaken, Overtaken}},
+		"an older and a dead one":  {opinions: []Opinion{Agrees, Abstains, Silent}, allows: true},
 		"older members":            {opinions: []Opinion{Agrees, Abstains, Abstains}, allows: true},
 		"an older and a sound one": {opinions: []Opinion{Agrees, Abstains, Contradicts}},
 	} {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -34,4 +35,15 @@ func TestRoomLeavesOutOnlyTheUseThatStays(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestADiskWithUnerasedDataIsNotDrained(t *testing.T) {
+	d := table.Disk{ID: 1, Node: "a", State: table.DiskDraining}
+	r, tab := newReportSet(), &table.Table{Disks: []table.Disk{d}}
+	for _, in := range []*poolpb.DiskReport{{Id: 1, FreeBytes: 1, ErasableBytes: 1}, {Id: 1, EraseProblem: "disputed"}} {
+		r.record(tab, &nodeReport{ReportRequest: &poolpb.ReportRequest{Node: "a", Disks: []*poolpb.DiskReport{in}}})
+		if got := r.describeDisk(tab, d, r.conditions(tab)[1], 0).State; got != report.Draining {
+			t.Errorf("with %v, the disk is %s", in, got)
+		}
+	}
 }

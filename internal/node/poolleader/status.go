@@ -245,7 +245,8 @@ func (r *reportSet) caughtUp(tab *table.Table) bool {
 
 // isDiscarding reports whether a working disk has orders left, or must still erase data to be drained.
 func (r *reportSet) isDiscarding(tab *table.Table, d table.Disk) bool {
-	return len(tab.DiscardsOn(d.ID)) > 0 || d.State == table.DiskDraining && r.disks[d.ID].ErasableBytes > 0
+	keepsData := r.disks[d.ID].ErasableBytes > 0 || r.disks[d.ID].EraseProblem != ""
+	return len(tab.DiscardsOn(d.ID)) > 0 || d.State == table.DiskDraining && keepsData
 }
 
 func (r *reportSet) healStartsIn(tab *table.Table) (seconds uint64) {

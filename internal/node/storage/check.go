@@ -56,7 +56,7 @@ func (k *keeper) mayFree() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range k.erasures {
-		if e.problem == "" {
+		if k.problemOf(e) == "" {
 			return true
 		}
 	}

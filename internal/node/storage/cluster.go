@@ -55,13 +55,14 @@ func (r remote) Report(ctx context.Context, req *poolpb.ReportRequest) (*poolpb.
 	return reply, leader.Term, err
 }
 
-func (r remote) Members() []cluster.Member {
+func (r remote) Members() (members []cluster.Member, leader string) {
 	// An address without an id is a seed, and two seeds may lead to one member.
-	return slices.DeleteFunc(r.members.Members(), func(m cluster.Member) bool { return m.Node == "" })
+	members = slices.DeleteFunc(r.members.Members(), func(m cluster.Member) bool { return m.Node == "" })
+	return members, r.members.KnownLeader()
 }
 
-func (r remote) Segment(ctx context.Context, member cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error) {
-	conn, err := r.members.Conn(member.Address)
+func (r remote) Segment(ctx context.Context, address string, id slot.SegmentID) (*table.Segment, uint64, error) {
+	conn, err := r.members.Conn(address)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -72,7 +73,7 @@ func (r remote) Segment(ctx context.Context, member cluster.Member, id slot.Segm
 	reader := &fields.Reader{Rest: reply.Segments[0]}
 	segment := table.ReadSegment(reader)
 	if reader.Bad || segment.ID != id {
-		return nil, 0, errors.New(errors.KindCorrupt, "cannot decode segment %v from node %s", id, member.Node)
+		return nil, 0, errors.New(errors.KindCorrupt, "cannot decode segment %v from %s", id, address)
 	}
 	return segment, reply.Index, nil
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,8 +21,8 @@ const (
 	opinionTimeout = 5 * time.Second
 	// silenceMax is how long too few members may reply before the node reports that.
 	silenceMax = time.Minute
-	// The pauses before an erasure is tried again, without and with a reported problem.
-	eraseRetryPause, problemRetryPause = time.Second, 10 * time.Second
+	// The pauses before an erasure is tried again: after a failure, and after a contradiction.
+	eraseRetryPause, disputePause = time.Second, 10 * time.Second
 )
 
 // runErasures takes the steps that are due, until ctx ends or the disk fails.
@@ -38,43 +39,47 @@ func (k *keeper) runErasures(ctx context.Context) {
 	}
 }
 
-// nextErasure chooses the oldest step, so that a full disk keeps what was freed last.
+// nextErasure chooses the oldest step, so that a full disk keeps what was freed last. Retries come after the others.
 func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	needsSpace, now := k.needsSpace(), time.Now()
 	for id, e := range k.erasures {
 		s := e.steps[e.next()]
-		isReady := !now.Before(e.retryAt) && (needsSpace || !now.Before(s.due))
-		isOlder := s.due.Before(oldest.due) || s.due.Equal(oldest.due) && id.Compare(part) < 0
-		if isReady && (next == nil || isOlder) {
+		if !needsSpace && now.Before(s.due) {
+			continue
+		}
+		if next == nil || cmp.Or(e.retryAt.Compare(next.retryAt), s.due.Compare(oldest.due), id.Compare(part)) < 0 {
 			part, next, oldest = id, e, s
 		}
+	}
+	if next == nil {
+		k.silence = silence{}
+	} else if now.Before(next.retryAt) {
+		next = nil
 	}
 	return part, next, oldest
 }
 
 // attemptErasure takes a step if the members agree.
 func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure, s step) {
-	service := k.drive.service
-	tally := opinion.Poll(ctx, service.opt.Cluster.Members(), func(ctx context.Context, m cluster.Member) opinion.Opinion {
-		return k.ask(ctx, m, part, s)
-	})
+	tally, err := k.poll(ctx, part, s)
 	k.mu.Lock()
 	isCancelled := k.erasures[part] != e
 	k.mu.Unlock()
 	if isCancelled || ctx.Err() != nil {
 		return
 	}
-	if !tally.Allows() {
+	if err != nil || !tally.Allows() {
 		k.postponeErasure(part, e, tally)
 		return
 	}
-	err := k.erase(ctx, part, s)
+	err = k.erase(ctx, part, s)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e.problem, e.silentSince = "", time.Time{}
+	e.problem, e.retryAt = "", time.Time{}
+	k.silence = silence{}
 	switch {
 	case k.erasures[part] != e:
 	case err != nil && !errors.Is(err, errors.KindNotExist):
@@ -88,7 +93,7 @@ func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure,
 	delete(k.strays, part)
 	k.schedule(part, true) // counts what is left
 	if s.isWhole() && !k.isErasing() {
-		service.reporter.notify()
+		k.drive.service.reporter.notify()
 	}
 }
 
@@ -100,19 +105,46 @@ func (k *keeper) erase(ctx context.Context, part slot.Part, s step) error {
 	return k.disk.Punch(ctx, part, s.free)
 }
 
-// ask waits until a member's table is new enough, and compares it with a step.
-func (k *keeper) ask(ctx context.Context, m cluster.Member, part slot.Part, s step) opinion.Opinion {
+// poll asks the members about a step. A whole copy goes only if they also agree on all slots that the leader calls free,
+// because the copy that replaces it has not pulled those.
+func (k *keeper) poll(ctx context.Context, part slot.Part, s step) (opinion.Tally, error) {
 	ctx, cancel := context.WithTimeout(ctx, opinionTimeout)
 	defer cancel()
+	peers := k.drive.service.opt.Cluster
+	members, leader := peers.Members()
+	if s.isWhole() {
+		if leader == "" {
+			return opinion.Tally{}, errors.New(errors.KindUnavailable, "no leader is known")
+		}
+		segment, index, err := peers.Segment(ctx, leader, part.Segment)
+		if err != nil && !hidesTable(err) {
+			return opinion.Tally{}, err
+		}
+		if segment != nil {
+			s.free = s.free.Union(segment.Free)
+			s.index = max(s.index, min(index, segment.Changed))
+		}
+	}
+	ask := func(ctx context.Context, m cluster.Member) opinion.Opinion { return k.ask(ctx, m, part, s) }
+	return opinion.Poll(ctx, members, ask), nil
+}
+
+// hidesTable recognises a member of release 0.6 or older, which shows its table to no storage node.
+func hidesTable(err error) bool { return errors.Is(err, errors.KindAccess) }
+
+// ask waits until a member's table is new enough, and compares it with a step.
+func (k *keeper) ask(ctx context.Context, m cluster.Member, part slot.Part, s step) opinion.Opinion {
+	locations := k.drive.service.locations()
+	isUp := func(c table.Copy) bool { return !locations[c.Disk].Down }
 	for backoff := (retry.Backoff{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}); ; {
-		segment, index, err := k.drive.service.opt.Cluster.Segment(ctx, m, part.Segment)
+		segment, index, err := k.drive.service.opt.Cluster.Segment(ctx, m.Address, part.Segment)
 		switch {
-		case errors.Is(err, errors.KindPermission): // release 0.6 shows its table to no storage node
+		case hidesTable(err):
 			return opinion.Abstains
 		case err != nil:
 			return opinion.Silent
 		}
-		found := s.compare(segment, k.id, part.Shard)
+		found := s.compare(segment, k.id, part.Shard, isUp)
 		// Free is final. But a table that lacks a segment or a copy may just not have heard of it yet.
 		isFinal := found == opinion.Agrees && segment != nil && !s.isWhole()
 		if isFinal || index >= s.index {
@@ -124,9 +156,8 @@ func (k *keeper) ask(ctx context.Context, m cluster.Member, part slot.Part, s st
 	}
 }
 
-// compare judges a step by a member's version of the segment, which is nil if that table lacks it. The free slots count
-// for a whole copy too: the copy that replaces it has not pulled them.
-func (s step) compare(segment *table.Segment, disk slot.DiskID, shard slot.Shard) opinion.Opinion {
+// compare judges a step by a member's version of the segment, which is nil if that table lacks it.
+func (s step) compare(segment *table.Segment, disk slot.DiskID, shard slot.Shard, isUp func(table.Copy) bool) opinion.Opinion {
 	switch {
 	case segment == nil:
 		return opinion.Agrees
@@ -138,7 +169,7 @@ func (s step) compare(segment *table.Segment, disk slot.DiskID, shard slot.Shard
 	switch i := segment.Find(disk, shard); {
 	case i >= 0 && segment.Copies[i].ID.Compare(s.order) <= 0:
 		return opinion.Contradicts
-	case i >= 0 || segment.Lacking(table.AnyCopy) != "":
+	case i >= 0 || segment.Lacking(isUp) != "":
 		return opinion.Overtaken
 	}
 	return opinion.Agrees
@@ -153,24 +184,23 @@ func (k *keeper) postponeErasure(part slot.Part, e *erasure, tally opinion.Tally
 	_, noLeader := service.Contact()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if e.silentSince.IsZero() || noLeader != nil {
-		e.silentSince = time.Now()
-	}
 	names := func(o opinion.Opinion) string { return strings.Join(tally.Members[o], ", ") }
-	before := e.problem
+	before := k.problemOf(e)
+	e.retryAt = time.Now().Add(eraseRetryPause)
 	switch {
 	case tally.Count(opinion.Contradicts) > 0:
 		e.problem = fmt.Sprintf("the pool's table on %s still uses data that the leader has given up", names(opinion.Contradicts))
+		e.retryAt = time.Now().Add(disputePause)
+		k.silence = silence{}
 	case tally.Count(opinion.Overtaken) > 0:
 		k.cancelErasure(part) // the copy is a stray now, which the leader takes in
-	case time.Since(e.silentSince) >= silenceMax:
-		e.problem = "no second member confirms the deletion: no current reply from " + names(opinion.Silent)
+	case k.silence.since.IsZero() || noLeader != nil:
+		k.silence = silence{since: time.Now()}
+	case time.Since(k.silence.since) >= silenceMax:
+		k.silence.problem = "too few members confirm the deletion: no current reply from " +
+			cmp.Or(names(opinion.Silent), "the leader")
 	}
-	if e.problem != before {
-		k.log.Warn("a pool disk keeps deleted data", "segment", part, "because", e.problem)
-	}
-	e.retryAt = time.Now().Add(eraseRetryPause)
-	if e.problem != "" {
-		e.retryAt = time.Now().Add(problemRetryPause)
+	if problem := k.problemOf(e); problem != before && problem != "" {
+		k.log.Warn("a pool disk keeps deleted data", "segment", part, "because", problem)
 	}
 }

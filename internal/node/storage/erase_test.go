@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/errors"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
 	"dfs/internal/base/selfcheck"
-	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -35,11 +35,11 @@ type followers struct {
 	blamed  atomic.Pointer[selfcheck.Failure]
 }
 
-func (f *followers) Segment(ctx context.Context, m cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error) {
+func (f *followers) Segment(ctx context.Context, address string, id slot.SegmentID) (*table.Segment, uint64, error) {
 	own := f.replica.Load()
 	switch {
-	case own == nil || m.Node == "m1":
-		return f.Cluster.Segment(ctx, m, id)
+	case own == nil || address == "m1":
+		return f.Cluster.Segment(ctx, address, id)
 	case own.err != nil:
 		return nil, 0, own.err
 	}
@@ -155,12 +155,17 @@ func TestTheLeadersTableAloneErasesNothing(t *testing.T) {
 
 func TestAMoveDoesNotEraseAWronglyFreedSlot(t *testing.T) {
 	runErasing(t, func(r eraseRig) {
+		name := table.CopyName{Disk: r.a.id, Segment: r.segment, ID: r.copyOn(r.a, r.segment).ID}
 		r.freeSlot()
 		r.moveCopy()
 		now, index := r.Table()
 		sound := *now.Segment(r.segment)
 		sound.Free = ""
 		r.followers.replica.Store(&replica{table: &table.Table{Segments: []*table.Segment{&sound}}, index: index + 1000})
+		r.holdsAfter(pastTheWait, 0, 1, 2)
+		r.a.Close() // the node forgets which slots were called free
+		r.start(r.a)
+		r.ok(r.Change(table.DiscardStray(name)))
 		r.holdsAfter(pastTheWait, 0, 1, 2)
 	})
 }
@@ -169,9 +174,14 @@ func TestALaggingTableNeitherAgreesNorBlames(t *testing.T) {
 	forEachDeletion(t, func(r eraseRig, giveUp func(), left []int) {
 		r.followers.replica.Store(&replica{table: &table.Table{}})
 		giveUp()
+		for range 3 { // the silence holds up these too
+			r.free(ref(r.fill(r.a, r.b), 0))
+		}
 		r.holdsAfter(pastTheWait+time.Minute, 0, 1, 2)
 		if got := r.report(); !strings.Contains(got.EraseProblem, "reply from m2, m3") || r.followers.blamed.Load() != nil {
 			r.Error(got, r.followers.blamed.Load())
+		} else if got.ErasableBytes > 0 {
+			r.Errorf("the node offers space that it cannot free: %v", got)
 		}
 		r.followers.replica.Store(nil)
 		r.holdsAfter(time.Minute, left...)
@@ -183,7 +193,8 @@ func TestALaggingTableNeitherAgreesNorBlames(t *testing.T) {
 
 func TestOlderMembersDoNotStopAStorageNodeFromErasing(t *testing.T) {
 	runErasing(t, func(r eraseRig) {
-		r.followers.replica.Store(&replica{err: errors.New(errors.KindPermission, "not for a storage node")})
+		refusal := access.CheckBlocks(pki.Identity{Role: pki.RoleStorage}, "Pool.Locate")
+		r.followers.replica.Store(&replica{err: refusal})
 		r.freeSlot()
 		r.holdsAfter(pastTheWait, 1, 2)
 	})
@@ -209,9 +220,21 @@ func TestAWaitingCopyWithLostDataBecomesAStray(t *testing.T) {
 		for _, c := range now.Segment(r.segment).Copies {
 			r.ok(r.Change(table.Forget{Disks: []slot.DiskID{c.Disk}, AcceptLoss: true}))
 		}
-		r.holdsAfter(pastTheWait, 0, 1, 2)
+		r.holdsAfter(0, 0, 1, 2)
 		if got := r.LastReport("a"); len(got.Strays) != 1 {
 			r.Error(got)
 		}
+	})
+}
+
+func TestAWaitingCopyStaysWhileTheOthersAreDown(t *testing.T) {
+	runErasing(t, func(r eraseRig) {
+		r.moveCopy()
+		r.EditReplies(func(reply *poolpb.ReportResponse) {
+			for _, d := range reply.Disks {
+				d.Down = d.Disk != uint64(r.a.id)
+			}
+		})
+		r.holdsAfter(pastTheWait, 0, 1, 2)
 	})
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,9 +26,14 @@ type erasure struct {
 	steps []step // oldest first, and never empty; each includes the earlier ones
 	bytes uint64 // that the last step frees, roughly
 
-	retryAt     time.Time
-	silentSince time.Time // since when too few members reply, although the leader does
-	problem     string    // why the erasure is not expected to happen soon
+	retryAt time.Time
+	problem string // names the members that contradict
+}
+
+// silence is a time in which too few members give an opinion, although the leader replies. It holds up all erasures.
+type silence struct {
+	since   time.Time
+	problem string // set after silenceMax
 }
 
 // step is what the leader had given up of a copy at one time.
@@ -85,6 +91,17 @@ func (k *keeper) cancelErasure(part slot.Part) {
 	k.schedule(part, true)
 }
 
+// offerDiscarded makes strays of the discarded copies, after a disk has left the pool. They may have data that is lost now.
+func (k *keeper) offerDiscarded() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for part, e := range k.erasures {
+		if e.last().isWhole() {
+			k.cancelErasure(part)
+		}
+	}
+}
+
 // needsSpace reports whether erasures skip their wait. A draining disk is about to leave the pool, after which nothing
 // would free its space. It needs mu.
 func (k *keeper) needsSpace() bool {
@@ -93,16 +110,19 @@ func (k *keeper) needsSpace() bool {
 	return k.draining || room.FreeBytes < short
 }
 
+// problemOf says why an erasure is not expected to happen soon, or returns "". It needs mu.
+func (k *keeper) problemOf(e *erasure) string { return cmp.Or(e.problem, k.silence.problem) }
+
 // isUnderWay reports whether an erasure, which may be nil, is about to free space. It needs mu.
-func (e *erasure) isUnderWay(needsSpace bool) bool {
-	return e != nil && e.problem == "" && (needsSpace || time.Until(e.steps[0].due) <= 0)
+func (k *keeper) isUnderWay(e *erasure, needsSpace bool) bool {
+	return e != nil && k.problemOf(e) == "" && (needsSpace || time.Until(e.steps[0].due) <= 0)
 }
 
 // isErasing needs mu.
 func (k *keeper) isErasing() bool {
 	needsSpace := k.needsSpace()
 	for _, e := range k.erasures {
-		if e.isUnderWay(needsSpace) {
+		if k.isUnderWay(e, needsSpace) {
 			return true
 		}
 	}
@@ -114,10 +134,10 @@ func (k *keeper) erasable() (bytes uint64, problem string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range k.erasures {
-		if e.problem == "" {
+		if k.problemOf(e) == "" {
 			bytes += e.bytes
 		}
-		problem = max(problem, e.problem) // the same one in each report
+		problem = max(problem, k.problemOf(e)) // the same one in each report
 	}
 	return bytes, problem
 }

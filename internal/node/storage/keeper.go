@@ -36,6 +36,7 @@ type agenda struct {
 	copies    map[slot.Part]*listedCopy
 	repairs   map[slot.Part]*repair
 	erasures  map[slot.Part]*erasure
+	silence   silence
 	strays    map[slot.Part]*poolpb.StrayCopy
 	discards  map[slot.Part][]slot.Stamp // the orders that are not done
 	discarded map[order]bool             // all orders; true: done, and to be reported
@@ -270,7 +271,7 @@ func (k *keeper) addNews(req *poolpb.ReportRequest) {
 	}
 	needsSpace := k.needsSpace()
 	for o, done := range k.discarded {
-		if done && !k.erasures[o.part].isUnderWay(needsSpace) && len(req.Discarded) < reportListMax {
+		if done && !k.isUnderWay(k.erasures[o.part], needsSpace) && len(req.Discarded) < reportListMax {
 			req.Discarded = append(req.Discarded, k.name(o.part, o.id))
 		}
 	}

@@ -211,7 +211,7 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 		}
 		segments[i].Dropped = "" // a copy holds dropped slots like live ones, so the bitmap would only take memory
 	}
-	moved := r.setLocations(reply.Disks)
+	moved, shrunk := r.setLocations(reply.Disks)
 	if err := r.applyVerdicts(drives, reply); err != nil {
 		return err
 	}
@@ -220,6 +220,9 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 			d.keeper.follow(stampFromWire(reply.Stamp), slices.Contains(reply.Draining, uint64(d.ID)))
 			d.keeper.list(segments, r.rounds)
 			d.keeper.order(req.Discarded, reply.Discards)
+			if shrunk {
+				d.keeper.offerDiscarded()
+			}
 			if moved {
 				d.keeper.retryPulls()
 			}
@@ -228,7 +231,7 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 	return nil
 }
 
-func (r *reporter) setLocations(list []*poolpb.Location) (changed bool) {
+func (r *reporter) setLocations(list []*poolpb.Location) (changed, shrunk bool) {
 	locations := make(map[slot.DiskID]pool.Location, len(list))
 	for _, l := range list {
 		id := slot.DiskID(l.Disk)
@@ -236,8 +239,13 @@ func (r *reporter) setLocations(list []*poolpb.Location) (changed bool) {
 	}
 	r.service.mu.Lock()
 	defer r.service.mu.Unlock()
+	for id := range r.locations {
+		if _, stays := locations[id]; !stays {
+			shrunk = true
+		}
+	}
 	changed, r.locations = !maps.Equal(r.locations, locations), locations
-	return changed
+	return changed, shrunk
 }
 
 // applyVerdicts remembers the disks that the leader accepts, and takes the others out of use.

@@ -71,10 +71,10 @@ type Cluster interface {
 	ID(ctx context.Context) (string, error)
 	// Report makes one attempt to call the leader, and returns the leader's term too.
 	Report(ctx context.Context, req *poolpb.ReportRequest) (reply *poolpb.ReportResponse, term uint64, err error)
-	// Members returns the members, from memory.
-	Members() []cluster.Member
+	// Members returns the members and the leader's address, from memory. The address is empty if it is unknown.
+	Members() (members []cluster.Member, leader string)
 	// Segment returns a segment of one member's table, or nil, and the index of that table. It makes one attempt.
-	Segment(ctx context.Context, member cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error)
+	Segment(ctx context.Context, address string, id slot.SegmentID) (*table.Segment, uint64, error)
 	// Pull is poolrpc.Client.Pull.
 	Pull(ctx context.Context, from []pool.Location, part slot.Part, slots slot.Set,
 		each func(*poolrpc.Slot) error) (missing slot.Set, err error)

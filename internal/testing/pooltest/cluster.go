@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool"
@@ -77,12 +78,15 @@ func (c *Cluster) ID(context.Context) (string, error) {
 }
 
 // Members implements storage.Cluster.
-func (*Cluster) Members() []cluster.Member {
-	return []cluster.Member{{Node: "m1", Voter: true}, {Node: "m2", Voter: true}, {Node: "m3", Voter: true}}
+func (*Cluster) Members() (members []cluster.Member, leader string) {
+	for _, id := range []membership.NodeID{"m1", "m2", "m3"} {
+		members = append(members, cluster.Member{Node: id, Address: string(id), Voter: true})
+	}
+	return members, "m1"
 }
 
 // Segment implements storage.Cluster. All members have the same table.
-func (c *Cluster) Segment(ctx context.Context, _ cluster.Member, id slot.SegmentID) (*table.Segment, uint64, error) {
+func (c *Cluster) Segment(ctx context.Context, _ string, id slot.SegmentID) (*table.Segment, uint64, error) {
 	if _, err := c.ID(ctx); err != nil {
 		return nil, 0, err
 	}
