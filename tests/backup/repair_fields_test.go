@@ -7,10 +7,12 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 func TestRepairKeepsWhatIsReadable(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Plain: true, NoPool: true})
 	m := c.Mount()
