@@ -81,6 +81,14 @@ func TestMissingSuperblockIsNotFormattedOver(t *testing.T) {
 	})
 }
 
+// Without the flag, the root claims to be a hash table of no buckets. Seed 2 of the sweep has this case.
+func TestRepairOfTheRootsInlineFlag(t *testing.T) {
+	newSpecimen(t, nil).with(t, func(s specimen) {
+		s.edit(s.inode("/"), func(b []byte) { b[6] ^= byte(layout.FlagInline) })
+		s.wantRepaired(s.check())
+	})
+}
+
 // Mounts find their unsent files by the UUID.
 func TestRepairKeepsTheUUID(t *testing.T) {
 	newSpecimen(t, nil).with(t, func(s specimen) {

@@ -54,6 +54,8 @@ func (v View) Inode(ino uint64) (*layout.Inode, error) {
 	in, err := layout.DecodeInode(ino, block)
 	if errors.Is(err, errors.KindNotExist) || err == nil && in.Nlink == 0 {
 		return nil, nil
+	} else if err != nil { // the decoder may return an invalid inode with its error
+		return nil, err
 	}
 	return in, err
 }
