@@ -205,6 +205,9 @@ func TestCutHandsNothingOutAgain(t *testing.T) {
 			if state.NextInode() < taken.Inodes.First+taken.Inodes.Count {
 				t.Errorf("inode %d is next, but a lost entry took %+v", state.NextInode(), taken.Inodes)
 			}
+			if list := state.Snapshots(); len(list) != 3 || list[1].Name != summary.Snapshot {
+				t.Errorf("the cut has promised the snapshot %q, but there are %+v", summary.Snapshot, list)
+			}
 			if state.Used() != 1 || len(chunks) != 1 || state.WriterCount() != 1 {
 				t.Errorf("%d blocks in %d chunks, and %d writers; want one each", state.Used(), len(chunks), state.WriterCount())
 			}

@@ -53,6 +53,9 @@ func cutText(s cutplan.Summary, data string) string {
 	fmt.Fprintf(&b, "\nKept:  everything up to entry %d of term %d%s.\n", s.Kept.Index, s.Kept.Term, writtenAt(s.Kept.Time))
 	fmt.Fprintf(&b, "Lost:  %s\n", strings.Join(lossLines(s), "\n       "))
 	fmt.Fprintf(&b, "After: node %s alone is a new cluster. Its old log moves to %s.\n", s.Node, escape.Line(s.Aside))
+	if s.Snapshot != "" {
+		fmt.Fprintf(&b, "       The snapshot %s keeps the files as the cut leaves them, until you remove it.\n", s.Snapshot)
+	}
 	if len(s.Others) > 0 {
 		fmt.Fprintf(&b, "       The others (%s) must never run again with the data they have. If a majority of the\n"+
 			"       members can start, do not cut: start them, and replace this node.\n", escape.Line(strings.Join(s.Others, ", ")))
@@ -75,8 +78,8 @@ func lossLines(s cutplan.Summary) (lines []string) {
 	add(len(loss.CreatedSnapshots) > 0, "  snapshots: %s", strings.Join(loss.CreatedSnapshots, ", "))
 	add(len(loss.RemovedSnapshots) > 0, "  removed snapshots that return, perhaps damaged: %s",
 		strings.Join(loss.RemovedSnapshots, ", "))
-	add(loses, "A file that they changed may be old, new, a mix of both, or gone.")
 	add(true, "Any later entry that has left no trace in these logs is lost too.")
+	add(true, "A file that a lost entry has changed may be old, new, a mix of both, or gone.")
 	add(len(s.Filled) < len(s.Others), "The other members' logs may have more: add each with --fill-from DIR.")
 	return lines
 }

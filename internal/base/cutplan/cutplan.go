@@ -34,6 +34,7 @@ type Summary struct {
 	Node, Cluster string
 	Others        []string // the other members
 	Aside         string   // the directory that gets the old log
+	Snapshot      string   // the name of the one that the cut takes, if any
 
 	Checkpoint uint64
 	Kept       Position       // the last entry that stays

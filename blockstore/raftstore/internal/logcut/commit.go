@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -29,6 +30,9 @@ const (
 	// unseenInodes is how many inode numbers are skipped for lost entries that cannot be read. That is more files than
 	// a log has room for, and still leaves the numbers within 32 bits.
 	unseenInodes = 1 << 24
+	// unseenEntriesMax bounds the indexes that are skipped beyond the node's own log. Other logs may be months ahead,
+	// but its blocks are not.
+	unseenEntriesMax = 1 << 18
 	// An append has at most so many entries, and about so many bytes.
 	batchEntries, batchBytes = 4096, 4 << 20
 )
@@ -42,9 +46,14 @@ func (p *Plan) Commit() (cluster string, err error) {
 	}
 	term++
 	lastLost := max(p.sources[0].last, p.summary.Kept.Index+1)
+	lastLost = max(lastLost, min(p.summary.Newest.Index, lastLost+unseenEntriesMax))
 	tail, err := p.skipInodes(lastLost+1, term)
 	if err != nil {
 		return "", err
+	}
+	if name := p.summary.Snapshot; name != "" {
+		cmd := blockstore.CreateSnapshotCommand(name, time.Now())
+		tail = append(tail, &raft.Log{Index: tail[len(tail)-1].Index + 1, Term: term, Type: raft.LogCommand, Data: cmd.Encode()})
 	}
 	record := p.cfg.Record.Recover(p.address, tail[len(tail)-1].Index, term)
 	if err := p.stage(record, tail); err != nil {

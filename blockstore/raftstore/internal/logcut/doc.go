@@ -20,6 +20,10 @@
 //
 //   - Inode numbers. The new log ends with a session that takes the numbers which lost entries may have taken. A name
 //     of a lost file would otherwise lead to the next new file.
-//   - Log indexes, which name snapshots and date the double-write area. Empty entries replace the lost ones.
+//   - Log indexes, which name snapshots and date the double-write area. Empty entries replace the lost ones, as
+//     far as any log shows them.
 //   - Slots. The new cluster id begins a timeline of the pool, which frees nothing until it is resumed.
+//
+// The leader frees orphans before anyone can run fsck, and one may be a file whose replacement was lost. So a cut that
+// gives entries up also takes a snapshot.
 package logcut

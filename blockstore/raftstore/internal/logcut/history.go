@@ -60,26 +60,37 @@ type history struct {
 	newest terms // of the log that would win an election, which has every committed entry that another has
 }
 
-// chooseHistory finds the longest run of entries after the checkpoint. It prefers the newest log. An older one may
-// reach further if the newest has a hole, and counts as far as the newest does not contradict it.
+// chooseHistory finds the longest run of entries after the checkpoint. It prefers the newest log. If that has a hole,
+// the node's own log counts as far as the newest does not contradict it, as in any recovery. Another member's older
+// log does not: its entries may have been replaced by those that the node's blocks already hold.
 // The checkpoint's term is 0 if it is unknown.
-func chooseHistory(logs []terms, checkpoint cutplan.Position) history {
-	logs = slices.SortedStableFunc(slices.Values(logs), func(a, b terms) int {
+func chooseHistory(own, others []terms, checkpoint cutplan.Position) history {
+	logs := slices.Concat(own, others)
+	slices.SortStableFunc(logs, func(a, b terms) int {
 		x, y := a.last(), b.last()
 		return cmp.Or(cmp.Compare(y.Term, x.Term), cmp.Compare(y.Index, x.Index))
 	})
 	h := history{end: checkpoint.Index}
-	for _, log := range logs {
+	consider := func(log terms) {
 		candidate := completed(log, logs)
 		if differ(candidate[checkpoint.Index], checkpoint.Term) || log.last().Term < checkpoint.Term {
-			continue
+			return
 		}
 		if h.newest == nil {
 			h.newest = candidate
+			checkpoint.Term = cmp.Or(checkpoint.Term, candidate[checkpoint.Index])
 		}
 		if end := candidate.runEnd(checkpoint, h.newest); end > h.end {
 			h.kept, h.end = candidate, end
 		}
+	}
+	for _, log := range logs {
+		if h.newest == nil {
+			consider(log)
+		}
+	}
+	for _, log := range own {
+		consider(log)
 	}
 	return h
 }

@@ -1,6 +1,7 @@
 package logcut
 
 import (
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -70,7 +71,7 @@ func (p *Plan) readLogs() error {
 		return err
 	}
 	p.sources = sources{own}
-	logs := slices.Clone(own.terms)
+	var logs []terms
 	for _, dir := range p.cfg.Others {
 		other, err := openOther(dir, p.cfg.Record, p.checkpoint.Index)
 		if err != nil {
@@ -81,7 +82,7 @@ func (p *Plan) readLogs() error {
 		logs = append(logs, other.terms...)
 	}
 	p.checkpoint.Term = own.termAt(p.checkpoint.Index)
-	p.history = chooseHistory(logs, p.checkpoint)
+	p.history = chooseHistory(own.terms, logs, p.checkpoint)
 	return nil
 }
 
@@ -161,6 +162,11 @@ func (p *Plan) findLoss() error {
 	}
 	if s.Obstacle == nil && s.Newest.Index > s.Kept.Index {
 		s.Obstacle = errors.New(errors.KindCorrupt, "log entry %d is damaged or missing", s.Kept.Index+1)
+	}
+	state := p.replay.state
+	canSnapshot := state.Features().Has(blockstore.FeatureSnapshots) && len(state.Snapshots()) < blockstore.SnapshotsMax
+	if s.Obstacle != nil && canSnapshot {
+		s.Snapshot = fmt.Sprint("after-cut-", s.Kept.Index)
 	}
 	return nil
 }
