@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/pool/filemap"
@@ -186,4 +188,24 @@ func TestASilentDiskStallsTheCollector(t *testing.T) {
 	if !collector.Stalled() {
 		t.Error("the collector does not report the wait")
 	}
+}
+
+func TestASnapshotWithADamagedMapHoldsLostSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, collector := newCluster()
+		c.lose()
+		c.pages[5] = page(false)
+		c.pages[5][0] = 1
+		for range 3 {
+			collector.Round(t.Context(), c.table(), 10)
+			time.Sleep(retryAfter)
+		}
+		if c.freed || c.reads != 1 || collector.Stalled() {
+			t.Errorf("after %d summaries, freed is %t and stalled is %t", c.reads, c.freed, collector.Stalled())
+		}
+		delete(c.pages, 5)
+		if collector.Round(t.Context(), c.table(), 10); !c.freed {
+			t.Error("the slot outlives the snapshot")
+		}
+	})
 }

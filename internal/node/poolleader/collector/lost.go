@@ -2,9 +2,11 @@ package collector
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -31,20 +33,27 @@ func (c *Collector) collectLost(ctx context.Context, lost lostSlots, index uint6
 		return err
 	}
 	for _, v := range c.cluster.Snapshots() {
+		if len(lost) == 0 {
+			break
+		}
 		held, err := c.search(ctx, v, lost, index)
-		if err != nil {
+		if errors.Is(err, errors.KindCorrupt) { // the damaged map may point to any of them, and a snapshot never changes
+			for id, slots := range lost {
+				c.remember(id, heldSlots{v, slots}, nil)
+			}
+			return nil
+		} else if err != nil {
 			return err
 		}
 		for _, info := range held {
 			c.remember(info.Segment, heldSlots{v, slot.SetOf(info.Slot)}, byOldest{v: uint64(info.Mask.Count())})
 			lost[info.Segment] = lost[info.Segment].Minus(slot.SetOf(info.Slot))
 		}
+		maps.DeleteFunc(lost, func(_ slot.SegmentID, slots slot.Set) bool { return slots == "" })
 	}
 	var changes []table.Change
 	for id, slots := range lost {
-		if slots != "" {
-			changes = append(changes, table.FreeSlots{Segment: id, Slots: slots})
-		}
+		changes = append(changes, table.FreeSlots{Segment: id, Slots: slots})
 	}
 	if len(changes) == 0 {
 		return nil
