@@ -57,18 +57,21 @@ func TestAReadableFileOnItsLastShardIsNamed(t *testing.T) {
 func TestTheListOfZeroedFiles(t *testing.T) {
 	const inoHome, inoList = 10_000, 10_001
 	for name, c := range map[string]struct {
-		block  uint64 // of the film
-		owner  uint32
-		length uint64 // of the list, if it is cut
-		want   Kind
+		block    uint64 // of the film
+		owner    uint32
+		dirOwner uint32
+		length   uint64 // of the list, if it is cut
+		want     Kind
 	}{
-		"a hole":          {block: 5, want: ZeroedData},
-		"allocated zeros": {block: 9, want: ZeroedData},
-		"in the store":    {block: 64},
-		"in the pool":     {block: 65},
-		"beyond the end":  {block: 256},
-		"a user's list":   {block: 5, owner: 1234},
-		"a damaged list":  {block: 5, length: 15, want: BadList},
+		"a hole":             {block: 5, want: ZeroedData},
+		"allocated zeros":    {block: 9, want: ZeroedData},
+		"in the store":       {block: 64},
+		"in the pool":        {block: 65},
+		"beyond the end":     {block: 256},
+		"a user's list":      {block: 5, owner: 1234, want: BadList},
+		"a user's file":      {block: 5, owner: 1234, length: 15},
+		"a user's directory": {block: 5, dirOwner: 1234, want: BadList},
+		"a damaged list":     {block: 5, length: 15, want: BadList},
 	} {
 		m := newPooledImage(t)
 		list, err := zeroed.List{inoPooled: {Blocks: []wal.Span{{Block: c.block, Count: 1}}}}.Encode()
@@ -82,6 +85,7 @@ func TestTheListOfZeroedFiles(t *testing.T) {
 		m.file(inoHome, inoList, zeroed.Name, syscall.S_IFREG, uint64(len(list)), 0)
 		m.blocks[layout.DataAddr(inoList, 0)] = append(list, make([]byte, slot.BlockSize-len(list))...)
 		m.change(inoList, func(in *layout.Inode) { in.UID = c.owner })
+		m.change(inoHome, func(in *layout.Inode) { in.UID = c.dirOwner })
 		r, got := m.checkPool(), Kind("")
 		for _, l := range r.Losses {
 			got += l.Kind

@@ -60,19 +60,39 @@ func (v View) Inode(ino uint64) (*layout.Inode, error) {
 	return in, err
 }
 
-// Find returns the inode of the list's file, or nil. It ignores what an ordinary user has put at that path.
+// Find returns the inode at the list's path, or nil.
 func (v View) Find() (*layout.Inode, error) {
+	file, _, err := v.find()
+	return file, err
+}
+
+// find also reports whether an ordinary user owns the file or its directory, and so could have forged the list.
+func (v View) find() (in *layout.Inode, userOwned bool, _ error) {
 	root, err := v.Inode(layout.RootIno)
 	if root == nil {
-		return nil, err
+		return nil, false, err
 	}
-	in := root
+	in = root
 	for _, name := range []string{Dir, Name} {
-		if in, err = v.lookup(in, name); in == nil || in.UID != 0 && in.UID != root.UID {
-			return nil, err
+		if in, err = v.lookup(in, name); in == nil {
+			return nil, false, err
+		}
+		if in.UID != 0 && in.UID != root.UID {
+			userOwned = true
 		}
 	}
-	return in, nil
+	return in, userOwned, nil
+}
+
+// checkUserFile fails if an ordinary user's file is a list, as after a chown. Any other file counts as no list.
+func (v View) checkUserFile(file *layout.Inode) error {
+	if _, err := v.readList(file); IsUnreadable(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return errors.New(errors.KindForeign, "an ordinary user owns the list of zeroed files or its directory; "+
+		"chown both to the owner of /, or move the list aside to give its files up: %s", Path)
 }
 
 func (v View) lookup(dir *layout.Inode, name string) (*layout.Inode, error) {
@@ -104,6 +124,11 @@ func (dirBlocks) Free(uint64)        {}
 func (v View) Load(file *layout.Inode) (List, error) {
 	if file == nil {
 		return List{}, nil
+	}
+	if _, userOwned, err := v.find(); err != nil {
+		return nil, err
+	} else if userOwned {
+		return List{}, v.checkUserFile(file)
 	}
 	if file.MapPages > 0 {
 		return nil, errors.New(errors.KindForeign, "the list of zeroed files has left the store; run: dfs pool keep %s", Path)

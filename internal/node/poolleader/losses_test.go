@@ -119,7 +119,8 @@ func TestAFullStoreKeepsARepairFromZeroing(t *testing.T) {
 			s.t.Fatalf("the store is not full: %v", err)
 		}
 		err = s.repair(ctx, func(string) {})
-		if !errors.Is(err, errors.KindNoSpace) || !strings.Contains(err.Error(), "zeroed-files") {
+		if !errors.Is(err, errors.KindNoSpace) || !strings.Contains(err.Error(), "zeroed-files") ||
+			!strings.Contains(err.Error(), "remove files") {
 			s.t.Errorf("the repair ended with %v", err)
 		}
 		s.wantLost("/a /b /c")
