@@ -67,7 +67,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.space.Blocks = stock.NewBlocks(source, s.opts.ReserveBatch, ss.ctx.Done())
 	ss.space.Overwrites = stock.NewOverwrites(source)
 	ss.inodes = stock.NewInodes(source, s.opts.InodeBatch, s.log)
-	ss.reader = blockReader{be: &ss.be, wanted: &ss.wanted, waits: ss}
+	ss.reader = blockReader{be: &ss.be, wanted: &ss.wanted, waits: ss, outageLimit: 2 * s.opts.QuorumWait}
 	if s.opts.Pool != nil {
 		ss.reader.pool = s.opts.Pool(be.Clerk.Session())
 	}

@@ -3,6 +3,7 @@ package fs
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -18,6 +19,8 @@ type blockReader struct {
 	pool   pool.Client // nil without Options.Pool
 	wanted *wanted
 	waits  clusterWaits
+	// outageLimit is twice QuorumWait, which is how long a buffered read waits: the kernel repeats it once.
+	outageLimit time.Duration
 
 	waiting atomic.Int32 // reads in progress
 }
@@ -60,6 +63,7 @@ func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data) error {
 	if len(reads) == 1 && r.pool.TryGet(reads[0]) {
 		return nil
 	}
+	ctx = pool.WithOutageLimit(ctx, r.outageLimit)
 	return r.ask(ctx, "reading from the pool", func(ctx context.Context) error { return r.pool.Get(ctx, reads) })
 }
 

@@ -76,6 +76,20 @@ func Sequential(ctx context.Context) context.Context {
 // IsSequential reports whether ctx has the mark of Sequential.
 func IsSequential(ctx context.Context) bool { return ctx.Value(sequentialKey{}) != nil }
 
+type outageLimitKey struct{}
+
+// WithOutageLimit makes a Get fail with KindIO instead of retrying, once the leader has seen all disks that it waits for
+// down for longer than limit. A limit that is not positive has no effect.
+func WithOutageLimit(ctx context.Context, limit time.Duration) context.Context {
+	return context.WithValue(ctx, outageLimitKey{}, limit)
+}
+
+// OutageLimit returns the limit of WithOutageLimit, or 0.
+func OutageLimit(ctx context.Context) time.Duration {
+	limit, _ := ctx.Value(outageLimitKey{}).(time.Duration)
+	return limit
+}
+
 // Client is the pool as one writer uses it. It is safe for concurrent use.
 type Client interface {
 	Reader

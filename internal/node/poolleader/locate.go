@@ -39,7 +39,11 @@ func (s poolService) Locate(ctx context.Context, in *poolpb.LocateRequest) (*poo
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, d := range out.Disks {
-			d.Down = t.reports.down(slot.DiskID(d.Disk))
+			id := slot.DiskID(d.Disk)
+			d.Down = t.reports.down(id)
+			if d.Down {
+				d.DownSeconds = uint64(t.reports.since(t.reports.disks[id].worked).Seconds())
+			}
 		}
 	}
 	return out, nil

@@ -42,14 +42,15 @@ type batch struct {
 	failures []slot.DiskID // of all tries; guarded by failing
 
 	// Of the last try:
-	failing     sync.Mutex    // guards unreachable while requests run in parallel
+	failing     sync.Mutex    // guards unreachable and awaited while requests run in parallel
 	unreachable error         // why a copy that may have the data did not supply it
+	awaited     []slot.DiskID // the disks of all such copies
 	silent      []slot.DiskID // whose request failed as a whole
 }
 
 // try reads what the copies can supply now.
 func (b *batch) try(ctx context.Context, sources []source) {
-	b.unreachable, b.silent = nil, nil
+	b.unreachable, b.awaited, b.silent = nil, nil, nil
 	if slices.ContainsFunc(sources, source.isShard) {
 		b.gather(ctx, sources)
 	} else {
@@ -152,6 +153,7 @@ func (b *batch) failed(disk slot.DiskID, err error) {
 	b.failing.Lock()
 	defer b.failing.Unlock()
 	b.unreachable = err
+	b.awaited = append(b.awaited, disk)
 	if !slices.Contains(b.failures, disk) {
 		b.failures = append(b.failures, disk)
 	}

@@ -79,6 +79,9 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 			r := b.reads[max(0, slices.IndexFunc(b.reads, current.isLost))]
 			return errors.New(errors.KindCorrupt, "no copy has piece %d of inode %d intact (slot %v); "+
 				"see dfs pool status --lost", r.Piece, r.Ino, r.Ref)
+		case current.areDownFor(b.awaited, pool.OutageLimit(ctx)):
+			return errors.New(errors.KindIO, "the pool disks with data of inode %d have been down for more than %v; "+
+				"see dfs status: %v", b.reads[0].Ino, pool.OutageLimit(ctx), b.unreachable)
 		}
 		b.patience = min(2*b.patience, patienceMax)
 		if backoff.Wait(ctx) != nil {

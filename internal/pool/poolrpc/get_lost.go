@@ -2,6 +2,7 @@ package poolrpc
 
 import (
 	"slices"
+	"time"
 
 	"dfs/internal/pool/slot"
 )
@@ -36,4 +37,15 @@ func (l located) maySupply(width, block int, stored slot.Mask) bool {
 		}
 	}
 	return !lacking.Has(block) || lacking.Count() <= parity
+}
+
+// areDownFor reports whether the leader knows that each of the disks has not worked for longer than limit. A limit that
+// is not positive is never reached.
+func (l located) areDownFor(disks []slot.DiskID, limit time.Duration) bool {
+	for _, at := range l.disks {
+		if slices.Contains(disks, slot.DiskID(at.GetDisk())) && float64(at.GetDownSeconds()) <= limit.Seconds() {
+			return false
+		}
+	}
+	return limit > 0
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -31,6 +32,36 @@ func TestAReadWaitsOnlyForADiskThatCanHelp(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
 				wantKind(t, readBack(ctx, w.client("client"), pieces(0, 1, c.blocks)), c.want)
+			})
+		})
+	}
+}
+
+// Two of three shards are silent. They return before the leader hears of it.
+func TestOnlyALongOutageEndsAReadEarly(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, second uint64 // seconds down, by the leader's count
+		limit         time.Duration
+		want          errors.Kind
+	}{
+		"both are dead":              {first: 61, second: 61, limit: time.Minute, want: errors.KindIO},
+		"one reboots":                {first: 61, second: 10, limit: time.Minute, want: errors.KindTimeout},
+		"only the reader is cut off": {limit: time.Minute, want: errors.KindTimeout},
+		"the reader has no limit":    {first: 61, second: 61, want: errors.KindTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				nodes := w.newLayout(2, 1)
+				data, client := w.store(pieces(0, 1, slot.Full)), w.client("client")
+				w.setDown(nodes, 0b11)
+				w.locked(func() { w.downSeconds = map[slot.DiskID]uint64{nodes[0].Disk: c.first, nodes[1].Disk: c.second} })
+				limited := pool.WithOutageLimit(t.Context(), c.limit)
+				ctx, cancel := context.WithTimeout(limited, 2*time.Second)
+				defer cancel()
+				wantKind(t, readBack(ctx, client, data), c.want)
+				nodes[0].setDead(false)
+				nodes[1].setDead(false)
+				must(t, readBack(limited, client, data))
 			})
 		})
 	}

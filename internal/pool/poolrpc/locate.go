@@ -33,6 +33,7 @@ type source struct {
 type located struct {
 	sources []source
 	segment *table.Segment // nil if the table lacks it
+	disks   []*poolpb.Location
 }
 
 func (l located) isFree(r *read) bool { return l.segment == nil || l.segment.Free.Has(r.Slot) }
@@ -128,7 +129,7 @@ func (c *Client) learn(segment slot.SegmentID, reply *poolpb.LocateResponse) (lo
 }
 
 func (c *Client) learnSegment(s *table.Segment, reply *poolpb.LocateResponse) (located, error) {
-	found := located{segment: s}
+	found := located{segment: s, disks: reply.GetDisks()}
 	for _, listed := range s.Copies {
 		i := slices.IndexFunc(reply.GetDisks(), func(at *poolpb.Location) bool { return at.GetDisk() == uint64(listed.Disk) })
 		if i < 0 {

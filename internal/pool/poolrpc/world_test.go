@@ -52,6 +52,8 @@ type world struct {
 	copies []pool.Location
 	free   slot.Set
 	failed []uint64 // in the last request for a grant
+
+	downSeconds map[slot.DiskID]uint64
 }
 
 // link is one host's connection to the switch.
@@ -193,7 +195,7 @@ func (w *world) Info() cluster.Info {
 func (w *world) locations() (list []*poolpb.Location) {
 	for _, at := range w.copies {
 		list = append(list, &poolpb.Location{Disk: uint64(at.Disk), Node: at.Node, Address: at.Address,
-			Shard: uint32(at.Shard.Code()), Down: at.Down})
+			Shard: uint32(at.Shard.Code()), Down: at.Down, DownSeconds: w.downSeconds[at.Disk]})
 	}
 	return list
 }

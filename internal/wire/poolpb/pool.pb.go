@@ -133,8 +133,9 @@ type Location struct {
 	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
-	Down          bool                   `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"`   // the leader knows that the disk does not work now
-	Shard         uint32                 `protobuf:"varint,5,opt,name=shard,proto3" json:"shard,omitempty"` // only in a grant; see slot.Shard.Code
+	Down          bool                   `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"`                                  // the leader knows that the disk does not work now
+	Shard         uint32                 `protobuf:"varint,5,opt,name=shard,proto3" json:"shard,omitempty"`                                // only in a grant; see slot.Shard.Code
+	DownSeconds   uint64                 `protobuf:"varint,6,opt,name=down_seconds,json=downSeconds,proto3" json:"down_seconds,omitempty"` // only from Locate: for how long at least the disk has been down
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +201,13 @@ func (x *Location) GetDown() bool {
 func (x *Location) GetShard() uint32 {
 	if x != nil {
 		return x.Shard
+	}
+	return 0
+}
+
+func (x *Location) GetDownSeconds() uint64 {
+	if x != nil {
+		return x.DownSeconds
 	}
 	return 0
 }
@@ -1641,13 +1649,14 @@ var File_pool_proto protoreflect.FileDescriptor
 const file_pool_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"pool.proto\x12\vdfs.pool.v1\"v\n" +
+	"pool.proto\x12\vdfs.pool.v1\"\x99\x01\n" +
 	"\bLocation\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04down\x18\x04 \x01(\bR\x04down\x12\x14\n" +
-	"\x05shard\x18\x05 \x01(\rR\x05shard\"\xa9\x01\n" +
+	"\x05shard\x18\x05 \x01(\rR\x05shard\x12!\n" +
+	"\fdown_seconds\x18\x06 \x01(\x04R\vdownSeconds\"\xa9\x01\n" +
 	"\fGrantRequest\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x16\n" +
