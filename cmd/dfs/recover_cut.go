@@ -54,7 +54,7 @@ func cutText(s cutplan.Summary, data string) string {
 	fmt.Fprintf(&b, "Lost:  %s\n", strings.Join(lossLines(s), "\n       "))
 	fmt.Fprintf(&b, "After: node %s alone is a new cluster. Its old log moves to %s.\n", s.Node, escape.Line(s.Aside))
 	if s.Snapshot != "" {
-		fmt.Fprintf(&b, "       The snapshot %s keeps the files as the cut leaves them, until you remove it.\n", s.Snapshot)
+		fmt.Fprintf(&b, "       The snapshot %s keeps the files as the cut leaves them.\n", s.Snapshot)
 	}
 	if len(s.Others) > 0 {
 		fmt.Fprintf(&b, "       The others (%s) must never run again with the data they have. If a majority of the\n"+
