@@ -2,10 +2,10 @@ package archive
 
 import (
 	"runtime"
-	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
+	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 )
 
@@ -16,17 +16,30 @@ func coders() int { return min(runtime.GOMAXPROCS(0), codersMax) }
 
 // Encoder turns extents into frames. It is safe for concurrent use.
 type Encoder struct {
-	zstd       *zstd.Encoder
-	recipients Recipients
-	contents   sync.Pool // of *[]byte
+	compress func(content, to []byte) []byte
+	encrypt  func(buffer, plain []byte) (sealed []byte, fileKey Identities, _ error) // nil without recipients
+	decoder  *Decoder
+	idle     chan *workspace
 }
+
+// workspace has the buffers for one call of Encode.
+type workspace struct{ content, compressed [BufferLen]byte }
 
 // NewEncoder returns an Encoder that encrypts to recipients, if there are any.
 func NewEncoder(recipients Recipients) (*Encoder, error) {
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(coders()),
 		zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(true))
-	e := &Encoder{zstd: z, recipients: recipients}
-	e.contents.New = func() any { return new(make([]byte, 0, contentLenMax)) }
+	if err != nil {
+		return nil, err
+	}
+	e := &Encoder{compress: z.EncodeAll, idle: make(chan *workspace, coders())}
+	if len(recipients.texts) > 0 {
+		e.encrypt = recipients.encrypt
+	}
+	for range cap(e.idle) {
+		e.idle <- new(workspace)
+	}
+	e.decoder, err = NewDecoder(nil)
 	return e, err
 }
 
@@ -34,22 +47,32 @@ func NewEncoder(recipients Recipients) (*Encoder, error) {
 const BufferLen = contentLenMax + 4096
 
 // Encode makes a frame of at least one extent. The extents must ascend and keep to the limits of a frame. The payload is
-// compressed into buffer if it fits there. The extents' data may lie in buffer too, because it is copied first.
+// written into buffer if it fits there. The extents' data may lie in buffer too, because it is copied first.
+//
+// Encode decodes the frame again, and returns ErrFailedCheck unless that gives the extents.
 func (e *Encoder) Encode(extents []Extent, buffer []byte) (Frame, error) {
-	scratch := e.contents.Get().(*[]byte)
-	defer e.contents.Put(scratch)
-	content := appendContent((*scratch)[:0], extents)
+	want := contentSum(extents)
+	w := <-e.idle
+	defer func() { e.idle <- w }()
+	content := appendContent(w.content[:0], extents)
 	if _, err := decodeContent(content); err != nil {
 		return Frame{}, errors.New(errors.KindInvalid, "encoding a frame of the backup: %w", err)
 	}
 	f := Frame{First: extents[0].First(), Last: extents[len(extents)-1].Last()}
-	f.payload = e.zstd.EncodeAll(content, buffer[:0])
-	if len(e.recipients.keys) == 0 {
-		return f, nil
+	var fileKey Identities
+	if e.encrypt == nil {
+		f.payload = e.compress(content, buffer[:0])
+	} else {
+		var err error
+		if f.payload, fileKey, err = e.encrypt(buffer, e.compress(content, w.compressed[:0])); err != nil {
+			return Frame{}, err
+		}
 	}
-	sealed, err := e.recipients.encrypt(*scratch, f.payload)
-	f.payload = append(f.payload[:0], sealed...)
-	return f, err
+	f.sum = crc.Checksum(f.payload) // before the check, so that no change escapes both
+	if !e.decodesTo(want, f.payload, fileKey, w) {
+		return Frame{}, FailedCheck("a frame")
+	}
+	return f, nil
 }
 
 // Decoder turns frames into extents. It is safe for concurrent use.
@@ -80,7 +103,7 @@ func (d *Decoder) Decode(h Header, f Frame) ([]Extent, error) {
 func (d *Decoder) DecodePayload(h Header, payload []byte, offset int64) ([]Extent, error) {
 	if h.Encrypted() {
 		var err error
-		if payload, err = d.identities.decrypt(payload); errors.Is(err, errors.KindAccess) {
+		if payload, err = d.identities.decrypt(nil, payload); errors.Is(err, errors.KindAccess) {
 			return nil, err
 		} else if err != nil {
 			return nil, damagedAt(offset, "the frame cannot be decrypted")

@@ -61,12 +61,18 @@ func Compare(a, b wal.Addr) int {
 	return cmp.Or(cmp.Compare(a.VDisk, b.VDisk), cmp.Compare(a.Block, b.Block))
 }
 
-func appendContent(b []byte, extents []Extent) []byte {
+// appendSpans appends the content up to the blocks.
+func appendSpans(b []byte, extents []Extent) []byte {
 	b = le.AppendUint32(b, uint32(len(extents)))
 	for _, e := range extents {
 		b = le.AppendUint64(append(b, byte(e.Kind)), e.VDisk)
 		b = le.AppendUint32(le.AppendUint64(b, e.Block), uint32(e.Count))
 	}
+	return b
+}
+
+func appendContent(b []byte, extents []Extent) []byte {
+	b = appendSpans(b, extents)
 	for _, e := range extents {
 		b = append(b, e.Data...)
 	}

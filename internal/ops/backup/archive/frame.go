@@ -27,18 +27,21 @@ const (
 type Frame struct {
 	First, Last wal.Addr // both inclusive
 	payload     []byte
-	offset      int64 // in the archive; set by readers
+	sum         uint32 // CRC32C of payload
+	offset      int64  // in the archive; set by readers
 }
 
 // Payload returns the stored bytes.
 func (f Frame) Payload() []byte { return f.payload }
+
+// Sum returns the CRC32C that the payload had when it was checked.
+func (f Frame) Sum() uint32 { return f.sum }
 
 // head is a decoded head.
 type head struct {
 	Frame      // without its payload
 	isIndex    bool
 	payloadLen int64
-	payloadSum uint32
 }
 
 // end returns the offset of the next head.
@@ -56,7 +59,7 @@ func (fr framing) sum(offset int64, head []byte) uint32 {
 func (fr framing) encodeHead(magic string, offset int64, f Frame) []byte {
 	b := le.AppendUint32(append(make([]byte, 0, headLen), magic...), uint32(len(f.payload)))
 	b = appendAddr(appendAddr(b, f.First), f.Last)
-	b = le.AppendUint32(b, crc.Checksum(f.payload))
+	b = le.AppendUint32(b, f.sum)
 	return le.AppendUint32(b, fr.sum(offset, b))
 }
 
@@ -70,8 +73,8 @@ func (fr framing) readHead(r io.Reader, offset int64) (head, error) {
 		return head{}, damagedAt(offset, "the checksum of a frame's head is wrong")
 	}
 	h := head{
-		Frame:   Frame{First: decodeAddr(b[8:]), Last: decodeAddr(b[24:]), offset: offset},
-		isIndex: string(b[:4]) == indexMagic, payloadLen: int64(le.Uint32(b[4:])), payloadSum: le.Uint32(b[40:]),
+		Frame:   Frame{First: decodeAddr(b[8:]), Last: decodeAddr(b[24:]), sum: le.Uint32(b[40:]), offset: offset},
+		isIndex: string(b[:4]) == indexMagic, payloadLen: int64(le.Uint32(b[4:])),
 	}
 	if !h.isIndex && string(b[:4]) != frameMagic || h.payloadLen > payloadLenMax || Compare(h.First, h.Last) > 0 {
 		return head{}, damagedAt(offset, "a frame's head is invalid")
@@ -86,7 +89,7 @@ func (h head) readPayload(r io.Reader) (Frame, error) {
 	if _, err := io.ReadFull(r, f.payload); err != nil {
 		return Frame{}, truncatedAt(h.offset, err)
 	}
-	if crc.Checksum(f.payload) != h.payloadSum {
+	if crc.Checksum(f.payload) != f.sum {
 		return Frame{}, damagedAt(h.offset, "the checksum of a frame is wrong")
 	}
 	return f, nil

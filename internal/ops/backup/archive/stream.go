@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 
+	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -47,7 +48,7 @@ func (w *Writer) Append(f Frame) error {
 // Finish writes the index, which completes the archive.
 func (w *Writer) Finish() error {
 	index := w.at.encodeIndex()
-	if err := w.write(indexMagic, Frame{payload: index}); err != nil {
+	if err := w.write(indexMagic, Frame{payload: index, sum: crc.Checksum(index)}); err != nil {
 		return err
 	}
 	w.at.offset += headLen + int64(len(index))
@@ -58,8 +59,13 @@ func (w *Writer) write(magic string, f Frame) error {
 	if _, err := w.out.Write(w.at.encodeHead(magic, w.at.offset, f)); err != nil {
 		return err
 	}
-	_, err := w.out.Write(f.payload)
-	return err
+	if _, err := w.out.Write(f.payload); err != nil {
+		return err
+	}
+	if crc.Checksum(f.payload) != f.sum {
+		return FailedCheck("a frame")
+	}
+	return nil
 }
 
 // Reader reads an archive from start to end and verifies every checksum. It reads nothing past the archive's end, so
