@@ -94,9 +94,10 @@ const (
 	WarnJobFailed    = verdict.WarnJobFailed    // its Subject is the job's name
 	WarnJobOverdue   = verdict.WarnJobOverdue   // likewise
 	WarnJobDamage    = verdict.WarnJobDamage    // likewise
-	WarnJobDoubt     = verdict.WarnJobDoubt     // likewise
-	WarnUnencrypted  = verdict.WarnUnencrypted  // its Subject is "store" or "pool"
-	WarnWrap         = verdict.WarnWrap         // its Subject is a pool disk's id, or "" for the store
+	WarnBackupFsck   = verdict.WarnBackupFsck
+	WarnJobDoubt     = verdict.WarnJobDoubt    // likewise
+	WarnUnencrypted  = verdict.WarnUnencrypted // its Subject is "store" or "pool"
+	WarnWrap         = verdict.WarnWrap        // its Subject is a pool disk's id, or "" for the store
 	WarnNoUnlocker   = verdict.WarnNoUnlocker
 	WarnKeyChange    = verdict.WarnKeyChange // its Node is the member that the others wait for
 	WarnKeyUpkeep    = verdict.WarnKeyUpkeep

@@ -13,7 +13,8 @@ import (
 // backupAgeMax lets a weekly backup be in time.
 const backupAgeMax = 8 * day
 
-// snapshotWarnings reports a failing schedule, and the backups by hand that the snapshots show to be late.
+// snapshotWarnings reports a failing schedule, a backup of a damaged file system, and the backups by hand that the
+// snapshots show to be late.
 func snapshotWarnings(f *Figures, now time.Time) (warnings []Warning) {
 	seeList := " (see " + f.Commands.Line("snapshot ls") + "); " + f.Commands.beforeRemoval("NAME")
 	if failure := f.Snapshots.GetFailure(); failure.GetError() != "" {
@@ -26,6 +27,12 @@ func snapshotWarnings(f *Figures, now time.Time) (warnings []Warning) {
 			Cause: "the first backup into the directory with the id " + id + " has not finished",
 			Next: "unless it is still running, run dfs backup again; if that directory is retired, " +
 				"remove the snapshot backup-" + id + "-*" + seeList})
+	}
+	if nanos := f.Snapshots.GetFailedFsckUnixNanos(); nanos != 0 {
+		warnings = append(warnings, Warning{Kind: WarnBackupFsck,
+			Cause: "the backup of " + time.Unix(0, nanos).UTC().Format("2006-01-02 15:04 UTC") +
+				" holds a damaged file system, so some of its files may not restore",
+			Next: "run " + f.Commands.Line("fsck", "--repair") + ", and then back up again"})
 	}
 	stalest := f.Snapshots.GetStalestBackup()
 	if id, age := stalest.GetDirectoryId(), now.Sub(time.Unix(0, stalest.GetUnixNanos())); id != "" && age > backupAgeMax {

@@ -62,6 +62,7 @@ const (
 	WarnJobFailed    WarningKind = "backup_job_failed"
 	WarnJobOverdue   WarningKind = "backup_job_overdue"
 	WarnJobDamage    WarningKind = "backup_job_damage"
+	WarnBackupFsck   WarningKind = "backup_failed_fsck"
 	WarnJobDoubt     WarningKind = "backup_job_doubt"
 	WarnUnencrypted  WarningKind = "unencrypted"
 	WarnWrap         WarningKind = "wrap"

@@ -32,6 +32,7 @@ var (
 type backupRun struct {
 	MountPoint string `json:"mount_point"`
 	Unfinished string `json:"unfinished,omitempty"`
+	FailedFsck int64  `json:"failed_fsck_unix_nanos,omitempty"`
 }
 
 var runKind = catalog.Kind[backupRun]{
@@ -47,7 +48,8 @@ func (m *Manager) runEntries() []catalog.Entry[backupRun] {
 func runToWire(e catalog.Entry[backupRun]) *snapshotpb.BackupRun {
 	id, place, _ := strings.Cut(e.ID, "/")
 	return &snapshotpb.BackupRun{
-		DirectoryId: id, Place: place, MountPoint: e.Value.MountPoint, Unfinished: e.Value.Unfinished}
+		DirectoryId: id, Place: place, MountPoint: e.Value.MountPoint, Unfinished: e.Value.Unfinished,
+		FailedFsckUnixNanos: e.Value.FailedFsck}
 }
 
 // backupRuns returns the readable runs, newest first.
@@ -84,7 +86,7 @@ func (s service) LastBackupRun(ctx context.Context, in *snapshotpb.LastBackupRun
 func (s service) RecordBackupRun(ctx context.Context, in *snapshotpb.BackupRun,
 ) (*snapshotpb.RecordBackupRunResponse, error) {
 	id := in.GetDirectoryId() + "/" + in.GetPlace()
-	value, err := runKind.Encode(backupRun{in.GetMountPoint(), in.GetUnfinished()})
+	value, err := runKind.Encode(backupRun{in.GetMountPoint(), in.GetUnfinished(), in.GetFailedFsckUnixNanos()})
 	if err != nil || !runID.MatchString(id) || len(value) > runBytesMax {
 		return nil, errors.New(errors.KindInvalid, "the record of a backup is malformed or over %d bytes", runBytesMax)
 	}

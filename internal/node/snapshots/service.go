@@ -99,7 +99,11 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	for _, run := range placeRuns(list, m.pool.HeldRuns()) {
 		out.PoolHeldBlocks += run.Blocks
 	}
-	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), m.backupRuns())
+	backups := m.backupRuns()
+	for _, run := range backups {
+		out.FailedFsckUnixNanos = max(out.FailedFsckUnixNanos, run.GetFailedFsckUnixNanos())
+	}
+	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), backups)
 	keep, runs, unreadable := m.loadSchedule()
 	if unreadable != nil { // no run can have recorded this failure
 		runs = history{Error: unreadable.Error(), FailingSince: m.wallClock()}

@@ -471,6 +471,7 @@ type OverviewResponse struct {
 	PoolHeldBlocks      uint64                 `protobuf:"varint,7,opt,name=pool_held_blocks,json=poolHeldBlocks,proto3" json:"pool_held_blocks,omitempty"`
 	WaitsUntilUnixNanos int64                  `protobuf:"varint,8,opt,name=waits_until_unix_nanos,json=waitsUntilUnixNanos,proto3" json:"waits_until_unix_nanos,omitempty"` // when a postponed snapshot is taken at the latest; 0 if none waits
 	Holdings            *Holdings              `protobuf:"bytes,9,opt,name=holdings,proto3" json:"holdings,omitempty"`
+	FailedFsckUnixNanos int64                  `protobuf:"varint,10,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"` // as in BackupRun
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -566,6 +567,13 @@ func (x *OverviewResponse) GetHoldings() *Holdings {
 		return x.Holdings
 	}
 	return nil
+}
+
+func (x *OverviewResponse) GetFailedFsckUnixNanos() int64 {
+	if x != nil {
+		return x.FailedFsckUnixNanos
+	}
+	return 0
 }
 
 // Holdings says which snapshots hold which space.
@@ -874,13 +882,15 @@ func (x *Failure) GetError() string {
 
 // BackupRun is what the cluster remembers of a run of dfs backup into a directory.
 type BackupRun struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	DirectoryId   string                 `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	Place         string                 `protobuf:"bytes,2,opt,name=place,proto3" json:"place,omitempty"`                             // SHA-256 of "host name:absolute path", in hex
-	MountPoint    string                 `protobuf:"bytes,3,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"` // that held the path; escaped, at most 255 characters
-	Unfinished    string                 `protobuf:"bytes,4,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                   // the name of the run's snapshot, until its backup is complete
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	DirectoryId string                 `protobuf:"bytes,1,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	Place       string                 `protobuf:"bytes,2,opt,name=place,proto3" json:"place,omitempty"`                             // SHA-256 of "host name:absolute path", in hex
+	MountPoint  string                 `protobuf:"bytes,3,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"` // that held the path; escaped, at most 255 characters
+	Unfinished  string                 `protobuf:"bytes,4,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                   // the name of the run's snapshot, until its backup is complete
+	// The time of the last backup that fsck has checked, if it holds a damaged file system. One place is reserved for it.
+	FailedFsckUnixNanos int64 `protobuf:"varint,5,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *BackupRun) Reset() {
@@ -939,6 +949,13 @@ func (x *BackupRun) GetUnfinished() string {
 		return x.Unfinished
 	}
 	return ""
+}
+
+func (x *BackupRun) GetFailedFsckUnixNanos() int64 {
+	if x != nil {
+		return x.FailedFsckUnixNanos
+	}
+	return 0
 }
 
 type RecordBackupRunResponse struct {
@@ -1051,7 +1068,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"-\n" +
 	"\x0fOverviewRequest\x12\x1a\n" +
-	"\bholdings\x18\x01 \x01(\bR\bholdings\"\xd0\x03\n" +
+	"\bholdings\x18\x01 \x01(\bR\bholdings\"\x85\x04\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
@@ -1062,7 +1079,9 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x11unfinished_backup\x18\x06 \x01(\v2\x17.dfs.snapshot.v1.BackupR\x10unfinishedBackup\x12(\n" +
 	"\x10pool_held_blocks\x18\a \x01(\x04R\x0epoolHeldBlocks\x123\n" +
 	"\x16waits_until_unix_nanos\x18\b \x01(\x03R\x13waitsUntilUnixNanos\x125\n" +
-	"\bholdings\x18\t \x01(\v2\x19.dfs.snapshot.v1.HoldingsR\bholdings\"\xe9\x01\n" +
+	"\bholdings\x18\t \x01(\v2\x19.dfs.snapshot.v1.HoldingsR\bholdings\x123\n" +
+	"\x16failed_fsck_unix_nanos\x18\n" +
+	" \x01(\x03R\x13failedFsckUnixNanos\"\xe9\x01\n" +
 	"\bHoldings\x121\n" +
 	"\aholders\x18\x01 \x03(\v2\x17.dfs.snapshot.v1.HolderR\aholders\x12*\n" +
 	"\x05store\x18\x02 \x03(\v2\x14.dfs.snapshot.v1.RunR\x05store\x12(\n" +
@@ -1083,7 +1102,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"unix_nanos\x18\x02 \x01(\x03R\tunixNanos\"I\n" +
 	"\aFailure\x12(\n" +
 	"\x10since_unix_nanos\x18\x01 \x01(\x03R\x0esinceUnixNanos\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\x85\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xba\x01\n" +
 	"\tBackupRun\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x1f\n" +
@@ -1091,7 +1110,8 @@ const file_snapshot_proto_rawDesc = "" +
 	"mountPoint\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\x04 \x01(\tR\n" +
-	"unfinished\"\x19\n" +
+	"unfinished\x123\n" +
+	"\x16failed_fsck_unix_nanos\x18\x05 \x01(\x03R\x13failedFsckUnixNanos\"\x19\n" +
 	"\x17RecordBackupRunResponse\",\n" +
 	"\x14LastBackupRunRequest\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place2\xae\x04\n" +
