@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
 	"dfs/wal"
@@ -27,8 +28,11 @@ type backupRow struct {
 	Base      int       `json:"base,omitempty"`
 	UsedBytes uint64    `json:"used_bytes"`
 	Encrypted bool      `json:"encrypted"`
+	Fsck      string    `json:"fsck,omitempty"`
 	Error     string    `json:"error,omitempty"`
 }
+
+var verdictWords = map[backup.Verdict]string{backup.Passed: "passed", backup.Failed: "failed"}
 
 func newBackupListCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -58,7 +62,7 @@ is the space that a restore needs. No data is read; dfs backup verify reads ever
 func backupRows(list []backupset.Backup) []backupRow {
 	rows := []backupRow{}
 	for _, b := range list {
-		row := backupRow{Number: b.Number, File: b.Path, Bytes: b.Bytes, Base: b.Base}
+		row := backupRow{Number: b.Number, File: b.Path, Bytes: b.Bytes, Base: b.Base, Fsck: verdictWords[b.Verdict]}
 		if h := b.Header; h != (archive.Header{}) {
 			row.Cluster = h.Cluster
 			row.Volume = h.Volume
@@ -99,6 +103,9 @@ func repositoryLine(b backupset.Backup) string {
 }
 
 func backupLine(b backupset.Backup, state string) string {
+	if b.Verdict == backup.Failed {
+		state += ", failed fsck"
+	}
 	if b.Header.Encrypted() {
 		state += ", encrypted"
 	}

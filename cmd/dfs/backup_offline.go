@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
 	"dfs/internal/ops/backup/repo/prune"
@@ -22,7 +23,7 @@ func newBackupVerifyCommand() *cobra.Command {
 		Use: "verify TARGET", Short: "check every byte of the backups",
 		Long: `Check the backups in TARGET, which may also be a file or - for standard input. The exit code is 1 if
 anything is damaged. A repository records the damage, and the next backup repairs it. No key is
-needed; with --identity, the command also checks that the key opens the backups.`,
+needed; with --identity, the command also decrypts all that it reads.`,
 		Example: "  dfs backup verify /backup/dfs\n  dfs backup verify --identity backup.key /backup/encrypted",
 	}
 	newDecoder := addIdentityFlag(c)
@@ -55,6 +56,9 @@ func (o *operator) printVerified(v backupset.Verified, inRepository bool) {
 	if v.Incomplete {
 		state = "undamaged, but incomplete"
 	}
+	if v.Verdict == backup.Failed {
+		state = "undamaged, but holds a damaged file system"
+	}
 	if !v.Decoded {
 		state += withoutKey
 	}
@@ -76,6 +80,7 @@ func newBackupPruneCommand() *cobra.Command {
 		Use: "prune --keep N TARGET", Short: "remove old backups",
 		Long: `Remove the backups that no --keep flag selects. Only days, weeks, months and years that have a backup
 count. Nothing is removed from a repository unless its newest backup is whole. No key is needed.
+The last backup whose snapshot has passed fsck always stays.
 If a repository holds several file systems, the flags apply to each alone. If it has lost its manifest,
 nothing is removed until you confirm the list of backups with --leftovers.
 
@@ -115,7 +120,8 @@ keep are read first. A damaged one does not count, so an older one stays, and th
 		case in.inRepository:
 			o.printFreed(pruned, options.DryRun)
 		case len(pruned.Removed) == 0:
-			o.printf("nothing to remove: every backup is among the newest %d, or in the chain of one\n", keep.Last)
+			o.printf("nothing to remove: every backup is among the newest %d or the last sound one, "+
+				"or in the chain of one\n", keep.Last)
 		}
 		return nil
 	}))

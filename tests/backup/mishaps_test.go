@@ -86,10 +86,10 @@ func pruneAfterDamage(d desk) {
 	must(d.T, err)
 	must(d.T, f.Close())
 	d.dfs(1, "000002.dfsb is damaged", "backup", "prune", "--keep", "1", ".")
-	d.wantNames(d.dir, "000001.dfsb 000002.dfsb directory.json")
+	d.wantNames(d.dir, "000001.dfsb 000001.passed-fsck 000002.damaged 000002.dfsb 000002.passed-fsck directory.json")
 	d.dfs(0, "", "backup", "--full", ".")
 	d.dfs(0, "removed", "backup", "prune", "--keep", "1", ".")
-	d.wantNames(d.dir, "000003.dfsb directory.json")
+	d.wantNames(d.dir, "000003.dfsb 000003.passed-fsck directory.json")
 }
 
 func noLocalPath(d desk) {
@@ -118,7 +118,7 @@ func forgottenRecipient(d desk) {
 		d.dfs(1, "--full --no-encryption", "backup", flag, ".")
 	}
 	d.dfs(2, "exclude each other", "backup", "--full", "--no-encryption", "-r", recipient, ".")
-	d.wantNames(d.dir, "000001.dfsb directory.json key")
+	d.wantNames(d.dir, "000001.dfsb 000001.passed-fsck directory.json key")
 	d.dfs(0, "full", "backup", "--full", "--no-encryption", ".")
 	d.dfs(0, "incremental", "backup", ".")
 }
@@ -151,7 +151,7 @@ func fullBackupFillsTheDisk(d desk) {
 	}
 	must(d.T, os.WriteFile(d.mount.Path("later"), nil, 0o644))
 	wantText(d.T, d.dfs(0, "the old chain continues", "backup", disk), "000002.dfsb: incremental")
-	d.wantNames(disk, "000001.dfsb 000002.dfsb directory.json")
+	d.wantNames(disk, "000001.dfsb 000001.passed-fsck 000002.dfsb 000002.passed-fsck directory.json")
 	d.dfs(0, "", "backup", "extract", disk, "/", "out")
 	harness.SameTree(d.T, "extracted", harness.Hashes(d.T, d.mount.Dir), harness.Hashes(d.T, d.dir+"/out"))
 }

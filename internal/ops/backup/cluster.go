@@ -2,12 +2,14 @@ package backup
 
 import (
 	"context"
+	stderrors "errors"
 	"slices"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
@@ -28,6 +30,22 @@ type Cluster struct {
 	Runs           Runs
 	CreateSnapshot func(ctx context.Context, name string) error
 	RemoveSnapshot func(ctx context.Context, name string) error
+	// Fsck describes the first damage in a snapshot that a backup copies, or returns "". If it fails or is nil, the
+	// backup stays Unchecked.
+	Fsck func(ctx context.Context, snapshot string) (damage string, _ error)
+	// ReportFailure makes dfs status name a machine.
+	ReportFailure func(context.Context, selfcheck.Failure) error
+	Node          string // in which the backup runs; empty for a command
+}
+
+// ReportFailedCheck makes dfs status name this machine if a run has ended with archive.ErrFailedCheck.
+func (c Cluster) ReportFailedCheck(ctx context.Context, result error, to flow.Reporter) {
+	if !stderrors.Is(result, archive.ErrFailedCheck) {
+		return
+	}
+	if err := c.ReportFailure(ctx, selfcheck.Failure{Check: selfcheck.Backup, Machine: c.Node}); err != nil {
+		to.Noticef("warning: dfs status will not show that this machine has failed a check: %v", err)
+	}
 }
 
 // Logical returns the cluster's snapshots as a backup holds them.

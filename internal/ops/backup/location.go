@@ -60,22 +60,29 @@ func (l Location) Check(ctx context.Context, runs Runs, dir string, moved bool) 
 
 // lastMountPoint returns the mount point of the last run into a place, or "" if the cluster has recorded none.
 func lastMountPoint(ctx context.Context, runs Runs, place string) (string, error) {
+	last, err := lastRun(ctx, runs, place)
+	return last.GetMountPoint(), err
+}
+
+func lastRun(ctx context.Context, runs Runs, place string) (*snapshotpb.BackupRun, error) {
 	last, err := flow.Fetch(ctx, func(ctx context.Context) (*snapshotpb.BackupRun, error) {
 		return runs.Last(ctx, place)
 	})
 	if errors.Is(err, errors.KindNotImpl) {
-		return "", nil
+		return &snapshotpb.BackupRun{}, nil
 	}
-	return last.GetMountPoint(), err
+	return last, err
 }
 
 // Record reports a run into the directory with this id to the cluster. unfinished is the snapshot of a backup that is
 // yet to finish, or "". A failure gives only a notice.
 func (l Location) Record(ctx context.Context, runs Runs, id, unfinished string, to flow.Reporter) {
-	err := flow.Bounded(ctx, func(ctx context.Context) error {
-		return runs.Record(ctx, &snapshotpb.BackupRun{
-			DirectoryId: id, Place: l.place, MountPoint: l.mountPoint, Unfinished: unfinished})
-	})
+	run := &snapshotpb.BackupRun{DirectoryId: id, Place: l.place, MountPoint: l.mountPoint, Unfinished: unfinished}
+	record(ctx, runs, run, to)
+}
+
+func record(ctx context.Context, runs Runs, run *snapshotpb.BackupRun, to flow.Reporter) {
+	err := flow.Bounded(ctx, func(ctx context.Context) error { return runs.Record(ctx, run) })
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotImpl) && !errors.Is(err, errors.KindNotSupported) {
 		to.Noticef("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
 	}

@@ -113,7 +113,7 @@ func (c Chain) List(context.Context) (Listing, error) {
 }
 
 func describeEntry(e *chain.Entry) Backup {
-	b := Backup{Number: e.Number, Path: e.Path, Bytes: e.Size, Header: e.Header}
+	b := Backup{Number: e.Number, Path: e.Path, Bytes: e.Size, Header: e.Header, Verdict: e.Verdict}
 	if e.Header != (archive.Header{}) {
 		b.Taken = e.Header.Snapshot.Time()
 	}
@@ -123,6 +123,9 @@ func describeEntry(e *chain.Entry) Backup {
 	switch {
 	case e.Err != nil:
 		b.State, b.Err = Damaged, e.Err
+	case e.Damaged:
+		b.State = Damaged
+		b.Err = errors.New(errors.KindCorrupt, "a verification has found damage in the chain of backup %d", e.Number)
 	case e.Incomplete:
 		b.State, b.Err = Incomplete, chain.ErrIncomplete(e.Number)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/chain"
 )
 
@@ -18,7 +19,9 @@ func (c Chain) Verify(ctx context.Context, o VerifyOptions) error {
 		return err
 	}
 	defer done()
-	return c.verifyArchives(ctx, c.Path, archives, o)
+	intact, err := chain.Verify(ctx, archives, o.Decoder, c.Observer.Begin("verifying"))
+	reportIntact(c.Path, intact, backup.Unchecked, o)
+	return err
 }
 
 func (c Chain) verifyDirectory(ctx context.Context, o VerifyOptions) error {
@@ -39,7 +42,9 @@ func (c Chain) verifyDirectory(ctx context.Context, o VerifyOptions) error {
 		case damaged[e.Base]:
 			damage = fmt.Errorf("%s needs %s, which cannot be restored", e.Path, e.Base.Path)
 		default:
-			damage = c.verifyArchives(ctx, e.Path, chain.FromDisk(e), o)
+			var intact []chain.Verified
+			intact, damage = e.Verify(ctx, o.Decoder, c.Observer.Begin("verifying"))
+			reportIntact(e.Path, intact, e.Verdict, o)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -59,12 +64,10 @@ func (c Chain) verifyDirectory(ctx context.Context, o VerifyOptions) error {
 	return nil
 }
 
-// verifyArchives reads the archives of one file or pipe.
-func (c Chain) verifyArchives(ctx context.Context, path string, archives chain.Source, o VerifyOptions) error {
-	intact, err := chain.Verify(ctx, archives, o.Decoder, c.Observer.Begin("verifying"))
+// reportIntact reports the archives of one file or pipe.
+func reportIntact(path string, intact []chain.Verified, verdict backup.Verdict, o VerifyOptions) {
 	incomplete := path != Pipe && chain.IsMarked(path)
 	for _, v := range intact {
-		o.Intact(Verified{Path: path, Header: v.Header, Incomplete: incomplete, Decoded: v.Decoded})
+		o.Intact(Verified{Path: path, Header: v.Header, Incomplete: incomplete, Decoded: v.Decoded, Verdict: verdict})
 	}
-	return err
 }

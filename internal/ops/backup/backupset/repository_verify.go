@@ -12,7 +12,8 @@ import (
 
 // Verify implements Set. It records the damage in the repository, for the next backup to repair.
 func (r *Repository) Verify(ctx context.Context, o VerifyOptions) error {
-	result, err := verify.Run(ctx, r.repo, verify.Options{Fraction: o.Fraction, Reporter: r.observer.Begin("verifying")})
+	result, err := verify.Run(ctx, r.repo,
+		verify.Options{Fraction: o.Fraction, Decoder: o.Decoder, Reporter: r.observer.Begin("verifying")})
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,8 @@ func (r *Repository) Verify(ctx context.Context, o VerifyOptions) error {
 				return err
 			}
 		}
-		o.Intact(Verified{Number: int(b.Name.Number), Header: b.Header, Incomplete: b.Incomplete, Decoded: canDecode})
+		o.Intact(Verified{Number: int(b.Name.Number), Header: b.Header, Incomplete: b.Incomplete, Decoded: canDecode,
+			Verdict: b.Verdict})
 	}
 	return r.verdict(result, damaged)
 }

@@ -65,14 +65,15 @@ type Saved struct {
 
 // Backup describes one stored backup.
 type Backup struct {
-	Number int
-	Path   string
-	Bytes  int64          // that its run wrote
-	Header archive.Header // zero if it cannot be read
-	Taken  time.Time      // zero if unknown
-	Base   int            // in a chain: the number of the backup that it follows, or 0
-	State  State
-	Err    error // why the backup is not Whole
+	Number  int
+	Path    string
+	Bytes   int64          // that its run wrote
+	Header  archive.Header // zero if it cannot be read
+	Taken   time.Time      // zero if unknown
+	Base    int            // in a chain: the number of the backup that it follows, or 0
+	State   State
+	Err     error // why the backup is not Whole
+	Verdict backup.Verdict
 }
 
 // State says how much of a backup can be restored.
@@ -94,7 +95,7 @@ type Listing struct {
 
 // VerifyOptions are the options of Verify.
 type VerifyOptions struct {
-	Decoder  *archive.Decoder // if it has a key, Verify also checks that the key opens the backups
+	Decoder  *archive.Decoder // if it has a key, Verify also decrypts all that it reads
 	Fraction float64          // for a repository: see verify.Options
 	Intact   func(Verified)   // is called for each backup without damage, oldest first
 	Damaged  func(error)      // is called for each other backup, and for each damaged object of a repository
@@ -107,6 +108,7 @@ type Verified struct {
 	Header     archive.Header
 	Incomplete bool
 	Decoded    bool // false if the backup is encrypted and there was no key
+	Verdict    backup.Verdict
 }
 
 // PruneOptions are the options of Prune. A chain uses only Keep.Last and DryRun of the embedded ones.

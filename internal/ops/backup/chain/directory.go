@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 )
 
@@ -39,6 +40,10 @@ type Entry struct {
 	Err error
 	// Incomplete says that the backup, or one that it needs, has zeros in place of lost data.
 	Incomplete bool
+	Verdict    backup.Verdict
+	// Damaged says that a verification has found damage in the backup, or in one that it needs. Unlike Err, it
+	// keeps nobody from extracting the rest.
+	Damaged bool
 }
 
 // Chain returns the backups that restore e, the full one first.
@@ -114,6 +119,8 @@ func (l *Listing) add(number int, path string) {
 		e.Err = cmp.Or(e.Err, e.chainErr())
 	}
 	e.Incomplete = IsMarked(path) || e.Base != nil && e.Base.Incomplete
+	e.Damaged = markDamaged.isOn(path) || e.Base != nil && e.Base.Damaged
+	e.Verdict = verdictOf(path)
 	l.Entries = append(l.Entries, e)
 }
 

@@ -8,6 +8,7 @@
 //	directory.json   a random id, which names the snapshots that runs into this directory take
 //	000001.dfsb      complete backups, numbered in the order of their creation
 //	000002.partial   the backup being written; synced and renamed when it is complete
+//	000001.damaged   an empty file that marks a backup; type mark lists the others
 //
 // A run or a prune holds an flock on the directory. A complete backup never changes. A run removes an older snapshot
 // only after the newer backup is durable.

@@ -91,7 +91,7 @@ func TestChainSkipsLostData(t *testing.T) {
 			must(t, w.mount().Unlink(ctx, root, fs.RootIno, "file"))
 			w.backupComplete(dir)
 			removed, err := Prune(ctx, dir, keepOne)
-			marks, _ := filepath.Glob(filepath.Join(dir, "*"+incompleteSuffix))
+			marks, _ := filepath.Glob(filepath.Join(dir, "*"+string(markIncomplete)))
 			if err != nil || len(removed) != 3 || len(marks) > 0 {
 				t.Errorf("the prune removed %d backups, and left %q: %v", len(removed), marks, err)
 			}

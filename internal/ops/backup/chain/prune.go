@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 )
@@ -20,8 +21,8 @@ type PruneOptions struct {
 	flow.Reporter
 }
 
-// Prune keeps the newest o.Keep backups that restore completely, all later files, and every backup that these need. It
-// removes the others, unless o.DryRun is set, and returns them.
+// Prune keeps the newest o.Keep backups that restore completely, all later files, the last sound backup, and every
+// backup that these need. It removes the others, unless o.DryRun is set, and returns them.
 //
 // Before it removes anything, it verifies the backups that it counts. Damage makes it keep older backups too, and
 // gives KindCorrupt once the rest is done.
@@ -57,19 +58,27 @@ func Prune(ctx context.Context, dir string, o PruneOptions) (removed []*Entry, e
 			return removed, err
 		}
 		removed = append(removed, e)
-		if err := removeMark(e.Path); err != nil {
+		if err := removeMarks(e.Path); err != nil {
 			return removed, err
 		}
 	}
 	return removed, cmp.Or(durable.SyncDir(dir), damage)
 }
 
-// verifyNewest reads backups, newest first and each with its chain, until o.Keep of them have proved intact. It sets
-// Err of those that have not, and then returns KindCorrupt. Any other error means that it has stopped early.
+// verifyNewest reads backups, newest first and each with its chain, until o.Keep of them have proved intact, and also
+// the last sound one. It sets Err of those that have not, and then returns KindCorrupt.
+// Any other error means that it has stopped early.
 func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage error) {
+	verify := (*Entry).Verify
+	if o.DryRun {
+		verify = (*Entry).check
+	}
 	read := map[*Entry]bool{}
-	for i, intact := len(l.Entries)-1, 0; i >= 0 && intact < o.Keep; i-- {
+	for i, intact := len(l.Entries)-1, 0; i >= 0; i-- {
 		e := l.Entries[i]
+		if intact >= o.Keep && e != l.lastSound() {
+			continue
+		}
 		chain, _ := e.Chain() // empty if e is known to be unusable
 		for _, link := range chain {
 			if link.Base != nil {
@@ -79,7 +88,7 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 				continue
 			}
 			read[link] = true
-			_, link.Err = Verify(ctx, FromDisk(link), o.Decoder, o.Reporter)
+			_, link.Err = verify(link, ctx, o.Decoder, o.Reporter)
 			if ctx.Err() != nil || errors.Is(link.Err, errors.KindAccess) {
 				return cmp.Or(ctx.Err(), link.Err)
 			} else if link.Err != nil && damage == nil {
@@ -96,9 +105,16 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 	return damage
 }
 
+// lastSound is backup.LastSound among the backups that restore completely, or nil.
+func (l *Listing) lastSound() *Entry {
+	usable := slices.DeleteFunc(slices.Clone(l.Entries), func(e *Entry) bool { return e.Err != nil || e.Incomplete })
+	last, _ := backup.LastSound(usable, func(e *Entry) backup.Verdict { return e.Verdict })
+	return last
+}
+
 // unneeded returns the backups to remove, newest first.
 func (l *Listing) unneeded(keep int) (list []*Entry, err error) {
-	needed := map[*Entry]bool{}
+	needed := map[*Entry]bool{l.lastSound(): true}
 	for _, e := range slices.Backward(l.Entries) {
 		switch {
 		case errors.Is(e.Err, errors.KindTooNew):

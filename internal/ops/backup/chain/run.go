@@ -219,7 +219,7 @@ func (r *run) whyNotResume(number int, h archive.Header) string {
 		return "it is of another cluster"
 	case !r.exists(h.Snapshot) || !h.Full() && !r.exists(h.Base):
 		return "a snapshot that it needs is gone"
-	case number < r.listing.nextNumber() || !h.Full() && (base == nil || base.Err != nil):
+	case number < r.listing.nextNumber() || !h.Full() && (base == nil || base.Err != nil || base.Damaged):
 		return "it does not fit the other backups"
 	case h.Recipients != o.Recipients.Digest() || o.Full && !h.Full() || o.Snapshot != "" && o.Snapshot != h.Name:
 		return "it was begun with other options"
@@ -263,7 +263,7 @@ func (r *run) addBackup(ctx context.Context) error {
 	} else if base != nil {
 		header.Base = base.Header.Snapshot
 	}
-	if err := removeMark(fileOf(r.dir, number, completeSuffix)); err != nil { // of a discarded attempt
+	if err := removeMarks(fileOf(r.dir, number, completeSuffix)); err != nil { // of a discarded attempt
 		return err
 	}
 	p, err := openPartial(fileOf(r.dir, number, partialSuffix))
@@ -301,6 +301,8 @@ func (r *run) whyNotBase(e *Entry, h archive.Header) string {
 	switch {
 	case e.Err != nil:
 		return e.Err.Error()
+	case e.Damaged:
+		return fmt.Sprintf("a verification has found damage in the chain of backup %d", e.Number)
 	case e.Incomplete:
 		return fmt.Sprintf("backup %d is incomplete", e.Number)
 	case e.Header.Cluster != h.Cluster || e.Header.Recipients != h.Recipients:
@@ -321,7 +323,7 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 		// A block without a good copy ends here while a node is down, and stays in this snapshot.
 		return errors.New(errors.KindTimeout,
 			"%w. The same command continues this backup; to start afresh instead, remove snapshot %q", err, h.Name)
-	} else if errors.Is(err, errors.KindCorrupt) {
+	} else if errors.Is(err, errors.KindCorrupt) && !stderrors.Is(err, archive.ErrFailedCheck) {
 		return errors.New(errors.KindCorrupt, "%w. dfs fsck names the files: %s. "+
 			"Then remove snapshot %q and run the backup again", err, advice.ForDamagedFiles, h.Name)
 	} else if err != nil {
@@ -330,10 +332,18 @@ func (r *run) complete(ctx context.Context, number int, h archive.Header, p *par
 	source.NameSkipped(ctx, h.Snapshot.View, skipped.spans, r.options.Reporter)
 	r.result.Incomplete = IsMarked(skipped.path)
 	r.result.Number = number
-	if r.result.Path, err = p.commit(); err == nil {
-		r.record(ctx, "")
+	if r.result.Path, err = p.commit(); err != nil {
+		return err
 	}
-	return err
+	r.record(ctx, "")
+	if r.result.Incomplete {
+		return nil
+	}
+	verdict := r.cluster.Judge(ctx, h, r.listing.lastPassed(), r.options.Reporter)
+	if err := setVerdict(r.result.Path, verdict); err != nil {
+		r.options.Noticef("warning: the result of fsck is not recorded, so prune will not know it: %v", err)
+	}
+	return nil
 }
 
 // removeSnapshots removes this directory's snapshots, except that of the newest usable backup. It removes none while

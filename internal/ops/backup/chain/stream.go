@@ -54,8 +54,11 @@ func ToStream(ctx context.Context, c backup.Cluster, out io.Writer, since string
 		return backup.Result{}, err
 	}
 	job.result.Written = uint64(w.Size())
-	err = job.dump(ctx, c.Logical(), header, w)
-	return job.result, err
+	if err := job.dump(ctx, c.Logical(), header, w); err != nil {
+		return job.result, err
+	}
+	c.Judge(ctx, header, s.Time, o.Reporter) // a stream has no earlier verdict that could grow old
+	return job.result, nil
 }
 
 // job is what runs into a directory and into a stream share.
@@ -88,6 +91,7 @@ func (j *job) dump(ctx context.Context, from logical.Store, header archive.Heade
 		j.options.Advance(j.result.Read, total)
 	}}
 	err = d.run(ctx)
+	j.cluster.ReportFailedCheck(ctx, err, j.options.Reporter)
 	j.result.Header = header
 	j.result.Written += uint64(w.Size() - before)
 	return err

@@ -3,6 +3,7 @@ package chain
 import (
 	"context"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
@@ -43,5 +44,32 @@ func Verify(ctx context.Context, source Source, d *archive.Decoder, report flow.
 		}
 		return err
 	})
+	return good, err
+}
+
+// check reads the backup's own file. Known damage counts unless the frames are decoded, because the checksums of a
+// damaged frame may fit.
+func (e *Entry) check(ctx context.Context, d *archive.Decoder, report flow.Reporter) ([]Verified, error) {
+	good, err := Verify(ctx, FromDisk(e), d, report)
+	if err == nil && !d.CanDecode(e.Header) && markDamaged.isOn(e.Path) {
+		return nil, errors.New(errors.KindCorrupt,
+			"%s was found damaged earlier; to check it again, verify it with --identity", e.Path)
+	}
+	return good, err
+}
+
+// Verify reads the backup's own file, and records whether it is damaged. The next run builds on no damaged backup.
+func (e *Entry) Verify(ctx context.Context, d *archive.Decoder, report flow.Reporter) ([]Verified, error) {
+	good, err := e.check(ctx, d, report)
+	var unsaved error
+	switch marked := markDamaged.isOn(e.Path); {
+	case !marked && errors.Is(err, errors.KindCorrupt):
+		unsaved = markDamaged.set(e.Path)
+	case marked && err == nil:
+		unsaved = markDamaged.remove(e.Path)
+	}
+	if unsaved != nil {
+		report.Noticef("warning: the finding is not recorded, so the next backup will not know it: %v", unsaved)
+	}
 	return good, err
 }

@@ -27,6 +27,8 @@ func (c Cluster) OpenSnapshots(ctx context.Context) (*Snapshots, error) {
 	source := backup.Cluster{
 		ID:             cl.ID(),
 		Runs:           maintenance.BackupRuns{Cluster: cl},
+		Fsck:           c.fsck,
+		ReportFailure:  c.Admin.ReportFailedCheck,
 		RemoveSnapshot: c.Admin.RemoveSnapshot,
 		CreateSnapshot: func(ctx context.Context, name string) error {
 			_, err := c.Admin.CreateSnapshot(ctx, name)

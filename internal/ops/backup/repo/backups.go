@@ -7,6 +7,7 @@ import (
 
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
 )
@@ -19,6 +20,7 @@ type Backup struct {
 	Err    error          // why the backup is not whole
 	// Incomplete says that the backup lacks blocks that the cluster could not read.
 	Incomplete bool
+	Verdict    backup.Verdict
 }
 
 // ErrIncomplete returns the error for a backup that lacks blocks that the cluster could not read.
@@ -30,7 +32,7 @@ func ErrIncomplete(n format.Name) error {
 // Backups reads every root, oldest first.
 func (v *Inventory) Backups(ctx context.Context) (list []Backup, _ error) {
 	for _, n := range v.Names(format.KindRoot) {
-		b := Backup{Name: n}
+		b := Backup{Name: n, Verdict: v.Verdict(n)}
 		switch root, err := v.Root(ctx, n); {
 		case errors.Is(err, errors.KindCorrupt):
 			b.Err = errors.New(errors.KindCorrupt, "backup %d cannot be read: %w", n.Number, err)

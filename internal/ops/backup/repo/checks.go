@@ -70,7 +70,10 @@ func (v *Inventory) SaveChecks(ctx context.Context) error {
 }
 
 // ReadBack reads copies in full, and records the findings. It returns the number of bytes read.
-func (v *Inventory) ReadBack(ctx context.Context, names []format.Name, report flow.Reporter) (uint64, error) {
+// inspect, unless it is nil, gets each copy whose checksum fits. Its calls may be concurrent.
+func (v *Inventory) ReadBack(ctx context.Context, names []format.Name, inspect func(format.Name, []byte),
+	report flow.Reporter,
+) (uint64, error) {
 	var done, total uint64
 	for _, n := range names {
 		total += uint64(v.Sizes[n])
@@ -80,9 +83,12 @@ func (v *Inventory) ReadBack(ctx context.Context, names []format.Name, report fl
 	g.SetLimit(packsAtOnce)
 	for _, n := range names {
 		g.Go(func() error {
-			_, err := v.repo.ReadCopy(reading, n)
+			b, err := v.repo.ReadCopy(reading, n)
 			if err != nil && !errors.Is(err, errors.KindCorrupt) {
 				return err
+			}
+			if err == nil && inspect != nil {
+				inspect(n, b)
 			}
 			mu.Lock()
 			defer mu.Unlock()

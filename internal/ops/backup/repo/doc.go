@@ -8,7 +8,7 @@
 //
 // A root joins the manifest before its run reports success, and leaves it before a prune deletes it. Package prune
 // states the proof that deleting needs. Other code deletes only what no backup needs: notes, temporary objects, locks,
-// the filler, findings that it has replaced, and its own unreported root.
+// the filler, findings and marks that it has disproved or replaced, and its own unreported objects.
 //
 // Only the holder of the lock adds or removes roots, index parts, packs and notes. The holder may lose the lock while
 // it is suspended. These rules keep every reported backup whole even then:

@@ -32,8 +32,8 @@ type Inventory struct {
 	probed        map[format.Name]bool
 }
 
-// Inventory lists the repository and reads its findings. It lists the roots first, so that it has their objects even
-// during a run.
+// Inventory lists the repository and reads its findings and marks. It lists the roots first, so that it has their
+// objects even during a run.
 func (r *Repository) Inventory(ctx context.Context) (*Inventory, error) {
 	v, err := r.List(ctx, format.KindRoot)
 	if err == nil {
@@ -103,10 +103,15 @@ func (v *Inventory) add(o target.Object) {
 		v.Sizes[n] = o.Size
 	} else if strings.HasSuffix(o.Name, target.TemporarySuffix) {
 		final, _, _ := strings.Cut(o.Name, ".")
-		if n, ok := format.ParseName(final); ok && n.Kind != format.KindChecks || final == fillerName {
+		if n, ok := format.ParseName(final); ok && needsLock(n) || final == fillerName {
 			v.Temporary = append(v.Temporary, o.Name)
 		}
 	}
+}
+
+// needsLock reports whether only the holder of the lock writes an object.
+func needsLock(n format.Name) bool {
+	return n.Kind != format.KindChecks && n != format.MarkUndecodable.Of(n)
 }
 
 // Names returns the objects of a kind that have at least one copy, by ascending number.
@@ -122,7 +127,8 @@ func (v *Inventory) Names(k format.Kind) (names []format.Name) {
 
 // Sound reports whether a copy exists without recorded damage, and has the given size unless that is 0.
 func (v *Inventory) Sound(n format.Name, size int64) bool {
-	return v.Sizes[n] > 0 && (size == 0 || v.Sizes[n] == size) && !v.Checks[n].Damaged
+	damaged := v.Checks[n].Damaged || v.Marked(n, format.MarkUndecodable)
+	return v.Sizes[n] > 0 && (size == 0 || v.Sizes[n] == size) && !damaged
 }
 
 // Usable reports whether an object has a sound copy.

@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/selfcheck"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo"
@@ -70,6 +71,9 @@ type cluster struct {
 	id    string
 	runs  map[string]*snapshotpb.BackupRun // by place
 	taken time.Time                        // of new snapshots; zero: now
+
+	fsck     func(context.Context, string) (string, error)
+	failures []selfcheck.Failure
 }
 
 func (c *cluster) create(_ context.Context, name string) error {
@@ -139,6 +143,11 @@ func (c *cluster) Record(_ context.Context, run *snapshotpb.BackupRun) error {
 	return nil
 }
 
+func (c *cluster) reportFailure(_ context.Context, f selfcheck.Failure) error {
+	c.failures = append(c.failures, f)
+	return nil
+}
+
 // world is a cluster and its repository.
 type world struct {
 	testing.TB
@@ -205,7 +214,8 @@ func (w *world) write(ino, first, count uint64) {
 }
 
 func (w *world) source() backup.Cluster {
-	return backup.Cluster{ID: w.id, Reader: w.cluster, Runs: w.cluster, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+	return backup.Cluster{ID: w.id, Reader: w.cluster, Runs: w.cluster, CreateSnapshot: w.create, RemoveSnapshot: w.remove,
+		Fsck: w.fsck, ReportFailure: w.reportFailure}
 }
 
 func (w *world) tryBackup() (save.Result, error) {

@@ -3,6 +3,7 @@ package format
 import (
 	"math"
 
+	"dfs/internal/base/crc"
 	"dfs/internal/base/fields"
 	"dfs/internal/ops/backup/archive"
 	"dfs/wal"
@@ -24,6 +25,15 @@ type Frame struct {
 
 // Stored describes the frame's pack.
 func (f Frame) Stored() Stored { return Stored{Name: Name{Kind: KindPack, ID: f.Pack}, Twice: f.Twice} }
+
+// PayloadIn returns the frame's bytes in its pack, or nil unless they are intact.
+func (f Frame) PayloadIn(pack []byte) []byte {
+	end := int64(f.Offset) + int64(f.Length)
+	if end > int64(len(pack)) || crc.Checksum(pack[f.Offset:end]) != f.Sum {
+		return nil
+	}
+	return pack[f.Offset:end]
+}
 
 // Entry maps a run of present blocks to the frame that holds them.
 type Entry struct {

@@ -24,9 +24,10 @@ const (
 	KindChecks
 	KindLock
 	KindManifest
+	KindMark // shares a directory, because releases up to 0.6 refuse a job for a repository with a further one
 )
 
-var dirs = []string{".", "packs", "index", "roots", "notes", "checks", "locks", "."}
+var dirs = []string{".", "packs", "index", "roots", "notes", "checks", "locks", ".", "checks"}
 
 // Dir returns the directory of the objects of this kind.
 func (k Kind) Dir() string { return dirs[k] }
@@ -45,7 +46,7 @@ func NewID() ID {
 type Name struct {
 	Kind   Kind
 	Second bool   // the second copy, which has the same bytes as the first
-	Number uint32 // of a root, or of a note; both count up
+	Number uint32 // of a root, or of a note; both count up. Of a mark: its Mark
 	ID     ID
 }
 
@@ -95,7 +96,7 @@ func (n Name) String() string {
 		return "config.manifest" + n.suffix() + ".tmp"
 	case KindPack:
 		base = base[:1] + "/" + base // a directory of FAT32 holds about 20,000 such names
-	case KindRoot, KindNote:
+	case KindRoot, KindNote, KindMark:
 		base = fmt.Sprintf("%06d-%s", n.Number, base)
 	}
 	return path.Join(n.Kind.Dir(), base) + n.suffix()
@@ -118,6 +119,9 @@ func ParseName(text string) (n Name, ok bool) {
 	parsedNumber, _ := strconv.ParseUint(number, 10, 31)
 	parsedID, _ := strconv.ParseUint(id, 16, 64)
 	n = Name{Kind(max(slices.Index(dirs, dir), 0)), second, uint32(parsedNumber), ID(parsedID)}
+	if n.Kind == KindChecks && numbered {
+		n.Kind = KindMark
+	}
 	return n, n.String() == text
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sort"
 
-	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
@@ -19,13 +18,11 @@ type packRange struct {
 
 // payload returns nil unless the range holds the intact frame.
 func (p packRange) payload(f format.Frame) []byte {
-	if f.Offset < p.offset || int(f.Offset-p.offset+f.Length) > len(p.bytes) {
+	if f.Offset < p.offset {
 		return nil
 	}
-	if b := p.bytes[f.Offset-p.offset:][:f.Length]; crc.Checksum(b) == f.Sum {
-		return b
-	}
-	return nil
+	f.Offset -= p.offset
+	return f.PayloadIn(p.bytes)
 }
 
 // fetch reads from a frame on. Damage gives an empty range, and decode then tries each frame alone.

@@ -11,7 +11,8 @@
 //     confirmed it: an unlisted root may share objects with any backup, and its own objects look like leftovers.
 //  2. Whose they are. Retention applies to each series alone, and a job's retention only to its own cluster's series.
 //  3. That something replaces them. In each series that loses a backup, the newest and the newest complete one are
-//     whole: every object exists with its size, and has been read back.
+//     whole: every object exists with its size, and has been read back. The last sound backup stays too (see
+//     backup.LastSound), and must be whole before an earlier sound one goes.
 //  4. What the others need. This prune has read the root and the whole index of each kept backup.
 //
 // A target that takes no write at all cannot be locked. Then only expired backups go, with the objects that they alone

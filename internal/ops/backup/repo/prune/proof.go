@@ -17,7 +17,7 @@ type choice struct {
 }
 
 // choose applies point 2 of the proof.
-func (p *prune) choose() (c choice, _ error) {
+func (p *prune) choose(ctx context.Context) (c choice, _ error) {
 	m := p.inventory.Manifest
 	for _, number := range p.Forget {
 		if !slices.ContainsFunc(m.Members, func(b format.Member) bool { return uint(b.Name.Number) == number }) {
@@ -26,6 +26,10 @@ func (p *prune) choose() (c choice, _ error) {
 	}
 	for series, members := range m.Series() {
 		kept := p.keptOf(series, members)
+		lastSound, err := p.keepLastSound(ctx, members, kept)
+		if err != nil {
+			return c, err
+		}
 		var newest, newestComplete []format.Name
 		for _, b := range members {
 			if !kept[b.Name] {
@@ -39,7 +43,7 @@ func (p *prune) choose() (c choice, _ error) {
 			}
 		}
 		if len(kept) < len(members) {
-			c.replacements = slices.Concat(c.replacements, newest, newestComplete)
+			c.replacements = slices.Concat(c.replacements, newest, newestComplete, lastSound)
 		}
 	}
 	if len(c.kept) == 0 {
@@ -145,7 +149,7 @@ func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
 			}
 		}
 	}
-	if _, err := v.ReadBack(ctx, unread, p.Reporter); err != nil {
+	if _, err := v.ReadBack(ctx, unread, nil, p.Reporter); err != nil {
 		return err
 	}
 	return v.CheckWhole(name, root)

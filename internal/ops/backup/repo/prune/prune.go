@@ -84,7 +84,7 @@ type prune struct {
 //  1. Establish the proof, or stop.
 //  2. Mark the expired backups as removed in the manifest.
 //  3. Delete their roots, and the progress notes.
-//  4. Delete the index parts and packs that no kept backup names.
+//  4. Delete the index parts and packs that no kept backup names, and then the marks of all that is gone.
 func Run(ctx context.Context, r *repo.Repository, o Options) (Result, error) {
 	if err := o.Validate(); err != nil {
 		return Result{}, err
@@ -136,7 +136,7 @@ func (p *prune) steps(ctx context.Context) error {
 	if p.Leftovers {
 		v.Manifest.Coverage = format.Exhaustive
 	}
-	c, err := p.choose()
+	c, err := p.choose(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,10 @@ func (p *prune) steps(ctx context.Context) error {
 			v.Forget(n)
 		}
 	}
-	return p.remove(ctx, garbage, nil)
+	if err := p.remove(ctx, garbage, nil); err != nil {
+		return err
+	}
+	return p.remove(ctx, p.unneededMarks(needed), nil)
 }
 
 func (p *prune) removeRoots(ctx context.Context, expired []format.Name) error {

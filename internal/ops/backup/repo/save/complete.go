@@ -43,6 +43,9 @@ func (r *run) complete(ctx context.Context, start *format.Note) error {
 	r.result.Incomplete = root.Incomplete()
 	r.record(ctx, "")
 	r.cluster.Logical().NameSkipped(ctx, root.Header.Snapshot.View, root.Skipped, r.Reporter)
+	if !root.Incomplete() {
+		r.judge(ctx)
+	}
 	return nil
 }
 
@@ -103,7 +106,11 @@ func (r *run) loadPart(ctx context.Context, p format.Part) ([]format.Entry, erro
 
 // commit writes the root, by rule 3 of package repo.
 func (r *run) commit(ctx context.Context, name format.Name, root *format.Root) error {
-	stored, b := format.Stored{Name: name, Twice: true}, root.Encode(name)
+	stored := format.Stored{Name: name, Twice: true}
+	b, err := encodeTwice(name, root.Encode)
+	if err != nil {
+		return err
+	}
 	if _, err := format.DecodeRoot(name, b); err != nil {
 		return err
 	}
@@ -111,11 +118,11 @@ func (r *run) commit(ctx context.Context, name format.Name, root *format.Root) e
 	if err := cmp.Or(r.lock.Check(ctx), whole); err != nil {
 		return err
 	}
-	if err := r.repo.Put(ctx, stored, b); err != nil {
+	if err := putChecked(ctx, r.repo, stored, b); err != nil {
 		return err
 	}
 	r.result.Written += 2 * uint64(len(b))
-	err := r.lock.Check(ctx)
+	err = r.lock.Check(ctx)
 	// A prune may have taken over just before the root appeared. A whole root stays, because a prune may rely on it.
 	if errors.Is(err, errors.KindBusy) && errors.Is(r.checkWhole(ctx, name, root), errors.KindCorrupt) {
 		for _, n := range stored.Copies() {
@@ -127,7 +134,7 @@ func (r *run) commit(ctx context.Context, name format.Name, root *format.Root) e
 
 func (r *run) checkWhole(ctx context.Context, name format.Name, root *format.Root) error {
 	r.inventory.Sizes = nil // one listing at a time is enough for a large repository
-	now, err := r.repo.List(ctx, format.KindPack, format.KindIndex, format.KindNote)
+	now, err := r.repo.List(ctx, format.KindPack, format.KindIndex, format.KindNote, format.KindMark)
 	if err != nil {
 		return err
 	}

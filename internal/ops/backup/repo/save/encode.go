@@ -7,7 +7,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/crc"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo/format"
@@ -106,7 +105,7 @@ func (e *encoder) makeFrame(b *batch, c class, extents []archive.Extent, buffer 
 	}
 	f, err := e.codec.Encode(extents, buffer)
 	b.payloads[c] = f.Payload()
-	b.frames[c] = format.Frame{Length: uint32(len(f.Payload())), Sum: crc.Checksum(f.Payload()), Twice: c == metadata}
+	b.frames[c] = format.Frame{Length: uint32(len(f.Payload())), Sum: f.Sum(), Twice: c == metadata}
 	for _, x := range extents {
 		b.frames[c].Blocks += uint16(x.Count)
 	}

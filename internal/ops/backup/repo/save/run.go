@@ -6,6 +6,7 @@
 //	encode.go   reads and encodes several batches at once
 //	writer.go   fills packs and index parts, and writes progress notes
 //	upload.go   sends those objects while the next ones fill
+//	check.go    checks each object against its source, and the finished backup with fsck
 package save
 
 import (
@@ -74,6 +75,7 @@ func Run(ctx context.Context, c backup.Cluster, to *repo.Repository, o Options) 
 	o.PackBytes, o.PartEntries = cmp.Or(o.PackBytes, 16<<20), cmp.Or(o.PartEntries, 4096)
 	r := &run{Options: o, cluster: c, repo: to}
 	err := r.steps(ctx)
+	c.ReportFailedCheck(ctx, err, o.Reporter)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		err = errors.New(errors.KindInterrupted, "the backup was interrupted; the same command continues it")

@@ -47,7 +47,7 @@ func (u *uploader) put(s format.Stored, b []byte) {
 	u.uploads <- struct{}{}
 	u.start(func() error {
 		defer func() { <-u.uploads }()
-		err := u.repo.Put(u.ctx, s, b)
+		err := putChecked(u.ctx, u.repo, s, b)
 		if err == nil && !s.Twice {
 			select {
 			case u.free <- b:
@@ -57,6 +57,9 @@ func (u *uploader) put(s format.Stored, b []byte) {
 		return err
 	})
 }
+
+// fail ends the run like a failed upload, so no later note is written.
+func (u *uploader) fail(err error) { u.start(func() error { return err }) }
 
 // after runs f once all earlier tasks have succeeded. Later uploads do not wait for f.
 func (u *uploader) after(f func(context.Context) error) {

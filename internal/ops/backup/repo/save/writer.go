@@ -34,8 +34,9 @@ type writer struct {
 }
 
 type openPack struct {
-	id    format.ID
-	bytes []byte // nil until the first frame
+	id     format.ID
+	bytes  []byte // nil until the first frame
+	frames []format.Frame
 }
 
 func (w *writer) add(b *batch) {
@@ -77,13 +78,14 @@ func (w *writer) place(c class, f *format.Frame, payload []byte) {
 		if c == fileData {
 			p.bytes = w.uploads.buffer()
 		}
-		*p = openPack{format.NewID(), format.Begin(p.bytes)}
+		*p = openPack{id: format.NewID(), bytes: format.Begin(p.bytes)}
 	}
 	f.Pack, f.Offset = p.id, uint32(len(p.bytes))
 	if len(p.bytes) > archive.BufferLen { // the pack will probably fill, so it grows only once more
 		p.bytes = slices.Grow(p.bytes, w.packBytes(c)+archive.BufferLen-len(p.bytes))
 	}
 	p.bytes = append(p.bytes, payload...)
+	p.frames = append(p.frames, *f)
 }
 
 func (w *writer) closePack(c class) {
@@ -91,7 +93,12 @@ func (w *writer) closePack(c class) {
 	if w.open[c] = (openPack{}); p.bytes != nil {
 		pack := format.Pack{ID: p.id, Size: uint32(len(p.bytes) + format.SumLen), Twice: c == metadata}
 		w.Packs = append(w.Packs, pack)
-		w.put(pack.Stored(), format.Seal(pack.Stored().Name, p.bytes))
+		b := format.Seal(pack.Stored().Name, p.bytes)
+		if err := checkPack(b, p.frames); err != nil {
+			w.uploads.fail(err)
+			return
+		}
+		w.put(pack.Stored(), b)
 	}
 }
 
@@ -118,7 +125,12 @@ func (w *writer) addEntry(e format.Entry) {
 func (w *writer) closePart(entries int) {
 	if entries > 0 {
 		part, b := format.EncodePart(format.NewID(), w.Tail[:entries])
+		err := checkPart(part, b, w.Tail[:entries])
 		w.Parts, w.Tail = append(w.Parts, part), slices.Delete(w.Tail, 0, entries)
+		if err != nil {
+			w.uploads.fail(err)
+			return
+		}
 		w.put(part.Stored(), b)
 	}
 }
@@ -133,12 +145,17 @@ func (w *writer) noteIfDue() {
 	note := format.Note{Root: *w.summary(), Base: w.Base, Next: w.Tail[len(w.Tail)-1].End(), Tail: w.Tail}
 	old, name := w.lastNote, format.Name{Kind: format.KindNote, Number: w.lastNote.Number + 1, ID: format.NewID()}
 	w.lastNote, w.sinceNote, w.notedAt = name, 0, time.Now()
-	b, r := note.Encode(name), w.uploads.repo
+	b, err := encodeTwice(name, note.Encode)
+	if err != nil {
+		w.uploads.fail(err)
+		return
+	}
+	r := w.uploads.repo
 	w.uploads.after(func(ctx context.Context) error {
 		if err := w.lock.Check(ctx); err != nil {
 			return err
 		}
-		if err := r.Put(ctx, format.Stored{Name: name}, b); err != nil || old == (format.Name{}) {
+		if err := putChecked(ctx, r, format.Stored{Name: name}, b); err != nil || old == (format.Name{}) {
 			return err
 		}
 		return r.Target.Delete(ctx, old.String())

@@ -39,6 +39,7 @@ type Run struct {
 // adds another only if that one is damaged or removed, or for a user who waits.
 func (r *Run) Do(ctx context.Context) error {
 	t := r.Task
+	r.Cluster.Node = t.Node
 	sameDisk := slices.Index(t.Repositories, r.Repo.ID) == 0
 	isRetry := sameDisk && t.HasCurrentBackup(time.Now())
 	if isRetry {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
@@ -17,6 +18,8 @@ import (
 
 // saveWait bounds the saving of findings after an interruption.
 const saveWait = 10 * time.Second
+
+const notRecorded = "warning: the findings are not recorded, so backup and prune will not know them: %v"
 
 // Options of a verification.
 type Options struct {
@@ -27,6 +30,9 @@ type Options struct {
 	BytesMin int64
 	// NoPacks checks only the sizes of packs.
 	NoPacks bool
+	// Decoder, unless it is nil, also decodes the objects that are read, as far as it has a key. A wrong key gives
+	// KindAccess.
+	Decoder *archive.Decoder
 	flow.Reporter
 }
 
@@ -54,11 +60,16 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 			known[n] = true
 		}
 	}
-	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o), o.Reporter); err != nil {
+	d, err := newDecoding(ctx, r, v.Names(format.KindRoot), o.Decoder)
+	if err != nil {
+		return result, err
+	}
+	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o), d.inspect, o.Reporter); err != nil {
 		saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveWait)
 		defer cancel()
-		return result, cmp.Or(err, v.SaveChecks(saving))
+		return result, cmp.Or(err, d.record(saving, v, o.Reporter), v.SaveChecks(saving))
 	}
+	wrongKey := d.record(ctx, v, o.Reporter)
 	if result.Damaged, result.Backups, err = assess(ctx, r, v, needed); err != nil {
 		return result, err
 	}
@@ -68,9 +79,9 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 		}
 	}
 	if err := v.SaveChecks(ctx); err != nil {
-		o.Noticef("warning: the findings are not recorded, so backup and prune will not know them: %v", err)
+		o.Noticef(notRecorded, err)
 	}
-	return result, nil
+	return result, wrongKey
 }
 
 // neededCopies returns every copy that the repository should have, with its size or 0.
