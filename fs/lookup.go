@@ -216,6 +216,9 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
+			if err := ss.verifyCached(n); err != nil {
+				return e, false, err
+			}
 			return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
 		}
 		return e, false, nil
@@ -308,6 +311,9 @@ func (ss *session) loadLoose(ctx context.Context, ino, minIndex uint64) (*layout
 	n := ss.node(ino)
 	defer ss.put(n)
 	if in := n.in.Load(); in != nil && in != freedInode {
+		if err := ss.verifyCached(n); err != nil {
+			return nil, err
+		}
 		n.kernel.NoteAttrs() // a revoke under way drops them with the others
 		return in, nil
 	}

@@ -74,7 +74,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.reader.pool, s.log)
 	ss.queue = direct.New(ss.ctx, direct.Options{
 		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.link, Go: ss.spawn,
-		CacheBytes: int64(s.opts.CacheBlocks) * blockSize, FailCheck: ss.failCheck,
+		CacheBytes: int64(s.opts.CacheBlocks) * blockSize, FailCheck: ss.failCheck, HasFailedCheck: ss.hasFailedCheck.Load,
 	})
 	ss.be.Log = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)

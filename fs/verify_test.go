@@ -109,6 +109,22 @@ var flips = map[string]func(f *flipTree) error{
 		_, err := f.GetAttr(ctx, root, f.plain)
 		return err
 	},
+	"cached size in a lookup of a busy file": func(f *flipTree) error {
+		f.inode(f.plain).Size ^= 1 << 14
+		n := f.cur.Load().nodes.peek(uint64(f.plain))
+		synctest.Wait()
+		if !n.lk.tryLock(true) {
+			f.t.Fatal("the file is in use")
+		}
+		defer n.lk.unlock(true)
+		_, err := f.Lookup(ctx, root, RootIno, "plain")
+		return err
+	},
+	"cached size without the lock": func(f *flipTree) error {
+		f.inode(f.plain).Size ^= 1 << 14
+		_, err := f.cur.Load().loadLoose(ctx, uint64(f.plain), 0)
+		return err
+	},
 	"cached inode with attributes": func(f *flipTree) error {
 		f.must(f.SetXattr(ctx, root, f.plain, "user.a", []byte("value"), 0))
 		f.inode(f.plain).Mode ^= 2
@@ -165,17 +181,56 @@ func TestFlipEndsTheSessionAndChangesNothing(t *testing.T) {
 }
 
 func TestUnsentFilesAreRescuedAsSuspect(t *testing.T) {
+	for field, flip := range map[string]func(*layout.Inode){
+		"size":       func(in *layout.Inode) { in.Size = 0 },
+		"flag":       func(in *layout.Inode) { in.Flags ^= layout.FlagInline },
+		"link count": func(in *layout.Inode) { in.Nlink ^= 1 },
+	} {
+		for place, content := range map[string]string{"inline": "short", "blocks": bigContent} {
+			t.Run(field+"/"+place, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					f := newFlipTree(t)
+					f.leave()
+					ino, h := f.create(RootIno, "report.odt")
+					f.write(h, content, 0)
+					flip(f.inode(ino))
+					_, err := f.Write(ctx, h, []byte("more"), 0, false)
+					want(t, "the write", err, syscall.EIO)
+					f.fence()
+					wantFiles(t, f.comeBack(), map[string]string{"report (suspect).odt": content})
+					want(t, "the close", f.Flush(ctx, h, 0), syscall.EIO)
+				})
+			})
+		}
+	}
+}
+
+func TestChangedFileStaysSuspect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFlipTree(t)
+		f.forget(f.plain)
 		f.leave()
-		ino, h := f.create(RootIno, "report.odt")
-		f.write(h, bigContent, 0)
-		f.inode(ino).Size ^= uint64(len(bigContent))
-		_, err := f.Write(ctx, h, []byte("more"), 0, false)
-		want(t, "the write", err, syscall.EIO)
+		f.must(f.Rename(ctx, root, RootIno, "plain", RootIno, "moved", 0))
+		want(t, "the call", flips["cached size"](f), syscall.EIO)
 		f.fence()
-		wantFiles(t, f.comeBack(), map[string]string{"report (suspect).odt": bigContent})
-		want(t, "the close", f.Flush(ctx, h, 0), syscall.EIO)
+		f.asRival(func(m *mount) { m.must(m.Unlink(ctx, root, RootIno, "plain")) })
+		wantFiles(t, f.comeBack(), map[string]string{"moved (changed meanwhile, suspect)": strings.Repeat("\x00", len(bigContent))})
+	})
+}
+
+func TestQueuedWritesStayBehindAfterAFailedCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFlipTree(t)
+		film := strings.Repeat("f", 8*pieceBytes+pieceBytes/2)
+		_, h := f.create(RootIno, "film")
+		f.write(h, film, 0)
+		synctest.Wait()
+		if f.cur.Load().queue.Bytes() == 0 {
+			t.Fatal("no write waits in the queue")
+		}
+		want(t, "the call", flips["cached size"](f), syscall.EIO)
+		f.fence()
+		wantFiles(t, f.comeBack(), map[string]string{"film (suspect)": film})
 	})
 }
 

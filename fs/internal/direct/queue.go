@@ -47,6 +47,8 @@ type Options struct {
 	Go func(f func(ctx context.Context))
 	// FailCheck is that of contents.Session. It does not wait, or call the Queue.
 	FailCheck func(finding error) error
+	// HasFailedCheck reports whether anybody has called FailCheck. No entry reaches the log after that.
+	HasFailedCheck func() bool
 	// CacheBytes is the size of the cache in which the waiting blocks stay.
 	CacheBytes int64
 }
@@ -60,11 +62,13 @@ type Queue struct {
 	space Space
 	link  progress.Link
 	spawn func(f func(ctx context.Context))
-	fail  func(finding error) error
 	gens  generations
 	wake  chan struct{} // makes the pump look at the first entry again
 	bytes atomic.Int64  // of the entries; changes under mu
 	seals seals         // belongs to the pump
+
+	fail           func(finding error) error
+	hasFailedCheck func() bool
 
 	mu      sync.Mutex
 	err     error    // the log's final one
@@ -87,10 +91,12 @@ func New(ctx context.Context, opts Options) *Queue {
 		space:   opts.Space,
 		link:    opts.Link,
 		spawn:   opts.Go,
-		fail:    opts.FailCheck,
 		wake:    make(chan struct{}, 1),
 		pending: pendingPieces{open: map[slot.Owner]*pendingPiece{}},
 		limit:   newSizeLimit(opts.CacheBytes, opts.Link),
+
+		fail:           opts.FailCheck,
+		hasFailedCheck: opts.HasFailedCheck,
 	}
 }
 

@@ -44,14 +44,23 @@ func (e *entry) trimBlocks(o slot.Owner, blocks slot.Mask) {
 }
 
 // encodeInodes brings the record's changes of amended inodes up to date. It runs once, just before the commit, because
-// the Rewrite of each piece amends all later operations on the file.
-func (e *entry) encodeInodes() {
+// the Rewrite of each piece amends all later operations on the file. It refuses an inode that cannot be decoded.
+func (e *entry) encodeInodes() error {
 	for i := range e.Files {
-		if f := &e.Files[i]; f.amended {
-			addr := layout.InodeAddr(f.New.Ino)
-			e.replaceRanges(addr, layout.DiffRanges(addr, f.Old.Encode(), f.New.Encode())...)
+		f := &e.Files[i]
+		if !f.amended {
+			continue
 		}
+		before, after := f.Old.Encode(), f.New.Encode()
+		for _, block := range [...][]byte{before, after} { // damage in Old can hide a change from the difference
+			if _, err := layout.DecodeInode(f.New.Ino, block); err != nil {
+				return err
+			}
+		}
+		addr := layout.InodeAddr(f.New.Ino)
+		e.replaceRanges(addr, layout.DiffRanges(addr, before, after)...)
 	}
+	return nil
 }
 
 // replaceRanges replaces the record's changes of one block.

@@ -147,7 +147,7 @@ func newSession(t *testing.T, seed int64) *session {
 	s := &session{disk: newDisk(t), rand: rand.New(rand.NewSource(seed)), log: &steppedLog{admit: make(chan struct{})}}
 	startNoMove := func(func(context.Context)) {} // the test chooses the moment of each
 	s.queue = New(t.Context(), Options{Log: s.log, Mover: &s.books, Space: &s.books, Link: progress.FixedLink{},
-		Go: startNoMove, FailCheck: s.FailCheck})
+		Go: startNoMove, FailCheck: s.FailCheck, HasFailedCheck: func() bool { return false }})
 	s.cache = blockcache.New(1024, s.queue.Durable)
 	t.Cleanup(s.cache.Close)
 	for _, ino := range inodes {

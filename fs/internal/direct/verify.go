@@ -6,12 +6,13 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
-// The file server has checked each operation. But an entry may wait for seconds, and Rewrite gives it a new pointer.
+// The file server has checked each operation. But an entry may wait for seconds, and Rewrite edits its pointer and inodes.
 
 func (e *entry) noteOwners() {
 	for owner := range contents.Owners(&e.Op) {
@@ -22,7 +23,12 @@ func (e *entry) noteOwners() {
 }
 
 func (q *Queue) commitVerified(e *entry) (wal.Gen, error) {
-	e.encodeInodes()
+	if q.hasFailedCheck() {
+		return 0, errors.Of(errors.KindSessionEnded)
+	}
+	if err := e.encodeInodes(); err != nil {
+		return 0, q.fail(err)
+	}
 	if err := e.verify(); err != nil {
 		return 0, q.fail(err)
 	}

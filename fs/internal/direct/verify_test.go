@@ -4,15 +4,20 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"dfs/fs/layout"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
 func TestDamagedEntryDoesNotReachTheLog(t *testing.T) {
-	for name, flip := range map[string]func(data, pointer *wal.Range){
-		"address of data":      func(data, _ *wal.Range) { data.VDisk ^= 1 },
-		"pointer":              func(_, pointer *wal.Range) { pointer.Data[8] ^= 2 },
-		"place of the pointer": func(_, pointer *wal.Range) { pointer.Block ^= 1 },
+	pointer := func(e *entry) *wal.Range { return &e.Ranges[len(e.Ranges)-1] }
+	for name, flip := range map[string]func(e *entry){
+		"address of data":      func(e *entry) { e.Ranges[0].VDisk ^= 1 },
+		"pointer":              func(e *entry) { pointer(e).Data[8] ^= 2 },
+		"place of the pointer": func(e *entry) { pointer(e).Block ^= 1 },
+		"new mode":             func(e *entry) { e.Files[0].New.Mode ^= 1 << 16 },
+		"new count":            func(e *entry) { e.Files[0].New.Pooled ^= 1 << 20 },
+		"old flag":             func(e *entry) { e.Files[0].Old.Flags ^= layout.FlagMapped },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -22,8 +27,7 @@ func TestDamagedEntryDoesNotReachTheLog(t *testing.T) {
 				s.write(f, at+6<<10, 6<<10, true)
 				s.move(f, pieces[0])
 				synctest.Wait()
-				ranges := s.queue.entries[0].Ranges
-				flip(&ranges[0], &ranges[len(ranges)-1])
+				flip(s.queue.entries[0])
 				close(s.log.admit)
 				if err := s.queue.Flush(t.Context(), 0); err == nil || s.log.gen != 0 {
 					t.Errorf("the log has %d operations, and the flush returns %v", s.log.gen, err)

@@ -120,9 +120,6 @@ func (w *worker) save(ctx context.Context, f *file) error {
 	}
 	defer target.Close(ctx)
 	c := copying{worker: w, f: f, target: target, pending: w.out[:0]}
-	if f.isSuspect {
-		c.suffix = away.SuspectSuffix
-	}
 	err = c.run(ctx)
 	if isNoRoom(err) {
 		f.full, f.fitBytes = err, c.written
@@ -131,6 +128,17 @@ func (w *worker) save(ctx context.Context, f *file) error {
 		return err
 	}
 	return w.link(ctx, f, target, home, c.suffix)
+}
+
+// fullSuffix adds the mark of a suspect file to the suffix that describes the durable part.
+func (f *file) fullSuffix(suffix string) string {
+	switch {
+	case !f.isSuspect:
+		return suffix
+	case suffix == "":
+		return away.SuspectSuffix
+	}
+	return suffix + ", " + away.SuspectSuffix
 }
 
 // copying is one attempt to write a copy.

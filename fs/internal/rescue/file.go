@@ -49,7 +49,8 @@ type part struct {
 // newFile copies the file's dirty blocks out of the cache. It also takes clean ones, as far as spareBytes allows: they
 // are safe from other mounts' changes.
 func newFile(h *history, cache *blockcache.Cache, durable wal.Gen, spareBytes *int64) *file {
-	f := &file{in: h.in, versions: []version{h.steps[0].before}}
+	in := h.in
+	f := &file{in: &in, versions: []version{h.steps[0].before}}
 	var cleared []span
 	for _, s := range h.steps {
 		if s.modifies {

@@ -154,7 +154,7 @@ func (w *worker) link(ctx context.Context, f *file, c Copy, home folder, suffix 
 		return err
 	}
 	for try := 1; ; try++ {
-		name := withSuffix(names[last], suffix, try)
+		name := withSuffix(names[last], f.fullSuffix(suffix), try)
 		f.saved = saved{ino: c.Ino(), at: Entry{dir.ino, name}, folder: top.path, path: dir.path + "/" + name, suffix: suffix}
 		if err := c.Link(ctx, f.saved.at); !errors.Is(err, errors.KindExist) {
 			return err

@@ -58,7 +58,7 @@ type link struct {
 
 // history is the changes of one file that may not be durable.
 type history struct {
-	in      *layout.Inode // after the last one
+	in      layout.Inode // after the last one; a copy, so that damage to the cached inode cannot spoil the rescue
 	steps   []step
 	links   []link
 	writers []writer // the latest one last
@@ -94,7 +94,7 @@ func (h *history) add(gen wal.Gen, c Change) {
 		}
 		h.steps = append(h.steps, first)
 	}
-	h.in = c.New
+	h.in = *c.New
 	s := &h.steps[len(h.steps)-1]
 	s.after = versionOf(c.New)
 	if !c.Exempt && (c.Modifies || c.Old == nil) {
@@ -201,20 +201,6 @@ func (j *Journal) forget(durable wal.Gen) {
 				delete(j.files, ino)
 			}
 		}
-	}
-}
-
-// restoreInodes takes each file's number, size and times from the Journal's own notes. The inodes are shared with the
-// cache, where a wrong size would cut a copy short. The caller holds j.mu.
-func (j *Journal) restoreInodes() {
-	for ino, h := range j.files {
-		if len(h.steps) == 0 {
-			continue
-		}
-		in, last := *h.in, h.steps[len(h.steps)-1].after
-		in.Ino = ino
-		in.Size, in.Mtime, in.Ctime = last.size, last.mtime, last.ctime
-		h.in = &in
 	}
 }
 

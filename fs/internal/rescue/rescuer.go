@@ -83,9 +83,6 @@ func (r *Rescuer) Take(e Ended) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	durable := e.Cache.Freeze()
-	if e.IsSuspect {
-		j.restoreInodes()
-	}
 	lost := j.atRisk(durable)
 	defer j.close()
 	r.Interlock.sessionEnded()
@@ -226,7 +223,7 @@ func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]
 		} else if f.saved.ino != 0 {
 			r.log.WarnContext(loglimit.Exempt(ctx), "moves were undone: make them again", "list", f.saved.path)
 		}
-		if f.saved.suffix != "" {
+		if f.saved.ino != 0 && f.fullSuffix(f.saved.suffix) != "" {
 			r.log.WarnContext(ctx, "a rescued file may differ from what was written: check it", "file", f.saved.path)
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	ChangedSuffix = "changed meanwhile"
 	// IncompleteSuffix says that some of the durable part could not be read. Zeros stand in its place.
 	IncompleteSuffix = "incomplete"
-	// SuspectSuffix says that the copy comes from memory that has failed a check. The other suffixes take precedence.
+	// SuspectSuffix says that the copy comes from memory that has failed a check. It may follow another suffix.
 	SuspectSuffix = "suspect"
 )
 
