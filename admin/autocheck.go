@@ -17,6 +17,18 @@ type (
 	CheckRecord = checkrecord.Record
 	// CheckSchedule runs the checks once in EverySeconds, and At a time of day if that is set. The zero value is off.
 	CheckSchedule = checkrecord.Schedule
+	// LastFsck says when the last fsck has Ended, and how many Problems it has found.
+	LastFsck = checkrecord.Fsck
+	// LastCompare says when the last comparison has Ended, and what it has found.
+	LastCompare = checkrecord.Compare
+	// CheckAttempts says when a check is Due, and the Error of its last attempt.
+	CheckAttempts = checkrecord.Attempts
+	// CompareFindings sums up the differences that a comparison has left.
+	CompareFindings = checkrecord.Findings
+	// ComparePass is a scheduled comparison that has not ended.
+	ComparePass = checkrecord.Pass
+	// ComparePosition is the last chunk that a ComparePass has compared.
+	ComparePosition = checkrecord.Chunk
 )
 
 // CheckRecord returns the schedule and the results. A leader of a release up to 0.6 gives KindNotSupported.

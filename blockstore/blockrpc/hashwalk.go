@@ -18,19 +18,20 @@ type hashSource interface {
 
 // hashWalk yields the replies to one request for hashes.
 type hashWalk struct {
-	src        hashSource
-	minApplied uint64
-	named      []blockstore.ChunkInfo // what is left of the request's own list
-	after      *blockstore.ChunkID
-	left       uint64 // chunks until the limit
-	ended      bool
+	src         hashSource
+	minApplied  uint64
+	skipDamaged bool
+	named       []blockstore.ChunkInfo // what is left of the request's own list
+	after       *blockstore.ChunkID
+	left        uint64 // chunks until the limit
+	ended       bool
 }
 
 func newHashWalk(src hashSource, in *blockpb.ChunkHashesRequest) (*hashWalk, error) {
 	if len(in.Only) > blockpb.NamedChunksMax {
 		return nil, errors.New(errors.KindInvalid, "a request names at most %d chunks", blockpb.NamedChunksMax)
 	}
-	w := &hashWalk{src: src, minApplied: in.MinApplied, left: math.MaxUint64}
+	w := &hashWalk{src: src, minApplied: in.MinApplied, skipDamaged: in.SkipDamaged, left: math.MaxUint64}
 	if in.Limit > 0 {
 		w.left = uint64(in.Limit)
 	}
@@ -51,6 +52,10 @@ func (w *hashWalk) next(ctx context.Context) (*blockpb.ChunkHashesResponse, erro
 	out := &blockpb.ChunkHashesResponse{Index: applied}
 	for _, info := range list {
 		h, applied, err := hashStack(ctx, w.src, info.ChunkID, w.minApplied)
+		if w.skipDamaged && errors.Is(err, errors.KindCorrupt) {
+			out.Damaged = append(out.Damaged, &blockpb.ChunkID{Vdisk: info.VDisk, Chunk: info.Chunk})
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

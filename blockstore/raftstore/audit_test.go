@@ -96,6 +96,22 @@ func TestAuditRepairsBlocksAndStateBesideWrites(t *testing.T) {
 	})
 }
 
+func TestAuditRepairSpreadsNoDamageOfItsSource(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		c, w, bad := withOutvoted(t)
+		c.mute.Store(true)
+		repair, ended := repairFrom(t, bad, c.leader()), make(chan error)
+		go func() { ended <- repair() }()
+		c.eventually("the copy", bad.replica.Copier.Marked)
+		c.leader().dev.(*bitFlipper).armed.Store(true)
+		w.write(8, 0, 3, 'y', 3)
+		c.mute.Store(false)
+		expect.NoError(t, <-ended)
+		bad.check(t, w.last, outvotedVDisk, 0, 4, 'x')
+		bad.check(t, w.last, 8, 0, 3, 'y')
+	})
+}
+
 func TestAuditRepairThatIsKilledCanBeRepeated(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c, w, bad := withOutvoted(t)

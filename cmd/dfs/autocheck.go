@@ -25,7 +25,7 @@ Without flags, the command shows the schedule and the last results.`,
 	}
 	var every time.Duration
 	var schedule admin.CheckSchedule
-	durationVar(c.Flags(), &every, "every", checkrecord.Weekly().Job().Every(), "the time between two checks, such as 30d")
+	durationVar(c.Flags(), &every, "every", checkrecord.JobOf(checkrecord.Weekly()).Every(), "the time between two checks, such as 30d")
 	c.Flags().StringVar(&schedule.At, "at", "", "the time of day on the leader, as `HH:MM` (default: start now)")
 	off := c.Flags().Bool("off", false, "stop the checks")
 	asJSON := c.Flags().Bool("json", false, "print JSON")
@@ -37,7 +37,7 @@ Without flags, the command shows the schedule and the last results.`,
 			return usage(c, stderrors.New("--at must be a time from 00:00 to 23:59"))
 		}
 		schedule.EverySeconds = int64(every / time.Second)
-		if err := schedule.Job().Validate(); err != nil {
+		if err := checkrecord.JobOf(schedule).Validate(); err != nil {
 			return usage(c, err)
 		}
 		return nil
@@ -68,7 +68,7 @@ func checkScheduleText(s admin.CheckSchedule) string {
 	if s.Off() {
 		return "off"
 	}
-	return jobSchedule(s.Job())
+	return jobSchedule(checkrecord.JobOf(s))
 }
 
 func compareText(c checkrecord.Compare) string {
@@ -78,7 +78,7 @@ func compareText(c checkrecord.Compare) string {
 	case c.Differs():
 		return ended + ", the replicas differ"
 	case c.Unsettled > 0:
-		return fmt.Sprintf("%s, no difference, without %d chunks that were being written", ended, c.Unsettled)
+		return fmt.Sprintf("%s, no difference, without %d chunks that were changing or damaged", ended, c.Unsettled)
 	default:
 		return ended + ", no difference"
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"path/filepath"
 
 	"dfs/admin"
 	"dfs/fs/filerpc"
@@ -29,7 +30,8 @@ func (g *group) openAutoCheck(opt *Options, h *host) {
 		},
 	})
 	g.autoCheck.Register(h)
-	member := &autocheck.Member{Life: h.life, Replica: g.replica, Peers: g.peers, Failed: h.checks.Report, Log: g.log}
+	member := &autocheck.Member{Life: h.life, Replica: g.replica, Peers: g.peers, Failed: h.checks.Report, Log: g.log,
+		Dir: filepath.Join(opt.Data, "outvoted")}
 	member.Register(h)
 }
 

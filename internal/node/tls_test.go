@@ -170,7 +170,7 @@ func TestTLSCluster(t *testing.T) {
 // forbidden states the policy independently of the table. A role may also lack calls that are not listed.
 var forbidden = map[pki.Role]func(method string) bool{
 	pki.RoleAdmin: func(m string) bool {
-		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA", ".DiskKeys/")
+		return hasAny(m, ".Peer/", "/Admit", "/RecordCertificate", "/OfferCA", "/FetchCA", ".DiskKeys/", "/FetchState")
 	},
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Feed/", ".Files/", ".Visitors/Check", "/RecordFailedCheck") && !isStatusCall(m) &&
@@ -188,7 +188,7 @@ var forbidden = map[pki.Role]func(method string) bool{
 
 func isStatusCall(method string) bool {
 	return hasAny(method, ".Cluster/Info", "/Status", ".Admin/Members", ".Admin/CatchUp", "/Renew", ".Snapshots/Overview",
-		".Sessions/List", ".Sessions/Locks", ".Sessions/Rescued",
+		".Sessions/List", ".Sessions/Locks", ".Sessions/Rescued", ".AutoCheck/Get",
 		".ThinClients/List", ".Watch/Overview", ".BackupJobs/List", ".Quotas/List", ".Links/Echo", ".Links/Check")
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -59,6 +60,9 @@ func TestOutvotedBlockIsRepaired(t *testing.T) {
 	c.Refuses(t, `outvotes node `+first.ID+`.*dfs compare --repair`, "compare")
 	c.Says(t, `warning: the store of node `+first.ID+` differs`, "status")
 	c.Says(t, `node `+first.ID+` was outvoted.*\n3 replicas are identical`, "compare", "--repair")
+	if saved, err := os.ReadDir(filepath.Join(first.Data, "outvoted")); err != nil || len(saved) == 0 {
+		t.Errorf("the overwritten chunk was not saved: %v", err)
+	}
 
 	second := c.WaitLeader()
 	forgeBlock(t, c, second, block)

@@ -63,7 +63,7 @@ type Findings struct {
 	Outvoted []string `json:"outvoted,omitempty"`
 	// Tied forbids a repair: a difference has no majority, or no member is in every majority.
 	Tied bool `json:"tied,omitempty"`
-	// Unsettled counts the chunks that were written too often to be compared.
+	// Unsettled counts the chunks that were written too often to be compared, or have a block without a good copy.
 	Unsettled uint64 `json:"unsettled_chunks,omitempty"`
 }
 

@@ -27,8 +27,8 @@ func Weekly() Schedule { return Schedule{EverySeconds: 7 * 24 * 60 * 60, At: "03
 // Off reports whether the owner has stopped the checks.
 func (s Schedule) Off() bool { return s.EverySeconds == 0 }
 
-// Job returns a backup job with the same times.
-func (s Schedule) Job() backupjob.Job {
+// JobOf returns a backup job with the times of s.
+func JobOf(s Schedule) backupjob.Job {
 	return backupjob.Job{Settings: backupjob.Settings{Name: "check", Target: "none", EverySeconds: s.EverySeconds, At: s.At}}
 }
 
@@ -36,7 +36,7 @@ func (s Schedule) Job() backupjob.Job {
 func (s Schedule) Validate() error {
 	switch {
 	case !s.Off():
-		return s.Job().Validate()
+		return JobOf(s).Validate()
 	case s.At != "":
 		return errors.New(errors.KindInvalid, "--at needs --every")
 	}
@@ -53,7 +53,7 @@ type Attempts struct {
 }
 
 func (a Attempts) job(s Schedule) backupjob.Job {
-	j := s.Job()
+	j := JobOf(s)
 	j.Due = a.Due
 	j.Attempted = a.Attempted
 	j.Setbacks = a.Setbacks
@@ -66,7 +66,7 @@ func (a Attempts) ShouldRun(s Schedule, now time.Time) bool {
 	case s.Off() || a.Due.IsZero():
 		return false
 	case a.Unfinished >= unfinishedMax:
-		return now.Sub(a.Attempted).Abs() >= s.Job().Every()
+		return now.Sub(a.Attempted).Abs() >= JobOf(s).Every()
 	}
 	return a.job(s).ShouldRun(now)
 }

@@ -28,9 +28,10 @@ const (
 
 // round is the members' replies to one request.
 type round struct {
-	copies map[Chunk][]Copy
-	index  uint64 // no member had applied more
-	end    *Chunk // a member has sent nothing beyond it; nil if all have sent everything
+	copies  map[Chunk][]Copy
+	damaged map[Chunk]bool // a member has no hash, which must not count as absent
+	index   uint64         // no member had applied more
+	end     *Chunk         // a member has sent nothing beyond it; nil if all have sent everything
 }
 
 // doubt is a chunk whose copies were not equal.
@@ -85,6 +86,9 @@ func (c *Comparer) judge(doubts map[Chunk]*doubt, r round) {
 	for id, d := range doubts {
 		d.observe(r.copies[id])
 		switch {
+		case r.damaged[id]:
+			c.Unsettled++
+			delete(doubts, id)
 		case sameHash(d.copies):
 			if sameIndex(d.copies) {
 				delete(doubts, id)
@@ -138,7 +142,8 @@ func UnsettledError(chunks int) error {
 func toWire(id Chunk) *blockpb.ChunkID { return &blockpb.ChunkID{Vdisk: id.VDisk, Chunk: id.Chunk} }
 
 func (c *Comparer) ask(ctx context.Context, request *blockpb.ChunkHashesRequest) (round, error) {
-	r := round{copies: map[Chunk][]Copy{}}
+	r := round{copies: map[Chunk][]Copy{}, damaged: map[Chunk]bool{}}
+	request.SkipDamaged = c.SkipDamaged
 	var mu sync.Mutex
 	err := c.each(func(i int, m Member) error {
 		stream, err := blockpb.NewAdminClient(m.Conn).ChunkHashes(ctx, request)
@@ -168,6 +173,11 @@ func (r *round) add(reply *blockpb.ChunkHashesResponse, member, members int) {
 			r.copies[id] = make([]Copy, members)
 		}
 		r.copies[id][member] = Copy{Index: h.GetLastIndex(), Hash: string(h.GetHash())}
+	}
+	for _, skipped := range reply.GetDamaged() {
+		id := Chunk{VDisk: skipped.GetVdisk(), Chunk: skipped.GetChunk()}
+		r.damaged[id] = true
+		r.copies[id] = make([]Copy, members)
 	}
 	if at := reply.GetStoppedAt(); at != nil {
 		if end := (Chunk{VDisk: at.GetVdisk(), Chunk: at.GetChunk()}); r.end == nil || order(end, *r.end) < 0 {

@@ -59,6 +59,8 @@ type Result struct {
 type Comparer struct {
 	Members []Member // all of the cluster
 	Repair  bool
+	// SkipDamaged counts a chunk as Unsettled if one of its blocks has no good copy. Otherwise that is KindCorrupt.
+	SkipDamaged bool
 	// Patience is the time that is left for asking again about chunks that are being written.
 	Patience time.Duration
 	// Waiting, if not nil, gets the reason of each such wait.

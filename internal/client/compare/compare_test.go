@@ -59,6 +59,10 @@ func (m *fakeMember) hashes(in *blockpb.ChunkHashesRequest, out *blockpb.ChunkHa
 	for _, n := range slices.Sorted(maps.Keys(m.chunks)) {
 		isNamed := in.Only == nil || slices.ContainsFunc(in.Only, func(id *blockpb.ChunkID) bool { return id.Chunk == n })
 		if held := m.chunks[n]; isNamed && n > in.After.GetChunk() && held.Hash != "" {
+			if held.Hash == "lost" {
+				out.Damaged = append(out.Damaged, &blockpb.ChunkID{Chunk: n})
+				continue
+			}
 			out.Chunks = append(out.Chunks, &blockpb.ChunkHash{Chunk: n, LastIndex: held.Index, Hash: []byte(held.Hash)})
 			if len(out.Chunks) == int(in.Limit) {
 				out.StoppedAt = &blockpb.ChunkID{Chunk: n}
@@ -124,6 +128,8 @@ var comparisons = []struct {
 	{name: "an old member decides no state", members: "abc", damage: func(m fakes) { m["a"].state, m["b"].state = "", "wrong" },
 		left: checkrecord.Findings{State: true, Tied: true}},
 	{name: "a hash that is wrong once", members: "abc", damage: func(m fakes) { m["a"].differUntil(2, wrong) }},
+	{name: "a block without a good copy", members: "abc", left: checkrecord.Findings{Unsettled: 1},
+		damage: func(m fakes) { m["a"].chunks[2], m["b"].chunks[2] = Copy{7, "lost"}, Copy{7, "lost"} }},
 	{name: "a member that lags", members: "abc", damage: func(m fakes) { m["a"].differUntil(3, Copy{}) }},
 	{name: "a chunk that is always written", members: "abc", left: checkrecord.Findings{Unsettled: 1}, repairs: "b[a c]",
 		damage: func(m fakes) {
@@ -145,7 +151,7 @@ func (m *fakeMember) differUntil(request uint64, held Copy) {
 func TestOnlyTheOutvotedAreRepaired(t *testing.T) {
 	for _, tc := range comparisons {
 		synctest.Test(t, func(t *testing.T) {
-			c, cluster := &Comparer{Repair: true, Patience: time.Second}, fakes{}
+			c, cluster := &Comparer{Repair: true, SkipDamaged: true, Patience: time.Second}, fakes{}
 			for _, id := range tc.members {
 				m := &fakeMember{state: "sound", chunks: map[uint64]Copy{}, onRequest: func(uint64) {}, cluster: cluster}
 				for n := range uint64(fakeChunks) {

@@ -63,7 +63,7 @@ func (c *Comparer) Findings() checkrecord.Findings {
 	return f
 }
 
-// mayRepair refuses beside a tie, because a repair also copies the chunks that are written meanwhile.
+// mayRepair refuses beside a tie, because no member is known to be a sound source then.
 func (c *Comparer) mayRepair() bool {
 	f := c.Findings()
 	return c.Repair && len(c.Old) == 0 && f.Differs() && !f.Tied

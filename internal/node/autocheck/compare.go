@@ -48,8 +48,8 @@ func (r *Runner) compareStretch(ctx context.Context, members []compare.Member) (
 	}
 	pass := before.Compare.Pass
 	// A member that joins after a tie is a copy of one side, and no witness. So only the owner repairs after a tie.
-	c := &compare.Comparer{Members: members, Repair: !pass.Differs() && !before.Compare.Tied}
-	if pass.After, err = comparePages(ctx, c, pass.After); err != nil {
+	c := &compare.Comparer{Members: members, SkipDamaged: true, Repair: !pass.Differs() && !before.Compare.Tied}
+	if pass.After, err = comparePages(ctx, c, pass); err != nil {
 		return false, err
 	}
 	pass.Findings = pass.Plus(c.Findings())
@@ -70,7 +70,8 @@ func (r *Runner) compareStretch(ctx context.Context, members []compare.Member) (
 }
 
 // comparePages works for saveInterval, and returns where to go on, or nil at the end.
-func comparePages(ctx context.Context, c *compare.Comparer, after *compare.Chunk) (_ *compare.Chunk, err error) {
+func comparePages(ctx context.Context, c *compare.Comparer, pass checkrecord.Pass) (after *compare.Chunk, err error) {
+	after = pass.After
 	pacer := pace.Start()
 	if err := c.CompareStates(ctx); err != nil {
 		return nil, err
@@ -82,7 +83,8 @@ func comparePages(ctx context.Context, c *compare.Comparer, after *compare.Chunk
 		pacer.Rest(ctx)
 		c.Patience = pagePatience
 		after, err = c.ComparePage(ctx, after, pageChunks)
-		if err != nil || after == nil || time.Since(began) >= saveInterval {
+		isFirstDifference := !pass.Differs() && c.Findings().Differs() // an error on a later page must not lose it
+		if err != nil || after == nil || isFirstDifference || time.Since(began) >= saveInterval {
 			return after, err
 		}
 	}

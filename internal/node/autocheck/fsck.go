@@ -37,6 +37,9 @@ func (r *Runner) Uses(snapshot string) bool {
 
 // runFsck checks a snapshot of its own. The file system is consistent at every log index, so no mount has to flush.
 func (r *Runner) runFsck(ctx context.Context, before checkrecord.Record) error {
+	if before.Compare.Differs() || before.Compare.Pass.Differs() {
+		return errors.New(errors.KindAgain, "the replicas differ, so the leader's may be wrong")
+	}
 	start := r.measure()
 	if start.hasPool && before.Fsck.Setbacks < poolSetbacks && !r.Pool.IsWhole() {
 		return errors.New(errors.KindAgain, "the pool lacks a disk, or is healing")

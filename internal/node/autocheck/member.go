@@ -32,6 +32,7 @@ const (
 type Member struct {
 	checkpb.UnimplementedReplicaServer
 	Life    context.Context // of the node
+	Dir     string          // for what a repair overwrites
 	Replica *raftstore.Node
 	Peers   *cluster.Cluster
 	Failed  selfcheck.Reporter
@@ -88,6 +89,13 @@ func (m *Member) Repair(_ context.Context, in *checkpb.RepairRequest) (*checkpb.
 	m.Log.Error("the other members outvote this replica, so it copies from them; test this machine's memory",
 		"state", in.GetState(), "chunks", len(in.GetChunks()), "sources", in.GetSources())
 	m.Failed.Report(selfcheck.Failure{Check: selfcheck.Replica})
+	var chunks []blockstore.ChunkID
+	for _, id := range in.GetChunks() {
+		chunks = append(chunks, blockstore.ChunkID{VDisk: id.GetVdisk(), Chunk: id.GetChunk()})
+	}
+	if err := m.setAside(ctx, in.GetState(), chunks); err != nil {
+		m.Log.Warn("not all that the repair overwrites is saved", "error", err)
+	}
 	if err := m.stepDown(ctx); err != nil {
 		return nil, err
 	}
@@ -100,10 +108,6 @@ func (m *Member) Repair(_ context.Context, in *checkpb.RepairRequest) (*checkpb.
 	index, state, err := soundState(ctx)
 	if err != nil {
 		return nil, err
-	}
-	var chunks []blockstore.ChunkID
-	for _, id := range in.GetChunks() {
-		chunks = append(chunks, blockstore.ChunkID{VDisk: id.GetVdisk(), Chunk: id.GetChunk()})
 	}
 	return &checkpb.Done{}, auditor.Repair(ctx, index, state, chunks, sources)
 }

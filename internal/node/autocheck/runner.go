@@ -94,7 +94,7 @@ func (r *Runner) Run(ctx context.Context) {
 	for began := time.Now(); ; {
 		pause := pollInterval
 		if record, err := In(r.Replica); err == nil && !record.Schedule.Off() {
-			pause = min(pause, record.Schedule.Job().Every())
+			pause = min(pause, checkrecord.JobOf(record.Schedule).Every())
 			if record.Fsck.Due.IsZero() && time.Since(began) >= firstDueAfter {
 				_ = r.update(ctx, dateFirstChecks) // the next round tries again
 			}
@@ -120,7 +120,7 @@ func dateFirstChecks(record *checkrecord.Record) {
 func reschedule(record *checkrecord.Record, s checkrecord.Schedule, start time.Time) {
 	var first checkrecord.Attempts
 	if !s.Off() {
-		first.Due = s.Job().FirstDue(start)
+		first.Due = checkrecord.JobOf(s).FirstDue(start)
 	}
 	record.Schedule = s
 	record.Fsck.Attempts, record.Compare.Attempts = first, first

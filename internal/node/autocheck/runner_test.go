@@ -83,7 +83,7 @@ func TestMemberThatJoinsBreaksNoTie(t *testing.T) {
 		for _, hashes := range [][]string{{"x", "y"}, {"x", "y", "x"}, {"x", "y", "x"}} {
 			c.set(func() { c.hashes = hashes })
 			c.startNow()
-			if r := c.after(time.Minute); !r.Compare.Tied || c.now().repairs > 0 {
+			if r := c.after(time.Minute); !r.Compare.Tied || c.now().repairs > 0 || c.now().fscks > 0 {
 				t.Fatalf("%v: %+v, %+v", hashes, r, c.now())
 			}
 		}
@@ -91,6 +91,16 @@ func TestMemberThatJoinsBreaksNoTie(t *testing.T) {
 		c.startNow()
 		if r := c.after(time.Minute); r.Compare.Tied || !r.Compare.Differs() || c.now().repairs != 1 {
 			t.Errorf("a later difference, whose repair has no effect: %+v, %+v", r, c.now())
+		}
+	})
+}
+
+func TestFirstDifferenceIsRecordedAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, c *fakeCluster) {
+		c.set(func() { c.hashes, c.pages = []string{"x", "y"}, 1000 })
+		c.startNow()
+		if r := c.after(time.Minute); !r.Compare.Pass.Tied {
+			t.Errorf("%+v", r)
 		}
 	})
 }

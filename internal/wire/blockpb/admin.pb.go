@@ -857,9 +857,10 @@ type ChunkHashesRequest struct {
 	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // with hold: at this index; 0: where it is
 	// Releases up to 0.6 ignore the rest.
 	After         *ChunkID   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32     `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                             // of the chunks that are walked; 0: none
-	Only          []*ChunkID `protobuf:"bytes,5,rep,name=only,proto3" json:"only,omitempty"`                                // these chunks, in place of a walk
-	MinApplied    uint64     `protobuf:"varint,6,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"` // that the node waits for
+	Limit         uint32     `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                                // of the chunks that are walked; 0: none
+	Only          []*ChunkID `protobuf:"bytes,5,rep,name=only,proto3" json:"only,omitempty"`                                   // these chunks, in place of a walk
+	MinApplied    uint64     `protobuf:"varint,6,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`    // that the node waits for
+	SkipDamaged   bool       `protobuf:"varint,7,opt,name=skip_damaged,json=skipDamaged,proto3" json:"skip_damaged,omitempty"` // a block without a good copy is no error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -936,6 +937,13 @@ func (x *ChunkHashesRequest) GetMinApplied() uint64 {
 	return 0
 }
 
+func (x *ChunkHashesRequest) GetSkipDamaged() bool {
+	if x != nil {
+		return x.SkipDamaged
+	}
+	return false
+}
+
 type ChunkHash struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
@@ -1009,6 +1017,7 @@ type ChunkHashesResponse struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                         // held: the index held at; else what was applied after these were read
 	Chunks        []*ChunkHash           `protobuf:"bytes,2,rep,name=chunks,proto3" json:"chunks,omitempty"`                        // ascending
 	StoppedAt     *ChunkID               `protobuf:"bytes,3,opt,name=stopped_at,json=stoppedAt,proto3" json:"stopped_at,omitempty"` // in the last message, if the limit was reached
+	Damaged       []*ChunkID             `protobuf:"bytes,4,rep,name=damaged,proto3" json:"damaged,omitempty"`                      // skipped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1064,6 +1073,13 @@ func (x *ChunkHashesResponse) GetStoppedAt() *ChunkID {
 	return nil
 }
 
+func (x *ChunkHashesResponse) GetDamaged() []*ChunkID {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
 var File_admin_proto protoreflect.FileDescriptor
 
 const file_admin_proto_rawDesc = "" +
@@ -1115,7 +1131,7 @@ const file_admin_proto_rawDesc = "" +
 	"\rchunks_pulled\x18\x06 \x01(\x04R\fchunksPulled\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\b \x01(\tR\tlastError\"\xcd\x01\n" +
+	"last_error\x18\b \x01(\tR\tlastError\"\xf0\x01\n" +
 	"\x12ChunkHashesRequest\x12\x12\n" +
 	"\x04hold\x18\x01 \x01(\bR\x04hold\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
@@ -1123,18 +1139,20 @@ const file_admin_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12)\n" +
 	"\x04only\x18\x05 \x03(\v2\x15.dfs.block.v1.ChunkIDR\x04only\x12\x1f\n" +
 	"\vmin_applied\x18\x06 \x01(\x04R\n" +
-	"minApplied\"j\n" +
+	"minApplied\x12!\n" +
+	"\fskip_damaged\x18\a \x01(\bR\vskipDamaged\"j\n" +
 	"\tChunkHash\x12\x14\n" +
 	"\x05vdisk\x18\x01 \x01(\x04R\x05vdisk\x12\x14\n" +
 	"\x05chunk\x18\x02 \x01(\x04R\x05chunk\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x04 \x01(\x04R\tlastIndex\"\x92\x01\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\"\xc3\x01\n" +
 	"\x13ChunkHashesResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12/\n" +
 	"\x06chunks\x18\x02 \x03(\v2\x17.dfs.block.v1.ChunkHashR\x06chunks\x124\n" +
 	"\n" +
-	"stopped_at\x18\x03 \x01(\v2\x15.dfs.block.v1.ChunkIDR\tstoppedAt2\xc2\x05\n" +
+	"stopped_at\x18\x03 \x01(\v2\x15.dfs.block.v1.ChunkIDR\tstoppedAt\x12/\n" +
+	"\adamaged\x18\x04 \x03(\v2\x15.dfs.block.v1.ChunkIDR\adamaged2\xc2\x05\n" +
 	"\x05Admin\x12C\n" +
 	"\x06Status\x12\x1b.dfs.block.v1.StatusRequest\x1a\x1c.dfs.block.v1.StatusResponse\x12F\n" +
 	"\aMembers\x12\x1c.dfs.block.v1.MembersRequest\x1a\x1d.dfs.block.v1.MembersResponse\x12F\n" +
@@ -1189,29 +1207,30 @@ var file_admin_proto_depIdxs = []int32{
 	20, // 2: dfs.block.v1.ChunkHashesRequest.only:type_name -> dfs.block.v1.ChunkID
 	18, // 3: dfs.block.v1.ChunkHashesResponse.chunks:type_name -> dfs.block.v1.ChunkHash
 	20, // 4: dfs.block.v1.ChunkHashesResponse.stopped_at:type_name -> dfs.block.v1.ChunkID
-	0,  // 5: dfs.block.v1.Admin.Status:input_type -> dfs.block.v1.StatusRequest
-	2,  // 6: dfs.block.v1.Admin.Members:input_type -> dfs.block.v1.MembersRequest
-	5,  // 7: dfs.block.v1.Admin.AddNode:input_type -> dfs.block.v1.AddNodeRequest
-	7,  // 8: dfs.block.v1.Admin.Promote:input_type -> dfs.block.v1.PromoteRequest
-	9,  // 9: dfs.block.v1.Admin.RemoveNode:input_type -> dfs.block.v1.RemoveNodeRequest
-	11, // 10: dfs.block.v1.Admin.TransferLeadership:input_type -> dfs.block.v1.TransferLeadershipRequest
-	13, // 11: dfs.block.v1.Admin.Scrub:input_type -> dfs.block.v1.ScrubRequest
-	15, // 12: dfs.block.v1.Admin.CatchUp:input_type -> dfs.block.v1.CatchUpRequest
-	17, // 13: dfs.block.v1.Admin.ChunkHashes:input_type -> dfs.block.v1.ChunkHashesRequest
-	1,  // 14: dfs.block.v1.Admin.Status:output_type -> dfs.block.v1.StatusResponse
-	4,  // 15: dfs.block.v1.Admin.Members:output_type -> dfs.block.v1.MembersResponse
-	6,  // 16: dfs.block.v1.Admin.AddNode:output_type -> dfs.block.v1.AddNodeResponse
-	8,  // 17: dfs.block.v1.Admin.Promote:output_type -> dfs.block.v1.PromoteResponse
-	10, // 18: dfs.block.v1.Admin.RemoveNode:output_type -> dfs.block.v1.RemoveNodeResponse
-	12, // 19: dfs.block.v1.Admin.TransferLeadership:output_type -> dfs.block.v1.TransferLeadershipResponse
-	14, // 20: dfs.block.v1.Admin.Scrub:output_type -> dfs.block.v1.ScrubProgress
-	16, // 21: dfs.block.v1.Admin.CatchUp:output_type -> dfs.block.v1.CatchUpProgress
-	19, // 22: dfs.block.v1.Admin.ChunkHashes:output_type -> dfs.block.v1.ChunkHashesResponse
-	14, // [14:23] is the sub-list for method output_type
-	5,  // [5:14] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	20, // 5: dfs.block.v1.ChunkHashesResponse.damaged:type_name -> dfs.block.v1.ChunkID
+	0,  // 6: dfs.block.v1.Admin.Status:input_type -> dfs.block.v1.StatusRequest
+	2,  // 7: dfs.block.v1.Admin.Members:input_type -> dfs.block.v1.MembersRequest
+	5,  // 8: dfs.block.v1.Admin.AddNode:input_type -> dfs.block.v1.AddNodeRequest
+	7,  // 9: dfs.block.v1.Admin.Promote:input_type -> dfs.block.v1.PromoteRequest
+	9,  // 10: dfs.block.v1.Admin.RemoveNode:input_type -> dfs.block.v1.RemoveNodeRequest
+	11, // 11: dfs.block.v1.Admin.TransferLeadership:input_type -> dfs.block.v1.TransferLeadershipRequest
+	13, // 12: dfs.block.v1.Admin.Scrub:input_type -> dfs.block.v1.ScrubRequest
+	15, // 13: dfs.block.v1.Admin.CatchUp:input_type -> dfs.block.v1.CatchUpRequest
+	17, // 14: dfs.block.v1.Admin.ChunkHashes:input_type -> dfs.block.v1.ChunkHashesRequest
+	1,  // 15: dfs.block.v1.Admin.Status:output_type -> dfs.block.v1.StatusResponse
+	4,  // 16: dfs.block.v1.Admin.Members:output_type -> dfs.block.v1.MembersResponse
+	6,  // 17: dfs.block.v1.Admin.AddNode:output_type -> dfs.block.v1.AddNodeResponse
+	8,  // 18: dfs.block.v1.Admin.Promote:output_type -> dfs.block.v1.PromoteResponse
+	10, // 19: dfs.block.v1.Admin.RemoveNode:output_type -> dfs.block.v1.RemoveNodeResponse
+	12, // 20: dfs.block.v1.Admin.TransferLeadership:output_type -> dfs.block.v1.TransferLeadershipResponse
+	14, // 21: dfs.block.v1.Admin.Scrub:output_type -> dfs.block.v1.ScrubProgress
+	16, // 22: dfs.block.v1.Admin.CatchUp:output_type -> dfs.block.v1.CatchUpProgress
+	19, // 23: dfs.block.v1.Admin.ChunkHashes:output_type -> dfs.block.v1.ChunkHashesResponse
+	15, // [15:24] is the sub-list for method output_type
+	6,  // [6:15] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }

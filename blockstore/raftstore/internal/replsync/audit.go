@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	stderrors "errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -105,8 +106,8 @@ func (a *Auditor) advance(state *blockstore.State, from, to uint64) error {
 	return nil
 }
 
-// Repair makes a follower take a sound replica's State, and copy chunks from the addresses in sources even where their
-// last indexes are equal. The copy goes on if ctx ends. A restart or a manifest turns it into an ordinary catch-up,
+// Repair makes a follower take a sound replica's State, and copy just the given chunks from the addresses in
+// sources. The copy goes on if ctx ends. A restart or a manifest turns it into an ordinary catch-up,
 // which may leave the differences to the next comparison.
 func (a *Auditor) Repair(ctx context.Context, index uint64, encoded []byte, chunks []blockstore.ChunkID, sources []string) error {
 	state, err := blockstore.DecodeState(encoded)
@@ -121,10 +122,8 @@ func (a *Auditor) Repair(ctx context.Context, index uint64, encoded []byte, chun
 			return err
 		}
 	}
-	goal := &copyGoal{index: index, state: state, majority: sources, outvoted: map[blockstore.ChunkID]bool{}}
-	for _, id := range chunks {
-		goal.outvoted[id] = true
-	}
+	outvoted := slices.Compact(slices.SortedFunc(slices.Values(chunks), blockstore.ChunkID.Compare))
+	goal := &copyGoal{index: index, state: state, majority: sources, outvoted: outvoted}
 	if err := a.host.BetweenCheckpoints(ctx, func() error { return a.beginCopy(goal) }); err != nil {
 		return err
 	}

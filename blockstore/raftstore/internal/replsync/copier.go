@@ -59,9 +59,9 @@ type copyGoal struct {
 	replaced bool // this goal has superseded another
 
 	// The rest is set only by Auditor.Repair.
-	majority []string                    // the only addresses to copy from
-	outvoted map[blockstore.ChunkID]bool // fetched whatever their last index
-	floor    uint64                      // the device holds entries up to it, which the newest manifest may lack
+	majority []string             // the only addresses to copy from, while one of them is a member's
+	outvoted []blockstore.ChunkID // the only chunks to fetch, in order
+	floor    uint64               // the device holds entries up to it, which the newest manifest may lack
 }
 
 // StoredBytes returns the size of the blocks that a state accounts for.

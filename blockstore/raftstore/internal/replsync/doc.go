@@ -33,7 +33,7 @@
 // A request names the version of the block, so that no later bytes get into a snapshot (Source.viewFor).
 //
 // Damage in memory can get a valid checksum, and then only a comparison finds it. Auditor repairs such a replica by a
-// catch-up to its own applied index, which also fetches the outvoted chunks and installs a sound state.
+// catch-up to its own applied index, which fetches only the outvoted chunks and installs a sound state.
 //
 // # Locks
 //

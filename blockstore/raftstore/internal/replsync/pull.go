@@ -28,7 +28,7 @@ type sources struct {
 // list returns the addresses to try: the leader's, the known members', then the manifest's. The latter two may be out
 // of date.
 func (s *sources) list(goal *copyGoal) []string {
-	if len(goal.majority) > 0 {
+	if slices.ContainsFunc(s.peers(), func(addr string) bool { return slices.Contains(goal.majority, addr) }) {
 		return goal.majority
 	}
 	seen := map[string]bool{s.discovery.Advertise: true, "": true}
@@ -56,7 +56,7 @@ func (c *Copier) pullFromAny(goal *copyGoal) (floor uint64, err error) {
 	var damagedSince time.Time // since when the sources have had a block without a good copy
 	for {
 		takeLost, damaged := !damagedSince.IsZero() && time.Since(damagedSince) >= LostAfter, false
-		for _, source := range c.sources.list(goal) {
+		for _, source := range c.sources.list(c.currentGoal()) {
 			p := &pull{copier: c, source: source, goal: goal, takeLost: takeLost}
 			err := p.run(c.life)
 			floor = max(floor, p.applied)
@@ -111,6 +111,9 @@ func (c *pull) run(ctx context.Context) error {
 	c.copier.update(func(p *Progress) {
 		*p = Progress{Active: true, Source: c.source, Manifest: p.Manifest, Since: time.Now(), LastError: p.LastError}
 	})
+	if isRepair := len(c.goal.majority) > 0; isRepair { // nobody has voted on the other chunks, so they only follow the log
+		c.work = pullWork{listedAll: true, pending: c.goal.outvoted}
+	}
 	for !c.work.listedAll || len(c.work.pending) > 0 {
 		next := c.step
 		if !c.work.listedAll && len(c.work.pending) < c.copier.limits.CatchUpPending {
@@ -246,9 +249,6 @@ func (c *pull) localChunks(after *blockstore.ChunkID, page []blockstore.ChunkInf
 				return local, nil
 			}
 			local[info.ChunkID] = info.LastIndex
-			if c.goal.outvoted[info.ChunkID] {
-				local[info.ChunkID] = 0 // no source has that last index
-			}
 			after = &list[i].ChunkID
 		}
 		if len(list) < pullPage {
