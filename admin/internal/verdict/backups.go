@@ -32,7 +32,8 @@ func snapshotWarnings(f *Figures, now time.Time) (warnings []Warning) {
 		warnings = append(warnings, Warning{Kind: WarnBackupFsck,
 			Cause: "the backup of " + time.Unix(0, nanos).UTC().Format("2006-01-02 15:04 UTC") +
 				" holds a damaged file system, so some of its files may not restore",
-			Next: "run " + f.Commands.Line("fsck", "--repair") + ", and then back up again"})
+			Next: "run " + f.Commands.Line("fsck", "--repair") +
+				", and extract what is missing from an earlier backup before the next one runs"})
 	}
 	stalest := f.Snapshots.GetStalestBackup()
 	if id, age := stalest.GetDirectoryId(), now.Sub(time.Unix(0, stalest.GetUnixNanos())); id != "" && age > backupAgeMax {

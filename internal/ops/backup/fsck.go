@@ -33,16 +33,20 @@ const (
 )
 
 // LastSound returns the backup that a prune keeps beyond its retention: the newest that has passed, or else the newest
-// that has not failed. backups is oldest first.
+// before the first that has failed. backups is oldest first.
 func LastSound[B any](backups []B, verdictOf func(B) Verdict) (last B, found bool) {
-	for _, wanted := range []Verdict{Passed, Unchecked} {
-		for _, b := range slices.Backward(backups) {
-			if verdictOf(b) == wanted {
-				return b, true
-			}
+	for _, b := range slices.Backward(backups) {
+		if verdictOf(b) == Passed {
+			return b, true
 		}
 	}
-	return last, false
+	for _, b := range backups {
+		if verdictOf(b) == Failed {
+			break
+		}
+		last, found = b, true
+	}
+	return last, found
 }
 
 // fsckPlace is the place of the run that records the cluster's last verdict. Like an origin's, no directory has it.
@@ -65,7 +69,7 @@ func (c Cluster) Judge(ctx context.Context, h archive.Header, lastPassed time.Ti
 		verdict = Failed
 		run.FailedFsckUnixNanos = h.Snapshot.UnixNano
 		to.Noticef("warning: this backup holds a damaged file system, so some files may not restore (%s). "+
-			"Run dfs fsck --repair, and back up again", damage)
+			"Run dfs fsck --repair, and extract what is missing from an earlier backup before the next one runs", damage)
 	}
 	record(ctx, c.Runs, run, to)
 	return verdict

@@ -74,10 +74,12 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 		verify = (*Entry).check
 	}
 	read := map[*Entry]bool{}
-	for i, intact := len(l.Entries)-1, 0; i >= 0; i-- {
-		e := l.Entries[i]
-		if intact >= o.Keep && e != l.lastSound() {
-			continue
+	for i, intact := len(l.Entries)-1, 0; ; i-- {
+		e := l.lastSound() // changes whenever it proves damaged
+		if i >= 0 && intact < o.Keep {
+			e = l.Entries[i]
+		} else if e == nil || read[e] {
+			return damage
 		}
 		chain, _ := e.Chain() // empty if e is known to be unusable
 		for _, link := range chain {
@@ -102,7 +104,6 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 			intact++
 		}
 	}
-	return damage
 }
 
 // lastSound is backup.LastSound among the backups that restore completely, or nil.

@@ -3,7 +3,7 @@ package online
 import (
 	"context"
 	"fmt"
-	"slices"
+	"time"
 
 	"dfs/admin"
 	"dfs/fs/fsck"
@@ -11,9 +11,16 @@ import (
 	"dfs/internal/base/escape"
 )
 
+// fsckSilenceMax ends a check on a member whose reads hang, because the run holds its target's lock meanwhile.
+const fsckSilenceMax = 15 * time.Minute
+
 // fsck is backup.Cluster.Fsck.
 func (c Cluster) fsck(ctx context.Context, snapshot string) (damage string, _ error) {
-	report, err := c.Admin.FsckSnapshot(ctx, "", snapshot, nil)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(fsckSilenceMax, cancel)
+	defer silence.Stop()
+	report, err := c.Admin.FsckSnapshot(ctx, "", snapshot, func(admin.FsckProgress) { silence.Reset(fsckSilenceMax) })
 	if err != nil {
 		return "", fmt.Errorf("fsck could not check its snapshot: %w", err)
 	}
@@ -26,12 +33,13 @@ func firstCopiedProblem(report *admin.FsckReport) (string, error) {
 			return escape.Line(fsck.Problem{Kind: kind, Ino: p.Ino, Text: p.Text}.String()), nil
 		}
 	}
+	for _, l := range report.Losses { // only earlier backups have the data of a zeroed file
+		if l.Kind == fsck.ZeroedData || l.Kind == fsck.BadList {
+			return "a repair has put zeros in place of lost data", nil
+		}
+	}
 	if report.Omitted > 0 {
 		return "", errors.New(errors.KindTooBig, "the cluster has too many other problems; see dfs fsck")
-	}
-	// Only earlier backups have the data of a zeroed file, so this one must not replace them.
-	if slices.ContainsFunc(report.Losses, func(l fsck.Loss) bool { return l.Kind == fsck.ZeroedData }) {
-		return "", errors.New(errors.KindCorrupt, "some files have zeros in place of lost data; dfs fsck names them")
 	}
 	return "", nil
 }

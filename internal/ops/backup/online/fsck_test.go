@@ -24,7 +24,7 @@ func TestOnlyCopiedProblemsCount(t *testing.T) {
 
 func TestABackupOfZeroedFilesDoesNotPass(t *testing.T) {
 	report := &admin.FsckReport{Losses: []fsck.Loss{{Problem: fsck.Problem{Kind: fsck.ZeroedData}}}}
-	if _, err := firstCopiedProblem(report); err == nil {
+	if damage, _ := firstCopiedProblem(report); damage == "" {
 		t.Error("a prune would remove the last backup that has their data")
 	}
 }

@@ -29,7 +29,7 @@ func (w *world) backUpAs(verdicts string) {
 
 func TestPruneKeepsTheLastSoundBackup(t *testing.T) {
 	for verdicts, left := range map[string]string{
-		"ppp": "3", "ppff": "24", "pufu": "14", "uuff": "24", "pffp": "4", "ff": "2", "uu": "2",
+		"ppp": "3", "ppff": "24", "pufu": "14", "uuff": "24", "pffp": "4", "ff": "2", "uu": "2", "ufu": "13",
 	} {
 		t.Run(verdicts, func(t *testing.T) {
 			w := newWorld(t)
@@ -68,4 +68,11 @@ func TestADamagedSoundBackupReplacesNoOther(t *testing.T) {
 	wantError(t, w.prune(1), errors.KindCorrupt, "--forget 2")
 	expect.Value(prune.Run(ctx, w.repo, prune.Options{Keep: prune.Retention{Last: 1}, Forget: []uint{2}}))
 	w.wantNumbers("13")
+}
+
+func TestAFailedBackupDisplacesNoOther(t *testing.T) {
+	w := newWorld(t)
+	w.backUpAs("ppfp")
+	must(t, w.prune(2))
+	w.wantNumbers("234")
 }

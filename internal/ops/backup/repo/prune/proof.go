@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
@@ -57,11 +58,12 @@ func (p *prune) choose(ctx context.Context) (c choice, _ error) {
 	return c, nil
 }
 
-// keptOf applies the retention to a series, and again to its complete backups. So an incomplete one displaces none.
+// keptOf applies the retention to a series, and again to its complete backups, and to those of them that have not
+// failed fsck. So no backup displaces a better one.
 func (p *prune) keptOf(series string, members []format.Member) map[format.Name]bool {
 	foreign := series == "" || p.Series != "" && p.Series != series
 	kept := map[format.Name]bool{}
-	var all, complete []format.Name
+	var all, complete, unfailed []format.Name
 	for _, b := range members {
 		if slices.Contains(p.Forget, uint(b.Name.Number)) {
 			continue
@@ -73,8 +75,11 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 		if !b.Incomplete {
 			complete = append(complete, b.Name)
 		}
+		if !b.Incomplete && p.inventory.Verdict(b.Name) != backup.Failed {
+			unfailed = append(unfailed, b.Name)
+		}
 	}
-	for _, names := range [][]format.Name{all, complete} {
+	for _, names := range [][]format.Name{all, complete, unfailed} {
 		selected, _ := p.Keep.split(names)
 		for _, n := range selected {
 			kept[n] = true
