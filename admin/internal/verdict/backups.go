@@ -32,7 +32,7 @@ func snapshotWarnings(f *Figures, now time.Time) (warnings []Warning) {
 		warnings = append(warnings, Warning{Kind: WarnBackupFsck,
 			Cause: "the backup of " + time.Unix(0, nanos).UTC().Format("2006-01-02 15:04 UTC") +
 				" holds a damaged file system, so some of its files may not restore",
-			Next: "run " + f.Commands.Line("fsck", "--repair") +
+			Next: "follow the advice of " + f.Commands.Line("fsck") +
 				", and extract what is missing from an earlier backup before the next one runs"})
 	}
 	stalest := f.Snapshots.GetStalestBackup()

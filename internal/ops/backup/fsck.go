@@ -49,6 +49,17 @@ func LastSound[B any](backups []B, verdictOf func(B) Verdict) (last B, found boo
 	return last, found
 }
 
+// FirstFailed returns the failed backup on which LastSound's choice rests, if none has passed. A prune keeps it too,
+// because the next one would otherwise take a later, unchecked backup for sound.
+func FirstFailed[B any](backups []B, verdictOf func(B) Verdict) (first B, found bool) {
+	hasPassed := slices.ContainsFunc(backups, func(b B) bool { return verdictOf(b) == Passed })
+	i := slices.IndexFunc(backups, func(b B) bool { return verdictOf(b) == Failed })
+	if hasPassed || i <= 0 {
+		return first, false
+	}
+	return backups[i], true
+}
+
 // fsckPlace is the place of the run that records the cluster's last verdict. Like an origin's, no directory has it.
 func fsckPlace() string { return fmt.Sprintf("%x", sha256.Sum256([]byte("fsck"))) }
 
@@ -69,7 +80,7 @@ func (c Cluster) Judge(ctx context.Context, h archive.Header, lastPassed time.Ti
 		verdict = Failed
 		run.FailedFsckUnixNanos = h.Snapshot.UnixNano
 		to.Noticef("warning: this backup holds a damaged file system, so some files may not restore (%s). "+
-			"Run dfs fsck --repair, and extract what is missing from an earlier backup before the next one runs", damage)
+			"Follow the advice of dfs fsck, and extract what is missing from an earlier backup before the next one runs", damage)
 	}
 	record(ctx, c.Runs, run, to)
 	return verdict

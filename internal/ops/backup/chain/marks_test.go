@@ -2,6 +2,7 @@ package chain
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -75,4 +76,19 @@ func TestAFailedCheckOfAStreamIsReported(t *testing.T) {
 	_, err := ToStream(ctx, c, flippingWriter{}, "", Options{Snapshot: "s", Reporter: w.reporter()})
 	wantError(t, err, errors.KindCorrupt, "this machine's memory")
 	w.wantNotice("takes no " + string(selfcheck.Backup))
+}
+
+func TestASecondPruneRemembersAFailedFsck(t *testing.T) {
+	w, dir := newWorld(t, roomy), t.TempDir()
+	w.mount().write("file", 0, random(1, 100))
+	for range 3 {
+		w.backup(dir, Options{Full: true})
+	}
+	must(t, markFailedFsck.set(fileOf(dir, 2, completeSuffix)))
+	for range 2 {
+		expect.Value(Prune(ctx, dir, PruneOptions{Keep: 1, Decoder: newDecoder(t)}))
+	}
+	if _, err := os.Stat(fileOf(dir, 1, completeSuffix)); err != nil {
+		t.Errorf("the last backup before the damage: %v", err)
+	}
 }

@@ -106,16 +106,23 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 	}
 }
 
-// lastSound is backup.LastSound among the backups that restore completely, or nil.
+// usable returns the backups that restore completely.
+func (l *Listing) usable() []*Entry {
+	return slices.DeleteFunc(slices.Clone(l.Entries), func(e *Entry) bool { return e.Err != nil || e.Incomplete })
+}
+
+func (e *Entry) verdict() backup.Verdict { return e.Verdict }
+
+// lastSound is backup.LastSound among the usable backups, or nil.
 func (l *Listing) lastSound() *Entry {
-	usable := slices.DeleteFunc(slices.Clone(l.Entries), func(e *Entry) bool { return e.Err != nil || e.Incomplete })
-	last, _ := backup.LastSound(usable, func(e *Entry) backup.Verdict { return e.Verdict })
+	last, _ := backup.LastSound(l.usable(), (*Entry).verdict)
 	return last
 }
 
 // unneeded returns the backups to remove, newest first.
 func (l *Listing) unneeded(keep int) (list []*Entry, err error) {
-	needed := map[*Entry]bool{l.lastSound(): true}
+	firstFailed, _ := backup.FirstFailed(l.usable(), (*Entry).verdict)
+	needed := map[*Entry]bool{l.lastSound(): true, firstFailed: true}
 	for _, e := range slices.Backward(l.Entries) {
 		switch {
 		case errors.Is(e.Err, errors.KindTooNew):

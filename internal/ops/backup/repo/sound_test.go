@@ -29,7 +29,7 @@ func (w *world) backUpAs(verdicts string) {
 
 func TestPruneKeepsTheLastSoundBackup(t *testing.T) {
 	for verdicts, left := range map[string]string{
-		"ppp": "3", "ppff": "24", "pufu": "14", "uuff": "24", "pffp": "4", "ff": "2", "uu": "2", "ufu": "13",
+		"ppp": "3", "ppff": "24", "pufu": "14", "uuff": "234", "pffp": "4", "ff": "2", "uu": "2", "ufu": "123",
 	} {
 		t.Run(verdicts, func(t *testing.T) {
 			w := newWorld(t)

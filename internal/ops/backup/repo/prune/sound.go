@@ -34,6 +34,9 @@ func (p *prune) keepLastSound(ctx context.Context, members []format.Member, kept
 	if !found {
 		return nil, nil
 	}
+	if failed, found := backup.FirstFailed(candidates, v.Verdict); found {
+		kept[failed] = true
+	}
 	if !kept[last] {
 		kept[last] = true
 		p.Noticef("backup %d stays, because no later one has passed fsck", last.Number)
