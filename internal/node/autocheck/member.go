@@ -1,6 +1,7 @@
 package autocheck
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"io"
@@ -116,7 +117,7 @@ func (m *Member) Repair(_ context.Context, in *checkpb.RepairRequest) (*checkpb.
 func sourcesOf(in *checkpb.RepairRequest, members []raftstore.Member) (addresses []string, _ error) {
 	for _, member := range members {
 		if !member.Self && slices.Contains(in.GetSources(), string(member.ID)) {
-			addresses = append(addresses, member.Address)
+			addresses = append(addresses, cmp.Or(member.MovedTo, member.Address))
 		}
 	}
 	switch {

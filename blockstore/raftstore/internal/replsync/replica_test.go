@@ -125,7 +125,8 @@ func TestPullEndsWithTheNode(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c.life, c.sources.leader, c.sources.peers = ctx, func() string { return "" }, func() []string { return nil }
-	if _, err := c.pullFromAny(new(copyGoal)); err != context.Canceled {
+	c.goal = new(copyGoal)
+	if _, err := c.pullFromAny(c.goal); err != context.Canceled {
 		t.Errorf("the pull ended with %v", err)
 	}
 }
