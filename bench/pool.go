@@ -120,7 +120,7 @@ func (s *site) emptyPool() ([]result, error) {
 		now, err = s.sum((*box).freeBytes)
 	}
 	took := time.Since(start).Round(100 * time.Millisecond)
-	return []result{{"pool: space back on the disks after rm", took.String(), "-", "within a minute", took <= time.Minute}}, err
+	return []result{{"pool: space back on the disks after rm, with erase-after 0", took.String(), "-", "within a minute", took <= time.Minute}}, err
 }
 
 func (s *site) growPool() ([]result, error) {
