@@ -30,7 +30,7 @@ func (s stopped) cut(others ...string) (cutplan.Summary, error) {
 	must(s.t, err)
 	dev, err := device.Open(s.path("blocks"), device.Options{NodeID: "a", ClusterID: inc, Logger: s.logger(), NoDirect: true})
 	must(s.t, err)
-	defer dev.Close()
+	defer func() { must(s.t, dev.Close()) }()
 	plan, err := (&Options{Dir: s.dirOf("a"), Device: dev, Logger: s.logger()}).PlanCut(others)
 	if err != nil {
 		return cutplan.Summary{}, err
