@@ -40,6 +40,8 @@ type FsckReport struct {
 	// 0.6 or earlier omits some.
 	Losses        []fsck.Loss
 	LossesOmitted bool
+
+	isOld bool // the node runs release 0.6 or earlier, which proposes other repairs
 }
 
 // Err returns an error of KindCorrupt if the check found problems, else nil.
@@ -54,6 +56,12 @@ func (r *FsckReport) Err() error {
 // at its log index meanwhile, which limits the check in time. An empty node picks a follower. Problems are in the report
 // and are no error.
 func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgress)) (*FsckReport, error) {
+	return c.fsck(ctx, node, progress, func(*Status, *FsckReport) error { return nil })
+}
+
+// fsck calls confirm with the report of a snapshot, before that snapshot is removed.
+func (c *Client) fsck(ctx context.Context, node string, progress func(FsckProgress),
+	confirm func(*Status, *FsckReport) error) (*FsckReport, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -68,7 +76,14 @@ func (c *Client) Fsck(ctx context.Context, node string, progress func(FsckProgre
 		var release func()
 		if taken, release, heldBecause = c.TemporarySnapshot(ctx, "fsck"); heldBecause == nil {
 			defer release()
-			return c.fsckAt(ctx, addr, taken.Index, progress)
+			result, err := c.fsckAt(ctx, addr, taken.Index, progress)
+			if err == nil {
+				err = confirm(status, result)
+			}
+			if err != nil {
+				return nil, err
+			}
+			return result, nil
 		}
 	}
 	result, err := c.fsckAt(ctx, addr, 0, progress)
@@ -124,7 +139,7 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 			continue
 		}
 		result := &FsckReport{Address: addr, Index: r.GetIndex(), Omitted: r.GetDropped(), Text: r.GetText(),
-			Skipped: r.GetSkipped(), PoolRecovered: r.GetPoolRecovered()}
+			Skipped: r.GetSkipped(), PoolRecovered: r.GetPoolRecovered(), isOld: !r.GetAllLosses()}
 		for _, p := range r.GetProblems() {
 			result.Problems = append(result.Problems, FsckProblem{Kind: p.GetKind(), Path: p.GetPath(), Text: p.GetText(), Ino: p.GetIno()})
 		}

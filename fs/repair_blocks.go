@@ -100,7 +100,8 @@ func (r *repair) correctPointers(ctx context.Context) (bool, error) {
 	return true, r.commitStored(ctx, r.t)
 }
 
-// forgetSlot drops no slot, because the table has none to drop. The next check corrects the inode's counts.
+// forgetSlot moves the slot's readable blocks to the store. It drops no slot, because the table has none to drop.
+// The next check corrects the inode's counts.
 func (r *repair) forgetSlot(ctx context.Context) (bool, error) {
 	owner := slot.Owner{Ino: r.Ino, Piece: r.Slot.Piece}
 	b, err := r.ss.readStored(ctx, r.n.id(), filemap.PageOf(owner).Addr)
@@ -111,10 +112,37 @@ func (r *repair) forgetSlot(ctx context.Context) (bool, error) {
 	if err != nil || p.Mask == 0 || p.Ref != r.Slot.Ref {
 		return false, err
 	}
+	if err := r.storeReadable(ctx, slot.Info{Ref: p.Ref, Owner: owner, Mask: p.Mask}); err != nil {
+		return false, err
+	}
 	page := bytes.Clone(b.data)
 	filemap.Set(page, owner, p.Without(p.Mask))
 	r.t.replace(b, page)
 	return true, r.commitStored(ctx, r.t)
+}
+
+// storeReadable adds the blocks of a slot that some pool disk has to the repair's record.
+func (r *repair) storeReadable(ctx context.Context, s slot.Info) error {
+	for _, block := range s.Mask.All() {
+		read := slot.Data{Info: s, Blocks: [][]byte{make([]byte, blockSize)}}
+		read.Mask = 1 << block
+		switch err := r.ss.reader.readSlots(ctx, []slot.Data{read}); {
+		case errors.Is(err, errors.KindStale):
+			return nil
+		case errors.Is(err, errors.KindCorrupt):
+			continue
+		case err != nil:
+			return err
+		}
+		b, err := r.ss.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, s.Piece*slot.PieceBlocks+uint64(block)))
+		if err != nil {
+			return err
+		}
+		if !b.present || b.unreadable { // a block in the store may be the later one
+			r.t.replace(b, read.Blocks[0])
+		}
+	}
+	return nil
 }
 
 func (r *repair) zeroPastEnd(ctx context.Context) (bool, error) {

@@ -117,9 +117,8 @@ func TestRepairRefusesNewerFormats(t *testing.T) {
 		"feature, and damage":     {super: func(b []byte) { sealed(32, 1)(b); b[100] = 1 }},
 		"restore":                 {super: sealed(39, 0x80)},
 		"announced flag":          {super: sealed(40, 1), s.inode("/"): set(7, 1)},
-		"flag of two inodes":      {s.inode("/"): set(7, 1), s.inode("/stored"): set(7, 1)},
 		"version with new fields": {s.inode("/"): func(b []byte) { b[4], b[230] = 3, 1 }},
-		"version of two buckets":  {bucket(0): set(4, 2), bucket(1): set(4, 2)},
+		"announced version":       {super: sealed(40, 1), bucket(1): set(4, 2)},
 	} {
 		s.with(t, func(s specimen) {
 			m := s.repairer()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,6 +30,7 @@ type specimen struct {
 	sound     listing
 	writer    uint64 // of the orphan list
 	recovered bool   // by dfs node recover
+	erased    uint64 // the inode whose slots no disk lists
 }
 
 // ledgerSink applies the records' events to a table of quotas.
@@ -207,8 +209,16 @@ func (l listing) add(m *mount, path string, ino Ino) {
 	}
 }
 
-// soundDisks are the pool's disks, which lack nothing.
-type soundDisks struct{ *fstest.Pool }
+// soundDisks are the pool's disks, which lack only the slots of the inode erased.
+type soundDisks struct {
+	*fstest.Pool
+	erased uint64
+}
+
+func (d soundDisks) Summary(ctx context.Context, at pool.Location, id slot.SegmentID) ([]slot.Info, error) {
+	list, err := d.Pool.Summary(ctx, at, id)
+	return slices.DeleteFunc(list, func(s slot.Info) bool { return s.Ino == d.erased }), err
+}
 
 func (d soundDisks) Locate(_ context.Context, id slot.SegmentID) (*table.Segment, []pool.Location, error) {
 	segment := d.Table().Segment(id)
@@ -224,7 +234,7 @@ func (s specimen) check() *fsck.Report {
 	slots := s.disk.Pool().Table()
 	slots.Recovered = s.recovered
 	report, err := fsck.Check(ctx, s.disk.Checked(), fsck.Options{UsedBlocks: new(uint64(used)), Quotas: &s.quotas.Ledger,
-		Pool: fsck.PoolOptions{Table: slots, Disks: soundDisks{s.disk.Pool()}}})
+		Pool: fsck.PoolOptions{Table: slots, Disks: soundDisks{s.disk.Pool(), s.erased}}})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -177,9 +177,9 @@ func TestRepairLeavesSoundInodesAlone(t *testing.T) {
 		}
 	}
 	d.overwriteInode(d.dir, 4, "\x09")
-	d.overwriteInode(d.file, 4, "\x09")
+	d.overwriteInode(d.dir, 230, "new")
 	if repairs := d.proposed(m); len(repairs) > 0 {
-		t.Errorf("repairs for inodes of a newer format: %+v", repairs)
+		t.Errorf("repairs for an inode of a newer format: %+v", repairs)
 	}
 }
 

@@ -3,6 +3,7 @@ package filerpc
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -67,6 +68,9 @@ func (c *Checker) Fsck(request *filepb.FsckRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return err
 	}
+	if isOldClient := !request.GetLosses(); isOldClient {
+		report.Repairs = forOldClient(report.Repairs)
+	}
 	last := reportToWire(index, report)
 	if request.GetLosses() {
 		if err := sendLosses(stream.Send, report.Losses); err != nil {
@@ -75,6 +79,16 @@ func (c *Checker) Fsck(request *filepb.FsckRequest, stream grpc.ServerStreamingS
 		last.AllLosses = true
 	}
 	return stream.Send(&filepb.FsckResponse{Report: last})
+}
+
+// forOldClient holds back the actions that release 0.6 lacks, as long as there are others. That release stops at the
+// first unknown action, and asks for a newer dfs.
+func forOldClient(repairs []fsck.Repair) []fsck.Repair {
+	known := slices.DeleteFunc(slices.Clone(repairs), func(r fsck.Repair) bool { return r.Action > fsck.MoveCharge })
+	if len(known) == 0 {
+		return repairs
+	}
+	return known
 }
 
 // checkHeld checks the live view while the replica applies nothing.

@@ -41,6 +41,7 @@ const (
 	faulty                            // has a problem that CorrectInode removes
 	misnamed                          // a name disagrees with its type or its ".."
 	inLoop                            // a directory that is its own ancestor
+	lacksBlocks                       // gets AcceptHoles, which also does the work of CorrectInode
 )
 
 func (n *node) typ() uint32 { return n.mode & syscall.S_IFMT }
@@ -64,10 +65,10 @@ type checker struct {
 	maps    map[uint64]mapCounts // by inode: what the mapped inodes count
 	pool    *poolCheck
 
-	recounted quota.Table
-	formats   formats
-	xattrSums map[uint64]uint64 // by inode: the sum of the block numbers of its large attributes
-	scratch   [layout.BlockSize]byte
+	recounted     quota.Table
+	hasNewFeature bool              // the superblock has an optional feature that this binary does not know
+	xattrSums     map[uint64]uint64 // by inode: the sum of the block numbers of its large attributes
+	scratch       [layout.BlockSize]byte
 }
 
 func (c *checker) problem(k Kind, ino uint64, format string, args ...any) {
@@ -255,7 +256,7 @@ func (c *checker) checkFields(n *node, in *layout.Inode, data []byte) {
 	}
 	err := layout.CheckClient(in)
 	if errors.Is(err, errors.KindTooNew) {
-		c.unknownFormat(format{"client table", versionOf(in.Inline)}, layout.InodeAddr(in.Ino))
+		c.unknownFormat()
 	}
 	if err != nil {
 		c.fault(BadInode, n, "%v", err)
@@ -294,7 +295,7 @@ func (c *checker) fixedVDisks() error {
 func (c *checker) orphanPage(writer, page uint64, data []byte) {
 	list, err := layout.DecodeOrphans(writer, data)
 	if errors.Is(err, errors.KindTooNew) {
-		c.unknownFormat(format{"orphan page", versionOf(data)}, layout.OrphanAddr(writer, page))
+		c.unknownFormat()
 	}
 	if err != nil {
 		if data != nil {

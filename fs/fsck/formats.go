@@ -1,38 +1,14 @@
 package fsck
 
 import (
-	"encoding/binary"
-
 	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/wal"
 )
 
-// format is a version or a set of flags that this binary does not know, in one kind of structure.
-type format struct {
-	structure string
-	number    uint32
-}
-
-// formats tells a newer format from a damaged version or flag, in the structures that have no checksum.
-type formats struct {
-	announced bool                // the superblock has an optional feature that this binary does not know
-	first     map[format]wal.Addr // where each was seen first
-}
-
-// unknownFormat takes a format for real if the superblock announces one, or if a second block has it too.
-func (c *checker) unknownFormat(f format, at wal.Addr) {
-	first, seen := c.formats.first[f]
-	if c.formats.announced || seen && first != at {
-		c.repairs.unsafe = true
-	} else if !seen {
-		c.formats.first[f] = at
-	}
-}
-
-// versionOf returns the version of a structure that begins with a magic of four bytes.
-func versionOf(data []byte) uint32 { return uint32(binary.LittleEndian.Uint16(data[4:])) }
+// unknownFormat takes note of an unknown version or flag in a structure that has no checksum. That is damage, unless the
+// superblock announces a new format.
+func (c *checker) unknownFormat() { c.repairs.unsafe = c.repairs.unsafe || c.hasNewFeature }
 
 // super checks the superblock.
 func (c *checker) super() error {
@@ -49,7 +25,7 @@ func (c *checker) super() error {
 		c.repairs.unsafe = true
 		return nil
 	}
-	c.formats.announced = corrected.FeaturesOptional != 0
+	c.hasNewFeature = corrected.FeaturesOptional != 0
 	switch s, err := layout.DecodeSuper(data); {
 	case err != nil:
 		c.problem(BadSuper, 0, "it is damaged or missing")
@@ -80,7 +56,7 @@ func (c *checker) undecodable(ino uint64, data []byte, cause error) {
 	var in layout.Inode
 	recognized := in.Recognize(data, correction.Hints{Ino: ino})
 	if number, usesReserved := in.UnknownFormat(data); in.Ino == ino && number != 0 {
-		c.unknownFormat(format{"inode", number}, layout.InodeAddr(ino))
+		c.unknownFormat()
 		c.repairs.unsafe = c.repairs.unsafe || usesReserved
 	}
 	if recognized && (in.Ino == ino || !c.isCopy(&in)) {

@@ -194,7 +194,7 @@ func Check(ctx context.Context, r Reader, o Options) (*Report, error) {
 		}
 	}
 	c := &checker{ctx: ctx, r: r, o: o, rep: &Report{}, orphans: map[uint64]orphanState{}, maps: map[uint64]mapCounts{}}
-	c.formats.first, c.xattrSums = map[format]wal.Addr{}, map[uint64]uint64{}
+	c.xattrSums = map[uint64]uint64{}
 	c.pool = newPoolCheck(c)
 	for _, step := range []func() error{
 		c.super, c.tables, c.fixedVDisks, c.inodeVDisks, c.directories, c.links, c.reachable, c.pool.segments,

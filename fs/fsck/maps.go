@@ -17,9 +17,10 @@ type mapCounts struct{ pages, pooled uint64 }
 // mapScan is what the scan of one vdisk has found out about its map.
 type mapScan struct {
 	mapCounts
-	stored  map[uint64]slot.Mask // by piece: the blocks in the store
-	twice   int                  // blocks that are in the store and in a mask
-	damaged bool
+	stored    map[uint64]slot.Mask // by piece: the blocks in the store
+	twice     int                  // blocks that are in the store and in a mask
+	belowSize uint64               // pooled blocks
+	damaged   bool
 }
 
 // noteStored remembers a data chunk of a mapped file. The map lies above the data, so the scan reaches the map later.
@@ -61,8 +62,15 @@ func (c *checker) mapPage(m *mapScan, ino, block uint64) error {
 	at := filemap.PageAt(ino, block)
 	before := m.pooled
 	m.pages++
+	var end uint64
+	if n := c.node(ino); n != nil {
+		end = n.sizeInBlocks()
+	}
 	damage, err := c.eachPointer(at, func(owner slot.Owner, p filemap.Pointer) {
 		m.pooled += uint64(p.Present().Count())
+		if first := owner.Piece * slot.PieceBlocks; first < end {
+			m.belowSize += uint64((p.Present() &^ (slot.Full << (end - first))).Count())
+		}
 		m.twice += (m.stored[owner.Piece] & p.Present()).Count()
 		c.pool.pointer(owner, p)
 	})

@@ -117,6 +117,9 @@ func (j *nameJudge) hints(n *node, names []name) correction.Hints {
 }
 
 func (j *nameJudge) correct(n *node, names []name) {
+	if n.state&lacksBlocks != 0 {
+		return
+	}
 	h := j.hints(n, names)
 	j.repairs.add(Repair{Action: CorrectInode, Ino: n.ino, Type: h.Type, Unlinked: h.Unlinked})
 }

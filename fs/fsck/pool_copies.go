@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
@@ -105,8 +106,9 @@ func (k *poolCheck) copies() error {
 		}
 		for i, v := range surveys {
 			if done++; v.segment != nil {
-				short = append(short, v.shortCopies(segments[i].Held())...)
+				short = append(short, v.shortCopies(k.expected(segments[i]))...)
 				k.dropLeaked(segments[i], v)
+				k.dropErased(segments[i], v)
 				losses.note(v)
 			}
 		}
@@ -119,6 +121,15 @@ func (k *poolCheck) copies() error {
 		k.c.rep.Skipped = append(k.c.rep.Skipped, k.silent.causes[disk].Error())
 	}
 	return err
+}
+
+// expected returns the slots that a segment's copies must have. A recovered pool frees no dropped slot until a check has
+// passed, but its disks may have erased some before the recovery.
+func (k *poolCheck) expected(s *table.Segment) slot.Set {
+	if k.Table.Recovered {
+		return s.Held().Minus(s.Dropped)
+	}
+	return s.Held()
 }
 
 // shortCopies reports the copies that lack more than the table says. Only slots that were held before and after the
@@ -141,5 +152,29 @@ func (k *poolCheck) dropLeaked(s *table.Segment, v survey) {
 		if info, known := v.slots[n]; known && v.segment.IsLive(n) && !k.damagedMaps[info.Ino] {
 			k.c.repairs.add(Repair{Action: DropSlot, Ino: info.Ino, Slot: info})
 		}
+	}
+}
+
+// dropErased proposes to drop the leaked slots that no copy has, because a recovery has lost their drops. Their owners
+// and sizes are unknown. So the root stands in as the owner, and they share the blocks that the segment counts too many.
+func (k *poolCheck) dropErased(s *table.Segment, v survey) {
+	allReplied := len(v.holds) == len(v.segment.Copies)
+	if !k.Table.Recovered || !allReplied || len(k.damagedMaps) > 0 {
+		return
+	}
+	surplus := int(s.LiveBlocks) - int(k.usageOf(s.ID).blocks)
+	var erased []int
+	for n := range k.leaked(s).All() {
+		if info, known := v.slots[n]; known {
+			surplus -= info.Mask.Count()
+		} else if v.segment.IsLive(n) {
+			erased = append(erased, n)
+		}
+	}
+	for i, n := range erased {
+		blocks := min(max(surplus/(len(erased)-i), 1), slot.PieceBlocks)
+		surplus -= blocks
+		info := slot.Info{Ref: slot.Ref{Segment: s.ID, Slot: n}, Owner: slot.Owner{Ino: layout.RootIno}, Mask: slot.Run(0, blocks)}
+		k.c.repairs.add(Repair{Action: DropSlot, Ino: info.Ino, Slot: info})
 	}
 }

@@ -38,7 +38,7 @@ const (
 	ListOrphan      // put Ino, which is unlinked or being truncated, on an orphan list
 	AdjustUsed      // add Links to the state machine's count of present blocks
 	AcceptHoles     // recount the blocks of Ino, some of which have vanished
-	ForgetSlot      // clear the pointer of Ino to Slot, which a recovered pool has never given to it
+	ForgetSlot      // move what is readable of Slot, which a recovered pool has never given to Ino, to the store
 	ZeroPastEnd     // zero the unreadable block number Page, which lies past the end of Ino
 
 	actionsEnd
@@ -86,8 +86,8 @@ func (p *repairPlan) next() (list []Repair) {
 		{CorrectInode, RebuildDir},
 		{CorrectEntry, DetachName},
 		{RemoveName, Salvage},
-		{CorrectOrphans, ListOrphan, AdjustLinks, Reattach, ReplaceNULs, DropSlot, PunchLost,
-			ChargeBlocks, ChargeFiles, DeclareQuota, AcceptHoles, ForgetSlot, ZeroPastEnd, ClearPointers,
+		{AcceptHoles, CorrectOrphans, ListOrphan, AdjustLinks, Reattach, ReplaceNULs, DropSlot, PunchLost,
+			ChargeBlocks, ChargeFiles, DeclareQuota, ForgetSlot, ZeroPastEnd, ClearPointers,
 			AdjustZeros, MoveCharge, AdjustUsed},
 	} {
 		for _, action := range stage {

@@ -26,8 +26,8 @@ func (v *vdiskBlocks) Get(block uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if version := layout.OpenDir(v.in, v).UnknownVersion(data); version != 0 {
-		v.c.unknownFormat(format{"bucket", uint32(version)}, layout.DataAddr(v.in.Ino, block))
+	if layout.OpenDir(v.in, v).UnknownVersion(data) != 0 {
+		v.c.unknownFormat()
 	}
 	return data, nil
 }

@@ -15,6 +15,7 @@ type regions struct {
 	vdisk                       uint64
 	data, overflow, xattr, none uint64
 	pastEnd                     uint64 // data blocks past what the inode may have
+	belowSize                   uint64 // data blocks of a file
 	xattrSum                    uint64 // of their block numbers
 	mapped                      mapScan
 }
@@ -85,6 +86,9 @@ func (c *checker) chunk(n *node, cur *regions, span wal.Span) error {
 			if n == nil || n.typ() != syscall.S_IFREG || n.state&damaged != 0 {
 				continue
 			}
+			if block < n.sizeInBlocks() {
+				cur.belowSize++
+			}
 			if err := c.pastEnd(n, cur, block); err != nil {
 				return err
 			}
@@ -127,14 +131,15 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 	return nil
 }
 
-// vanished returns how many blocks a file lacks, if its size or its count of pooled blocks confirms its count of blocks.
-func (c *checker) vanished(n *node, r regions, stored uint64) uint64 {
-	present, counted := stored+r.mapped.pooled, c.maps[n.ino]
+func (n *node) sizeInBlocks() uint64 { return (n.size + layout.BlockSize - 1) / layout.BlockSize }
+
+// vanished returns how many blocks a file lacks by its count. A file without a hole has lost no data.
+func (n *node) vanished(r regions, stored uint64) uint64 {
+	present := stored + r.mapped.pooled
 	if n.typ() != syscall.S_IFREG || n.flags&layout.FlagInline != 0 || r.mapped.damaged || n.blocks <= present {
 		return 0
 	}
-	dense := n.blocks-r.xattr-counted.pages == (n.size+layout.BlockSize-1)/layout.BlockSize
-	if dense || counted.pooled > r.mapped.pooled {
+	if hasHole := r.belowSize+r.mapped.belowSize < n.sizeInBlocks(); hasHole {
 		return n.blocks - present
 	}
 	return 0
@@ -154,7 +159,8 @@ func (c *checker) vdiskDone(n *node, r regions) {
 		return
 	}
 	n.state |= hasVDisk
-	if vanished := c.vanished(n, r, total); vanished > 0 {
+	if vanished := n.vanished(r, total); vanished > 0 {
+		n.state |= lacksBlocks
 		c.problem(BlockCount, n.ino, "%d of its blocks have vanished, and read as zeros", vanished)
 		c.repairs.add(Repair{Action: AcceptHoles, Ino: n.ino})
 	} else if total += c.mapDone(n, r.mapped); total != n.blocks {

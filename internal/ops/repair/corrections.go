@@ -34,7 +34,8 @@ func describeCorrection(r fsck.Repair) string {
 	case fsck.AcceptHoles:
 		return fmt.Sprintf("recounted the blocks of inode %d; those that have vanished read as zeros", r.Ino)
 	case fsck.ForgetSlot:
-		return fmt.Sprintf("piece %d of inode %d was lost in the recovery, and now reads as zeros", r.Slot.Piece, r.Ino)
+		return fmt.Sprintf("piece %d of inode %d lost its slot in the recovery; what was readable is now in the store, "+
+			"and any rest reads as zeros", r.Slot.Piece, r.Ino)
 	case fsck.ZeroPastEnd:
 		return fmt.Sprintf("cleared the unreadable block %d past the end of inode %d", r.Page, r.Ino)
 	case fsck.RebuildDir:

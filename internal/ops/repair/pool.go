@@ -48,7 +48,9 @@ func (g diskGuard) check(ctx context.Context,
 	}
 }
 
-func givesUpData(r fsck.Repair) bool { return r.Action == fsck.PunchLost }
+func givesUpData(r fsck.Repair) bool {
+	return r.Action == fsck.PunchLost || r.Action == fsck.ForgetSlot
+}
 
 // awaitChecked returns the first status in which all disks are checked, and whether an earlier one had others.
 func (g diskGuard) awaitChecked(ctx context.Context) (_ *report.Pool, waited bool, _ error) {

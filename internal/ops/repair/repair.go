@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"dfs/admin"
@@ -48,7 +49,7 @@ type run struct {
 // Run repairs what it can, and returns the report of the last check:
 //
 //  1. Take the maintenance lock.
-//  2. Check a snapshot. Stop if the check proposes no repair.
+//  2. Check a snapshot. Stop if the check proposes no repair. Otherwise a second member must confirm it.
 //  3. Before the first change, take a snapshot that stays.
 //  4. Apply the repairs as an ordinary file server does its operations, and go to step 2. Before one of them zeroes data,
 //     put all files with lost data on the list of package zeroed.
@@ -59,14 +60,29 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 	}
 	defer closeRun()
 	guard := diskGuard{status: client.PoolStatus, log: o.Log}
+	check := func() (*admin.FsckReport, error) { return guard.check(ctx, r.check) }
+	return alternate(check, func(report *admin.FsckReport) (bool, error) {
+		r.logCauses(report)
+		return r.apply(ctx, report)
+	})
+}
+
+// alternate checks and repairs until a check proposes nothing new. Repairs that change nothing do not end the run,
+// because a mount may just have removed their inodes.
+func alternate(check func() (*admin.FsckReport, error), apply func(*admin.FsckReport) (bool, error)) (*admin.FsckReport, error) {
+	var futile []fsck.Repair
 	for checks := 1; ; checks++ {
-		report, err := guard.check(ctx, r.check)
-		if err != nil || len(report.Repairs) == 0 || checks == checksMax {
+		report, err := check()
+		if err != nil || len(report.Repairs) == 0 || slices.Equal(report.Repairs, futile) || checks == checksMax {
 			return report, err
 		}
-		r.logCauses(report)
-		if applied, err := r.apply(ctx, report); err != nil || !applied {
+		changed, err := apply(report)
+		if err != nil {
 			return report, err
+		}
+		futile = nil
+		if !changed {
+			futile = report.Repairs
 		}
 	}
 }
@@ -102,7 +118,7 @@ func (r *run) check(ctx context.Context) (*admin.FsckReport, error) {
 	if err := r.requireAllNodes(ctx); err != nil {
 		return nil, err
 	}
-	report, err := r.client.Fsck(ctx, r.Node, r.Progress)
+	report, err := r.client.ConfirmedFsck(ctx, r.Node, r.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -182,6 +198,8 @@ func describe(r fsck.Repair) string {
 		return fmt.Sprintf(`replaced each NUL by "?" in the target of the symbolic link with inode %d`, r.Ino)
 	case r.Action == fsck.ReplaceNULs:
 		return fmt.Sprintf(`replaced each NUL by "?" in the name of the attribute %q of inode %d`, r.Name, r.Ino)
+	case r.Action == fsck.DropSlot && fs.Ino(r.Ino) == fs.RootIno:
+		return fmt.Sprintf("dropped the pool's slot %v, which no file uses and no disk has", r.Slot.Ref)
 	case r.Action == fsck.DropSlot:
 		return fmt.Sprintf("dropped the pool's slot %v, which inode %d does not use", r.Slot.Ref, r.Ino)
 	case r.Action == fsck.PunchLost:
