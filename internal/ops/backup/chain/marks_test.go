@@ -85,6 +85,7 @@ func TestASecondPruneRemembersAFailedFsck(t *testing.T) {
 		w.backup(dir, Options{Full: true})
 	}
 	must(t, markFailedFsck.set(fileOf(dir, 2, completeSuffix)))
+	must(t, os.Truncate(fileOf(dir, 2, completeSuffix), 10)) // its verdict counts all the same
 	for range 2 {
 		expect.Value(Prune(ctx, dir, PruneOptions{Keep: 1, Decoder: newDecoder(t)}))
 	}

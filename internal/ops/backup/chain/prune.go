@@ -106,22 +106,25 @@ func (l *Listing) verifyNewest(ctx context.Context, o PruneOptions) (damage erro
 	}
 }
 
-// usable returns the backups that restore completely.
-func (l *Listing) usable() []*Entry {
-	return slices.DeleteFunc(slices.Clone(l.Entries), func(e *Entry) bool { return e.Err != nil || e.Incomplete })
+// candidates returns the backups that restore completely, and those that show since when the file system is damaged.
+func (l *Listing) candidates() []*Entry {
+	return slices.DeleteFunc(slices.Clone(l.Entries), func(e *Entry) bool {
+		isUnusable := e.Err != nil || e.Incomplete
+		return isUnusable && e.Verdict != backup.Failed
+	})
 }
 
 func (e *Entry) verdict() backup.Verdict { return e.Verdict }
 
-// lastSound is backup.LastSound among the usable backups, or nil.
+// lastSound is backup.LastSound among the candidates, or nil.
 func (l *Listing) lastSound() *Entry {
-	last, _ := backup.LastSound(l.usable(), (*Entry).verdict)
+	last, _ := backup.LastSound(l.candidates(), (*Entry).verdict)
 	return last
 }
 
 // unneeded returns the backups to remove, newest first.
 func (l *Listing) unneeded(keep int) (list []*Entry, err error) {
-	firstFailed, _ := backup.FirstFailed(l.usable(), (*Entry).verdict)
+	firstFailed, _ := backup.FirstFailed(l.candidates(), (*Entry).verdict)
 	needed := map[*Entry]bool{l.lastSound(): true, firstFailed: true}
 	for _, e := range slices.Backward(l.Entries) {
 		switch {
