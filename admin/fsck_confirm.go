@@ -54,8 +54,11 @@ func (r *FsckReport) lacksRepairOf(other *FsckReport) bool {
 	for _, repair := range r.Repairs {
 		proposed[repair] = true
 	}
+	varying := []fsck.Action{fsck.DropSlot, fsck.PunchLost, fsck.AdjustZeros}
+	if len(r.Skipped) > 0 { // a member keeps the quotas' figures of only the newest snapshots
+		varying = append(varying, fsck.ChargeBlocks, fsck.ChargeFiles, fsck.DeclareQuota)
+	}
 	return len(r.Repairs) < fullList && slices.ContainsFunc(other.Repairs, func(repair fsck.Repair) bool {
-		varies := slices.Contains([]fsck.Action{fsck.DropSlot, fsck.PunchLost, fsck.AdjustZeros}, repair.Action)
-		return !varies && !proposed[repair]
+		return !slices.Contains(varying, repair.Action) && !proposed[repair]
 	})
 }

@@ -124,7 +124,7 @@ func allDisksWork(status *report.Pool) error {
 func (r *run) rewriteRemains(ctx context.Context, repairs []fsck.Repair) {
 	var pieces []slot.Owner
 	for _, repair := range repairs {
-		if givesUpData(repair) && repair.Slot.Mask != slot.Full {
+		if repair.Action == fsck.PunchLost && repair.Slot.Mask != slot.Full {
 			pieces = append(pieces, repair.Slot.Owner)
 		}
 	}
