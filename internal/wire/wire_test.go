@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/checkpb"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/enrolpb"
@@ -37,7 +38,7 @@ var files = []protoreflect.FileDescriptor{
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
 	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
 	poolpb.File_pool_proto, poolpb.File_pool_admin_proto, accountpb.File_account_proto,
-	encryptionpb.File_encryption_proto, lockpb.File_feed_proto, linkpb.File_link_proto,
+	encryptionpb.File_encryption_proto, lockpb.File_feed_proto, linkpb.File_link_proto, checkpb.File_autocheck_proto,
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no
