@@ -8,8 +8,8 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// For dfs's own packages, ConfirmedFsck is Fsck, but fails with KindCorrupt if a second member does not need the same
-// repairs. A repair would copy the damage of one replica to all.
+// ConfirmedFsck is Fsck, but fails with KindCorrupt if a second member does not need the same repairs. Use it before you
+// apply a report's Repairs, which would otherwise copy the damage of one replica to all.
 func (c *Client) ConfirmedFsck(ctx context.Context, node string, progress func(FsckProgress)) (*FsckReport, error) {
 	return c.fsck(ctx, node, progress, func(status *Status, first *FsckReport) error {
 		if len(first.Repairs) == 0 || len(status.members) == 1 {
