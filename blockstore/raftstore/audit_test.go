@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/badmemory"
 	"dfs/internal/testing/expect"
 	"dfs/wal"
 )
@@ -69,7 +70,7 @@ func TestAuditRepairsBlocksAndStateBesideWrites(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c, w, bad := withOutvoted(t)
 		snapshot := blockstore.View(c.propose(blockstore.CreateSnapshotCommand("s", time.Now())).Index)
-		bad.View(func(s *blockstore.State, _ uint64) { s.Pool().Zeros ^= 1 })
+		badmemory.Damage(bad.Node, func(s *blockstore.State) { s.Pool().Zeros ^= 1 })
 		repair := repairFrom(t, bad, c.leader())
 		w.write(outvotedVDisk, 1, 1, 'y', 0)
 		w.write(8, 0, 1, 'y', 1) // the state that the repair brings lacks these
@@ -155,7 +156,7 @@ func TestAuditHashesStatesOfDifferentIndexes(t *testing.T) {
 			return func() string { return string(expect.Value(n.Auditor().HashState(t.Context(), state, index, w.last))) }
 		}
 		early, late := copyState(follower), copyState(c.leader())
-		follower.View(func(s *blockstore.State, _ uint64) { s.Pool().Zeros ^= 1 })
+		badmemory.Damage(follower.Node, func(s *blockstore.State) { s.Pool().Zeros ^= 1 })
 		damaged := copyState(follower)
 		if early() != late() || damaged() == late() {
 			t.Errorf("sound states have the hashes %x and %x, and a damaged one %x", early(), late(), damaged())

@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/retry"
+	"dfs/internal/testing/badmemory"
 	"dfs/internal/testing/expect"
 )
 
@@ -44,8 +45,7 @@ func TestLeaderWithAWrongTableIsRepairedOnSchedule(t *testing.T) {
 	}
 	expect.NoError(t, succeeded(client.Compare(ctx, tlsTestWait, nil)).Err())
 
-	// Only an encoding reads this field, so the write does not race.
-	leader.Replica().View(func(s *blockstore.State, _ uint64) { s.Pool().Created ^= 1 })
+	badmemory.Damage(leader.Replica(), func(s *blockstore.State) { s.Pool().Created ^= 1 })
 	id := string(leader.Replica().Status().Node)
 	if found := succeeded(client.Compare(ctx, tlsTestWait, nil)); found.Err() == nil || !slices.Equal(found.Outvoted, []string{id}) {
 		t.Fatalf("the table of node %s differs, but compare has found %+v", id, found)

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/badmemory"
 	"dfs/internal/testing/simdisk"
 	"dfs/internal/wire/poolpb"
 )
@@ -26,7 +27,9 @@ func TestAFlippedBitInTheLeadersTableErasesNothing(t *testing.T) {
 		s.must(s.write("film", 2*mib))
 		s.idle()
 		bad := s.nodes[s.leader()].Replica()
-		bad.View(func(state *blockstore.State, applied uint64) {
+		var applied uint64
+		bad.View(func(_ *blockstore.State, index uint64) { applied = index })
+		badmemory.Damage(bad, func(state *blockstore.State) {
 			tab := state.Pool()
 			flipped := *tab.Segments[0]
 			flipped.Free = flipped.Free.Union(slot.SetOf(0))
