@@ -65,8 +65,16 @@ func nextEntry(c *testcluster.Cluster) uint64 {
 	return c.StatusOf(c.WaitLeader()).Applied + 1
 }
 
+// separateStores gives each store its own file system. On a shared one, a node makes a checkpoint whenever it notices that
+// its share has shrunk, and a hole below a checkpoint loses nothing.
+func separateStores(c *harness.Cluster) {
+	for _, n := range c.Nodes {
+		n.StoreOn(c.NewDisk(1 << 30))
+	}
+}
+
 func TestCutLogsWithDifferentHoles(t *testing.T) {
-	c := testcluster.Start(t, testcluster.Options{NoPool: true})
+	c := testcluster.Start(t, testcluster.Options{NoPool: true, Prepare: separateStores})
 	var holes []uint64
 	for i := range 4 {
 		holes = append(holes, nextEntry(c))
@@ -86,7 +94,7 @@ func TestCutLogsWithDifferentHoles(t *testing.T) {
 	c.Refuses(t, "add --cut-log", "node", "recover", "--config", a.Config, "--yes")
 	c.Refuses(t, "needs --cut-log", "node", "recover", "--config", a.Config, "--fill-from", c.Nodes[1].Data)
 	cut := []string{"node", "recover", "--config", a.Config, "--cut-log"}
-	c.Refuses(t, "Lost:  entries.*number-3.*--fill-from.*nothing was changed", cut...)
+	c.Refuses(t, "checkpoint +entry 0.*Lost:  entries.*number-3.*--fill-from.*nothing was changed", cut...)
 	c.Says(t, "Lost:  no entry", append(cut, "--yes", "--fill-from", c.Nodes[1].Data, "--fill-from", c.Nodes[2].Data)...)
 	c.Nodes = c.Nodes[:1]
 	a.Start()
