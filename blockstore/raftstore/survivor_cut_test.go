@@ -21,6 +21,7 @@ import (
 	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/smalldisk"
+	"dfs/wal"
 	"dfs/wal/seglog"
 )
 
@@ -212,6 +213,43 @@ func TestCutHandsNothingOutAgain(t *testing.T) {
 				t.Errorf("%d blocks in %d chunks, and %d writers; want one each", state.Used(), len(chunks), state.WriterCount())
 			}
 		})
+	})
+}
+
+// No log shows the lost entries, so the new cluster uses their indexes again. An image from the double-write area must not
+// pass for newer than that cluster's checkpoints.
+func TestCutForgetsTheImagesOfLostEntries(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		s := stopped{cluster: newCluster(t, "a")}
+		n := s.start("a")
+		w := s.writer('x')
+		w.write(1, 0, 1, 'a', 1)
+		s.checkpoint(n)
+		for range 100 {
+			w.part(1, 0, "lost")
+		}
+		_, _, err := n.dev.Checkpoint(nil) // saves the image, and never ends
+		must(t, err)
+		s.stop("a")
+		must(t, os.RemoveAll(s.path("raft")))
+		must(t, second(s.cut()))
+
+		n = s.start("a")
+		next := s.writer('y')
+		next.write(1, 0, 1, 'b', 0)
+		s.checkpoint(n)
+		if covered, _ := n.dev.Meta(); covered >= w.last {
+			t.Fatalf("checkpoint %d is not below the lost entry %d", covered, w.last)
+		}
+		s.stop("a")
+		s.rot("a", 0, 'b')
+
+		n = s.start("a")
+		s.caughtUp(next.last)
+		_, _, err = n.ReadLocal(s.ctx(time.Minute), []wal.Span{{VDisk: 1, Count: 1}}, next.last)
+		if !errors.Is(err, errors.KindCorrupt) {
+			t.Errorf("the read of a rotten block without a good copy ends with: %v", err)
+		}
 	})
 }
 

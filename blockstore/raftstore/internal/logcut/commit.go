@@ -56,9 +56,12 @@ func (p *Plan) Commit() (cluster string, err error) {
 		tail = append(tail, &raft.Log{Index: tail[len(tail)-1].Index + 1, Term: term, Type: raft.LogCommand, Data: cmd.Encode()})
 	}
 	record := p.cfg.Record.Recover(p.address, tail[len(tail)-1].Index, term)
-	if err := p.stage(record, tail); err != nil {
+	if err = p.stage(record, tail); err == nil {
+		err = p.forgetImages()
+	}
+	if err != nil {
 		_ = removeStages(dir) // or the next cut does
-		return "", errors.New(errors.KindOf(err), "nothing was changed, because the new log cannot be written in %s; "+
+		return "", errors.New(errors.KindOf(err), "nothing was changed, because a write in %s has failed; "+
 			"check that disk and its free space, and run the command again: %w", dir, err)
 	}
 	if err := identity.Save(dir, record); err != nil { // it may be in place all the same, so the stage stays
@@ -117,9 +120,14 @@ func (p *Plan) stage(record *identity.Record, tail []*raft.Log) (err error) {
 	if err := p.writeLog(stores.Entries, tail); err != nil {
 		return err
 	}
-	disk.MakeRoom(0) // for node.json
+	_, state := p.cfg.Device.Meta()
+	disk.MakeRoom(int64(len(state))) // for forgetImages and node.json
 	return cmp.Or(durable.SyncDir(filepath.Join(dir, "raft")), durable.SyncDir(dir), durable.SyncDir(p.cfg.Dir))
 }
+
+// forgetImages repeats the device's checkpoint, which empties the double-write area. An image there may have an index
+// that no log shows, and would pass for newer than the new cluster's checkpoints.
+func (p *Plan) forgetImages() error { return p.cfg.Device.ResetTo(p.cfg.Device.Meta()) }
 
 // writeManifest describes the device's checkpoint. The old manifests may be older than that, or damaged.
 func (p *Plan) writeManifest(store raft.SnapshotStore, record *identity.Record) error {
