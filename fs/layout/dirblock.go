@@ -1,10 +1,15 @@
 package layout
 
-import "encoding/binary"
+import (
+	"encoding/binary"
 
-// CheckDirBlock checks what one block of the directory ino shows by itself: its header, the form of its entries, and
-// their counts. KindForeign, KindTooNew, KindCorrupt.
-func CheckDirBlock(ino uint64, block []byte) error {
+	"dfs/fs/internal/correction"
+)
+
+// For dfs's own packages: CheckDirBlock checks what one block of this directory shows by itself: its header, the form of
+// its entries, and their counts. KindForeign, KindTooNew, KindCorrupt.
+func (in *Inode) CheckDirBlock(block correction.Block) error {
+	ino := in.Ino
 	if len(block) != BlockSize {
 		return corruptInode(ino, "short directory block")
 	}

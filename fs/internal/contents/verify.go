@@ -26,7 +26,7 @@ func (c *Changes) Verify(in *layout.Inode) error {
 		switch {
 		case b.addr.VDisk != in.Ino || b.data == nil:
 		case in.IsDir() && b.addr.Block < layout.XattrBase:
-			err = b.verifyEntries()
+			err = b.verifyEntries(in)
 		case filemap.IsPage(b.addr.Block):
 			err = b.verifyPointers()
 		}
@@ -37,9 +37,9 @@ func (c *Changes) Verify(in *layout.Inode) error {
 	return nil
 }
 
-func (b *overlayBlock) verifyEntries() error {
-	err := layout.CheckDirBlock(b.addr.VDisk, b.data)
-	if err != nil && b.old != nil && layout.CheckDirBlock(b.addr.VDisk, b.old) != nil {
+func (b *overlayBlock) verifyEntries(dir *layout.Inode) error {
+	err := dir.CheckDirBlock(b.data)
+	if err != nil && b.old != nil && dir.CheckDirBlock(b.old) != nil {
 		return nil
 	}
 	return err
