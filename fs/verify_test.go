@@ -165,6 +165,7 @@ func TestFlipEndsTheSessionAndChangesNothing(t *testing.T) {
 						f.comeBack()
 					}
 					before := f.contents()
+					synctest.Wait() // or a prefetch may find the flip first
 					want(t, "the call", flip(f), syscall.EIO)
 					synctest.Wait()
 					if f.Live() || f.reports.Load() != 1 {

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -18,6 +19,7 @@ import (
 
 // forgeBlock flips a bit in a node's copies of a block, and gives them fitting checksums.
 func forgeBlock(t *testing.T, c *testcluster.Cluster, n *harness.Node, content []byte) {
+	c.Mounts[0].Sync()
 	c.WaitApplied()
 	written := c.StatusOf(n).Applied
 	harness.Eventually(t, patience, "a checkpoint, so that no redo repairs the block", func() bool {
@@ -28,12 +30,17 @@ func forgeBlock(t *testing.T, c *testcluster.Cluster, n *harness.Node, content [
 	n.Process().Stop()
 	difference := make([]byte, blockSize)
 	difference[0] = 1
+	forged := 0
 	for _, f := range liveBlocks(t, n.Data) {
 		if bytes.Equal(f.read(t), content) {
 			writeAt(t, f.file, f.at, []byte{content[0] ^ 1})
 			sum := f.sum ^ ^crc32.Update(^uint32(0), castagnoli, difference)
 			writeAt(t, f.sums(), f.at/blockSize*4, binary.LittleEndian.AppendUint32(nil, sum))
+			forged++
 		}
+	}
+	if forged == 0 {
+		t.Fatalf("the block files of node %s lack the block", n.ID)
 	}
 	n.Start()
 	c.WaitReady()
@@ -76,7 +83,10 @@ func TestOutvotedBlockIsRepaired(t *testing.T) {
 		return !record.Compare.Differs() && record.Fsck.SoundIndex > 0
 	})
 	c.Says(t, `schedule: off\nlast compare: .*no difference.*\nlast fsck: .*, 0 problems`, "autocheck", "--off")
-	c.Says(t, `warning: .*`+second.ID+`.*memory`, "status")
+	harness.Eventually(t, patience, "the warning about the leader's memory", func() bool {
+		return slices.ContainsFunc(testcluster.Query[admin.Status](t, c, "status").Warnings,
+			func(w admin.Warning) bool { return w.Kind == admin.WarnFailedCheck && w.Node == second.ID })
+	})
 	scheduled := testcluster.Query[admin.CheckRecord](t, c, "autocheck").Fsck.SoundIndex
 	c.Check()
 	if testcluster.Query[admin.CheckRecord](t, c, "autocheck").Fsck.SoundIndex <= scheduled {
