@@ -193,8 +193,8 @@ func TestMixedUnlock(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.Encryption)
 	t.Parallel()
+	release := harness.Release05.Binary(t) // its build needs the checkout, which may lie in /tmp
 	harness.InOwnTmp(t, func(t *testing.T) {
-		release := harness.Release05.Binary(t)
 		storedAddresses(t, encryptedSite)
 		s := openEncryptedSite(t)
 		s.startNodes(encryptedMembers[0])
