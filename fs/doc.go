@@ -29,7 +29,8 @@
 //     writes nothing: it drops the process's POSIX locks, and reports data that an ended session has lost. After the last
 //     close, Release drops the handle and its flock, and has an unlinked file freed. Only Fsync waits for the disks.
 //  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
-//     All else in LoadForRead is prefetch, which you can skip. "From a cache miss to the disks" follows ReadAt.
+//     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
+//     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
 //  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeLoaded, writeSteps. At first follow only:
 //     lockWrite locks the inode, and LoadForWrite reads it. p.room.take decides whether the file may use the pool; one
 //     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
@@ -37,18 +38,21 @@
 //     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.
 //  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
 //     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
-//     the local disk. An unmount calls both, in ending.run of internal/fileserver/mounting. If the cluster ends the
-//     session first, SessionEnded notes the lost changes in their files' handles, and fileserver.FileServer.heal calls
-//     Attach for the next session. Handles stay open, but one that has lost a file lock fails from then on (resume.go).
+//     the local disk. At an unmount, ending.run of internal/fileserver/mounting calls SyncAll, then Close through
+//     fileserver.FileServer.Close, then SaveUnsent. If SyncAll fails, SaveUnsent comes first and Close has nothing to do.
+//     If the cluster ends the session first, SessionEnded notes the lost changes in their files' handles, and
+//     fileserver.FileServer.heal calls Attach for the next session. Handles stay open, but one that has lost a POSIX lock
+//     or flock fails from then on (resume.go).
 //
 // # From a cache miss to the disks
 //
 // contents.File.load reads the missing blocks into the cache. For a file in the pool, readMapped finds where each one is.
-// Both ways lead through contentsSource (store.go):
+// Both ways lead through contentsSource (store.go). A missing inode comes from the store, through session.load (node.go).
 //
-//   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied the log index of the file's lock. There
-//     raftstore's ReadLocalInto reads the device.
-//   - The pool: poolrpc.Client.Get asks a node with a copy. There Service.Read of internal/node/storage calls disk.Disk.Read.
+//   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied session.minIndex, which covers the grant
+//     of the cluster lock and this session's records. There raftstore's ReadLocalInto reads the device.
+//   - The pool: poolrpc.Client.Get asks a node with a copy, and TryGet does so for a lone small read. There served_get.go
+//     calls Service.Read or ReadRows of internal/node/storage, which read a disk.Disk.
 //
 // # From submit to the disks
 //

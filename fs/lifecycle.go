@@ -14,13 +14,14 @@ import (
 // sessionState is where a session is in its life. It only moves down this table, and may skip rows. All transitions are
 // in this file.
 //
-//	state     entered by                           takes calls  commits  answers revokes
-//	starting  Attach                               no           yes      yes
-//	live      publish, when Attach has succeeded   yes          yes      yes
-//	lapsed    the clerk's flushLapsed; failCheck   yes          no       yes
-//	stopped   Close, SaveUnsent, a failed Attach   no           no       yes
-//	ended     the clerk's SessionEnded; failCheck  no           no       no
+//	state     entered by                           takes calls  commits a tx  answers revokes
+//	starting  Attach                               no           yes           yes
+//	live      publish, when Attach has succeeded   yes          yes           yes
+//	lapsed    flushLapsed, failCheck               yes          no            yes
+//	stopped   Close, SaveUnsent, a failed Attach   no           no            yes
+//	ended     SessionEnded, failCheck              no           no            no
 //
+// The clerk calls flushLapsed and SessionEnded. A lapsed session is about to end. It flushes first, except after failCheck.
 // A stopped session still has its locks, and can flush its log. An ended one has lost both. A call that a session does
 // not take or commit waits for the next session (Server.do), unless the Server is closed.
 type sessionState int32
@@ -190,7 +191,8 @@ func (s *Server) end(ss *session, cause error) {
 const closeReapWait = 2 * time.Second
 
 // Close flushes everything, gives unused space back and stops background work. The clerk, which revokes its locks
-// through this Server, is the caller's to close after that. With nothing dirty, Close waits no longer than the lease.
+// through this Server, is the caller's to close after that. If the cluster answers, Close also frees unlinked files.
+// If it does not, and nothing is dirty, Close waits no longer than the lease.
 // Between two sessions it has nothing to flush and returns nil, even after a loss: SyncMount reports that.
 func (s *Server) Close(ctx context.Context) error {
 	ss := s.cur.Load()

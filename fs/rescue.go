@@ -143,7 +143,8 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 	return err
 }
 
-// keepLost gives the lost files of an ended session to the rescuer. It must precede freeCache, and may be repeated.
+// keepLost gives the lost files of a stopped or ended session to the rescuer. It must precede freeCache, and may be
+// repeated.
 func (ss *session) keepLost() {
 	if ss.journal == nil {
 		return

@@ -100,7 +100,7 @@ type Read struct {
 
 // LoadForRead is Nodes.Load for a read of the bytes [off, end), and fetches what will probably be read next.
 func (p *Prefetcher) LoadForRead(ctx context.Context, n Node, r *Reader, off, end uint64) (Read, error) {
-	// An open file without an inode has lost its lock. Another mount uses it, which says nothing about its neighbours.
+	// An open file whose inode is not cached has lost its lock to another mount. That says nothing about its neighbours.
 	if off == 0 && n.Inode() != nil {
 		p.access(n, Data).Wait(ctx)
 	}

@@ -176,7 +176,7 @@ func (s *Spool) retire(b *loadedBundle) {
 }
 
 // Save writes what the Rescuer still holds to the disk, and logs each file that it loses. The last session must have
-// ended. The Spool loads nothing afterwards.
+// stopped or ended. The Spool loads nothing afterwards.
 func (s *Spool) Save() (left away.Unsent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
