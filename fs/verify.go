@@ -94,7 +94,8 @@ func (t *tx) verify() error {
 		if ti.freed {
 			continue
 		}
-		if _, err := layout.DecodeInode(ti.n.ino, ti.encoded); err != nil {
+		var decoded layout.Inode
+		if err := decoded.DecodeInPlace(ti.n.ino, ti.encoded); err != nil {
 			t.ss.s.log.Error("a change was refused, because it would leave an invalid inode", "file", t.ss.path(ti.n.ino), "cause", err)
 			return errors.New(errors.KindIO, "the change would leave an invalid inode: %v", err)
 		}

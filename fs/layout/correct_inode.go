@@ -24,7 +24,7 @@ const (
 // For dfs's own packages: Recognize reads the header of a damaged inode, and decides its type. Ino stays as the block
 // has it. It returns false if the block is too damaged for Correct.
 func (in *Inode) Recognize(block correction.Block, hints correction.Hints) bool {
-	*in = *readHeader(block)
+	*in = readHeader(block)
 	version := binary.LittleEndian.Uint16(block[4:])
 	foreign, misnumbered := string(block[:4]) != inodeMagic, in.Ino != hints.Ino
 	invalid := countTrue(foreign, misnumbered, version == 0 || version > inodeVersionLabelled, in.Flags&^flagsKnown != 0,

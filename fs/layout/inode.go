@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fs/internal/correction"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/quota"
 	"dfs/internal/pool/filemap"
@@ -187,50 +188,69 @@ func (in *Inode) Encode() []byte {
 // DecodeInode decodes the block of inode ino; the result keeps no reference to
 // it. Errors: KindNotExist (the block is all zeros: the inode is free), KindForeign, KindTooNew, KindCorrupt.
 func DecodeInode(ino uint64, block []byte) (*Inode, error) {
+	in := new(Inode)
+	if err := in.borrow(ino, block); err != nil {
+		return nil, err
+	}
+	in.Inline = bytes.Clone(in.Inline)
+	in.xattrBytes = bytes.Clone(in.xattrBytes)
+	return in, in.validate(ino)
+}
+
+// For dfs's own packages: DecodeInPlace is DecodeInode without its allocations, so in keeps references to the block.
+func (in *Inode) DecodeInPlace(ino uint64, block correction.Block) error {
+	if err := in.borrow(ino, block); err != nil {
+		return err
+	}
+	return in.validate(ino)
+}
+
+// borrow is DecodeInPlace without validate.
+func (in *Inode) borrow(ino uint64, block []byte) error {
 	if len(block) != BlockSize {
-		return nil, errors.New(errors.KindCorrupt, "inode %d: block of %d bytes", ino, len(block))
+		return errors.New(errors.KindCorrupt, "inode %d: block of %d bytes", ino, len(block))
 	}
 	if string(block[:4]) != inodeMagic {
 		if bytes.Equal(block, zeroBlock[:]) {
-			return nil, errors.New(errors.KindNotExist, "inode %d is free", ino)
+			return errors.New(errors.KindNotExist, "inode %d is free", ino)
 		}
-		return nil, errors.New(errors.KindForeign, "inode %d: its block is no inode; run dfs fsck", ino)
+		return errors.New(errors.KindForeign, "inode %d: its block is no inode; run dfs fsck", ino)
 	}
 	b, le := block, binary.LittleEndian
 	label, reserved := readLabel(b)
 	if v := le.Uint16(b[4:]); v > inodeVersion && label == (quota.Label{}) {
-		return nil, errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it"+orDamaged,
+		return errors.New(errors.KindTooNew, "inode %d has format version %d, this binary knows %d: upgrade it"+orDamaged,
 			ino, v, inodeVersionLabelled)
 	} else if v == 0 {
-		return nil, corruptInode(ino, "format version 0")
+		return corruptInode(ino, "format version 0")
 	}
-	in := readHeader(b)
+	*in = readHeader(b)
 	in.Quota = label
 	for _, t := range in.times() {
 		if t.Nsec >= 1e9 {
-			return nil, corruptInode(ino, "nanoseconds out of range")
+			return corruptInode(ino, "nanoseconds out of range")
 		}
 	}
 	inlineLen, xattrLen := inlineLength(b), xattrLength(b)
 	if inlineLen+xattrLen > BodySize {
-		return nil, corruptInode(ino, "inline data and attributes overlap")
+		return corruptInode(ino, "inline data and attributes overlap")
 	}
 	if !bytes.Equal(b[reserved:headerSize], zeroBlock[reserved:headerSize]) {
-		return nil, corruptInode(ino, "reserved bytes are not zero")
+		return corruptInode(ino, "reserved bytes are not zero")
 	}
 	if inlineLen > 0 {
-		in.Inline = bytes.Clone(b[headerSize : headerSize+inlineLen])
+		in.Inline = b[headerSize : headerSize+inlineLen]
 	}
 	if xattrLen > 0 {
-		in.xattrBytes = bytes.Clone(b[BlockSize-xattrLen:])
+		in.xattrBytes = b[BlockSize-xattrLen:]
 	}
-	return in, in.validate(ino)
+	return nil
 }
 
 // readHeader returns the fields before the quota label, unchecked.
-func readHeader(b []byte) *Inode {
+func readHeader(b []byte) Inode {
 	le := binary.LittleEndian
-	in := &Inode{
+	in := Inode{
 		Flags: Flags(le.Uint16(b[6:])), Ino: le.Uint64(b[8:]),
 		Mode: le.Uint32(b[16:]), UID: le.Uint32(b[20:]), GID: le.Uint32(b[24:]), Nlink: le.Uint32(b[28:]),
 		Size: le.Uint64(b[32:]), Blocks: le.Uint64(b[40:]), Rdev: le.Uint32(b[48:]),
