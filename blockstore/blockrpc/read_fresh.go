@@ -4,8 +4,10 @@ import "time"
 
 // routeFromAfar sends a far client's read to the leader if it asks for a new index, as after a handover or an fsync.
 // Followers learn of a commit only with the leader's next message, and their refusal would cost a round trip.
+// Reads that are not spread go there too, because a change of the node would put them through TCP's slow start again.
 func (h *readHistory) routeFromAfar(via route, leader string, minIndex uint64) route {
-	if h.isNew(minIndex) && leader != "" && !h.lags(leader, minIndex) {
+	prefersLeader := h.isNew(minIndex) || via.first == ""
+	if prefersLeader && leader != "" && !h.lags(leader, minIndex) {
 		via.first = leader
 	}
 	return via

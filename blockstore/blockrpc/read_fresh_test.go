@@ -22,3 +22,19 @@ func TestFarReadOfANewIndexGoesToTheLeader(t *testing.T) {
 		want("a silent leader", 8, "follower")
 	})
 }
+
+func TestFarReadsThatAreNotSpreadStayWithTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h readHistory
+		for _, when := range []string{"at first", "later"} {
+			if got := h.routeFromAfar(route{}, "leader", 7).first; got != "leader" {
+				t.Errorf("%s: the read goes to %q", when, got)
+			}
+			time.Sleep(lagMemory)
+		}
+		h.noteSilence("leader")
+		if got := h.routeFromAfar(route{}, "leader", 7).first; got != "" {
+			t.Errorf("with a silent leader, the read goes to %q", got)
+		}
+	})
+}
