@@ -21,9 +21,10 @@ const (
 	FeatureParity                          // shards in the pool; the first --parity activates it
 	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
 	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
+	FeatureRevival                         // dropped pool slots can become live again, for dfs snapshot restore
 
 	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |
-		FeatureEncryption
+		FeatureEncryption | FeatureRevival
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -38,7 +39,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption", "revival"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

@@ -81,6 +81,10 @@ func (s *State) accountRecord(index uint64, w *writer, rec *wal.Record) error {
 	if err != nil {
 		return err
 	}
+	if draft.Revives() && !s.features.Has(FeatureRevival) { // a writer would retry after KindNotSupported
+		return errors.New(errors.KindInvalid,
+			"blockstore: writer %d revives a slot, but %v is not active; this is a defect of the writer", w.id, FeatureRevival)
+	}
 	if err := s.account(w, rec.AllocDelta); err != nil {
 		return err
 	}

@@ -51,3 +51,28 @@ func TestPoolSection(t *testing.T) {
 		t.Errorf("the state does not survive its encoding: %v", err)
 	}
 }
+
+func poolRecord(ses Session, seq uint64, events table.Events) Command {
+	var record wal.Record
+	record.Sections.Append(wal.SectionPool, events)
+	cmd := write(ses, 1, seq, 0)
+	cmd.Record = record.AppendTo(nil)
+	return cmd
+}
+
+func TestRevivalNeedsItsFeature(t *testing.T) {
+	p, ses := snapshotScript(t)
+	p.ok(activation(FeaturePool, ses.Writer))
+	p.ok(grantCommand(ses))
+	p.ok(adoption(ses, 0, 0))
+	var drop, revive table.Events
+	drop.Drop(slot.Ref{Segment: 1}, 64)
+	revive.Revive(slot.Ref{Segment: 1}, 64)
+	p.ok(poolRecord(ses, 12, drop))
+	p.refused(errors.KindInvalid, poolRecord(ses, 13, revive))
+	p.ok(activation(FeatureRevival, ses.Writer))
+	p.ok(poolRecord(ses, 13, revive))
+	if s := p.s.Pool().Segment(1); !s.IsLive(0) {
+		t.Errorf("the revival left %+v", s)
+	}
+}

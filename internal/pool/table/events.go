@@ -12,7 +12,7 @@ import (
 // Events is the pool's section of a record. The events apply in order, so two sections join by concatenation.
 // Each event is a sequence of uvarints:
 //
-//	1 adopt, 2 drop             segment, slot, blocks stored
+//	1 adopt, 2 drop, 6 revive   segment, slot, blocks stored
 //	3 end grants                first number, last number
 //	4 add zeros, 5 remove zeros blocks
 type Events []byte
@@ -23,6 +23,7 @@ const (
 	eventEndGrants
 	eventAddZeros
 	eventRemoveZeros
+	eventRevive
 
 	zerosMax = 1 << 56
 )
@@ -32,6 +33,11 @@ func (e *Events) Adopt(r slot.Ref, blocks int) { e.slot(eventAdopt, r, blocks) }
 
 // Drop says that the live view no longer points to a slot. blocks is the number that Adopt was given.
 func (e *Events) Drop(r slot.Ref, blocks int) { e.slot(eventDrop, r, blocks) }
+
+// Revive says that the live view points to a dropped slot again, from the same inode and piece. blocks is the number
+// that Adopt was given. It needs blockstore.FeatureRevival. If the slot has been freed, the record is refused, which
+// ends the writer's session.
+func (e *Events) Revive(r slot.Ref, blocks int) { e.slot(eventRevive, r, blocks) }
 
 func (e *Events) slot(kind uint64, r slot.Ref, blocks int) {
 	*e = fields.Append(*e, kind, uint64(r.Segment), uint64(r.Slot), uint64(blocks))
@@ -56,20 +62,29 @@ type Draft struct {
 	segments map[slot.SegmentID]*Segment
 	grants   []Grant // the writer's
 	zeros    uint64
+	revives  bool
 }
 
-// Prepare checks a writer's events. It refuses malformed events with KindInvalid, and the adoption of a slot that is
-// not granted to the writer with KindNoReserve. The table must not change before Commit.
+// Revives reports whether the events include a revival.
+func (d *Draft) Revives() bool { return d.revives }
+
+// Prepare checks a writer's events. It refuses malformed events with KindInvalid. It refuses with KindNoReserve the
+// adoption of a slot that is not granted to the writer, and the revival of one that is neither dropped nor live. A
+// writer retries after neither kind. The table must not change before Commit.
 func (t *Table) Prepare(writer uint64, events Events) (*Draft, error) {
 	d := t.draft(writer)
 	r := fields.Reader{Rest: events}
 	for r.More() {
-		switch kind := r.Uint(); kind {
-		case eventAdopt, eventDrop:
-			ref := slot.Ref{Segment: slot.SegmentID(r.Uint()), Slot: int(r.UpTo(slot.PerSegment - 1))}
-			if blocks := r.UpTo(slot.PieceBlocks); kind == eventDrop {
-				d.drop(ref, blocks)
-			} else if !r.Bad && !d.adopt(ref, blocks) {
+		switch r.Uint() {
+		case eventDrop:
+			d.drop(readSlotEvent(&r))
+		case eventRevive:
+			if ref, blocks := readSlotEvent(&r); !r.Bad && !d.revive(ref, blocks) {
+				return nil, errors.New(errors.KindNoReserve,
+					"pool: writer %d cannot revive slot %v, which holds no data: its snapshot was probably removed", writer, ref)
+			}
+		case eventAdopt:
+			if ref, blocks := readSlotEvent(&r); !r.Bad && !d.adopt(ref, blocks) {
 				return nil, errors.New(errors.KindNoReserve,
 					"pool: writer %d adopts slot %v without a grant; this is a defect of the writer", writer, ref)
 			}
@@ -87,6 +102,11 @@ func (t *Table) Prepare(writer uint64, events Events) (*Draft, error) {
 		return nil, errors.New(errors.KindInvalid, "pool: writer %d sent malformed events", writer)
 	}
 	return d, nil
+}
+
+func readSlotEvent(r *fields.Reader) (_ slot.Ref, blocks uint64) {
+	ref := slot.Ref{Segment: slot.SegmentID(r.Uint()), Slot: int(r.UpTo(slot.PerSegment - 1))}
+	return ref, r.UpTo(slot.PieceBlocks)
 }
 
 // EndWriter ends all grants of a writer whose session has ended.
@@ -148,6 +168,22 @@ func (d *Draft) drop(ref slot.Ref, blocks uint64) {
 		s.LiveBlocks -= blocks
 		s.DroppedBlocks += blocks
 	}
+}
+
+// revive accepts a slot that is live already, and counts nothing for it. Only one piece can point to a slot, so such a
+// slot has lost its pointer without a drop, for example to damage, and the record repairs that leak.
+func (d *Draft) revive(ref slot.Ref, blocks uint64) bool {
+	d.revives = true
+	s := d.edit(ref.Segment)
+	if s == nil {
+		return false
+	}
+	if s.Dropped.Has(ref.Slot) {
+		s.Dropped = s.Dropped.Minus(slot.SetOf(ref.Slot))
+		s.DroppedBlocks -= min(blocks, s.DroppedBlocks)
+		s.LiveBlocks += blocks
+	}
+	return s.IsLive(ref.Slot)
 }
 
 func (d *Draft) endGrants(first, last uint64) {

@@ -1,5 +1,7 @@
 // Package table is the pool's section of the replicated state: nodes, disks, segments and grants.
 //
+//	                                       ┌────revive────┐
+//	                                       ▼              │
 //	unused ──grant──► granted ──adopt──► live ──drop──► dropped ──free──► free
 //	                     └─────────────── the grant ends ──────────────────┘
 //
