@@ -863,18 +863,16 @@ func TestCapacity(t *testing.T) {
 	}
 	c := newCluster(t, "a", "b", "c")
 	c.startAll()
-	var got uint64
-	c.eventually("a capacity", func() bool {
+	// The first capacity may be set before the leader knows that the members share its disk.
+	c.eventually("a capacity of at most a third of the disk", func() bool {
+		var got uint64
 		c.leader().View(func(s *blockstore.State, _ uint64) { got = s.Capacity() })
-		return got > 0
+		u, err := c.leader().ServeUsage(context.Background())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got > 0 && got <= (u.Used+u.Free)/wal.BlockSize/3
 	})
-	u, err := c.leader().ServeUsage(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if top := (u.Used + u.Free) / wal.BlockSize / 3; got > top {
-		t.Fatalf("three replicas on one disk admit %d blocks, a third of it is %d", got, top)
-	}
 }
 
 func TestMembersKnownToAll(t *testing.T) { virtually(t, testMembersKnownToAll) }
