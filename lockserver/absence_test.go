@@ -248,8 +248,10 @@ func TestLateMarkWaitsForTheLease(t *testing.T) {
 		c.elect(c.nodes[1])
 		time.Sleep(2 * time.Second)
 		late := blockstore.CatalogOp{Action: blockstore.CatalogPut, Key: markKey(a.Session().Writer), Value: markValue(1)}
-		_, err := c.lead.Propose(t.Context(), blockstore.CatalogCommand(late))
+		res, err := c.lead.Propose(t.Context(), blockstore.CatalogCommand(late))
 		expect.NoError(t, err)
+		expect.NoError(t, res.Err)
+		a.leaveFor(0) // or it would hear of its end, and give up its lease
 		c.elect(c.nodes[0])
 		if !rival.lock(pastLease, Request{1, Exclusive}) || a.LeaseLeft() > 0 || !c.over(a.Session()) {
 			t.Errorf("the rival has no lock, or has it beside a lease of %v", a.LeaseLeft())
