@@ -10,6 +10,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -42,16 +43,19 @@ type Difference struct {
 	Type uint32 // the S_IFMT bits of the mode
 }
 
-// side is a file in one snapshot. The zero side is a file that does not exist there.
-type side struct {
-	entry layout.Entry
-	in    *layout.Inode // nil if the walk does not need it
+// Side is a file in one snapshot. The zero Side is a file that does not exist there.
+type Side struct {
+	Entry layout.Entry
+	Inode *layout.Inode // set for a directory, and for a file that both sides have
 }
+
+// Visitor gets a path in two snapshots.
+type Visitor func(path string, s [2]Side) error
 
 type differ struct {
 	trees   [2]fstree.Tree
 	touched []uint64 // ascending: the inodes whose blocks differ
-	yield   func(Difference) error
+	visit   Visitor
 }
 
 // Diff calls yield for what leads from one snapshot to another, in either direction of time. The order is depth first,
@@ -60,27 +64,52 @@ type differ struct {
 // A file is changed if its ctime differs or another file has taken its name. A directory is changed only if its mode,
 // owner or extended attributes differ. A rename shows as a removal and an addition.
 func Diff(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, yield func(Difference) error) error {
-	if from == to {
-		return nil
-	}
-	d := differ{trees: [2]fstree.Tree{treeOf(r.At(from)), treeOf(r.At(to))}, yield: yield}
-	var err error
-	if d.touched, err = touchedInodes(ctx, r, min(from, to), max(from, to)); err != nil || len(d.touched) == 0 {
+	d, err := newDiffer(ctx, r, from, to)
+	if err != nil || len(d.touched) == 0 {
 		return err
 	}
-	var roots [2]side
+	var roots [2]Side
 	for i, t := range d.trees {
-		if roots[i].in, err = t.Root(ctx); err != nil {
+		if roots[i].Inode, err = t.Root(ctx); err != nil {
 			return err
 		}
-		if roots[i].in != nil {
-			roots[i].entry = layout.Entry{Ino: layout.RootIno, Type: syscall.S_IFDIR}
+		if roots[i].Inode != nil {
+			roots[i].Entry = layout.Entry{Ino: layout.RootIno, Type: syscall.S_IFDIR}
 		}
+	}
+	d.visit = func(path string, s [2]Side) error {
+		kind, err := d.kindOf(ctx, s)
+		if kind == "" {
+			return err
+		}
+		return yield(Difference{Kind: kind, Path: path, Type: cmp.Or(s[0].Entry.Type, s[1].Entry.Type)})
 	}
 	return d.compare(ctx, "", roots)
 }
 
-func treeOf(r blockstore.Reader) fstree.Tree {
+// Walk visits a path, every directory below it, and each other file that may differ, in the order of Diff. A path whose
+// type has changed is visited twice, with one side each time.
+func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, path string, s [2]Side,
+	visit Visitor,
+) error {
+	d, err := newDiffer(ctx, r, from, to)
+	if err != nil {
+		return err
+	}
+	d.visit = visit
+	return d.compare(ctx, strings.TrimSuffix(path, "/"), s)
+}
+
+func newDiffer(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View) (d *differ, err error) {
+	d = &differ{trees: [2]fstree.Tree{TreeOf(r.At(from)), TreeOf(r.At(to))}}
+	if from != to {
+		d.touched, err = touchedInodes(ctx, r, min(from, to), max(from, to))
+	}
+	return d, err
+}
+
+// TreeOf returns the file system that r reads, with its maps.
+func TreeOf(r blockstore.Reader) fstree.Tree {
 	return fstree.Tree{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, clusterWait)
 		defer cancel()
@@ -108,47 +137,44 @@ func (d *differ) isTouched(ino uint64) bool {
 	return found
 }
 
-// compare reports one path and everything below it.
-func (d *differ) compare(ctx context.Context, path string, s [2]side) error {
-	old, now := s[0].entry, s[1].entry
+// compare visits one path and everything below it.
+func (d *differ) compare(ctx context.Context, path string, s [2]Side) error {
+	old, now := s[0].Entry, s[1].Entry
+	if old.Ino == 0 && now.Ino == 0 {
+		return nil
+	}
 	if old.Ino != 0 && now.Ino != 0 && old.Type != now.Type {
-		if err := d.compare(ctx, path, [2]side{s[0], {}}); err != nil {
+		if err := d.compare(ctx, path, [2]Side{s[0], {}}); err != nil {
 			return err
 		}
-		return d.compare(ctx, path, [2]side{{}, s[1]})
+		return d.compare(ctx, path, [2]Side{{}, s[1]})
 	}
-	difference := Difference{Path: cmp.Or(path, "/"), Type: cmp.Or(old.Type, now.Type)}
+	if err := d.visit(cmp.Or(path, "/"), s); err != nil || cmp.Or(old.Type, now.Type) != syscall.S_IFDIR {
+		return err
+	}
+	return d.compareDirs(ctx, path, [2]*layout.Inode{s[0].Inode, s[1].Inode})
+}
+
+// kindOf returns "" for a path that has not changed.
+func (d *differ) kindOf(ctx context.Context, s [2]Side) (Kind, error) {
 	switch {
-	case old.Ino == 0 && now.Ino == 0:
-		return nil
-	case old.Ino == 0:
-		difference.Kind = Added
-	case now.Ino == 0:
-		difference.Kind = Removed
-	default:
-		if changed, err := d.changed(ctx, s); err != nil {
-			return err
-		} else if changed {
-			difference.Kind = Changed
-		}
+	case s[0].Entry.Ino == 0:
+		return Added, nil
+	case s[1].Entry.Ino == 0:
+		return Removed, nil
 	}
-	if difference.Kind != "" {
-		if err := d.yield(difference); err != nil {
-			return err
-		}
+	if changed, err := d.changed(ctx, s); err != nil || !changed {
+		return "", err
 	}
-	if difference.Type != syscall.S_IFDIR {
-		return nil
-	}
-	return d.compareDirs(ctx, path, [2]*layout.Inode{s[0].in, s[1].in})
+	return Changed, nil
 }
 
 // changed compares two files of one type.
-func (d *differ) changed(ctx context.Context, s [2]side) (bool, error) {
-	old, now := s[0].in, s[1].in
+func (d *differ) changed(ctx context.Context, s [2]Side) (bool, error) {
+	old, now := s[0].Inode, s[1].Inode
 	switch {
 	case old == now:
-		return s[0].entry.Ino != s[1].entry.Ino, nil
+		return s[0].Entry.Ino != s[1].Entry.Ino, nil
 	case !old.IsDir():
 		return old.Ctime != now.Ctime || old.Mtime != now.Mtime || old.Size != now.Size, nil
 	case old.Mode != now.Mode || old.UID != now.UID || old.GID != now.GID:
@@ -162,7 +188,7 @@ func (d *differ) changed(ctx context.Context, s [2]side) (bool, error) {
 		var values [2][]byte
 		for i, t := range d.trees {
 			var err error
-			if values[i], err = s[i].in.XattrGet(t.Blocks(ctx, s[i].in), name); err != nil {
+			if values[i], err = s[i].Inode.XattrGet(t.Blocks(ctx, s[i].Inode), name); err != nil {
 				return false, err
 			}
 		}
@@ -192,7 +218,7 @@ func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.I
 			return err
 		}
 		for _, s := range batch {
-			if err := d.compare(ctx, path+"/"+cmp.Or(s[0].entry.Name, s[1].entry.Name), s); err != nil {
+			if err := d.compare(ctx, path+"/"+cmp.Or(s[0].Entry.Name, s[1].Entry.Name), s); err != nil {
 				return err
 			}
 		}
@@ -201,18 +227,18 @@ func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.I
 }
 
 // candidates pairs sorted entries by name, and leaves out the files that cannot differ.
-func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]side) {
+func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]Side) {
 	for old, now := lists[0], lists[1]; len(old)+len(now) > 0; {
-		var s [2]side
+		var s [2]Side
 		takeOld := len(now) == 0 || len(old) > 0 && old[0].Name <= now[0].Name
 		takeNow := len(old) == 0 || len(now) > 0 && now[0].Name <= old[0].Name
 		if takeOld {
-			s[0].entry, old = old[0], old[1:]
+			s[0].Entry, old = old[0], old[1:]
 		}
 		if takeNow {
-			s[1].entry, now = now[0], now[1:]
+			s[1].Entry, now = now[0], now[1:]
 		}
-		if e := s[0].entry; e.Ino != s[1].entry.Ino || e.Type == syscall.S_IFDIR || d.isTouched(e.Ino) {
+		if e := s[0].Entry; e.Ino != s[1].Entry.Ino || e.Type == syscall.S_IFDIR || d.isTouched(e.Ino) {
 			pairs = append(pairs, s)
 		}
 	}
@@ -220,15 +246,15 @@ func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]side) {
 }
 
 // load reads the inodes of directories, and of files that both sides have. An untouched inode is read once and shared.
-func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]side) error {
+func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]Side) error {
 	for i, t := range d.trees {
 		var entries []layout.Entry
-		var wanting []*side
+		var wanting []*Side
 		for p := range pairs {
 			s := &pairs[p]
-			e, same := s[i].entry, s[0].entry.Ino == s[1].entry.Ino
+			e, same := s[i].Entry, s[0].Entry.Ino == s[1].Entry.Ino
 			if i == 1 && same && !d.isTouched(e.Ino) {
-				s[1].in = s[0].in
+				s[1].Inode = s[0].Inode
 			} else if same || e.Type == syscall.S_IFDIR {
 				entries, wanting = append(entries, e), append(wanting, &s[i])
 			}
@@ -238,7 +264,7 @@ func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]sid
 			return err
 		}
 		for k, s := range wanting {
-			s.in = inodes[k]
+			s.Inode = inodes[k]
 		}
 	}
 	return nil
