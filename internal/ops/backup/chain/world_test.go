@@ -131,41 +131,15 @@ func (r failingReader) Read(ctx context.Context, spans []wal.Span, minIndex uint
 	}
 }
 
-func blocksOf(d *fstest.Disk) map[wal.Addr][]byte {
-	blocks := map[wal.Addr][]byte{}
-	if d != nil {
-		d.Each(func(a wal.Addr, data []byte) { blocks[a] = data })
-	}
-	return blocks
-}
+var blocksOf = fstest.BlocksOf
 
-// Changes returns short pages, so that callers must follow next.
 func (w *world) Changes(_ context.Context, from, to blockstore.View, after *blockstore.ChunkID) ([]blockstore.Change, *blockstore.ChunkID, error) {
-	const pageSize = 50
-	old, now := blocksOf(w.copies[from]), blocksOf(w.copies[to])
+	now := w.copies[to]
 	if to == blockstore.Live {
-		now = blocksOf(w.disk)
+		now = w.disk
 	}
-	chunks := map[blockstore.ChunkID]blockstore.Change{}
-	for _, a := range slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(now)) {
-		id := blockstore.ChunkOf(a)
-		if after != nil && id.Compare(*after) <= 0 || old[a] != nil && bytes.Equal(old[a], now[a]) {
-			continue
-		}
-		if _, ok := chunks[id]; !ok {
-			chunks[id] = blockstore.Change{ChunkID: id, Written: make([]byte, 32), Trimmed: make([]byte, 32)}
-		}
-		bitmap, i := chunks[id].Written, a.Block-id.Span().Block
-		if now[a] == nil {
-			bitmap = chunks[id].Trimmed
-		}
-		bitmap[i/8] |= 1 << (i % 8)
-	}
-	page := slices.SortedFunc(maps.Values(chunks), func(a, b blockstore.Change) int { return a.Compare(b.ChunkID) })
-	if len(page) <= pageSize {
-		return page, nil, nil
-	}
-	return page[:pageSize], &page[pageSize-1].ChunkID, nil
+	page, next := fstest.Changes(w.copies[from], now, after)
+	return page, next, nil
 }
 
 type session struct {
