@@ -223,7 +223,11 @@ func (e Edit) repoint(piece uint64, change func(filemap.Pointer) filemap.Pointer
 	}
 	b.repointed.include(piece, piece+1)
 	filemap.Set(b.data, e.f.owner(piece), next)
-	in.Pooled += uint64(old.Replace(next, &e.c.events))
+	if e.rewinding {
+		in.Pooled += uint64(old.Rewind(next, &e.c.events))
+	} else {
+		in.Pooled += uint64(old.Replace(next, &e.c.events))
+	}
 	if b.freed = emptyPage(b.data); b.freed {
 		if in.MapPages, in.Blocks = in.MapPages-1, in.Blocks-1; in.MapPages == 0 {
 			in.Flags &^= layout.FlagMapped

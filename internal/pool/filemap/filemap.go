@@ -60,9 +60,18 @@ func (p Pointer) Without(blocks slot.Mask) Pointer {
 
 // Replace adds the events that the record needs when next replaces p. It returns the change of Inode.Pooled.
 func (p Pointer) Replace(next Pointer, events *table.Events) int {
+	return p.replace(next, events, (*table.Events).Adopt)
+}
+
+// Rewind is Replace for a pointer that a snapshot has. Its slot is dropped, unless p points to it too.
+func (p Pointer) Rewind(old Pointer, events *table.Events) int {
+	return p.replace(old, events, (*table.Events).Revive)
+}
+
+func (p Pointer) replace(next Pointer, events *table.Events, makeLive func(*table.Events, slot.Ref, int)) int {
 	if p.Ref != next.Ref {
 		if next.Mask != 0 {
-			events.Adopt(next.Ref, next.Stored)
+			makeLive(events, next.Ref, next.Stored)
 		}
 		if p.Mask != 0 {
 			events.Drop(p.Ref, p.Stored)

@@ -1,0 +1,191 @@
+package fs
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
+	"dfs/internal/rewind"
+)
+
+// For dfs's own packages: Rewinder returns the operations that restore files from a snapshot. The server must have no
+// kernel.
+func (s *Server) Rewinder() rewind.Files {
+	return &rewinder{s: s, stamped: map[uint64]layout.Time{}}
+}
+
+// rewinder implements rewind.Files. rewind_draft.go has Create, and rewind_names.go Link and Unlink.
+type rewinder struct {
+	s *Server
+
+	mu      sync.Mutex
+	stamped map[uint64]layout.Time // the ctime after the rewinder's own last change of a file
+}
+
+// loadSeen loads a locked inode, and refuses one that has no name or that somebody else has changed.
+func (r *rewinder) loadSeen(ctx context.Context, ss *session, n *node, seen rewind.Version) (*layout.Inode, error) {
+	in, err := ss.load(ctx, n)
+	switch {
+	case errors.Is(err, errors.KindStale):
+		return nil, rewind.ErrInUse
+	case err != nil:
+		return nil, err
+	case in.Nlink == 0 && r.s.handles.isOpen(n.ino): // a draft
+		return in, nil
+	case in.Nlink == 0:
+		return nil, rewind.ErrInUse
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if own, changed := r.stamped[n.ino]; changed {
+		seen.Ctime = own
+	}
+	if !in.IsDir() && in.Ctime != seen.Ctime {
+		return nil, rewind.ErrChanged
+	}
+	return in, nil
+}
+
+// commit commits an operation, and notes the ctimes that it gives.
+func (r *rewinder) commit(ctx context.Context, t *tx) error {
+	if err := t.commit(ctx); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, ti := range t.inodes {
+		if ti.new.Nlink == 0 || ti.new.IsDir() {
+			delete(r.stamped, ti.n.ino)
+		} else {
+			r.stamped[ti.n.ino] = ti.new.Ctime
+		}
+	}
+	return nil
+}
+
+func (r *rewinder) Apply(ctx context.Context, file rewind.Version, s rewind.Step) error {
+	for unfinished := true; unfinished; s.Pieces, s.IsFirst = nil, false {
+		err := r.s.do(ctx, func(ss *session) error {
+			if err := ss.admit(ctx, stepBytes(s)); err != nil {
+				return err
+			}
+			return ss.do1(ctx, exclusive(file.Ino), func(n *node) (err error) {
+				unfinished, err = r.applyLocked(ctx, ss, n, file, s)
+				return err
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// xattrBytesPerStep is the size of values after which a record takes no further extended attribute.
+const xattrBytesPerStep = layout.XattrValueMax
+
+// stepBytes is what a step asks the log for.
+func stepBytes(s rewind.Step) int {
+	size := admitSmall
+	for _, p := range s.Pieces {
+		size += p.Cost(false)
+	}
+	for _, x := range s.Xattrs {
+		size += len(x.Value)
+	}
+	return min(size, rewind.StepBytesMax+2*xattrBytesPerStep)
+}
+
+// applyLocked makes one record, and reports whether extended attributes are left for another.
+func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file rewind.Version,
+	s rewind.Step,
+) (unfinished bool, err error) {
+	before, err := r.loadSeen(ctx, ss, n, file)
+	if err != nil {
+		return false, err
+	}
+	if s.Contents && s.IsFirst && before.Nlink > 0 && ss.openAnywhere(n) {
+		return false, rewind.ErrInUse
+	}
+	if before.Flags&layout.FlagTruncating != 0 {
+		if err := ss.finishTruncate(ctx, n); err != nil {
+			return false, err
+		}
+	}
+	t := ss.newTx()
+	defer t.done()
+	in := t.edit(n)
+	if s.Contents {
+		e, err := t.modify(ctx, n, true)
+		if err != nil {
+			return false, err
+		}
+		if err := e.Rewind(s.Pieces, s.Old.Size); err != nil {
+			return false, err
+		}
+	}
+	if s.IsLast {
+		if unfinished, err = t.rewindAttributes(ctx, n, s); err != nil {
+			return false, err
+		}
+	}
+	if s.At != (rewind.Name{}) {
+		n.met(entryOfName(s.At))
+	}
+	if err := r.commit(ctx, t); err != nil {
+		return false, err
+	}
+	if s.IsLast && !unfinished {
+		ss.announceChange(feed.Attrib, n)
+		if s.Contents && in.Nlink > 0 {
+			ss.announceClose(n, feed.Closed)
+		}
+	}
+	return unfinished, nil
+}
+
+func (t *tx) rewindAttributes(ctx context.Context, n *node, s rewind.Step) (unfinished bool, err error) {
+	in, old := t.edit(n), s.Old
+	t.ss.stampChange(in, false)
+	if s.Contents {
+		in.Size = old.Size
+	}
+	if unfinished, err = t.rewindXattrs(ctx, n, s.Xattrs); unfinished || err != nil {
+		return unfinished, err
+	}
+	in.Mode, in.UID, in.GID = old.Mode, old.UID, old.GID
+	in.Flags = in.Flags&^layout.FlagKeep | old.Flags&layout.FlagKeep
+	if !s.KeepTimes {
+		in.Atime, in.Mtime = old.Atime, old.Mtime
+	}
+	return false, nil
+}
+
+func (t *tx) rewindXattrs(ctx context.Context, n *node, wanted []rewind.Xattr) (unfinished bool, err error) {
+	in, blocks := t.edit(n), t.vdisk(ctx, n)
+	for _, name := range in.XattrNames() {
+		if !slices.ContainsFunc(wanted, func(x rewind.Xattr) bool { return x.Name == name }) {
+			if err := in.XattrRemove(blocks, name); err != nil {
+				return false, err
+			}
+		}
+	}
+	written := 0
+	for _, x := range wanted {
+		if value, err := in.XattrGet(blocks, x.Name); err == nil && bytes.Equal(value, x.Value) {
+			continue
+		}
+		if written >= xattrBytesPerStep {
+			return true, nil
+		}
+		if err := xattrSet(t, n, in, blocks, x.Name, x.Value, 0); err != nil {
+			return false, err
+		}
+		written += max(len(x.Value), blockSize/8)
+	}
+	return false, nil
+}

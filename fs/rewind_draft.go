@@ -1,0 +1,111 @@
+package fs
+
+import (
+	"context"
+	stderrors "errors"
+	"syscall"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/rewind"
+	"dfs/wal"
+)
+
+func (r *rewinder) Create(ctx context.Context, dir uint64, s rewind.Source) (draft rewind.Draft, err error) {
+	err = r.s.do(ctx, func(ss *session) error {
+		var parent *layout.Inode
+		err := ss.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {
+			parent = in
+			return nil
+		})
+		if errors.Is(err, errors.KindStale) {
+			return rewind.ErrChanged
+		} else if err != nil {
+			return err
+		}
+		if s.SameNumber {
+			draft, err = ss.draftWithOldNumber(ctx, parent, s)
+			return err
+		}
+		ino, err := ss.newInode(ctx)
+		if err != nil {
+			return err
+		}
+		if draft, err = ss.draftAs(ctx, ino, parent, s); err != nil {
+			ss.inodes.Return(ino)
+		}
+		return err
+	})
+	return draft, err
+}
+
+// draftWithOldNumber waits for a removed file that is still being freed. It frees no other orphan, because an absent
+// mount may have that open.
+func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode, s rewind.Source) (rewind.Draft, error) {
+	ino := s.Old.Ino
+	draft, err := ss.draftAs(ctx, ino, parent, s)
+	if !stderrors.Is(err, rewind.ErrInUse) {
+		return draft, err
+	}
+	ss.reaper.awaitAll(ctx)
+	if left := ss.nodes.peekInode(ino); left != nil && left.Freeing() {
+		if err := ss.reaper.reap(ctx, ino); err != nil {
+			return draft, err
+		}
+	}
+	return ss.draftAs(ctx, ino, parent, s)
+}
+
+func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode,
+	s rewind.Source,
+) (draft rewind.Draft, err error) {
+	if err := ss.admit(ctx, admitSmall); err != nil {
+		return draft, err
+	}
+	k := making{mode: s.Old.Mode & typeMask, rdev: s.Old.Rdev, target: s.Target, inheritsNoAccess: true}
+	if s.Old.IsRegular() {
+		k.flags = syscall.O_WRONLY
+	}
+	err = ss.do1(ctx, exclusive(ino), func(n *node) error {
+		if s.SameNumber {
+			if err := ss.requireFree(ctx, n); err != nil {
+				return err
+			}
+		}
+		t := ss.newTx()
+		defer t.done()
+		in, err := ss.newFile(ctx, t, nil, parent, n, k)
+		if err != nil {
+			return err
+		}
+		in.Nlink = 0
+		in.Flags = in.Flags&^layout.FlagKeep | s.Old.Flags&layout.FlagKeep | layout.FlagOrphan
+		t.addOrphan(ino, layout.OrphanUnlinked)
+		if s.SameNumber {
+			in.Btime = s.Old.Btime
+			in.Change = uint64(in.Ctime.Time().UnixNano()) // above all that file servers remember of its earlier life
+		}
+		if err := t.commit(ctx); err != nil {
+			return err
+		}
+		n.kernel.Created()
+		id, _ := ss.s.openMade(ss, n, k)
+		draft = rewind.Draft{Ino: ino, Handle: uint64(id)}
+		return nil
+	})
+	return draft, err
+}
+
+// requireFree refuses a locked number that has an inode. It returns when the store has no block of that inode any more.
+func (ss *session) requireFree(ctx context.Context, n *node) error {
+	if _, err := ss.load(ctx, n); err != nil && !errors.Is(err, errors.KindStale) {
+		return err
+	}
+	switch n.in.Load() {
+	case nil:
+		return nil
+	case freedInode:
+		return contentsSource{ss}.Flush(ctx, n.ino, wal.Gen(n.lastGen.Load()))
+	}
+	return rewind.ErrInUse
+}

@@ -1,0 +1,184 @@
+package fs
+
+import (
+	"context"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/feed"
+	"dfs/internal/rewind"
+)
+
+func entryOfName(at rewind.Name) entryAt { return entryAt{at.Dir, at.Base} }
+
+// inodeAt returns the inode that a name in a locked directory leads to, or 0.
+func (ss *session) inodeAt(ctx context.Context, p *pins, at rewind.Name) (uint64, error) {
+	e, err := ss.find(ctx, p.of(at.Dir), at.Base)
+	if errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindStale) {
+		return 0, nil
+	}
+	return e.Ino, err
+}
+
+func (r *rewinder) Link(ctx context.Context, pl rewind.Placement) error {
+	return r.s.do(ctx, func(ss *session) error {
+		if err := ss.admit(ctx, admitSmall); err != nil {
+			return err
+		}
+		var p pins
+		err := ss.lock(ctx, &p, exclusive(pl.To.Dir), exclusive(pl.File.Ino), exclusive(pl.Replaces.Ino),
+			exclusive(pl.From.Dir))
+		if err != nil {
+			return err
+		}
+		defer p.unlock()
+		if pl, err = r.checkPlacement(ctx, ss, &p, pl); err != nil {
+			return err
+		}
+		return r.place(ctx, ss, &p, pl)
+	})
+}
+
+// checkPlacement loads the inodes, and returns the placement without the names that are gone.
+func (r *rewinder) checkPlacement(ctx context.Context, ss *session, p *pins,
+	pl rewind.Placement,
+) (_ rewind.Placement, err error) {
+	dir, err := ss.load(ctx, p.of(pl.To.Dir))
+	if errors.Is(err, errors.KindStale) || err == nil && dir.Nlink == 0 {
+		return pl, rewind.ErrChanged
+	} else if err != nil {
+		return pl, err
+	}
+	if _, err := r.loadSeen(ctx, ss, p.of(pl.File.Ino), pl.File); err != nil {
+		return pl, err
+	}
+	switch there, err := ss.inodeAt(ctx, p, pl.To); {
+	case err != nil:
+		return pl, err
+	case there == 0:
+		pl.Replaces = rewind.Version{}
+	case there != pl.Replaces.Ino || there == pl.File.Ino:
+		return pl, rewind.ErrChanged
+	default:
+		if _, err := r.loadSeen(ctx, ss, p.of(there), pl.Replaces); err != nil {
+			return pl, err
+		}
+	}
+	if pl.From.Dir != 0 {
+		there, err := ss.inodeAt(ctx, p, pl.From)
+		if err != nil {
+			return pl, err
+		}
+		if there != pl.File.Ino {
+			pl.From = rewind.Name{}
+		}
+	}
+	return pl, nil
+}
+
+func (r *rewinder) place(ctx context.Context, ss *session, p *pins, pl rewind.Placement) error {
+	t := ss.newTx()
+	defer t.done()
+	n, d := p.of(pl.File.Ino), t.dir(ctx, p.of(pl.To.Dir))
+	in := t.edit(n)
+	if pl.From.Dir != 0 {
+		from := t.dir(ctx, p.of(pl.From.Dir))
+		if err := from.Remove(pl.From.Base); err != nil {
+			return err
+		}
+		ss.stampChange(from.In, true)
+		in.Nlink--
+	}
+	if err := t.addLink(ctx, n, d.In); err != nil {
+		return err
+	}
+	put := d.Insert
+	var reapsVictim bool
+	if pl.Replaces.Ino != 0 {
+		put = d.Replace
+		reapsVictim = ss.dropLink(ctx, t, p.of(pl.Replaces.Ino), d.In, nil, false)
+	}
+	if err := put(pl.To.Base, n.ino, in.Mode&typeMask); err != nil {
+		return err
+	}
+	ss.stampChange(d.In, true)
+	if err := r.commit(ctx, t); err != nil {
+		return err
+	}
+	ss.announcePlacement(p, pl)
+	if reapsVictim {
+		ss.reaper.reapLater(pl.Replaces.Ino)
+	}
+	return nil
+}
+
+// addLink counts a new name in dir for a file or a draft.
+func (t *tx) addLink(ctx context.Context, n *node, dir *layout.Inode) error {
+	in := t.edit(n)
+	if in.Nlink >= layout.LinkMax {
+		return errors.Of(errors.KindTooManyLinks)
+	}
+	if err := t.linkLabel(ctx, in, dir); err != nil {
+		return err
+	}
+	if in.Flags&layout.FlagOrphan != 0 {
+		in.Flags &^= layout.FlagOrphan
+		t.clearOrphan(n.ino, layout.OrphanUnlinked)
+	}
+	in.Nlink++
+	t.ss.stampChange(in, false)
+	return nil
+}
+
+func (ss *session) announcePlacement(p *pins, pl rewind.Placement) {
+	n, to := p.of(pl.File.Ino), entryOfName(pl.To)
+	n.met(to)
+	if pl.From.Dir != 0 {
+		ss.announceMove(n, entryOfName(pl.From), to, pl.Replaces.Ino)
+		return
+	}
+	mode := n.in.Load().Mode
+	if pl.Replaces.Ino != 0 {
+		ss.announceName(feed.Delete, pl.Replaces.Ino, mode, to)
+	}
+	ss.announceName(feed.Create, n.ino, mode, to)
+}
+
+func (r *rewinder) Unlink(ctx context.Context, at rewind.Name, file rewind.Version) error {
+	return r.s.do(ctx, func(ss *session) error {
+		if err := ss.admit(ctx, admitSmall); err != nil {
+			return err
+		}
+		var p pins
+		if err := ss.lock(ctx, &p, exclusive(at.Dir), exclusive(file.Ino)); err != nil {
+			return err
+		}
+		defer p.unlock()
+		if there, err := ss.inodeAt(ctx, &p, at); err != nil || there == 0 {
+			return err
+		} else if there != file.Ino {
+			return rewind.ErrChanged
+		}
+		n := p.of(file.Ino)
+		in, err := r.loadSeen(ctx, ss, n, file)
+		if err != nil {
+			return err
+		}
+		t := ss.newTx()
+		defer t.done()
+		d := t.dir(ctx, p.of(at.Dir))
+		if err := d.Remove(at.Base); err != nil {
+			return err
+		}
+		ss.stampChange(d.In, true)
+		reaps := ss.dropLink(ctx, t, n, d.In, nil, false)
+		if err := r.commit(ctx, t); err != nil {
+			return err
+		}
+		ss.announceName(feed.Delete, n.ino, in.Mode, entryOfName(at))
+		if reaps {
+			ss.reaper.reapLater(n.ino)
+		}
+		return nil
+	})
+}
