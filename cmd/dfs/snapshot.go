@@ -18,14 +18,15 @@ const timeLayout = "2006-01-02 15:04:05 MST"
 
 func newSnapshotCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "snapshot", Short: "create, list, schedule and remove snapshots",
+		Use: "snapshot", Short: "create, restore, list, schedule and remove snapshots",
 		Long: `A snapshot is a read-only version of the whole file system. Every mount shows it under
 .dfs/snapshots/NAME. It takes space only for what is overwritten or deleted afterwards.`,
-		Example: "  dfs snapshot create before-cleanup\n  cp -a /mnt/dfs/.dfs/snapshots/before-cleanup/photos /mnt/dfs/",
+		Example: "  dfs snapshot create before-cleanup\n  dfs snapshot restore before-cleanup /photos",
 	}
 	wait := leaderGroup(c)
 	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
-		newSnapshotDiffCommand(wait), newSnapshotSpaceCommand(wait), newSnapshotScheduleCommand(wait))
+		newSnapshotRestoreCommand(wait), newSnapshotDiffCommand(wait), newSnapshotSpaceCommand(wait),
+		newSnapshotScheduleCommand(wait))
 	return c
 }
 

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"dfs/admin"
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/fileserver"
+	"dfs/internal/ops/backup/online"
+	"dfs/internal/ops/snaprestore"
+)
+
+// snapshotRestore is one run of dfs snapshot restore.
+type snapshotRestore struct {
+	*operator
+	name, path             string
+	delete, dryRun, asJSON bool
+	result                 restoreResult
+}
+
+func newSnapshotRestoreCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{
+		Use: "restore [CLUSTER] NAME PATH", Short: "return a file or a tree to its state in a snapshot",
+		Long: `Return PATH, which starts at the root of dfs, to its state in the snapshot NAME. Mounts keep running.
+The command first takes a snapshot, from which it can be undone. Newer files stay, unless --delete is given.
+
+Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH,
+or that a program has open. --dry-run shows what such copies take.
+
+After an interruption, run the command again. It exits with 1 if a path could not be restored.`,
+		Example: "  dfs snapshot restore --dry-run auto-daily-2026-03-02 /photos\n" +
+			"  dfs snapshot restore --delete before-upgrade /apps/wiki",
+	}
+	var r snapshotRestore
+	c.Flags().BoolVar(&r.delete, "delete", false, "also remove what the snapshot lacks")
+	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the changes, and make none")
+	c.Flags().BoolVar(&r.asJSON, "json", false, "print the result as JSON")
+	return operate(c, 2, wait, func(ctx context.Context, o *operator) (err error) {
+		r.operator, r.name = o, o.operands[0]
+		if r.name == "" {
+			return usage(c, stderrors.New("the snapshot's name is empty"))
+		}
+		if r.path, err = rootedPath(c, o.operands[1]); err != nil {
+			return err
+		}
+		return r.run(ctx)
+	})
+}
+
+func (r *snapshotRestore) run(ctx context.Context) error {
+	source, err := r.cluster().OpenSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	opt, err := r.options(ctx, source)
+	if err != nil {
+		return err
+	}
+	present, release, err := r.snapshotPresent(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was restored, because no snapshot of the present could be taken: %w", err)
+	}
+	mayHaveChanged := false
+	defer func() {
+		if !mayHaveChanged {
+			release()
+		}
+	}()
+	if opt.Now, err = source.View(ctx, present); err != nil {
+		return err
+	}
+	r.progress.show("comparing the snapshot with the present")
+	restorer, err := snaprestore.Plan(ctx, opt)
+	if err != nil {
+		return err
+	}
+	report, err := r.restore(ctx, restorer, present)
+	mayHaveChanged = !r.dryRun && (err != nil || report.HasChanges())
+	if mayHaveChanged {
+		r.result.Undo = present
+	}
+	if err == nil && !r.dryRun && opt.Store.Pool != nil {
+		report.Failures, err = r.addLostFiles(ctx, report.Failures)
+	}
+	return r.finish(report, err)
+}
+
+func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
+	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, Change: r.noteChange,
+		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
+		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
+	var err error
+	if opt.Old, err = source.View(ctx, r.name); err != nil {
+		return opt, err
+	}
+	features, err := r.client.UpgradeStatus(ctx)
+	if err != nil {
+		return opt, err
+	}
+	opt.Revives = slices.Contains(features.Active, blockstore.FeatureRevival.String())
+	if !opt.Revives && opt.Store.Pool != nil {
+		r.notice("pooled data is copied and takes new space, until dfs upgrade finish has activated the feature revival")
+	}
+	return opt, nil
+}
+
+// snapshotPresent takes the snapshot that can undo the restore, or a temporary one for a dry run.
+func (r *snapshotRestore) snapshotPresent(ctx context.Context) (name string, release func(), _ error) {
+	r.progress.show("taking a snapshot of the present")
+	if r.dryRun {
+		return r.cluster().NamedOrTemporary(ctx, "", "restore")
+	}
+	stem := "before-restore-" + time.Now().UTC().Format("2006-01-02T150405Z")
+	name = stem
+	_, err := r.client.CreateSnapshot(ctx, name)
+	for n := 2; errors.Is(err, errors.KindExist); n++ {
+		name = fmt.Sprintf("%s-%d", stem, n)
+		_, err = r.client.CreateSnapshot(ctx, name)
+	}
+	release = func() {
+		const removeWait = 10 * time.Second
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWait)
+		defer cancel()
+		if err := r.client.RemoveSnapshot(ctx, name); err != nil && !errors.Is(err, errors.KindNotExist) {
+			r.notice(fmt.Sprintf("the snapshot %s is not needed, but could not be removed: %v", name, err))
+		}
+	}
+	return name, release, err
+}
+
+func (r *snapshotRestore) restore(ctx context.Context, restorer *snaprestore.Restorer,
+	present string,
+) (report snaprestore.Report, err error) {
+	if r.dryRun {
+		return restorer.Run(ctx, nil)
+	}
+	cl, err := r.cluster().Dial(ctx)
+	if err != nil {
+		return report, err
+	}
+	defer cl.Close()
+	r.progress.show("the snapshot %s has the present state", present)
+	err = fileserver.RunJob(ctx, cl, "dfs snapshot restore", slog.New(slog.DiscardHandler), func(s *fs.Server) (err error) {
+		report, err = restorer.Run(ctx, s)
+		return err
+	})
+	if err != nil && ctx.Err() == nil && r.isRemoved(ctx, r.name) {
+		err = snaprestore.ErrSnapshotRemoved // the session has ended at a slot that was freed
+	}
+	return report, err
+}
+
+func (r *snapshotRestore) isRemoved(ctx context.Context, name string) bool {
+	list, err := r.client.Snapshots(ctx)
+	return err == nil && !slices.ContainsFunc(list, func(s admin.Snapshot) bool { return s.Name == name })
+}
+
+// addLostFiles adds the files below the path that lack data. A restore reads no pooled data, so it cannot see a loss.
+func (r *snapshotRestore) addLostFiles(ctx context.Context, failures []snaprestore.Failure) ([]snaprestore.Failure, error) {
+	pool, err := r.client.PoolStatus(ctx)
+	if err != nil || pool.Safety.LostBytes == 0 {
+		return failures, err
+	}
+	files, _, err := r.client.LostFiles(ctx, func(p admin.FsckProgress) {
+		r.progress.show("looking for lost data: %d %s so far", p.Done, p.Step)
+	})
+	for _, f := range files {
+		if f.Path == r.path || strings.HasPrefix(f.Path, strings.TrimSuffix(r.path, "/")+"/") {
+			failures = append(failures, snaprestore.Failure{Path: f.Path, Reason: cmp.Or(f.Text, "it has lost data")})
+		}
+	}
+	return failures, err
+}
