@@ -110,7 +110,7 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 	if child == dir {
 		return ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Dispensable)), false, ss.answer(ctx, false)
 	}
-	if child == try.missing { // numbers are not reused, so the name has outlived its inode
+	if child == try.missing { // no other file gets its number, so the name has outlived its inode
 		return e, false, ss.entryError(ctx, entryAt{dir, name}, staleInode(child))
 	}
 	if try.prefetches {

@@ -158,7 +158,9 @@ func (ss *session) put(n *node) {
 				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
 			}
 			if in := v.in.Load(); in == freedInode {
-				// Inode numbers are never reused. The lock would only displace that of a file which still exists.
+				// The lock would only displace that of a file which still exists. A restore can bring the inode back, and no
+				// revoke would then drop its emptied map pages.
+				v.data.Invalidate()
 				ss.be.Clerk.Discard(lockstate.FreedInode{Ino: v.ino, Index: t.floor})
 			} else if in != nil && v.kernel.AttrsOnly() {
 				t.attrsOnly.add(v.ino)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Ino is an inode number. Never reused, so there are no generations.
+// Ino is an inode number. It never names another file, so there are no generations. A removed regular
+// file may return under its number, from a snapshot.
 type Ino uint64
 
 // RootIno is the root directory.

@@ -15,7 +15,7 @@ type inodeChecker interface {
 }
 
 // lookupByHandle answers the LOOKUP of "." or "..", which the kernel sends only to resolve a file handle whose inode
-// it has evicted (fuse_get_dentry, fuse_get_parent). Inode numbers never repeat, so the number identifies the file.
+// it has evicted (fuse_get_dentry, fuse_get_parent). No other file gets its number, so that identifies the file.
 // The reply has no timeouts: it names no directory entry, and the kernel asks for the attributes before it uses them.
 func (c *conn) lookupByHandle(r *inflight, name string, out *gofuse.EntryOut) gofuse.Status {
 	var e fs.Entry
