@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/feed"
@@ -108,7 +109,7 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 	if err != nil {
 		return false, err
 	}
-	if s.Contents && s.IsFirst && before.Nlink > 0 && ss.openAnywhere(n) {
+	if before.IsRegular() && before.Nlink > 0 && excludesOpens(before, s) && ss.openAnywhere(n) {
 		return false, rewind.ErrInUse
 	}
 	if before.Flags&layout.FlagTruncating != 0 {
@@ -133,6 +134,11 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 			return false, err
 		}
 	}
+	if isMixed := !s.IsLast || unfinished; isMixed && !in.IsDir() {
+		if err := t.closeToUsers(ctx, n); err != nil {
+			return false, err
+		}
+	}
 	if s.At != (rewind.Name{}) {
 		n.met(entryOfName(s.At))
 	}
@@ -146,6 +152,27 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 		}
 	}
 	return unfinished, nil
+}
+
+// excludesOpens reports whether a step must not be made under a program that has the file open. That program would mix its
+// writes with the old contents, or could write to a file that has just become privileged or another user's.
+func excludesOpens(in *layout.Inode, s rewind.Step) bool {
+	hasCapability := slices.ContainsFunc(s.Xattrs, func(x rewind.Xattr) bool { return x.Name == "security.capability" })
+	isPrivileged := layout.KillPriv(s.Old.Mode) != s.Old.Mode || hasCapability
+	if s.Contents {
+		return s.IsFirst || isPrivileged
+	}
+	return isPrivileged || in.UID != s.Old.UID || in.GID != s.Old.GID
+}
+
+// closeToUsers leaves a file to root until its last step. So nobody reads a mix, or old data under new permissions.
+func (t *tx) closeToUsers(ctx context.Context, n *node) error {
+	in := t.edit(n)
+	in.Mode, in.UID = in.Mode&typeMask, 0
+	if _, hasACL := in.XattrSize(layout.XattrACLAccess); !hasACL {
+		return nil
+	}
+	return in.XattrRemove(t.vdisk(ctx, n), layout.XattrACLAccess)
 }
 
 func (t *tx) rewindAttributes(ctx context.Context, n *node, s rewind.Step) (unfinished bool, err error) {
@@ -185,7 +212,7 @@ func (t *tx) rewindXattrs(ctx context.Context, n *node, wanted []rewind.Xattr) (
 		if err := xattrSet(t, n, in, blocks, x.Name, x.Value, 0); err != nil {
 			return false, err
 		}
-		written += max(len(x.Value), blockSize/8)
+		written += int(contents.BlocksFor(uint64(len(x.Value)))) * blockSize
 	}
 	return false, nil
 }

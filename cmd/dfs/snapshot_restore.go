@@ -111,7 +111,7 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 	}
 	opt.Revives = slices.Contains(features.Active, blockstore.FeatureRevival.String())
 	if !opt.Revives && opt.Store.Pool != nil {
-		r.notice("pooled data is copied and takes new space, until dfs upgrade finish has activated the feature revival")
+		r.notice("pooled data is copied and takes new space; to restore it without a copy, first run: dfs upgrade finish --revival")
 	}
 	return opt, nil
 }

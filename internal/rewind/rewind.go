@@ -8,7 +8,7 @@
 //
 //   - A call changes or removes only a Version that its caller has seen. So what a program writes meanwhile is not lost.
 //   - A draft has no name until Link, and a crash frees it. So nobody sees a part of a draft.
-//   - A Step is one record, unless its extended attributes are large. Programs can see a file between two steps.
+//   - A Step is one record, unless its extended attributes are large. Between two steps, only root can open the file.
 //   - The store refuses a record that points to a slot which has been freed. That ends the session, so the caller needs
 //     a session of its own.
 package rewind
@@ -71,8 +71,7 @@ type Step struct {
 	// Contents says that the file has Old's number, that Old has a map, and that the steps replace all pieces that differ.
 	Contents bool
 	Pieces   []Piece // ascending; together they cost at most StepBytesMax
-	// IsFirst refuses a change of the Contents of a file that a program has open.
-	IsFirst bool
+	IsFirst  bool
 	// IsLast also sets the size of the Contents, and the owner, mode, extended attributes and times.
 	IsLast    bool
 	KeepTimes bool
@@ -117,7 +116,8 @@ type Placement struct {
 type Files interface {
 	// Create makes an empty draft for a directory, which only root can open.
 	Create(ctx context.Context, dir uint64, s Source) (Draft, error)
-	// Apply makes a step. A directory or a draft has no version to check.
+	// Apply makes a step. A directory or a draft has no version to check. An open file gets no other contents, owner
+	// or privilege.
 	Apply(ctx context.Context, file Version, s Step) error
 	// Link makes a placement in one record.
 	Link(ctx context.Context, p Placement) error

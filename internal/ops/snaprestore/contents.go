@@ -28,8 +28,8 @@ func (j *fileJob) rewindPieces(ctx context.Context, file rewind.Version, now *la
 		beginsPage := last < 0 || filemap.Block(step.Pieces[last].Number) != filemap.Block(p.Number)
 		if cost += p.Cost(beginsPage); cost > rewind.StepBytesMax {
 			if step.IsFirst && now != nil {
-				j.notice(j.todo[0].path(), "is restored in several steps; after an interruption it mixes both versions, "+
-					"until the command is run again")
+				j.notice(j.todo[0].path(), "is restored in several steps; after an interruption it is a mix that "+
+					"only root can open, until the command is run again")
 			}
 			if err := j.live.Apply(ctx, file, step); err != nil {
 				return err

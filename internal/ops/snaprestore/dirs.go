@@ -53,6 +53,9 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 		if err := r.mkdir(ctx, d); err != nil {
 			return err
 		}
+		if !d.old.Quota.Limit.IsZero() {
+			r.notice(d.path, "had a quota, which does not return by itself: see dfs quota set")
+		}
 	} else if same, err := r.sameAttributes(ctx, d.old, d.now); same || err != nil {
 		return err
 	}

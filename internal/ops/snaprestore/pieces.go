@@ -50,6 +50,8 @@ type extent struct {
 	ino    uint64
 	stored map[uint64]slot.Mask // by piece; inline data counts as block 0
 	pages  map[uint64]bool      // of the map, by number
+	// end is the first block that a truncation in steps has cut off, but may not have freed yet.
+	end uint64
 	// onlyPage is page 0, if the map has no other.
 	onlyPage *logical.Page
 }
@@ -58,7 +60,10 @@ func (s snapshot) extentOf(ctx context.Context, in *layout.Inode) (e extent, err
 	if in == nil || isInline(in) && in.Size == 0 {
 		return e, nil
 	}
-	e = extent{ino: in.Ino, pages: map[uint64]bool{}}
+	e = extent{ino: in.Ino, pages: map[uint64]bool{}, end: layout.DataBlocksMax}
+	if in.Flags&layout.FlagTruncating != 0 {
+		e.end = in.TrimFrom
+	}
 	if isInline(in) {
 		e.stored = map[uint64]slot.Mask{0: 1}
 	} else if storedBlocks(in) > 0 {
@@ -99,21 +104,19 @@ func ranges(extents ...extent) []uint64 {
 
 // pieces returns the pieces that one page covers, without their data.
 func (s snapshot) pieces(ctx context.Context, e extent, page uint64) (list [filemap.PerPage]rewind.Piece, err error) {
-	for i := range list {
-		list[i].Number = page*filemap.PerPage + uint64(i)
-		list[i].Stored = e.stored[list[i].Number]
-	}
-	if !e.pages[page] {
-		return list, nil
-	}
-	decoded := e.onlyPage
-	if decoded == nil {
+	decoded := &logical.Page{}
+	if e.onlyPage != nil && page == 0 {
+		decoded = e.onlyPage
+	} else if e.pages[page] {
 		if decoded, err = s.page(ctx, e.ino, page); err != nil {
 			return list, err
 		}
 	}
 	for i := range list {
-		list[i].Pointer = decoded.Pointers[i]
+		number := page*filemap.PerPage + uint64(i)
+		kept := min(e.end-min(e.end, number*slot.PieceBlocks), slot.PieceBlocks)
+		cutOff := ^slot.Run(0, int(kept))
+		list[i] = rewind.Piece{Number: number, Pointer: decoded.Pointers[i].Without(cutOff), Stored: e.stored[number] &^ cutOff}
 	}
 	return list, nil
 }

@@ -1,6 +1,7 @@
 package snaprestore
 
 import (
+	"bytes"
 	"context"
 	stderrors "errors"
 	"fmt"
@@ -180,7 +181,8 @@ func TestLargeFiles(t *testing.T) {
 	w := roomyWorld(t)
 	scatter(w, "/image", 1)
 	for i := range 8 {
-		must(t, w.SetXattr(ctx, nil, w.ino("/image"), fmt.Sprint("user.", i), make([]byte, layout.XattrValueMax), 0))
+		value := bytes.Repeat([]byte("x"), layout.XattrValueMax)
+		must(t, w.SetXattr(ctx, nil, w.ino("/image"), fmt.Sprint("user.", i), value, 0))
 	}
 	old, want := w.snapshot(), w.tree()
 	var notices []string
@@ -202,6 +204,9 @@ func TestLargeFiles(t *testing.T) {
 	expect.Error(t, err, errors.KindUnavailable, "no node replies")
 	if len(report.Failures) != 1 || !report.Failures[0].Mixed || len(notices) != 1 {
 		t.Errorf("a mix must be reported: %+v, %q", report, notices)
+	}
+	if mixed, _ := w.find("/image"); mixed.Mode&0o7777 != 0 {
+		t.Errorf("the mix has the mode %o", mixed.Mode)
 	}
 	w.check()
 	w.restore(old, opt)

@@ -97,7 +97,11 @@ func (s snapshot) read(ctx context.Context, in *layout.Inode, piece uint64, bloc
 		}
 		return data, nil
 	}
-	return data, removedMeanwhile(s.store.Read(ctx, s.view, spansOf(in.Ino, piece, blocks), data))
+	err := s.store.Read(ctx, s.view, spansOf(in.Ino, piece, blocks), data)
+	if errors.Is(err, errors.KindIO) { // its pool disks are down, but those of other files may work
+		return nil, errors.New(errors.KindCorrupt, "%v", err)
+	}
+	return data, removedMeanwhile(err)
 }
 
 func spansOf(ino, piece uint64, blocks slot.Mask) (spans []wal.Span) {

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -16,10 +17,12 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
+	"dfs/internal/base/lockstate"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
+	"dfs/lockserver"
 	"dfs/wal"
 )
 
@@ -57,13 +60,36 @@ type mount struct {
 	close func()
 }
 
+// cachedInodes is so low that the mounts forget files.
+const cachedInodes = 16
+
+// discarding hears of no revoke of a lock that it has discarded, as with the real clerk.
+type discarding struct {
+	*fs.Server
+	discarded sync.Map
+}
+
+func (d *discarding) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
+	if _, isDiscarded := d.discarded.Load(id); !isDiscarded {
+		d.Server.PrepareRevoke(id, to)
+	}
+}
+
+func (d *discarding) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64, open bool, err error) {
+	if index, isDiscarded := d.discarded.LoadAndDelete(id); isDiscarded {
+		return index.(uint64), false, nil
+	}
+	return d.Server.Revoke(id, to)
+}
+
 // attach opens a session whose log puts each operation into a record of its own.
 func (w *world) attach(t *testing.T) *mount {
-	server, err := fs.New(fs.Options{OrphanInterval: -1, CacheBytes: 16 << 20, ReserveBatch: 16, NoAtime: true,
-		Pool: w.disk.PoolClient})
+	server, err := fs.New(fs.Options{OrphanInterval: -1, CacheBytes: 16 << 20, CacheInodes: cachedInodes, ReserveBatch: 16,
+		NoAtime: true, Pool: w.disk.PoolClient})
 	must(t, err)
-	store := w.disk.Open()
-	clerk := w.locks.NewClerk(store, server)
+	store, holder := w.disk.Open(), &discarding{Server: server}
+	clerk := w.locks.NewClerk(store, holder)
+	clerk.OnDiscard = func(f lockstate.FreedInode) { holder.discarded.Store(lockserver.LockID(f.Ino), f.Index) }
 	log, err := wal.NewWriter(store, wal.Options{RecordBytesTarget: 1})
 	must(t, err)
 	must(t, server.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}))
