@@ -1,5 +1,5 @@
 /*
- * The pool's protocol: grants, Put, the mover, direct writes, the collector and healing.
+ * The pool's protocol: grants, Put, the mover, direct writes, revivals, the collector and healing.
  * pool.md states the protocol. pool.sh lists the configurations, and the switches that each remove one guard.
  *
  * There is one piece of one file, and one segment. Each disk is on a node of its own. Every step is one atomic option
@@ -50,6 +50,7 @@
 #endif
 /*
  * FENCE, POWER, LOSS   sessions end; nodes lose power; one disk is lost
+ * REVIVE               writers restore the piece from the snapshot, any number of times
  * BAD_DROP, BAD_PUT    defects: a slot in use is dropped; a writer sends other bytes to a slot that it has used
  * LOST_ONLY            check only that no data is lost
  * GOAL=name            check only that the named goal is never reached, so that the counterexample reaches it
@@ -61,10 +62,12 @@
 #define DISKS 2
 #endif
 #define None 3          /* no slot, or no writer */
+#define Revives 7       /* this bit of a record's version says that the record revives its new slot */
 #define Zeros 7         /* a version of the piece that nobody wrote */
 
 #ifdef GOAL
-mtype = { rewritten, cancelled, fencedPut, held, freed, stopped, unsynced, healed, lateOrder, reopened, direct, fallback };
+mtype = { rewritten, cancelled, fencedPut, held, freed, stopped, unsynced, healed, lateOrder, reopened, direct, fallback,
+	revived, voided, tooLate };
 #endif
 
 /* ---- the replicated state ---- */
@@ -132,6 +135,7 @@ bit refused;                    /* a record has adopted a slot that was not gran
 #define Propose 4
 byte phase, candidates, listedSnapshot;
 bit alarm, badDrop;
+bit revival;                    /* the segment's last revival is later than the table with which this pass began */
 
 byte i, version, newSlot, oldSlot;      /* scratch; 0 between steps, so that equal states compare equal */
 
@@ -214,16 +218,56 @@ inline endMove(w) { W[w].move.version = 0; W[w].move.slot = None; W[w].awaited =
 
 inline forgetGrant(w) { W[w].slots = 0; W[w].fresh = 0; W[w].copies = 0 }
 
-/* The only way to change the pointer: a record adopts the new slot and drops the old one. */
+inline drop(s) {
+	if
+	:: has(live, s) -> remove(live, s); add(dropped, s)
+	:: else
+	fi
+}
+
+/* A record adopts the new slot and drops the old one. Only a restore changes the pointer in another way. */
 inline change(w, content, pointer) {
 	queue[w]!content, pointer, cache.slot;
 	cache.version = content; cache.slot = pointer; holder = w
 }
 
+/* The session ends, for example at a recall's deadline. The writer's Puts and records stay in flight. */
+inline fence(w) {
+	printf("writer %d is fenced\n", w);
+	add(fenced, w);
+#ifndef NO_END_AT_FENCE
+	endGrant(w);
+#endif
+	if
+	:: holder == w -> holder = None; cache.version = file.version; cache.slot = file.slot
+	:: else
+	fi;
+	forgetGrant(w); endMove(w)
+}
+
+#ifdef REVIVE_FREE
+#define mayRevive(s) true
+#else
+#define mayRevive(s) has(adopted, s)
+#endif
+
 inline apply(w) {
 	queue[w]?version, newSlot, oldSlot;
 	if
 	:: version == 0 -> endGrant(w)
+#ifdef REVIVE
+	:: has(version, Revives) && !mayRevive(newSlot) ->
+		printf("the revival by writer %d is refused\n", w);
+		reach(tooLate, true);
+		fence(w)
+	:: has(version, Revives) && mayRevive(newSlot) ->
+		remove(version, Revives);
+		printf("the record of writer %d revives slot %d\n", w, newSlot);
+		reach(revived, has(dropped, newSlot) && has(live, oldSlot));
+		file.version = version; file.slot = newSlot;
+		remove(dropped, newSlot); add(live, newSlot); revival = (phase != Idle);
+		drop(oldSlot)
+#endif
 	:: else ->
 		printf("the record of writer %d is applied: version %d\n", w, version);
 		reach(direct, newSlot != None && oldSlot != None && version != file.version);
@@ -237,10 +281,7 @@ inline apply(w) {
 			reach(reopened, has(putDisks[newSlot], 2))
 		:: else
 		fi;
-		if
-		:: has(live, oldSlot) -> remove(live, oldSlot); add(dropped, oldSlot)
-		:: else
-		fi
+		drop(oldSlot)
 	fi;
 	version = 0; newSlot = 0; oldSlot = 0;
 	holder = (holder == w && file.version == cache.version && file.slot == cache.slot -> None : holder)
@@ -293,18 +334,14 @@ proctype Writer(byte w) {
 		printf("writer %d gives up its grant\n", w) }
 	:: d_step { len(queue[w]) > 0 && mayApply(w) -> apply(w) }
 #ifdef FENCE
-	/* The session ends, for example at a recall's deadline. The writer's Puts and records stay in flight. */
-	:: d_step { !fenced ->
-		printf("writer %d is fenced\n", w);
-		add(fenced, w);
-#ifndef NO_END_AT_FENCE
-		endGrant(w);
+	:: d_step { !fenced -> fence(w) }
 #endif
-		if
-		:: holder == w -> holder = None; cache.version = file.version; cache.slot = file.slot
-		:: else
-		fi;
-		forgetGrant(w); endMove(w) }
+#ifdef REVIVE
+	/* Nothing pins the snapshot while the record waits. */
+	:: d_step { snapshot.slot != None && snapshot.slot != cache.slot && mayLock(w) && hasRoom(w) ->
+		queue[w]!snapshot.version | only(Revives), snapshot.slot, cache.slot;
+		cache.version = snapshot.version; cache.slot = snapshot.slot; holder = w;
+		printf("writer %d restores version %d from the snapshot\n", w, cache.version) }
 #endif
 #ifdef END_BY_TIMEOUT
 	:: d_step { granted -> endGrant(w) }
@@ -322,7 +359,19 @@ proctype Writer(byte w) {
 #define collectable dropped
 #endif
 
-inline endPass() { phase = Idle; candidates = 0; listedSnapshot = 0 }
+#ifdef NO_VOID_ALARM
+#define explained false
+#else
+#define explained revival
+#endif
+
+#ifdef NO_VOID_FREE
+#define voids (candidates & ~dropped)   /* the table checks only that the slots are dropped */
+#else
+#define voids revival
+#endif
+
+inline endPass() { phase = Idle; candidates = 0; listedSnapshot = 0; revival = 0 }
 
 proctype Collector() {
 	do
@@ -347,7 +396,10 @@ proctype Collector() {
 	:: d_step { phase == ReadFile ->
 		printf("the collector reads the live view\n");
 #ifndef NO_LIVE_PROOF
-		alarm = has(candidates, file.slot);
+		alarm = has(candidates, file.slot) && !explained;
+#endif
+#ifdef NO_VOID_FREE
+		remove(candidates, file.slot);  /* not even this saves the data */
 #endif
 		reach(stopped, alarm);
 		phase = (alarm -> Idle : List) }
@@ -368,7 +420,11 @@ proctype Collector() {
 	:: d_step { phase == ReadSnapshot -> phase = Propose; printf("the collector ignores a failed read\n") }
 #endif
 	:: d_step { phase != Idle -> endPass(); printf("the collector gives up: a read fails, or the leader changes\n") }
-	:: d_step { phase == Propose ->
+	:: d_step { phase == Propose && voids ->
+		printf("the free is void\n");
+		reach(voided, has(candidates & dropped, snapshot.slot));
+		endPass() }
+	:: d_step { phase == Propose && !voids ->
 		candidates = candidates & adopted;
 		printf("the slot set %d is freed\n", candidates);
 		release(candidates); endPass() }

@@ -11,6 +11,7 @@ runs() {
 move       | -DSLOTS=2 -DWRITES=1 -DSNAPSHOTS=1 -DFENCE -DPOWER -DLOSS | one mover with every fault
 movers     | -DWRITERS=2 -DSLOTS=2 -DWRITES=1 -DFENCE | two movers of one piece; one is fenced
 collect    | -DPOOLED -DSLOTS=2 -DWRITES=1 -DSNAPSHOTS=2 -DLOSS | snapshots, freeing and punching
+restore    | -DPOOLED -DREVIVE -DSLOTS=2 -DWRITES=1 -DSNAPSHOTS=2 | revivals beside the mover and the collector
 defects    | -DWRITES=1 -DSNAPSHOTS=1 -DBAD_DROP -DBAD_PUT -DPOWER -DLOSS | a wrong drop; other bytes for a slot
 heal-move  | -DHEALS=1 -DWRITES=1 -DFENCE -DPOWER -DLOSS | healing beside a grant and a move
 heal-free  | -DHEALS=2 -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DPOWER -DLOSS | healing beside the collector
@@ -53,6 +54,9 @@ EARLY_REWRITE      | -DLOST_ONLY -DWRITES=1 | direct writes | a write keeps its 
 STALE_REWRITE      | -DLOST_ONLY -DWRITES=1 | direct writes | the slot holds what the write has left
 LIST_FIRST         | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 -DBAD_DROP | collector | live view, then the list
 NO_KEEP            | -DLOST_ONLY -DPOOLED -DWRITES=1 -DSNAPSHOTS=1 | collector | a failed read keeps the slot
+NO_VOID_FREE       | -DLOST_ONLY -DPOOLED -DREVIVE -DWRITES=1 -DSNAPSHOTS=2 -DSLOTS=2 | revivals | a revival voids a free that is under way
+NO_VOID_ALARM      | -DPOOLED -DREVIVE -DWRITES=1 -DSNAPSHOTS=1 | revivals | a revival voids the collector's alarm
+REVIVE_FREE        | -DLOST_ONLY -DPOOLED -DREVIVE -DWRITES=1 -DSNAPSHOTS=1 | revivals | a record that revives a free slot is refused
 NO_PUT_FREE_CHECK  | -DFENCE | punching | a Put does not refill a punched slot
 NO_PULL_FREE_CHECK | -DHEALS=1 -DPOOLED -DWRITES=1 | punching | a pull does not refill a punched slot
 NO_CLOSE           | -DLOST_ONLY -DHEALS=1 -DLOSS | healing | no grant while a copy is pending
@@ -99,6 +103,9 @@ cancelled | movers | an overwrite cancels a move
 fencedPut | move | a fenced writer's Put arrives in a free slot
 held      | collect | a snapshot keeps a dropped slot
 freed     | collect | an adopted slot is freed and punched
+revived   | restore | one record revives a slot and drops another
+voided    | restore | a free is void while a newer snapshot holds its slot
+tooLate   | restore | a revival comes after the free, and is refused
 stopped   | defects | a wrong drop stops the collector
 unsynced  | heal-free | power fails between a pull and its sync
 healed    | heal-move | a moved piece has two complete copies without a lost disk
