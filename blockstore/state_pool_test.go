@@ -75,4 +75,15 @@ func TestRevivalNeedsItsFeature(t *testing.T) {
 	if s := p.s.Pool().Segment(1); !s.IsLive(0) {
 		t.Errorf("the revival left %+v", s)
 	}
+	encoded, err := p.s.EncodeLater()()
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := DecodeState(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := loaded.Pool().Segment(1).Revived; got != p.s.applied {
+		t.Errorf("a checkpoint dates the revival at index %d, not %d", got, p.s.applied)
+	}
 }

@@ -23,6 +23,14 @@ plant collector-ignores-snapshots internal/node/poolleader/collector TestAHeldSl
 violates TestPoolSimulation 'rule 3'
 edit internal/node/poolleader/collector/collector.go 'var held []slot.Info' 'if PLANTED { break }; @'
 
+# The table applies a free, although the slot was revived and dropped again after the collector's reads.
+plant free-survives-revival internal/node/poolleader/collector TestARevivalDuringARoundLosesNothingAndStopsNothing
+edit internal/pool/table/changes.go 'old.Revived > c.Revived' '@ && !PLANTED'
+
+# The collector takes the pointer to a slot that has just been revived for a wrong drop.
+plant revival-stops-collector internal/node/poolleader/collector TestARevivalDuringARoundLosesNothingAndStopsNothing
+edit internal/node/poolleader/collector/collector.go '!c.cluster.RevivedAfter(info.Segment, index)' 'PLANTED || @'
+
 # A node takes the table's changes for the whole table, and deletes the copies that are not listed.
 plant unlisted-copy-deleted internal/node/storage TestAStrayStaysUntilTheLeaderDecides
 violates TestPoolSimulation 'rule 4'

@@ -42,10 +42,13 @@ func (s poolService) FindUse(ctx context.Context, in *poolpb.FindUseRequest) (*p
 }
 
 // Confirm implements collector.Cluster.
-func (t *term) Confirm(ctx context.Context, unused []slot.Info) bool {
+func (t *term) Confirm(ctx context.Context, unused []slot.Info, index uint64) bool {
 	// At an earlier index, a member could still have a snapshot that the leader has seen removed.
 	request := &poolpb.FindUseRequest{Segment: uint64(unused[0].Segment)}
 	t.Replica.View(func(_ *blockstore.State, applied uint64) { request.MinIndex = applied })
+	if t.RevivedAfter(unused[0].Segment, index) { // the members allow only for revivals after MinIndex
+		return false
+	}
 	for _, info := range unused {
 		request.Slots = append(request.Slots, &poolpb.OwnedSlot{Slot: uint32(info.Slot), Ino: info.Ino, Piece: info.Piece})
 	}

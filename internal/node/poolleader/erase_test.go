@@ -65,7 +65,7 @@ func TestTheFollowersOutvoteACollectorThatMissesAPointer(t *testing.T) {
 		leader := poolleader.Options{Replica: s.nodes[s.leader()].Replica(), Peers: s.client,
 			Log: slog.New(slog.DiscardHandler), Failed: func(f selfcheck.Failure) { blamed = f.Machine }}
 		used := slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: uint64(entry.Attr.Ino)}}
-		if confirmed := poolleader.Confirm(s.t.Context(), leader, used); confirmed || blamed != s.leader() {
+		if confirmed := poolleader.Confirm(s.t.Context(), leader, used, 0); confirmed || blamed != s.leader() {
 			s.t.Errorf("confirmed: %v, blamed: %q", confirmed, blamed)
 		}
 	})

@@ -19,9 +19,9 @@ func ViewsOf(replica *raftstore.Node) collector.Cluster {
 	return &term{Options: Options{Replica: replica}, views: views{replica}}
 }
 
-// Confirm asks the other members about a slot, as the collector does.
-func Confirm(ctx context.Context, opt Options, unused slot.Info) bool {
-	return (&term{Options: opt}).Confirm(ctx, []slot.Info{unused})
+// Confirm asks the other members about a slot, as a collector does that has read the table at index.
+func Confirm(ctx context.Context, opt Options, unused slot.Info, index uint64) bool {
+	return (&term{Options: opt, views: views{opt.Replica}}).Confirm(ctx, []slot.Info{unused}, index)
 }
 
 // Services is what a Leader registers.

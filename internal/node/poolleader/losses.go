@@ -60,19 +60,22 @@ func (t *term) repeatSearch(ctx context.Context, search func() error) {
 	}
 }
 
-// watchSnapshots finds the snapshots that need lost slots which no file uses. A new snapshot needs none of them.
+// watchSnapshots finds the snapshots that need lost slots which no file uses. A new snapshot needs none of them,
+// unless one was revived in between.
 func (t *term) watchSnapshots(ctx context.Context) {
 	var searched map[slot.SegmentID]slot.Set
+	var searchedAt uint64
 	t.repeatSearch(ctx, func() error {
 		slots, index := t.lostDropped()
-		if maps.Equal(slots, searched) {
+		wasRevived := func(id slot.SegmentID) bool { return t.RevivedAfter(id, searchedAt) }
+		if maps.Equal(slots, searched) && !slices.ContainsFunc(slices.Collect(maps.Keys(slots)), wasRevived) {
 			return nil
 		}
 		views, err := remains.SnapshotsWith(ctx, t, slots, index)
 		if err != nil {
 			return err
 		}
-		searched = slots
+		searched, searchedAt = slots, index
 		t.losses.mu.Lock()
 		defer t.losses.mu.Unlock()
 		t.losses.snapshots = views

@@ -227,3 +227,12 @@ func (r views) Snapshots() (list []blockstore.View) {
 	r.replica.View(func(s *blockstore.State, _ uint64) { list = s.Views() })
 	return list
 }
+
+// RevivedAfter implements collector.Views.
+func (r views) RevivedAfter(segment slot.SegmentID, index uint64) (revived bool) {
+	r.replica.View(func(s *blockstore.State, _ uint64) {
+		now := s.Pool().Segment(segment)
+		revived = now != nil && now.Revived > index
+	})
+	return revived
+}

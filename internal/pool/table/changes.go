@@ -49,6 +49,7 @@ const (
 	changeAddLayout
 	changeRemoveLayout
 	changeWidening
+	changeFreeRevived
 )
 
 // Encode returns the form of changes in a log entry. A CRC32C follows them; the command has the magic and the version.
@@ -95,6 +96,10 @@ func readChange(r *fields.Reader) Change {
 		return GrantSlots{Number: r.Uint(), Segment: slot.SegmentID(r.Uint()), Count: readSlots(r)}
 	case changeFree:
 		return FreeSlots{Segment: slot.SegmentID(r.Uint()), Slots: readSet(r), Blocks: r.Uint()}
+	case changeFreeRevived:
+		c := FreeSlots{Segment: slot.SegmentID(r.Uint()), Slots: readSet(r), Blocks: r.Uint(), Revived: r.Uint()}
+		r.Bad = r.Bad || c.Revived == 0
+		return c
 	case changeClose:
 		return CloseSegment(r.Uint())
 	case changeAddCopy:
@@ -286,10 +291,22 @@ type FreeSlots struct {
 	Segment slot.SegmentID
 	Slots   slot.Set
 	Blocks  uint64
+	// Revived is the segment's Revived in the table with which the collector began its reads. A later revival voids the
+	// change, because this sequence would otherwise erase a snapshot's data:
+	//
+	//  1. The collector finds no pointer to a dropped slot in the live view, and lists the snapshots: only A.
+	//  2. A restore from A revives the slot. A is removed, B is taken, and the slot is dropped again.
+	//  3. The collector frees the slot, although B points to it.
+	Revived uint64
 }
 
+// appendTo uses the released encoding until the segment's first revival.
 func (c FreeSlots) appendTo(b []byte) []byte {
-	return fields.Append(fields.AppendString(fields.Append(b, changeFree, uint64(c.Segment)), string(c.Slots)), c.Blocks)
+	kind, numbers := uint64(changeFree), []uint64{c.Blocks}
+	if c.Revived != 0 {
+		kind, numbers = changeFreeRevived, append(numbers, c.Revived)
+	}
+	return fields.Append(fields.AppendString(fields.Append(b, kind, uint64(c.Segment)), string(c.Slots)), numbers...)
 }
 
 func (c FreeSlots) apply(t *Table, e Entry) error {
@@ -299,6 +316,9 @@ func (c FreeSlots) apply(t *Table, e Entry) error {
 	old := t.Segment(c.Segment)
 	if old == nil || c.Slots.Minus(old.Dropped) != "" {
 		return errors.New(errors.KindAgain, "not all of those slots of segment %v are dropped", c.Segment)
+	}
+	if old.Revived > c.Revived {
+		return errors.New(errors.KindAgain, "a slot of segment %v was revived after the views were read", c.Segment)
 	}
 	s := *old
 	s.Dropped, s.Free = s.Dropped.Minus(c.Slots), s.Free.Union(c.Slots)

@@ -11,7 +11,7 @@ import (
 
 // Values of the encoding.
 const (
-	flagRecovered, flagWidening = 1, 2
+	flagRecovered, flagWidening, flagRevivals = 1, 2, 4
 
 	segmentFormat = 1
 	withParity    = 16
@@ -38,24 +38,65 @@ const (
 //	copies      plus 16 with parity
 //	timeline  of a copy or a discard: plus 2³² times the code of its shard
 //	pending     2 for a shard that lacks all held slots; missing is then empty
+//
+// So do revivals. They are no part of a segment's encoding, because released storage nodes and backups read that:
+//
+//	flags       plus 4 if a segment has had a revival
+//	revivals    after the grants, and only with that flag: segment, log index
 func (t *Table) AppendTo(b []byte) []byte {
+	revivals := t.revivals()
 	b = slices.Grow(b, t.sizeHint())
 	b = fields.Append(t.appendFields(b), uint64(t.Timeline), uint64(t.Created), t.Zeros,
-		fields.Bit(t.Recovered)*flagRecovered|fields.Bit(t.Widening)*flagWidening)
+		fields.Bit(t.Recovered)*flagRecovered|fields.Bit(t.Widening)*flagWidening|
+			fields.Bit(len(revivals) > 0)*flagRevivals)
 	b = appendList(b, t.Clusters, func(id string, b []byte) []byte { return fields.AppendString(b, id) })
 	b = appendList(b, t.Forgotten, appendDiskID)
 	b = appendList(b, t.Discards, CopyName.appendFields)
 	b = appendList(b, t.Nodes, Node.appendFields)
 	b = appendList(b, t.Disks, Disk.appendFields)
 	b = appendList(b, t.Segments, (*Segment).AppendTo)
-	return appendList(b, t.Grants, Grant.appendFields)
+	b = appendList(b, t.Grants, Grant.appendFields)
+	if len(revivals) == 0 {
+		return b
+	}
+	return appendList(b, revivals, revival.appendFields)
+}
+
+// revival is the Revived of one segment.
+type revival struct {
+	segment slot.SegmentID
+	index   uint64
+}
+
+func (t *Table) revivals() (list []revival) {
+	for _, s := range t.Segments {
+		if s.Revived != 0 {
+			list = append(list, revival{s.ID, s.Revived})
+		}
+	}
+	return list
+}
+
+func (v revival) appendFields(b []byte) []byte { return fields.Append(b, uint64(v.segment), v.index) }
+
+// readRevivals completes the segments, which nobody else has seen yet.
+func (t *Table) readRevivals(r *fields.Reader) {
+	list := fields.List(r, SegmentsMax, func(r *fields.Reader) revival {
+		return revival{slot.SegmentID(r.Uint()), r.Uint()}
+	})
+	for _, v := range list {
+		if s := t.Segment(v.segment); s != nil && v.index <= s.Changed {
+			s.Revived = v.index
+		}
+	}
+	r.Bad = r.Bad || len(list) == 0 || !slices.Equal(list, t.revivals())
 }
 
 // sizeHint estimates the encoded size from above. Growing a large buffer in steps would take several times the memory.
 func (t *Table) sizeHint() int {
 	size := 256*(len(t.Nodes)+len(t.Disks)) + 32*(len(t.Discards)+len(t.Grants))
 	for _, s := range t.Segments {
-		size += 40 + len(s.Granted) + len(s.Dropped) + len(s.Free) + 24*len(s.Copies)
+		size += 56 + len(s.Granted) + len(s.Dropped) + len(s.Free) + 24*len(s.Copies)
 	}
 	return size
 }
@@ -64,7 +105,7 @@ func (t *Table) sizeHint() int {
 func Read(r *fields.Reader) *Table {
 	t := &Table{Settings: readSettings(r), Timeline: readTimeline(r), Created: uint32(r.UpTo(math.MaxUint32))}
 	t.Zeros = r.UpTo(zerosMax)
-	flags := r.UpTo(flagRecovered | flagWidening)
+	flags := r.UpTo(flagRecovered | flagWidening | flagRevivals)
 	t.Recovered, t.Widening = flags&flagRecovered != 0, flags&flagWidening != 0
 	t.Clusters = fields.List(r, clustersMax, func(r *fields.Reader) string { return r.String(textMax) })
 	t.Forgotten = fields.List(r, DisksMax, readDiskID)
@@ -73,6 +114,9 @@ func Read(r *fields.Reader) *Table {
 	t.Disks = fields.List(r, DisksMax, readDisk)
 	t.Segments = fields.List(r, SegmentsMax, ReadSegment)
 	t.Grants = fields.List(r, GrantsMax, readGrant)
+	if flags&flagRevivals != 0 {
+		t.readRevivals(r)
+	}
 	for _, s := range t.Segments {
 		t.count(s, 1)
 	}

@@ -62,11 +62,11 @@ type Draft struct {
 	segments map[slot.SegmentID]*Segment
 	grants   []Grant // the writer's
 	zeros    uint64
-	revives  bool
+	revived  map[slot.SegmentID]bool
 }
 
 // Revives reports whether the events include a revival.
-func (d *Draft) Revives() bool { return d.revives }
+func (d *Draft) Revives() bool { return len(d.revived) > 0 }
 
 // Prepare checks a writer's events. It refuses malformed events with KindInvalid. It refuses with KindNoReserve the
 // adoption of a slot that is not granted to the writer, and the revival of one that is neither dropped nor live. A
@@ -130,6 +130,9 @@ func (t *Table) draft(writer uint64) *Draft {
 func (d *Draft) Commit(index uint64) {
 	t := d.table
 	for _, s := range d.segments { // the order has no effect
+		if d.revived[s.ID] {
+			s.Revived = index
+		}
 		t.put(index, *s)
 	}
 	t.Grants = slices.DeleteFunc(t.Grants,
@@ -173,11 +176,14 @@ func (d *Draft) drop(ref slot.Ref, blocks uint64) {
 // revive accepts a slot that is live already, and counts nothing for it. Only one piece can point to a slot, so such a
 // slot has lost its pointer without a drop, for example to damage, and the record repairs that leak.
 func (d *Draft) revive(ref slot.Ref, blocks uint64) bool {
-	d.revives = true
 	s := d.edit(ref.Segment)
 	if s == nil {
 		return false
 	}
+	if d.revived == nil {
+		d.revived = map[slot.SegmentID]bool{}
+	}
+	d.revived[s.ID] = true
 	if s.Dropped.Has(ref.Slot) {
 		s.Dropped = s.Dropped.Minus(slot.SetOf(ref.Slot))
 		s.DroppedBlocks -= min(blocks, s.DroppedBlocks)

@@ -103,6 +103,7 @@ type Segment struct {
 	Slots   int
 	Next    int    // the first unused slot
 	Changed uint64 // the log index of its last change
+	Revived uint64 // the log index of its last revival, or 0; Segment.AppendTo leaves it out
 
 	Granted, Dropped, Free    slot.Set
 	LiveBlocks, DroppedBlocks uint64 // without the slots' heads
@@ -193,6 +194,7 @@ type Table struct {
 	DiskBlocks                map[slot.DiskID]uint64 // the sum of Segment.DiskBlocks
 	DiskChanged               map[slot.DiskID]uint64 // no segment on the disk has changed after this index
 	OpenSegments              []slot.SegmentID       // ascending
+	Revived                   uint64                 // no slot was revived after this index
 }
 
 // Clone returns a table that later changes of t do not affect.
@@ -282,6 +284,7 @@ func (t *Table) count(s *Segment, sign int) {
 	} else if s.Open() {
 		t.OpenSegments = slices.Insert(t.OpenSegments, i, s.ID)
 	}
+	t.Revived = max(t.Revived, s.Revived)
 	t.LiveBlocks += uint64(sign) * s.LiveBlocks
 	t.DroppedBlocks += uint64(sign) * s.DroppedBlocks
 	var blocks [slot.WidthMax + 1]uint64

@@ -75,7 +75,7 @@ func (s *script) check() {
 	if r.Bad || r.More() || !bytes.Equal(got.AppendTo(nil), s.AppendTo(nil)) ||
 		!maps.Equal(got.DiskBlocks, s.DiskBlocks) ||
 		!slices.Equal(got.OpenSegments, s.OpenSegments) || got.LiveBlocks != s.LiveBlocks ||
-		got.DroppedBlocks != s.DroppedBlocks {
+		got.DroppedBlocks != s.DroppedBlocks || !slices.Equal(got.revivals(), s.revivals()) {
 		s.t.Fatalf("the table\n%+v\nloads as\n%+v", s.Table, got)
 	}
 }
@@ -120,7 +120,7 @@ func TestOnlySurplusCopiesAreRemoved(t *testing.T) {
 	s.refuses("the other copies share a node", RemoveCopy(first))
 	s.must(SetDisk{ID: 3, Node: "n3"}, RemoveCopy(first), EndDiscard{Disk: 1, Segment: 1})
 	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardStray(s.name(1, 2)), RemoveSegment(1),
-		FreeSlots{1, slot.SetOf(0), 64})
+		FreeSlots{1, slot.SetOf(0), 64, 0})
 	s.refuses("the table is older than the disk", DiscardStray{Disk: 4, Segment: 2},
 		DiscardStray{4, 1, slot.Whole, slot.Stamp{Index: 99}})
 	if !slices.Equal(s.Discards, []CopyName{first}) {
@@ -135,7 +135,7 @@ func TestRecoveryDeletesNothingUntilResume(t *testing.T) {
 	s.must(SetCluster{"second", 70}, SetCluster{"second", 80}, AddCopy{1, 3, slot.Whole})
 	s.must(SetMissing{s.name(1, 3), ""})
 	s.EndWriter(s.index, 1)
-	deletions := []Change{FreeSlots{1, slot.SetOf(1), 10}, RemoveCopy(s.name(1, 1)), DiscardStray{Disk: 4, Segment: 2}}
+	deletions := []Change{FreeSlots{1, slot.SetOf(1), 10, 0}, RemoveCopy(s.name(1, 1)), DiscardStray{Disk: 4, Segment: 2}}
 	s.refuses("the cluster was recovered", append(deletions, GrantSlots{2, 1, 1})...)
 	if s.NextSegment() != 70<<32|1 || s.Segment(1).Free != "" {
 		t.Errorf("the next segment is %v after %+v", s.NextSegment(), s.Segment(1))
@@ -156,7 +156,7 @@ func TestRandomChangesKeepEveryAdoptedSlot(t *testing.T) {
 			id, name := ref.Segment, s.name(ref.Segment, disk())
 			changes := []Change{CreateSegment{3, 0, []slot.DiskID{disk(), disk()}}, GrantSlots{step, id, 2}, CloseSegment(id),
 				AddCopy{id, disk(), slot.Whole}, SetMissing{name, ""}, RemoveCopy(name), RemoveSegment(id), DiscardStray(name),
-				EndDiscard(name), FreeSlots{id, slot.SetOf(ref.Slot), 64}, Forget{Disks: []slot.DiskID{disk()}}}
+				EndDiscard(name), FreeSlots{id, slot.SetOf(ref.Slot), 64, 0}, Forget{Disks: []slot.DiskID{disk()}}}
 			_ = s.try(changes[random.IntN(len(changes)-1+int(step/300))]) // most are refused
 			var e Events
 			switch random.IntN(20) {
@@ -183,7 +183,7 @@ func TestRandomChangesKeepEveryAdoptedSlot(t *testing.T) {
 func everyChange() []Change {
 	name := CopyName{3, 1, slot.Whole, slot.Stamp{Timeline: 2, Index: 300}}
 	return []Change{SetSettings{Copies: 3, HealAfterSeconds: 60}, SetNode{"n5", "n5:1", true}, SetDisk{5, "n5", "/e", 900, DiskFilling},
-		CreateSegment{16, 0, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10}, CloseSegment(1),
+		CreateSegment{16, 0, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10, 0}, CloseSegment(1),
 		AddCopy{1, 3, slot.Whole}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name),
 		EndDiscard(name),
 		SetDiskState{1, DiskActive, DiskDraining}, Forget{[]slot.DiskID{4}, "n4", true}, EndForget(4),
@@ -207,6 +207,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add(Encode(everyChange()...), []byte(sampleEvents()))
 	f.Add(Encode(everyParityChange()...), []byte(sampleEvents()))
 	f.Add(Encode(slices.Concat([]Change{SetCluster{"second", 7}, Resume{}}, everyParityChange())...), []byte{})
+	f.Add(Encode(revivedFree), []byte(revivalEvents()))
 	f.Fuzz(func(t *testing.T, encoded, events []byte) {
 		s := newScript(t)
 		changes, _ := Decode(seal(bytes.Clone(encoded[:max(0, len(encoded)-sumBytes)])))
@@ -221,6 +222,7 @@ func FuzzEntries(f *testing.F) {
 func FuzzRead(f *testing.F) {
 	f.Add(newScript(f).AppendTo(nil))
 	f.Add(sampleParityTable(f).AppendTo(nil))
+	f.Add(revivedScript(f).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := &fields.Reader{Rest: b}
 		if table := Read(r); !r.Bad && !bytes.Equal(append(table.AppendTo(nil), r.Rest...), b) {

@@ -4,6 +4,9 @@
 // read is older than the one before; spec/pool.md says why. A failed read keeps a slot. A live pointer to a dropped
 // slot stops the collector. A slot that a snapshot holds is examined again only when that snapshot is removed.
 // Before a slot with a known owner is freed, a second member repeats those reads on its own replica.
+//
+// A revival in a segment voids all that was read of it: the table refuses the free, a live pointer is no alarm, and the
+// next round examines the segment's held slots again.
 package collector
 
 import (
@@ -36,16 +39,18 @@ type Cluster interface {
 	Summary(ctx context.Context, disk slot.DiskID, part slot.Part) ([]slot.Info, error)
 	// EachPage calls f with each map page that a view has, at minIndex or later.
 	EachPage(ctx context.Context, v blockstore.View, minIndex uint64, f func(filemap.PageAddr) error) error
-	// Confirm reports whether a second member finds no use of some slots of one segment either.
-	Confirm(ctx context.Context, unused []slot.Info) bool
+	// Confirm reports whether a second member finds no use of some slots of one segment either. They were dropped at
+	// the given log index.
+	Confirm(ctx context.Context, unused []slot.Info, index uint64) bool
 	// Propose returns when the changes are applied.
 	Propose(ctx context.Context, changes ...table.Change) error
 }
 
 // heldSlots is the dropped slots of a segment to which one snapshot points.
 type heldSlots struct {
-	view  blockstore.View
-	slots slot.Set
+	view   blockstore.View
+	slots  slot.Set
+	blocks byHolders
 }
 
 // Collector serves one term of a leader. Only one Round may run at a time.
@@ -53,10 +58,11 @@ type Collector struct {
 	cluster    Cluster
 	log        *slog.Logger
 	nextSearch time.Time // for lost slots
+	lastRound  uint64    // the log index of its table
 
 	mu        sync.Mutex
 	bySegment map[slot.SegmentID][]heldSlots
-	held      map[blockstore.View]byOldest // the blocks of all heldSlots
+	held      map[blockstore.View]byHolders // the blocks of all heldSlots
 	failed    map[slot.SegmentID]time.Time
 	lost      lostSlots // of this round
 	stopped   string
@@ -65,7 +71,7 @@ type Collector struct {
 // New returns a Collector.
 func New(cluster Cluster, log *slog.Logger) *Collector {
 	return &Collector{cluster: cluster, log: log, bySegment: map[slot.SegmentID][]heldSlots{},
-		held: map[blockstore.View]byOldest{}, failed: map[slot.SegmentID]time.Time{}}
+		held: map[blockstore.View]byHolders{}, failed: map[slot.SegmentID]time.Time{}}
 }
 
 // Status returns the dropped blocks that existing snapshots are known to hold, and why the collector has stopped.
@@ -102,6 +108,8 @@ func (c *Collector) Round(ctx context.Context, t *table.Table, index uint64) {
 		return
 	}
 	c.expire(c.cluster.Snapshots())
+	c.forgetRevived(t, c.lastRound)
+	c.lastRound = index
 	c.lost = lostSlots{}
 	var group errgroup.Group
 	group.SetLimit(workers)
@@ -110,7 +118,7 @@ func (c *Collector) Round(ctx context.Context, t *table.Table, index uint64) {
 			group.Go(func() error { return c.collect(ctx, s, due, index) })
 		}
 	}
-	if err := cmp.Or(group.Wait(), c.collectLost(ctx, c.lost, index)); err != nil {
+	if err := cmp.Or(group.Wait(), c.collectLost(ctx, t, c.lost, index)); err != nil {
 		c.log.Debug("cannot free pool slots; will retry", "error", err)
 	}
 }
@@ -134,6 +142,21 @@ func (c *Collector) expire(views []blockstore.View) {
 	}
 }
 
+// forgetRevived forgets the held slots of each segment with a revival after index. Some may be live, or have more holders.
+func (c *Collector) forgetRevived(t *table.Table, index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range t.Segments {
+		if s.Revived <= index {
+			continue
+		}
+		for _, h := range c.bySegment[s.ID] {
+			c.held[h.view].subtract(h.blocks)
+		}
+		delete(c.bySegment, s.ID)
+	}
+}
+
 // due returns the slots of a segment that need examining.
 func (c *Collector) due(s *table.Segment) slot.Set {
 	c.mu.Lock()
@@ -152,23 +175,24 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 	infos, lost := c.owners(ctx, s, due)
 	live, infos := split(ctx, c.cluster, blockstore.Live, infos, index)
 	if len(live) > 0 {
-		c.stop(live[0])
+		c.stopUnlessRevived(live, index)
 		return nil
 	}
 	views := c.cluster.Snapshots()
 	for i, v := range slices.Backward(views) {
 		var held []slot.Info
 		held, infos = split(ctx, c.cluster, v, infos, index)
-		blocks := byOldest{}
-		c.findOldest(ctx, views[:i+1], held, index, blocks)
 		slots, _ := total(held)
-		c.remember(s.ID, heldSlots{v, slots}, blocks)
+		c.remember(s.ID, heldSlots{v, slots, c.findHolders(ctx, s, views[:i+1], held, index)})
 		due = due.Minus(slots)
 	}
-	if len(infos) > 0 && !c.cluster.Confirm(ctx, infos) {
+	if len(infos) > 0 && !c.cluster.Confirm(ctx, infos, index) {
 		infos = nil
 	}
 	slots, blocks := total(infos)
+	if slots != due && c.cluster.RevivedAfter(s.ID, index) {
+		return nil // that is no failure, so the next round tries again
+	}
 	c.mu.Lock()
 	if len(lost) > 0 {
 		c.lost[s.ID], _ = total(lost)
@@ -181,7 +205,7 @@ func (c *Collector) collect(ctx context.Context, s *table.Segment, due slot.Set,
 	if slots == "" || stopped {
 		return nil
 	}
-	return c.cluster.Propose(ctx, table.FreeSlots{Segment: s.ID, Slots: slots, Blocks: blocks})
+	return c.cluster.Propose(ctx, table.FreeSlots{Segment: s.ID, Slots: slots, Blocks: blocks, Revived: s.Revived})
 }
 
 // owners asks the copies about the wanted slots. A slot is lost if the table and every copy agree that no disk holds
@@ -241,28 +265,33 @@ func total(infos []slot.Info) (_ slot.Set, blocks uint64) {
 	return slot.SetOf(slots...), blocks
 }
 
-func (c *Collector) remember(id slot.SegmentID, h heldSlots, blocks byOldest) {
+func (c *Collector) remember(id slot.SegmentID, h heldSlots) {
 	if h.slots == "" {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.held[h.view] == nil {
-		c.held[h.view] = byOldest{}
+		c.held[h.view] = byHolders{}
 	}
-	for oldest, n := range blocks {
-		c.held[h.view][oldest] += n
-	}
+	c.held[h.view].merge(h.blocks)
 	list := c.bySegment[id]
 	if i := slices.IndexFunc(list, func(old heldSlots) bool { return old.view == h.view }); i >= 0 {
 		list[i].slots = list[i].slots.Union(h.slots)
+		list[i].blocks.merge(h.blocks)
 	} else {
 		c.bySegment[id] = append(list, h)
 	}
 }
 
-func (c *Collector) stop(live slot.Info) {
-	reason := fmt.Sprintf("inode %d points to slot %v, which was dropped", live.Ino, live.Ref)
+// stopUnlessRevived takes slots that were dropped at index, and to which the live view has pointed since. A revival
+// explains that for its whole segment. If the pointer is wrong after all, the next round finds it again.
+func (c *Collector) stopUnlessRevived(live []slot.Info, index uint64) {
+	i := slices.IndexFunc(live, func(info slot.Info) bool { return !c.cluster.RevivedAfter(info.Segment, index) })
+	if i < 0 {
+		return
+	}
+	reason := fmt.Sprintf("inode %d points to slot %v, which was dropped", live[i].Ino, live[i].Ref)
 	c.log.Error("the pool frees no more space: dfs status names the next steps", "because", reason)
 	c.mu.Lock()
 	defer c.mu.Unlock()

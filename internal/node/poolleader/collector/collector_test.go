@@ -65,13 +65,15 @@ func (c *cluster) EachPage(_ context.Context, _ blockstore.View, _ uint64, f fun
 
 func (c *cluster) Snapshots() []blockstore.View { return slices.Sorted(maps.Keys(c.pages))[1:] }
 
-func (c *cluster) Confirm(ctx context.Context, unused []slot.Info) bool {
+func (c *cluster) Confirm(ctx context.Context, unused []slot.Info, _ uint64) bool {
 	if c.second == nil {
 		return true
 	}
 	used, err := FindUse(ctx, c.second, unused, c.segment.Changed)
 	return !used && err == nil
 }
+
+func (c *cluster) RevivedAfter(_ slot.SegmentID, index uint64) bool { return c.segment.Revived > index }
 
 func (c *cluster) Propose(context.Context, ...table.Change) error {
 	c.freed = true

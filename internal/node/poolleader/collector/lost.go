@@ -19,16 +19,14 @@ const searchPauseFactor = 10
 type lostSlots map[slot.SegmentID]slot.Set
 
 // collectLost frees the lost slots to which no map of any file points. One search serves all segments.
-func (c *Collector) collectLost(ctx context.Context, lost lostSlots, index uint64) error {
+func (c *Collector) collectLost(ctx context.Context, t *table.Table, lost lostSlots, index uint64) error {
 	began := time.Now()
 	if len(lost) == 0 || began.Before(c.nextSearch) {
 		return nil
 	}
 	defer func() { c.nextSearch = time.Now().Add(searchPauseFactor * time.Since(began)) }()
 	live, err := c.search(ctx, blockstore.Live, lost, index)
-	if len(live) > 0 {
-		c.stop(live[0])
-	}
+	c.stopUnlessRevived(live, index)
 	if _, stopped := c.Status(); err != nil || stopped != "" {
 		return err
 	}
@@ -39,21 +37,22 @@ func (c *Collector) collectLost(ctx context.Context, lost lostSlots, index uint6
 		held, err := c.search(ctx, v, lost, index)
 		if errors.Is(err, errors.KindCorrupt) { // the damaged map may point to any of them, and a snapshot never changes
 			for id, slots := range lost {
-				c.remember(id, heldSlots{v, slots}, nil)
+				c.remember(id, heldSlots{v, slots, byHolders{}})
 			}
 			return nil
 		} else if err != nil {
 			return err
 		}
 		for _, info := range held {
-			c.remember(info.Segment, heldSlots{v, slot.SetOf(info.Slot)}, byOldest{v: uint64(info.Mask.Count())})
+			blocks := byHolders{{oldest: v}: uint64(info.Mask.Count())}
+			c.remember(info.Segment, heldSlots{v, slot.SetOf(info.Slot), blocks})
 			lost[info.Segment] = lost[info.Segment].Minus(slot.SetOf(info.Slot))
 		}
 		maps.DeleteFunc(lost, func(_ slot.SegmentID, slots slot.Set) bool { return slots == "" })
 	}
 	var changes []table.Change
 	for id, slots := range lost {
-		changes = append(changes, table.FreeSlots{Segment: id, Slots: slots})
+		changes = append(changes, table.FreeSlots{Segment: id, Slots: slots, Revived: t.Segment(id).Revived})
 	}
 	if len(changes) == 0 {
 		return nil

@@ -16,10 +16,21 @@ type Views interface {
 	Page(ctx context.Context, v blockstore.View, at filemap.PageAddr, minIndex uint64) ([]byte, error)
 	// Snapshots lists the snapshots, oldest first. The list is as new as each page that was read before.
 	Snapshots() []blockstore.View
+	// RevivedAfter reports whether a slot of a segment was revived after a log index. It is as new as Snapshots.
+	RevivedAfter(segment slot.SegmentID, index uint64) bool
 }
 
-// FindUse reports whether a view points to one of the slots. It reads in the collector's order.
+// FindUse reports whether a view points to one of some slots of a segment. It reads in the collector's order. If a
+// revival after index may explain the pointer, it fails with KindAgain, so that nobody blames the collector.
 func FindUse(ctx context.Context, views Views, infos []slot.Info, index uint64) (bool, error) {
+	used, err := findPointer(ctx, views, infos, index)
+	if used && views.RevivedAfter(infos[0].Segment, index) {
+		return false, errors.New(errors.KindAgain, "a slot of segment %v was revived meanwhile", infos[0].Segment)
+	}
+	return used, err
+}
+
+func findPointer(ctx context.Context, views Views, infos []slot.Info, index uint64) (bool, error) {
 	find := func(v blockstore.View) (bool, error) {
 		used, unused := split(ctx, views, v, infos, index)
 		if len(used) == 0 && len(unused) < len(infos) {
