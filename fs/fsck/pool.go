@@ -118,7 +118,8 @@ func (k *poolCheck) stateFault(ref slot.Ref) string {
 	return ""
 }
 
-// leaked returns the slots that were live in the view, and to which nothing points. Such a slot never gets a pointer.
+// leaked returns the slots that were live in the view, and to which nothing points. Only a restore from a snapshot
+// gives such a slot a pointer, so the repair reads the pointer again.
 func (k *poolCheck) leaked(s *table.Segment) slot.Set {
 	if !k.unchanged(s) {
 		return ""

@@ -132,18 +132,20 @@ func TestARevivalDuringARoundLosesNothingAndStopsNothing(t *testing.T) {
 		"revived, held, dropped again": func(s *story) { s.revive(); s.snapshot(); s.drop() },
 	} {
 		for _, isLost := range []bool{false, true} {
-			for at, steps := 1, 1; at <= steps; at++ {
+			for at, hasHappened := 1, true; hasHappened; at++ {
 				s := newStory(t, isLost)
 				s.drop()
 				s.snapshot()
-				steps = 0
+				steps := 0
 				s.meanwhile = func() {
-					if steps++; steps == at {
+					steps++
+					if steps == at {
 						events(s)
 					}
 				}
 				s.round()
 				s.meanwhile = func() {}
+				hasHappened = steps >= at
 				s.check(name, isLost, at)
 				if !isLost && s.collector.Stalled() {
 					t.Errorf("%s at step %d: the collector waits as after a failure", name, at)
