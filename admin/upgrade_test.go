@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/upgradepb"
 )
 
@@ -32,5 +34,24 @@ func TestFinishUpgradeWaitsForNewSessions(t *testing.T) {
 	f := &fakeCluster{reports: healthyReports("a"), services: func(s *grpc.Server) { upgradepb.RegisterUpgradeServer(s, leader) }}
 	if s, err := f.dial(t).FinishUpgrade(t.Context()); err != nil || len(s.Active) != 1 {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+// releasedLeader ignores the request for revival.
+type releasedLeader struct {
+	upgradepb.UnimplementedUpgradeServer
+}
+
+func (releasedLeader) Finish(context.Context, *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
+	return &upgradepb.StatusResponse{Supported: 3, Active: 3,
+		Nodes: []*upgradepb.Participant{{Name: "a", Version: "dfe29e1", Features: 127}}}, nil
+}
+
+func TestAnOlderLeaderDoesNotSeemToActivateRevival(t *testing.T) {
+	serve := func(s *grpc.Server) { upgradepb.RegisterUpgradeServer(s, releasedLeader{}) }
+	f := &fakeCluster{reports: healthyReports("a"), services: serve}
+	_, err := f.dial(t).FinishUpgradeWith(t.Context(), version.Optional{Revival: true})
+	if !errors.Is(err, errors.KindBusy) || !strings.Contains(err.Error(), "node a runs dfs dfe29e1") {
+		t.Errorf("got %v", err)
 	}
 }

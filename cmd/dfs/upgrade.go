@@ -2,14 +2,18 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/blockstore"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/version"
 )
 
 func newUpgradeCommand() *cobra.Command {
@@ -26,14 +30,24 @@ every full mount runs the new binary, dfs upgrade finish activates the features 
 			Use: "status [CLUSTER]", Short: "list the versions of nodes and mounts, and the active features",
 			Example: "  dfs upgrade status 127.0.0.1:7470\n  dfs upgrade status --json | jq .blockers",
 		}, 0, wait, query(asJSON, (*admin.Client).UpgradeStatus, (*operator).printUpgrade)),
-		operate(&cobra.Command{
-			Use: "finish [CLUSTER]", Short: "activate the features catalog and snapshots; this cannot be undone",
-			Long: `Activate the features catalog and snapshots. The pool, parity, quotas and accounts are activated by their first use.
-Every member and every session must support both features; otherwise nothing changes.
-Afterwards nodes and full mounts without them are refused. Older thin clients keep working.`,
-			Example: "  dfs upgrade finish 127.0.0.1:7470",
-		}, 0, wait, query(asJSON, (*admin.Client).FinishUpgrade, (*operator).printUpgrade)))
+		newUpgradeFinishCommand(wait, asJSON))
 	return c
+}
+
+func newUpgradeFinishCommand(wait *time.Duration, asJSON *bool) *cobra.Command {
+	c := &cobra.Command{
+		Use: "finish [CLUSTER]", Short: "activate the features catalog and snapshots; this cannot be undone",
+		Long: `Activate the features catalog and snapshots. The pool, parity, quotas and accounts are activated by their first use.
+Every member and every session must support the features; otherwise nothing changes.
+Afterwards nodes and full mounts without them are refused. Older thin clients keep working.`,
+		Example: "  dfs upgrade finish 127.0.0.1:7470\n  dfs upgrade finish --revival",
+	}
+	revival := c.Flags().Bool("revival", false,
+		"also activate revival, with which dfs snapshot restore copies no pooled data; releases up to 0.6 lack it")
+	finish := func(client *admin.Client, ctx context.Context) (*admin.UpgradeStatus, error) {
+		return client.FinishUpgradeWith(ctx, version.Optional{Revival: *revival})
+	}
+	return operate(c, 0, wait, query(asJSON, finish, (*operator).printUpgrade))
 }
 
 func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
@@ -72,6 +86,11 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 		for _, blocker := range s.Blockers {
 			o.printf("  %s\n", blocker)
 		}
+	}
+	isActive := func(f blockstore.Features) bool { return slices.Contains(s.Active, f.String()) }
+	if isActive(blockstore.FeaturePool) && !isActive(blockstore.FeatureRevival) {
+		o.printf("optional: after dfs upgrade finish --revival, which cannot be undone, " +
+			"dfs snapshot restore copies no pooled data\n")
 	}
 }
 

@@ -41,8 +41,11 @@ func (s *service) Status(ctx context.Context, _ *upgradepb.StatusRequest) (*upgr
 }
 
 // Finish implements upgradepb.UpgradeServer. KindAgain means that a session began meanwhile.
-func (s *service) Finish(ctx context.Context, _ *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
-	const features = blockstore.SupportedFeatures
+func (s *service) Finish(ctx context.Context, in *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
+	features := blockstore.SupportedFeatures
+	if in.GetRevival() {
+		features |= blockstore.FeatureRevival
+	}
 	status, lastWriter, err := s.survey(ctx)
 	if err != nil || blockstore.Features(status.Active).Has(features) {
 		return status, err
