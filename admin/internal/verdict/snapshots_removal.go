@@ -24,11 +24,23 @@ func blocksOf(runs []*snapshotpb.Run) (blocks uint64) {
 	return blocks
 }
 
+// contains reports whether the snapshot at a position has the blocks of a run.
+func contains(position uint32, run *snapshotpb.Run) bool {
+	return run.First <= position && position <= run.Last && !slices.Contains(run.Gaps, position)
+}
+
 // freed returns the runs that no remaining snapshot contains.
 func (r removal) freed(runs []*snapshotpb.Run) []*snapshotpb.Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(run *snapshotpb.Run) bool {
-		valid := run.First <= run.Last && uint64(run.Last) < uint64(len(r))
-		return !valid || slices.Contains(r[run.First:run.Last+1], false)
+		if valid := run.First <= run.Last && uint64(run.Last) < uint64(len(r)); !valid {
+			return true
+		}
+		for i := run.First; i <= run.Last; i++ {
+			if !r[i] && contains(i, run) {
+				return true
+			}
+		}
+		return false
 	})
 }
 
@@ -55,9 +67,7 @@ func chooseRemoval(runs []*snapshotpb.Run, costs []removalCost, target uint64) r
 			}
 			removed[least] = false
 			target -= holds[least]
-			runs = slices.DeleteFunc(runs, func(run *snapshotpb.Run) bool {
-				return int(run.First) <= least && least <= int(run.Last)
-			})
+			runs = slices.DeleteFunc(runs, func(run *snapshotpb.Run) bool { return contains(uint32(least), run) })
 		}
 	}
 	return removed
@@ -69,6 +79,12 @@ func contained(runs []*snapshotpb.Run, snapshots int) []uint64 {
 	for _, run := range runs {
 		begin[run.First] += run.Blocks
 		end[run.Last] += run.Blocks
+		for _, gap := range run.Gaps {
+			if run.First < gap && gap < run.Last {
+				end[gap-1] += run.Blocks
+				begin[gap+1] += run.Blocks
+			}
+		}
 	}
 	blocks := make([]uint64, snapshots)
 	var open uint64

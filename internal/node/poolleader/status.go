@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/parse"
 	"dfs/internal/fileserver/backlog"
+	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/node/poolleader/remains"
 	"dfs/internal/pool/report"
@@ -59,6 +60,14 @@ func (l *Leader) Backlog() backlog.Status { return l.opt.Backlog() }
 func (l *Leader) HeldRuns() map[[2]blockstore.View]uint64 {
 	if t := l.term.Load(); t != nil {
 		return t.collector.Runs()
+	}
+	return nil
+}
+
+// BrokenRuns is HeldRuns for collector.Collector.BrokenRuns.
+func (l *Leader) BrokenRuns() []collector.BrokenRun {
+	if t := l.term.Load(); t != nil {
+		return t.collector.BrokenRuns()
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
+	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -21,7 +22,7 @@ func (m *Manager) holdings(ctx context.Context) *snapshotpb.Holdings {
 		out.LivePoolBlocks = s.Pool().LiveBlocks + s.Pool().Zeros
 	})
 	out.Store = placeRuns(list, m.replica.SnapshotUsage().Runs)
-	out.Pool = placeRuns(list, m.pool.HeldRuns())
+	out.Pool = m.poolRuns(list)
 	caller, known := access.Caller(ctx)
 	mayList := !known || caller.Role == pki.RoleAdmin || caller.Role == pki.RoleNode
 	for _, s := range list {
@@ -48,4 +49,32 @@ func placeRuns(list []blockstore.Snapshot, runs map[[2]blockstore.View]uint64) (
 		}
 	}
 	return placed
+}
+
+// poolRuns is placeRuns for all that snapshots hold in the pool.
+func (m *Manager) poolRuns(list []blockstore.Snapshot) []*snapshotpb.Run {
+	placed := placeRuns(list, m.pool.HeldRuns())
+	for _, broken := range m.pool.BrokenRuns() {
+		if run := placeBrokenRun(list, broken); run != nil {
+			placed = append(placed, run)
+		}
+	}
+	return placed
+}
+
+// placeBrokenRun returns nil if the run's snapshots are all gone.
+func placeBrokenRun(list []blockstore.Snapshot, broken collector.BrokenRun) (run *snapshotpb.Run) {
+	for i, s := range list {
+		switch {
+		case s.View < broken.Oldest || s.View > broken.Newest || slices.Contains(broken.Gaps, s.View):
+		case run == nil:
+			run = &snapshotpb.Run{First: uint32(i), Last: uint32(i), Blocks: broken.Blocks}
+		default:
+			for gap := run.Last + 1; gap < uint32(i); gap++ {
+				run.Gaps = append(run.Gaps, gap)
+			}
+			run.Last = uint32(i)
+		}
+	}
+	return run
 }

@@ -1,12 +1,14 @@
 package snapshots
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"dfs/blockstore"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
+	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -23,6 +25,28 @@ func TestThePoolCountsForEachSnapshotAndForAll(t *testing.T) {
 		all, err := c.leader.service.m.Overview()
 		c.must(err)
 		if list := c.list(); list[0].PoolHeldBlocks != 20 || list[1].PoolHeldBlocks != 0 || all.PoolHeldBlocks != 320 {
+			t.Errorf("%v hold %d blocks together", list, all.PoolHeldBlocks)
+		}
+	})
+}
+
+func TestASnapshotBetweenTwoHoldersHoldsNoRevivedBlocks(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		var views []blockstore.View
+		for _, name := range []string{"a", "gap", "c"} {
+			s, err := c.create(name)
+			c.must(err)
+			views = append(views, blockstore.View(s.GetIndex()))
+		}
+		c.revived = []collector.BrokenRun{{Oldest: views[0], Newest: views[2], Gaps: views[1:2], Blocks: 7}}
+		runs := c.leader.service.m.holdings(t.Context()).Pool
+		if len(runs) != 1 || runs[0].First != 0 || runs[0].Last != 2 || !slices.Equal(runs[0].Gaps, []uint32{1}) {
+			t.Errorf("the runs are %v", runs)
+		}
+		c.remove("a", uint64(views[0]))
+		all, err := c.leader.service.m.Overview()
+		c.must(err)
+		if list := c.list(); list[0].PoolHeldBlocks != 0 || list[1].PoolHeldBlocks != 7 || all.PoolHeldBlocks != 7 {
 			t.Errorf("%v hold %d blocks together", list, all.PoolHeldBlocks)
 		}
 	})

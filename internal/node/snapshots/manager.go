@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/backlog"
+	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -27,10 +28,11 @@ type Replica interface {
 	SnapshotUsage() blockstore.SnapshotUsage
 }
 
-// Pool is the part of poolleader.Leader that a Manager uses. Neither method does I/O.
+// Pool is the part of poolleader.Leader that a Manager uses. No method does I/O.
 type Pool interface {
 	Backlog() backlog.Status
 	HeldRuns() map[[2]blockstore.View]uint64
+	BrokenRuns() []collector.BrokenRun
 }
 
 // Manager creates and removes snapshots while its node leads. It is safe for concurrent use.

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/leading"
 	"dfs/internal/fileserver/backlog"
+	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/testing/golden"
 	"dfs/internal/wire/snapshotpb"
 )
@@ -30,6 +31,7 @@ type fakeCluster struct {
 	barrierErr error
 	backlog    backlog.Status
 	pooled     map[[2]blockstore.View]uint64
+	revived    []collector.BrokenRun
 	flushed    bool                   // a barrier has passed since the last snapshot
 	dieAfter   blockstore.CommandKind // the leader applies the next such command, and loses the lead before it replies
 }
@@ -182,6 +184,8 @@ func (n *fakeNode) View(f func(*blockstore.State, uint64)) {
 func (n *fakeNode) SnapshotUsage() blockstore.SnapshotUsage { return blockstore.SnapshotUsage{} }
 
 func (c *fakeCluster) HeldRuns() map[[2]blockstore.View]uint64 { return c.pooled }
+
+func (c *fakeCluster) BrokenRuns() []collector.BrokenRun { return c.revived }
 
 func (c *fakeCluster) Backlog() backlog.Status {
 	c.mu.Lock()

@@ -53,7 +53,7 @@ func (s service) List(ctx context.Context, _ *snapshotpb.ListRequest) (*snapshot
 	for _, snapshot := range list {
 		out.Snapshots = append(out.Snapshots, snapshotToWire(snapshot, usage.Exclusive[snapshot.View]))
 	}
-	for _, run := range placeRuns(list, s.m.pool.HeldRuns()) {
+	for _, run := range s.m.poolRuns(list) {
 		if run.First == run.Last {
 			out.Snapshots[run.First].PoolHeldBlocks += run.Blocks
 		}
@@ -96,7 +96,7 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, run := range placeRuns(list, m.pool.HeldRuns()) {
+	for _, run := range m.poolRuns(list) {
 		out.PoolHeldBlocks += run.Blocks
 	}
 	backups := m.backupRuns()

@@ -26,7 +26,8 @@ const hedgeAfter = time.Second
 type Cluster struct {
 	ID             string
 	Reader         blockstore.SnapshotReader
-	Pool           pool.Reader // nil if the cluster has no pool
+	Pool           pool.Reader                           // nil if the cluster has no pool
+	LastRevival    func(context.Context) (uint64, error) // see logical.Store
 	Runs           Runs
 	CreateSnapshot func(ctx context.Context, name string) error
 	RemoveSnapshot func(ctx context.Context, name string) error
@@ -49,7 +50,9 @@ func (c Cluster) ReportFailedCheck(ctx context.Context, result error, to flow.Re
 }
 
 // Logical returns the cluster's snapshots as a backup holds them.
-func (c Cluster) Logical() logical.Store { return logical.Store{Reader: c.Reader, Pool: c.Pool} }
+func (c Cluster) Logical() logical.Store {
+	return logical.Store{Reader: c.Reader, Pool: c.Pool, LastRevival: c.LastRevival}
+}
 
 // FindSnapshot returns the snapshot with the given name.
 func FindSnapshot(snapshots []blockstore.Snapshot, name string) (blockstore.Snapshot, error) {
@@ -75,7 +78,7 @@ type Result struct {
 // Connector opens new connections to a cluster.
 type Connector func(context.Context) (_ Cluster, disconnect func(), _ error)
 
-// Connect sets Reader and Pool. The caller calls disconnect before it closes cl.
+// Connect sets Reader, Pool and LastRevival. The caller calls disconnect before it closes cl.
 func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect func(), err error) {
 	patient := blockrpc.ClientOptions{HedgeMin: hedgeAfter, HedgeMax: hedgeAfter}
 	if c.Reader, err = blockrpc.NewSnapshotReader(cl, patient); err != nil {
@@ -88,7 +91,7 @@ func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect 
 		return nil, err
 	}
 	if space.Enabled {
-		c.Pool = client
+		c.Pool, c.LastRevival = client, client.LastRevival
 	}
 	return client.Close, nil
 }

@@ -68,9 +68,9 @@ func Directories(ctx context.Context, store logical.Store, top string, now block
 	if err != nil {
 		return nil, err
 	}
-	terms := heldBetween(views)
-	if terms == nil {
-		terms = []interval{{to: now}}
+	terms := []interval{{to: now}}
+	if hasSnapshots := len(views) > 2; hasSnapshots {
+		terms = append(sequence(views, 1), interval{to: now, sign: -1})
 	}
 	if err := count(ctx, store, terms, func(t interval, w written) {
 		a := s.account(w.ino)
@@ -132,11 +132,12 @@ func (s *survey) addDir(d *Dir) {
 	d.take(s.account(d.ino))
 }
 
-// findRemoved lists the known directories that changed after a snapshot, as that snapshot has them.
+// findRemoved lists the known directories that changed after a snapshot, as that snapshot has them. One that the next
+// view lacks is known if a restore has brought it back.
 func (s *survey) findRemoved(ctx context.Context, snapshot, next blockstore.View) error {
 	var changed []*Dir
 	if err := s.store.InodeChanges(ctx, snapshot, next, func(c blockstore.Change) error {
-		for _, ino := range logical.InodesIn(c.Span(), c.Written) {
+		for _, ino := range append(logical.InodesIn(c.Span(), c.Written), logical.InodesIn(c.Span(), c.Trimmed)...) {
 			if d := s.byInode[ino]; d != nil {
 				changed = append(changed, d)
 			}

@@ -45,6 +45,12 @@ func (c *Client) Space(ctx context.Context) (space.Pool, error) {
 	return cluster.Pool, err
 }
 
+// LastRevival returns a log index after which no slot was revived.
+func (c *Client) LastRevival(ctx context.Context) (uint64, error) {
+	s, err := askLeader(ctx, c, poolpb.PoolClient.Space, &poolpb.SpaceRequest{})
+	return s.GetRevived(), err
+}
+
 // SpaceOf returns the pool's part of a reply.
 func SpaceOf(s *poolpb.SpaceResponse) space.Pool {
 	return space.Pool{Enabled: s.GetEnabled(), Writable: s.GetWritable(), Used: s.GetUsed(), Available: s.GetAvailable(),

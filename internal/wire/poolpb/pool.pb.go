@@ -730,6 +730,7 @@ type SpaceResponse struct {
 	Owed          uint64                 `protobuf:"varint,9,opt,name=owed,proto3" json:"owed,omitempty"`
 	StoreCapacity uint64                 `protobuf:"varint,10,opt,name=store_capacity,json=storeCapacity,proto3" json:"store_capacity,omitempty"` // absent: ask the store
 	StoreUsed     uint64                 `protobuf:"varint,11,opt,name=store_used,json=storeUsed,proto3" json:"store_used,omitempty"`
+	Revived       uint64                 `protobuf:"varint,12,opt,name=revived,proto3" json:"revived,omitempty"` // no slot was revived after this log index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -837,6 +838,13 @@ func (x *SpaceResponse) GetStoreCapacity() uint64 {
 func (x *SpaceResponse) GetStoreUsed() uint64 {
 	if x != nil {
 		return x.StoreUsed
+	}
+	return 0
+}
+
+func (x *SpaceResponse) GetRevived() uint64 {
+	if x != nil {
+		return x.Revived
 	}
 	return 0
 }
@@ -1691,7 +1699,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x0fFindUseResponse\x12\x12\n" +
 	"\x04used\x18\x01 \x01(\bR\x04used\"&\n" +
 	"\fSpaceRequest\x12\x16\n" +
-	"\x06settle\x18\x01 \x01(\bR\x06settle\"\xbb\x02\n" +
+	"\x06settle\x18\x01 \x01(\bR\x06settle\"\xd5\x02\n" +
 	"\rSpaceResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1a\n" +
 	"\bwritable\x18\x02 \x01(\bR\bwritable\x12\x12\n" +
@@ -1705,7 +1713,8 @@ const file_pool_proto_rawDesc = "" +
 	"\x0estore_capacity\x18\n" +
 	" \x01(\x04R\rstoreCapacity\x12\x1d\n" +
 	"\n" +
-	"store_used\x18\v \x01(\x04R\tstoreUsed\"=\n" +
+	"store_used\x18\v \x01(\x04R\tstoreUsed\x12\x18\n" +
+	"\arevived\x18\f \x01(\x04R\arevived\"=\n" +
 	"\x05Stamp\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\rR\n" +

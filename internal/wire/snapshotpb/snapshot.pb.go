@@ -720,6 +720,7 @@ type Run struct {
 	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
 	Last          uint32                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
 	Blocks        uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Gaps          []uint32               `protobuf:"varint,4,rep,packed,name=gaps,proto3" json:"gaps,omitempty"` // positions in between that lack the blocks, which a restore has revived; ascending
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -773,6 +774,13 @@ func (x *Run) GetBlocks() uint64 {
 		return x.Blocks
 	}
 	return 0
+}
+
+func (x *Run) GetGaps() []uint32 {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 // Backup dates a backup into one directory.
@@ -1091,11 +1099,12 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06Holder\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tbackup_id\x18\x02 \x01(\tR\bbackupId\x12\x1c\n" +
-	"\ttemporary\x18\x03 \x01(\bR\ttemporary\"G\n" +
+	"\ttemporary\x18\x03 \x01(\bR\ttemporary\"[\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
-	"\x06blocks\x18\x03 \x01(\x04R\x06blocks\"J\n" +
+	"\x06blocks\x18\x03 \x01(\x04R\x06blocks\x12\x12\n" +
+	"\x04gaps\x18\x04 \x03(\rR\x04gaps\"J\n" +
 	"\x06Backup\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x1d\n" +
 	"\n" +

@@ -23,6 +23,8 @@ const ReadBlocksMax = 256
 type Store struct {
 	Reader blockstore.SnapshotReader
 	Pool   pool.Reader // nil if the cluster has no pool
+	// LastRevival returns a log index after which no slot of the pool was revived. It is nil if that is unknown.
+	LastRevival func(context.Context) (uint64, error)
 	// Skip gets each span of a regular file with data that the cluster has lost. That data reads as zeros. Calls may
 	// be concurrent, and spans may repeat. If Skip is nil, Read and Changes fail there with KindCorrupt.
 	Skip func(wal.Span) error

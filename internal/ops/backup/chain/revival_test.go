@@ -1,0 +1,255 @@
+package chain
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/logical"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/load"
+	"dfs/internal/ops/backup/repo/save"
+	"dfs/internal/ops/backup/restore"
+	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/diskuse"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/testing/targettest"
+	"dfs/wal"
+)
+
+// These tests of backups, snapdiff and diskuse have inodes and slots that leave the live view and come back.
+
+func pointersOf(t testing.TB, blocks map[wal.Addr][]byte) map[slot.Ref]filemap.Pointer {
+	pointers := map[slot.Ref]filemap.Pointer{}
+	for a, block := range blocks {
+		if page := (filemap.PageAddr{Addr: a}); logical.IsMap(page.Span()) {
+			for e, err := range page.Entries(block) {
+				must(t, err)
+				pointers[e.Ref] = e.Pointer
+			}
+		}
+	}
+	return pointers
+}
+
+// rollBack ends the mounts, and gives the live view the blocks and slots of a snapshot again.
+func (w *world) rollBack(v blockstore.View) {
+	for _, m := range w.mounts {
+		must(w.t, m.SyncAll(ctx))
+		m.clerk.End(errors.Of(errors.KindSessionEnded))
+	}
+	w.mounts = nil
+	old, now := blocksOf(w.copies[v]), blocksOf(w.disk)
+	op := wal.Op{}
+	for a := range now {
+		if old[a] == nil {
+			op.Trim(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1})
+		}
+	}
+	for a, block := range old {
+		if !bytes.Equal(block, now[a]) {
+			op.Write(a, 0, block)
+		}
+	}
+	var events table.Events
+	for ref, p := range pointersOf(w.t, now) {
+		events.Drop(ref, p.Stored)
+	}
+	for ref, p := range pointersOf(w.t, old) {
+		events.Revive(ref, p.Stored)
+	}
+	op.Sections.Append(wal.SectionPool, events)
+	op.AddAlloc(int64(len(old) - len(now)))
+	h := &restoreHolder{}
+	h.session = w.open(h)
+	must(w.t, h.store.Reserve(ctx, uint64(len(old))))
+	_, err := h.log.Commit(&op)
+	must(w.t, cmp.Or(err, h.log.Flush(ctx, 0)))
+	h.clerk.End(nil)
+	w.check()
+}
+
+// remove returns when the files' blocks are freed.
+func (m *mount) remove(paths ...string) {
+	m.t.Helper()
+	for _, p := range paths {
+		m.set(p, fs.SetAttr{Size: new(uint64(0))})
+		m.unlink(p)
+	}
+}
+
+// revivalStory calls point in each of six states. The first call must take view 1, the second view 2, and so on.
+//
+//	1     dir/a has 1 piece, dir/b 2, and edited 4
+//	2     dir is gone; edited has a hole, a block in the store, and one new slot
+//	3, 4  as 1
+//	5     as 1, without dir/a
+//	6     as 1, without dir/a and dir/b
+func revivalStory(w *world, point func()) {
+	m := w.mount()
+	m.mkdir("dir")
+	for name, pieces := range map[string]int{"a": 1, "b": 2, "edited": 4} {
+		m.write(name, 0, random(byte(pieces), pieces*slot.PieceBytes))
+		m.move(name)
+		if name != "edited" {
+			must(w.t, m.Rename(ctx, root, fs.RootIno, name, m.ino("dir"), name, 0))
+		}
+	}
+	point()
+	dir := m.ino("dir")
+	m.remove("dir/a", "dir/b")
+	must(w.t, m.Rmdir(ctx, root, fs.RootIno, "dir"))
+	m.write("edited", 0, random(9, slot.PieceBytes))
+	m.move("edited")
+	m.punch("edited", slot.PieceBytes, 2*wal.BlockSize)
+	m.write("edited", 2*slot.PieceBytes, []byte("x"))
+	m.awaitFreed(w, dir)
+	point()
+	w.rollBack(1)
+	point()
+	point()
+	m = w.mount()
+	m.remove("dir/a")
+	point()
+	m.remove("dir/b")
+	point()
+}
+
+func (m *mount) awaitFreed(w *world, ino fs.Ino) {
+	m.t.Helper()
+	must(m.t, m.SyncAll(ctx))
+	if w.disk.Block(layout.InodeAddr(uint64(ino))) != nil {
+		m.t.Fatalf("inode %d is not freed", ino)
+	}
+}
+
+// contents returns the files of revivalStory that exist.
+func (m *mount) contents() map[string]string {
+	files := map[string]string{"edited": string(m.read("edited"))}
+	if dir, err := m.Lookup(ctx, root, fs.RootIno, "dir"); err == nil {
+		for _, name := range []string{"a", "b"} {
+			if _, err := m.Lookup(ctx, root, dir.Attr.Ino, name); err == nil {
+				files[name] = string(m.read("dir/" + name))
+			}
+		}
+	}
+	return files
+}
+
+func (w *world) wantContentsOf(source *world) {
+	w.t.Helper()
+	w.check()
+	if !maps.Equal(w.mount().contents(), source.mount().contents()) {
+		w.t.Fatalf("backup %d: the files differ", len(source.copies))
+	}
+}
+
+func TestAChainFollowsARevival(t *testing.T) {
+	w, dir := pooledWorld(t, roomy), t.TempDir()
+	revivalStory(w, func() {
+		if r := w.backup(dir, Options{}); r.Header.Full() != (r.Number == 1) {
+			t.Fatalf("backup %d is %+v", r.Number, r.Header)
+		}
+		for _, fresh := range []*world{newWorld(t, roomy), pooledWorld(t, roomy)} {
+			fresh.mustRestore(dir)
+			fresh.wantContentsOf(w)
+			if len(fresh.notices) > 0 {
+				t.Errorf("notices: %q", fresh.notices)
+			}
+		}
+	})
+}
+
+func TestARepositoryFollowsARevival(t *testing.T) {
+	w := pooledWorld(t, roomy)
+	r, err := repo.Init(ctx, &targettest.Memory{}, target.Address{Scheme: target.S3}, archive.Recipients{})
+	must(t, err)
+	revivalStory(w, func() {
+		_, err := save.Run(ctx, w.cluster(), r, save.Options{})
+		must(t, err)
+		newest, err := r.Find(ctx, "")
+		must(t, err)
+		from, err := load.NewReader(r, newDecoder(t)).Restoration(ctx, newest)
+		must(t, err)
+		fresh := pooledWorld(t, roomy)
+		to, end := fresh.target()
+		_, err = restore.Run(ctx, to, from.Source, fresh.reporter())
+		end()
+		must(t, err)
+		fresh.wantContentsOf(w)
+	})
+}
+
+func snapshotsOfRevivalStory(t *testing.T) *world {
+	w := pooledWorld(t, roomy)
+	revivalStory(w, func() { must(t, w.create(ctx, fmt.Sprint(len(w.list)+1))) })
+	return w
+}
+
+func TestDiffAcrossARevival(t *testing.T) {
+	w := snapshotsOfRevivalStory(t)
+	for views, want := range map[[2]blockstore.View][]string{
+		{1, 2}: {"removed /dir", "removed /dir/a", "removed /dir/b", "changed /edited"},
+		{2, 3}: {"added /dir", "added /dir/a", "added /dir/b", "changed /edited"},
+		{1, 5}: {"removed /dir/a"},
+	} {
+		if got := w.diff(views[0], views[1]); !slices.Equal(got, want) {
+			t.Errorf("%v: %q", views, got)
+		}
+	}
+}
+
+func TestFreedCountsARevivedSlotOnce(t *testing.T) {
+	const now = 6
+	w := snapshotsOfRevivalStory(t)
+	store := w.cluster().Logical()
+	store.LastRevival = func(context.Context) (uint64, error) { return 3, nil }
+	for choice := range 1 << (now - 1) {
+		var removed []blockstore.View
+		all, kept := map[slot.Ref]filemap.Pointer{}, map[slot.Ref]filemap.Pointer{}
+		for v := blockstore.View(1); v <= now; v++ {
+			pointers := pointersOf(t, blocksOf(w.copies[v]))
+			maps.Copy(all, pointers)
+			if choice>>(v-1)&1 != 0 {
+				removed = append(removed, v)
+			} else {
+				maps.Copy(kept, pointers)
+			}
+		}
+		got, err := diskuse.Freed(ctx, store, removed, now)
+		must(t, err)
+		if want := int64(len(all)-len(kept)) * slot.PieceBlocks; got.Pool != want {
+			t.Errorf("removing %v frees %d blocks of the pool, want %d", removed, got.Pool, want)
+		}
+	}
+}
+
+func TestDirectoriesCountARevivedSlotOnce(t *testing.T) {
+	// Without the snapshots 3 and 4, only the oldest has dir/a, and the next one lacks dir.
+	for _, removed := range [][]string{nil, {"3", "4"}} {
+		w := snapshotsOfRevivalStory(t)
+		for _, name := range removed {
+			must(t, w.remove(ctx, name))
+		}
+		dirs, err := diskuse.Directories(ctx, w.cluster().Logical(), "/", 6)
+		must(t, err)
+		held := map[string]int64{}
+		for _, d := range dirs {
+			held[d.Path()] = d.Held / slot.PieceBlocks // the store's blocks are less than a piece
+		}
+		if want := map[string]int64{"/": 4, "/dir": 3}; !maps.Equal(held, want) {
+			t.Errorf("without %v, snapshots hold the pieces %v, want %v", removed, held, want)
+		}
+	}
+}
