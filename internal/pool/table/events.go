@@ -81,7 +81,8 @@ func (t *Table) Prepare(writer uint64, events Events) (*Draft, error) {
 		case eventRevive:
 			if ref, blocks := readSlotEvent(&r); !r.Bad && !d.revive(ref, blocks) {
 				return nil, errors.New(errors.KindNoReserve,
-					"pool: writer %d cannot revive slot %v, which holds no data: its snapshot was probably removed", writer, ref)
+					"pool: writer %d cannot revive slot %v, which holds no data: its snapshot was probably removed",
+					writer, ref)
 			}
 		case eventAdopt:
 			if ref, blocks := readSlotEvent(&r); !r.Bad && !d.adopt(ref, blocks) {
