@@ -132,12 +132,11 @@ func (s *survey) addDir(d *Dir) {
 	d.take(s.account(d.ino))
 }
 
-// findRemoved lists the known directories that changed after a snapshot, as that snapshot has them. One that the next
-// view lacks is known if a restore has brought it back.
+// findRemoved lists the known directories that changed after a snapshot, as that snapshot has them.
 func (s *survey) findRemoved(ctx context.Context, snapshot, next blockstore.View) error {
 	var changed []*Dir
 	if err := s.store.InodeChanges(ctx, snapshot, next, func(c blockstore.Change) error {
-		for _, ino := range append(logical.InodesIn(c.Span(), c.Written), logical.InodesIn(c.Span(), c.Trimmed)...) {
+		for _, ino := range logical.InodesIn(c.Span(), c.Written) {
 			if d := s.byInode[ino]; d != nil {
 				changed = append(changed, d)
 			}

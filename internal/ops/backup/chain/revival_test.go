@@ -1,8 +1,6 @@
 package chain
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,7 +10,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo"
@@ -21,9 +18,9 @@ import (
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/diskuse"
+	"dfs/internal/ops/snaprestore"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
 	"dfs/internal/testing/targettest"
 	"dfs/wal"
 )
@@ -43,41 +40,16 @@ func pointersOf(t testing.TB, blocks map[wal.Addr][]byte) map[slot.Ref]filemap.P
 	return pointers
 }
 
-// rollBack ends the mounts, and gives the live view the blocks and slots of a snapshot again.
-func (w *world) rollBack(v blockstore.View) {
-	for _, m := range w.mounts {
-		must(w.t, m.SyncAll(ctx))
-		m.clerk.End(errors.Of(errors.KindSessionEnded))
+// rollBack returns the whole tree from the snapshot now to the snapshot old, without copying pooled data.
+func (w *world) rollBack(old, now blockstore.View) {
+	w.t.Helper()
+	r, err := snaprestore.Plan(ctx, snaprestore.Options{Store: w.cluster().Logical(), Old: old, Now: now, Path: "/",
+		Delete: true, Revives: true})
+	must(w.t, err)
+	report, err := r.Run(ctx, w.mount().Server)
+	if err != nil || report.Copied > 0 || len(report.Failures) > 0 {
+		w.t.Fatalf("%+v, %v", report, err)
 	}
-	w.mounts = nil
-	old, now := blocksOf(w.copies[v]), blocksOf(w.disk)
-	op := wal.Op{}
-	for a := range now {
-		if old[a] == nil {
-			op.Trim(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1})
-		}
-	}
-	for a, block := range old {
-		if !bytes.Equal(block, now[a]) {
-			op.Write(a, 0, block)
-		}
-	}
-	var events table.Events
-	for ref, p := range pointersOf(w.t, now) {
-		events.Drop(ref, p.Stored)
-	}
-	for ref, p := range pointersOf(w.t, old) {
-		events.Revive(ref, p.Stored)
-	}
-	op.Sections.Append(wal.SectionPool, events)
-	op.AddAlloc(int64(len(old) - len(now)))
-	h := &restoreHolder{}
-	h.session = w.open(h)
-	must(w.t, h.store.Reserve(ctx, uint64(len(old))))
-	_, err := h.log.Commit(&op)
-	must(w.t, cmp.Or(err, h.log.Flush(ctx, 0)))
-	h.clerk.End(nil)
-	w.check()
 }
 
 // remove returns when the files' blocks are freed.
@@ -93,7 +65,7 @@ func (m *mount) remove(paths ...string) {
 //
 //	1     dir/a has 1 piece, dir/b 2, and edited 4
 //	2     dir is gone; edited has a hole, a block in the store, and one new slot
-//	3, 4  as 1
+//	3, 4  as 1, but dir has a new inode
 //	5     as 1, without dir/a
 //	6     as 1, without dir/a and dir/b
 func revivalStory(w *world, point func()) {
@@ -114,19 +86,18 @@ func revivalStory(w *world, point func()) {
 	m.move("edited")
 	m.punch("edited", slot.PieceBytes, 2*wal.BlockSize)
 	m.write("edited", 2*slot.PieceBytes, []byte("x"))
-	m.awaitFreed(w, dir)
+	m.wantFreed(w, dir)
 	point()
-	w.rollBack(1)
+	w.rollBack(1, 2)
 	point()
 	point()
-	m = w.mount()
 	m.remove("dir/a")
 	point()
 	m.remove("dir/b")
 	point()
 }
 
-func (m *mount) awaitFreed(w *world, ino fs.Ino) {
+func (m *mount) wantFreed(w *world, ino fs.Ino) {
 	m.t.Helper()
 	must(m.t, m.SyncAll(ctx))
 	if w.disk.Block(layout.InodeAddr(uint64(ino))) != nil {
@@ -202,7 +173,8 @@ func TestDiffAcrossARevival(t *testing.T) {
 	for views, want := range map[[2]blockstore.View][]string{
 		{1, 2}: {"removed /dir", "removed /dir/a", "removed /dir/b", "changed /edited"},
 		{2, 3}: {"added /dir", "added /dir/a", "added /dir/b", "changed /edited"},
-		{1, 5}: {"removed /dir/a"},
+		{1, 5}: {"removed /dir/a", "changed /dir/b", "changed /edited"}, // a restore is a change of ctime
+		{3, 5}: {"removed /dir/a"},
 	} {
 		if got := w.diff(views[0], views[1]); !slices.Equal(got, want) {
 			t.Errorf("%v: %q", views, got)
@@ -236,20 +208,29 @@ func TestFreedCountsARevivedSlotOnce(t *testing.T) {
 }
 
 func TestDirectoriesCountARevivedSlotOnce(t *testing.T) {
-	// Without the snapshots 3 and 4, only the oldest has dir/a, and the next one lacks dir.
-	for _, removed := range [][]string{nil, {"3", "4"}} {
+	for _, test := range []struct {
+		removed []string
+		want    map[string]int64
+	}{
+		{want: map[string]int64{"/": 4, "/dir": 3, "removed /dir": 0}},
+		{removed: []string{"3", "4"}, want: map[string]int64{"/": 4, "/dir": 2, "removed /dir": 1}},
+	} {
 		w := snapshotsOfRevivalStory(t)
-		for _, name := range removed {
+		for _, name := range test.removed {
 			must(t, w.remove(ctx, name))
 		}
 		dirs, err := diskuse.Directories(ctx, w.cluster().Logical(), "/", 6)
 		must(t, err)
 		held := map[string]int64{}
 		for _, d := range dirs {
-			held[d.Path()] = d.Held / slot.PieceBlocks // the store's blocks are less than a piece
+			name := d.Path()
+			if d.Removed {
+				name = "removed " + name
+			}
+			held[name] = d.Held / slot.PieceBlocks // the store's blocks are less than a piece
 		}
-		if want := map[string]int64{"/": 4, "/dir": 3}; !maps.Equal(held, want) {
-			t.Errorf("without %v, snapshots hold the pieces %v, want %v", removed, held, want)
+		if !maps.Equal(held, test.want) {
+			t.Errorf("without %v, snapshots hold the pieces %v, want %v", test.removed, held, test.want)
 		}
 	}
 }
