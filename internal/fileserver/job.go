@@ -1,6 +1,7 @@
 package fileserver
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"log/slog"
@@ -79,6 +80,11 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 		return 0, err
 	}
 	err = work(server, be.parts())
+	if refusal := be.log.Err(); refusal != nil { // no lock can be flushed any more, so the session ends as in a crash
+		server.SessionEnded(refusal)
+		be.abandon()
+		return be.clerk.Session().Writer, cmp.Or(err, refusal)
+	}
 
 	closing, stop := closingContext(ctx)
 	defer stop()

@@ -1,16 +1,24 @@
 package fileserver_test
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/base/leading"
 	"dfs/internal/fileserver"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/slot"
+	"dfs/internal/rewind"
 )
 
 // oneTerm is a replica that leads from the start, and closes after the given time.
@@ -49,5 +57,35 @@ func TestAJobLeavesNoSessionWheneverItsTermEnds(t *testing.T) {
 		if slices.ContainsFunc(writers, func(w blockstore.WriterInfo) bool { return w.Name == t.Name() }) {
 			t.Fatalf("a term that ended %d%% into the start has left a session: %v", step, err)
 		}
+	}
+}
+
+// A refused record can never be flushed, so the job's locks must not wait for that.
+func TestAJobEndsAfterARefusedRecord(t *testing.T) {
+	c := startSoloCluster(t)
+	features := blockstore.FeaturePool | blockstore.FeatureRevival
+	activate := blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(features), Writer: math.MaxUint64}
+	c.await("the features", time.Minute, func() bool {
+		result, err := c.node.Replica().Propose(t.Context(), activate)
+		return err == nil && result.Err == nil
+	})
+	old := &layout.Inode{Mode: syscall.S_IFREG, Size: slot.BlockSize}
+	toNoSlot := rewind.Piece{Pointer: filemap.Pointer{Ref: slot.Ref{Segment: 1}, Stored: 1, Mask: 1}}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- fileserver.RunJob(t.Context(), c.client, t.Name(), slog.New(slog.DiscardHandler), func(s *fs.Server) error {
+			files := s.Rewinder()
+			draft, err := files.Create(t.Context(), layout.RootIno, rewind.Source{Old: old})
+			if err != nil {
+				return err
+			}
+			step := rewind.Step{Old: old, Contents: true, Pieces: []rewind.Piece{toNoSlot}}
+			file, name := rewind.Version{Ino: draft.Ino}, rewind.Name{Dir: layout.RootIno, Base: "file"}
+			return cmp.Or(files.Apply(t.Context(), file, step), files.Link(t.Context(), rewind.Placement{File: file, To: name}))
+		})
+	}()
+	c.await("the end of the job", time.Minute, func() bool { return len(ended) > 0 })
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "cannot revive") {
+		t.Errorf("the job has ended with: %v", err)
 	}
 }
