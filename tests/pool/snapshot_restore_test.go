@@ -1,0 +1,177 @@
+package pool
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"dfs/admin"
+	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+// restored is a part of what dfs snapshot restore --json prints.
+type restored struct {
+	Undo                            string `json:"undo_snapshot"`
+	Restored, Removed, Kept, Copied int
+	CopiedBytes                     int64 `json:"copied_bytes"`
+	Changes                         []struct{ Action, Path string }
+}
+
+func (s *site) restore(args ...string) restored {
+	s.t.Helper()
+	return testcluster.Query[restored](s.t, s.Cluster, append([]string{"snapshot", "restore"}, args...)...)
+}
+
+// writeAlbum returns once a snapshot named night has the photos in the pool. The snapshot is older than the feature.
+func (s *site) writeAlbum(photos int, photoBytes int64) {
+	must(s.t, os.Mkdir(s.mount.Path("album"), 0o755))
+	for i := range photos {
+		s.write(fmt.Sprint("album/", i), photoBytes)
+	}
+	s.WaitPooled(photos * int(photoBytes))
+	s.Run("snapshot", "create", "night")
+	s.Run("upgrade", "finish", "--revival")
+}
+
+// removeSnapshots returns when the collector has freed what they held.
+func (s *site) removeSnapshots() {
+	for _, snapshot := range testcluster.Query[[]admin.Snapshot](s.t, s.Cluster, "snapshot", "ls") {
+		s.Run("snapshot", "rm", snapshot.Name)
+	}
+	s.WaitPool("the dropped slots to be freed", func(p report.Pool) bool { return p.Idle && p.SnapshotBytes == 0 })
+}
+
+func TestRemovedTreeReturnsOnAFullPool(t *testing.T) {
+	s := newSite(t, testcluster.Options{DiskBytes: 48 * mib})
+	photos := int(s.PoolStatus().AvailableBytes * 7 / 10 / mib)
+	s.writeAlbum(photos, mib)
+	thin := s.Mount("-o", "via")
+	s.write("album/newer", 100)
+	must(t, os.WriteFile(s.mount.Path("album/0"), []byte("overwritten"), 0o644))
+	for i := 1; i < photos; i++ {
+		must(t, os.Remove(s.mount.Path("album", fmt.Sprint(i))))
+	}
+	damaged := harness.Hashes(t, thin.Dir)
+
+	s.Says(t, `restore  /album/0\n.*keep     /album/newer\n.*paths to restore: `+fmt.Sprint(photos),
+		"snapshot", "restore", "--dry-run", "night", "/album")
+	harness.SameTree(t, "after the dry run", damaged, harness.Hashes(t, s.mount.Dir))
+	used := s.PoolStatus().UsedBytes
+	result := s.restore("night", "/album")
+	if result.Restored != photos || result.Kept != 1 || s.PoolStatus().UsedBytes != used {
+		t.Errorf("%+v, and the pool has gone from %d to %d bytes", result, used, s.PoolStatus().UsedBytes)
+	}
+	harness.SameTree(t, "in the mount that has removed them", s.want, harness.Hashes(t, s.mount.Dir))
+	if again := s.restore("night", "/album"); again.Undo != "" || again.Restored > 0 {
+		t.Errorf("a second restore: %+v", again)
+	}
+
+	s.restore("--delete", result.Undo, "/album")
+	harness.SameTree(t, "after the undo", damaged, harness.Hashes(t, thin.Dir))
+	s.restore("--delete", "night", "/")
+	delete(s.want, "album/newer")
+	s.removeSnapshots()
+	harness.SameTree(t, "without snapshots", s.want, harness.Hashes(t, thin.Dir))
+	s.Run("fsck")
+	s.CheckNoErrorLogged()
+}
+
+func TestSnapshotRestoreRefusals(t *testing.T) {
+	tier.Long(t)
+	const photos = 8
+	s := newSite(t, testcluster.Options{DiskBytes: 64 * mib})
+	s.writeAlbum(photos, mib)
+	must(t, os.Mkdir(s.mount.Path("trash"), 0o755))
+	must(t, os.Rename(s.mount.Path("album/0"), s.mount.Path("trash/0")))
+	s.want["trash/0"] = s.want["album/0"]
+	for i := 1; i < photos; i++ {
+		must(t, os.Remove(s.mount.Path("album", fmt.Sprint(i))))
+	}
+	command := func(args ...string) []string { return append([]string{"snapshot", "restore"}, args...) }
+	s.Refuses(t, "no snapshot", command("nite", "/album")...)
+	s.Refuses(t, "give a path from the root", command("night", "album")...)
+	s.Refuses(t, "without the mount point", command("night", s.mount.Path("album"))...)
+	s.Refuses(t, "the snapshot lacks", command("night", "/trash")...)
+	for _, role := range []string{"mount", "client", "monitor"} {
+		s.Refuses(t, "role", command("--config", s.Login(t, role, "--role", role), "night", "/album")...)
+	}
+	if list := testcluster.Query[[]admin.Snapshot](t, s.Cluster, "snapshot", "ls"); len(list) != 1 {
+		t.Errorf("the refusals have left snapshots: %+v", list)
+	}
+	s.Says(t, `copy     /album/0 \(1.0 MiB; it lives on outside`, command("--dry-run", "night", "/album")...)
+
+	s.Run("quota", "set", "/album", "--size", "4MiB")
+	code, out := s.Exit(command("night", "/album")...)
+	present := harness.Hashes(t, s.mount.Dir)
+	for name, hash := range s.want {
+		if isListed := strings.Contains(out, "not restored: /"+name+": "); isListed == (present[name] == hash) {
+			t.Errorf("%s is %q, and dfs says: %s", name, present[name], out)
+		}
+	}
+	if code != 1 || len(present) < 3 || len(present) > 5 {
+		t.Errorf("exit code %d, with %q", code, slices.Sorted(maps.Keys(present)))
+	}
+	expect.Match(t, "quota", out)
+
+	s.Run("quota", "rm", "/album")
+	s.restore("night", "/album")
+	s.removeSnapshots()
+	s.verify("with room")
+	s.Run("fsck")
+}
+
+// startRestore returns once the command has brought the album's directory back. It may have finished too.
+func (s *site) startRestore() *harness.Process {
+	p := harness.StartProcess(s.t, filepath.Join(s.Dir, "restore.log"), harness.Binary(s.t),
+		"snapshot", "restore", "--config", s.Config, "night", "/album")
+	harness.Eventually(s.t, patience, "the restore to begin", func() bool {
+		_, err := os.Stat(s.mount.Path("album"))
+		return err == nil
+	})
+	return p
+}
+
+func (s *site) wantPartOfAlbum() {
+	present := harness.Hashes(s.t, s.mount.Dir)
+	s.t.Logf("%d of %d photos are back", len(present), len(s.want))
+	for name, hash := range present {
+		if hash != s.want[name] {
+			s.t.Errorf("%s is not whole", name)
+		}
+	}
+}
+
+func TestInterruptedSnapshotRestore(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{DiskBytes: 256 * mib})
+	s.writeAlbum(600, 64<<10)
+	must(t, os.RemoveAll(s.mount.Path("album")))
+	s.startRestore().Kill()
+	s.wantPartOfAlbum()
+	s.restore("night", "/album")
+	s.verify("after the second run")
+
+	must(t, os.RemoveAll(s.mount.Path("album")))
+	paused := s.startRestore()
+	paused.Signal(syscall.SIGSTOP)
+	s.removeSnapshots()
+	paused.Signal(syscall.SIGCONT)
+	if !paused.Wait(patience) {
+		t.Fatal("the restore does not end")
+	}
+	if paused.ExitCode() != 0 {
+		expect.Match(t, "was removed meanwhile", harness.Tail(filepath.Join(s.Dir, "restore.log"), 5))
+	}
+	s.wantPartOfAlbum()
+	s.Run("fsck")
+	s.Run("status", "--wait-healthy", "--wait", patience.String())
+}
