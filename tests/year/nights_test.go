@@ -33,6 +33,7 @@ func newNights(f *files) *nights {
 		snapshots:  map[string]tree{},
 		backups:    map[int]tree{},
 	}
+	n.Run("upgrade", "finish", "--revival")
 	n.Run("backup", "init", n.repository)
 	n.backUp()
 	return n

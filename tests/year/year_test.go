@@ -81,6 +81,9 @@ func (y *year) live(day int) {
 	began := time.Now()
 	if y.eventOf(day) != holiday {
 		y.operator.visit()
+		if y.nights.undoMishap(day) {
+			y.operator.steps["restore a photo"]++
+		}
 	}
 	morning := time.Since(began)
 
