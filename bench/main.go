@@ -71,7 +71,7 @@ type scenario struct {
 var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"restart", benchRestart},
 	{"beside", benchBeside}, {"cached", benchCached}, {"walk", benchWalk}, {"pingpong", benchPingPong}, {"append", benchAppend},
 	{"tls", benchTLS}, {"snapshots", benchSnapshots}, {"backup", benchBackup}, {"console", benchConsole},
-	{"pool", benchPool}, {"parity", benchParity},
+	{"pool", benchPool}, {"parity", benchParity}, {"undo", benchUndo}, {"undofew", benchUndoFew},
 	{"poolstate", benchPoolState}, {"shares", benchShares}, {"listings", benchListings},
 	{"accounts", benchAccounts}, {"accountmemory", benchAccountMemory}, {"uploads", benchUploads},
 	{"actions", benchActions},
