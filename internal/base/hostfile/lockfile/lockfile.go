@@ -15,20 +15,23 @@ import (
 // Lock opens the file at path for reading and writing, and locks it. A missing file is created with perm.
 // The contents are the caller's and stay as they are.
 func Lock(path string, perm os.FileMode) (*os.File, error) {
-	return openLocked(path, os.O_RDWR|os.O_CREATE, perm)
+	return openLocked(path, os.O_RDWR|os.O_CREATE, perm, syscall.LOCK_EX)
 }
 
 // LockDir opens the existing directory at path and locks it.
 func LockDir(path string) (*os.File, error) {
-	return openLocked(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	return openLocked(path, os.O_RDONLY|syscall.O_DIRECTORY, 0, syscall.LOCK_EX)
 }
 
-func openLocked(path string, flags int, perm os.FileMode) (*os.File, error) {
+// Share takes a shared lock on an existing file or directory, which needs no write access. It excludes Lock and LockDir.
+func Share(path string) (*os.File, error) { return openLocked(path, os.O_RDONLY, 0, syscall.LOCK_SH) }
+
+func openLocked(path string, flags int, perm os.FileMode, how int) (*os.File, error) {
 	f, err := os.OpenFile(path, flags, perm)
 	if err != nil {
 		return nil, err
 	}
-	if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+	if err = syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB); err == nil {
 		return f, nil
 	}
 	_ = f.Close() // nothing was written

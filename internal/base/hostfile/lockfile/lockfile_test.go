@@ -34,3 +34,23 @@ func TestOpenErrorKeepsItsKind(t *testing.T) {
 		t.Errorf("%v, want KindNotExist", err)
 	}
 }
+
+func TestShareExcludesOnlyExclusiveLocks(t *testing.T) {
+	dir := t.TempDir()
+	var shared []*os.File
+	for range 2 {
+		f, err := Share(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shared = append(shared, f)
+	}
+	for _, f := range shared {
+		if _, err := LockDir(dir); !errors.Is(err, errors.KindBusy) {
+			t.Errorf("a lock beside a shared one gives %v, want KindBusy", err)
+		}
+		if err := f.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
