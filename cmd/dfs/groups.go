@@ -22,7 +22,8 @@ func addCommands(root *cobra.Command) {
 	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())
 	group("Control access:", newUserCommand(), newTokenCommand(), newCertCommand(), newEncryptionCommand(),
 		newUnlockCommand())
-	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand(), newAutoCheckCommand())
+	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand(), newAutoCheckCommand(),
+		newSalvageCommand())
 	group("Find the cause of a problem:",
 		newDoctorCommand(), newSessionCommand(), newLockCommand(), newBenchCommand(), newDebugCommand())
 	group("Use files without a mount:", append(fileCommands(), newWatchCommand())...)

@@ -1,0 +1,84 @@
+package source
+
+import (
+	"context"
+	"math"
+
+	"dfs/blockstore"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/ops/backup/logical"
+	"dfs/wal"
+)
+
+// View is the live file system, or a snapshot. It is safe for concurrent use.
+type View struct {
+	fstree.Tree
+	blocks blockstore.ViewReader
+}
+
+// At returns a view that the state has.
+func (s *Store) At(v blockstore.View) *View {
+	view := &View{blocks: s.device.At(v)}
+	view.Read = view.readSpans
+	return view
+}
+
+func (v *View) readSpans(_ context.Context, spans []wal.Span) ([][]byte, error) {
+	parts := make([][]byte, len(spans))
+	for i, span := range spans {
+		var err error
+		if parts[i], err = v.readSpan(span); err != nil {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
+// readSpan fails with KindCorrupt, whatever the cause is.
+func (v *View) readSpan(span wal.Span) ([]byte, error) {
+	data := make([]byte, span.Count*wal.BlockSize)
+	bad, err := v.blocks.Read(span, data, make([]byte, (span.Count+7)/8))
+	if err != nil {
+		return nil, errors.New(errors.KindCorrupt, "the store cannot read it: %v", err)
+	}
+	if len(bad) > 0 {
+		return nil, errors.New(errors.KindCorrupt, "its block in the store is damaged")
+	}
+	return data, nil
+}
+
+// CheckSuperblock fails for a file system that no mount would accept.
+func (v *View) CheckSuperblock() error {
+	block, err := v.readSpan(wal.Span{VDisk: layout.SuperVDisk, Count: 1})
+	if err == nil {
+		_, err = layout.DecodeSuper(block)
+	}
+	return err
+}
+
+// EachInode calls f with the numbers that are in use, in order. It leaves out those of a damaged chunk.
+func (v *View) EachInode(end uint64, f func(ino uint64) error) error {
+	const inodesAtOnce = 1 << 12
+	present := make([]byte, inodesAtOnce/8)
+	for table := layout.InodeAddr(0).VDisk; table <= layout.InodeAddr(end).VDisk; table++ {
+		for span := (wal.Span{VDisk: table, Count: inodesAtOnce}); ; span.Block += span.Count {
+			var err error
+			if span.Block, err = v.blocks.SkipAbsent(table, span.Block); err != nil {
+				return err
+			} else if span.Block == math.MaxUint64 {
+				break
+			}
+			if err := v.blocks.Presence(span, present); err != nil {
+				return err
+			}
+			for _, ino := range logical.InodesIn(span, present) {
+				if err := f(ino); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

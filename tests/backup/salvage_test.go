@@ -1,0 +1,52 @@
+package backup
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"testing"
+
+	"dfs/internal/ops/salvage"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/testcluster"
+	"dfs/tests/harness"
+)
+
+// TestSalvage kills the README's cluster before any checkpoint, so the files' names are only in the log.
+func TestSalvage(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{})
+	const film, hostile = "film", "a\x1b[2Jb"
+	local, dest := t.TempDir(), t.TempDir()
+	harness.WriteRandom(t, local+"/"+film, film, 1, 1<<20+17)
+	expect.WriteFile(t, local+"/letter", "words")
+	c.Do(t, "cp", "-r", local, "dfs:/home")
+	c.WaitPooled(1 << 20)
+	c.Do(t, "snapshot", "create", "before")
+	c.Do(t, "mv", "/home/"+film, "/home/"+hostile)
+	c.CheckNoErrorLogged()
+	survivor := c.WaitLeader()
+	store := []string{"salvage", "--store", survivor.Data}
+	c.Refuses(t, "a running node uses", append(store, dest+"/live")...)
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+
+	code, out := c.Exit(append(store, dest+"/live")...)
+	expect.Match(t, `(?s)missing +/home/a\\x1b\[2Jb: lacks 1.0 MiB: .*no pool disk.*whole: 1 files.*not whole: 1`, out)
+	if code != 1 {
+		t.Errorf("the exit code is %d", code)
+	}
+	withDisks := slices.Concat(store, c.Nodes[1].DiskFlags(), c.Nodes[2].DiskFlags())
+	c.Do(t, append(withDisks, "--snapshot", "before", dest+"/before")...)
+	harness.SameTree(t, "the snapshot", harness.Hashes(t, local), harness.Hashes(t, dest+"/before/files/home"))
+	c.Refuses(t, "has a copy of the snapshot before", append(withDisks, dest+"/before")...)
+
+	var r salvage.Report
+	must(t, json.Unmarshal([]byte(c.Do(t, append(withDisks, "--json", dest+"/live")...)), &r))
+	if !r.Finished || r.Whole != 2 || r.Earlier != 1 || len(r.Warnings) > 0 || !slices.Equal(r.Snapshots, []string{"before"}) {
+		t.Errorf("the report is %+v", r)
+	}
+	must(t, os.Rename(local+"/"+film, local+"/"+hostile))
+	harness.SameTree(t, "the live files", harness.Hashes(t, local), harness.Hashes(t, dest+"/live/files/home"))
+}

@@ -1,0 +1,71 @@
+package encryption
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"dfs/internal/auth/vault"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+// mountAsInTheGuide leaves the image as it is. The journal's replay goes to a copy, as for a failing disk.
+func mountAsInTheGuide(t *testing.T, image harness.Image) (dir string) {
+	t.Helper()
+	dir, duplicate := t.TempDir(), filepath.Join(t.TempDir(), "image")
+	smalldisk.Run(t, "cp", "--sparse=always", string(image), duplicate)
+	device := strings.TrimSpace(testcluster.RunProgram(t, "losetup", "--find", "--show", duplicate))
+	t.Cleanup(func() { smalldisk.Run(t, "losetup", "--detach", device) })
+	smalldisk.Run(t, "mount", "-o", "ro", device, dir)
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	return dir
+}
+
+// TestSalvageAfterAPowerCut has the README's cluster with the disks of two boxes in another machine.
+func TestSalvageAfterAPowerCut(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := newEncryptedSite(t, roomy)
+	s.a.run("dfs snapshot create before", "")
+	before := harness.Hashes(t, s.files)
+	s.write("small", randomBytes(2000))
+	s.write("last", randomBytes(50_000))
+	s.awaitIdle()
+	s.a.run("dfs compare", "") // so every member has all of the log
+	cutPower(s.nodes...)
+
+	dest := t.TempDir()
+	salvage := func(key string, args ...string) (string, error) {
+		return testcluster.TryProgram(t, key, harness.Binary(t), append([]string{"salvage"}, args...)...)
+	}
+	disks := []string{mountAsInTheGuide(t, s.a.Disks[poolDisk]), mountAsInTheGuide(t, s.b.Disks[poolDisk]),
+		mountAsInTheGuide(t, s.c.Disks[poolDisk])}
+	for i, b := range s.nodes { // the box before b is missing
+		flags := []string{"--store", mountAsInTheGuide(t, b.Disks[store]), "--disk", disks[i], "--disk", disks[(i+1)%3]}
+		live, snapshot := fmt.Sprint(dest, "/live", i), fmt.Sprint(dest, "/snapshot", i)
+		expect.Value(salvage(s.key, append(flags, live)...))
+		harness.SameTree(t, "the live files", harness.Hashes(t, s.files), harness.Hashes(t, live+"/files"))
+		expect.Value(salvage(s.key, append(flags, "--snapshot", "before", snapshot)...))
+		harness.SameTree(t, "the snapshot", before, harness.Hashes(t, snapshot+"/files"))
+	}
+
+	wrongKey, _, err := vault.NewRecoveryKey()
+	must(t, err)
+	out, err := salvage(wrongKey, "--disk", disks[0], dest+"/unnamed")
+	if _, statErr := os.Stat(dest + "/unnamed"); err == nil || statErr == nil || keyForm.MatchString(out) {
+		t.Errorf("with a wrong key: %s", out)
+	}
+	expect.Contains(t, out, "not the recovery key")
+	expect.Value(salvage(s.key, "--disk", disks[0], "--disk", disks[2], dest+"/unnamed"))
+	found := expect.Value(filepath.Glob(dest + "/unnamed/by-inode/*"))
+	if len(found) != 1 || expect.ReadFile(t, found[0]) != expect.ReadFile(t, s.files+"/large") {
+		t.Errorf("without a store, %q is not the large file", found)
+	}
+}
