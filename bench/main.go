@@ -80,6 +80,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
 	{"encryption", benchEncryption},
+	{"salvagepool", benchSalvagePool}, {"salvagestore", benchSalvageStore},
 	{"watchdelay", benchWatchDelay}, {"watchtree", benchWatchTree}, {"watchcost", benchWatchCost},
 	{"watchmemory", benchWatchMemory},
 	{"awaygaps", benchAwayGaps}, {"awaymemory", benchAwayMemory},

@@ -26,6 +26,7 @@ const (
 	setWatch     = "watch"     // the scenarios whose names begin with it
 	setAway      = "away"      // likewise
 	setLink      = "link"      // likewise
+	setSalvage   = "salvage"   // likewise
 	setFar       = "far"       // see farRow
 )
 
@@ -131,7 +132,7 @@ func setMembers(set string) (names []string) {
 			names = append(names, row.name)
 		}
 	}
-	isPrefix := set == setWatch || set == setAway || set == setLink
+	isPrefix := set == setWatch || set == setAway || set == setLink || set == setSalvage
 	for _, s := range scenarios {
 		if set == setScenarios || isPrefix && strings.HasPrefix(s.name, set) {
 			names = append(names, s.name)
@@ -140,7 +141,8 @@ func setMembers(set string) (names []string) {
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink, setFar}
+var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink,
+	setSalvage, setFar}
 
 func describeSets() string {
 	var lines []string
