@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -44,10 +45,14 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 				"with the next store and the same DEST"))
 		}
 		opt.Store, opt.Dest, opt.Reporter = cmp.Or(stores...), o.operands[0], o.reporter("salvaging")
-		opt.Key = sync.OnceValues(func() (string, error) { return readTyped(c, "Recovery key: ") })
+		opt.Key = sync.OnceValues(func() (string, error) {
+			o.progress.end()
+			return readTyped(c, "Recovery key: ")
+		})
 		if err := opt.Validate(); err != nil {
 			return usage(c, err)
 		}
+		o.progress.show("opening the disks")
 		report, err := salvage.Run(ctx, opt)
 		if report == nil {
 			return err
@@ -70,7 +75,11 @@ func (o *operator) printSalvaged(r *salvage.Report) {
 		if l.LostBytes > 0 {
 			details = fmt.Sprintf("lacks %s: ", parse.SizeText(l.LostBytes))
 		}
-		o.printf("%-9s %s: %s%s\n", l.State, escape.Name(l.Path), details, l.Reason)
+		details += l.Reason
+		if l.SavedAs != "" && l.SavedAs != path.Base(l.Path)+salvage.PartialSuffix {
+			details += "; it is saved as " + escape.Name(l.SavedAs)
+		}
+		o.printf("%-9s %s: %s\n", l.State, escape.Name(l.Path), details)
 	}
 	if !r.AsOf.IsZero() {
 		o.printf("the files are as of %s\n", r.AsOf.Local().Format(timeLayout))

@@ -4,24 +4,26 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"dfs/internal/ops/salvage"
+	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
 )
 
-// TestSalvage kills the README's cluster before any checkpoint, so the files' names are only in the log.
+// TestSalvage kills the README's cluster while the files' names are only in the log.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{})
 	const film, hostile = "film", "a\x1b[2Jb"
 	local, dest := t.TempDir(), t.TempDir()
-	harness.WriteRandom(t, local+"/"+film, film, 1, 1<<20+17)
+	harness.WriteRandom(t, local+"/"+film, film, 1, 1<<20)
 	expect.WriteFile(t, local+"/letter", "words")
 	c.Do(t, "cp", "-r", local, "dfs:/home")
-	c.WaitPooled(1 << 20)
+	c.WaitPool("the film to reach the pool", func(p report.Pool) bool { return p.UsedBytes >= 1<<20 })
 	c.Do(t, "snapshot", "create", "before")
 	c.Do(t, "mv", "/home/"+film, "/home/"+hostile)
 	c.CheckNoErrorLogged()
@@ -44,9 +46,10 @@ func TestSalvage(t *testing.T) {
 
 	var r salvage.Report
 	must(t, json.Unmarshal([]byte(c.Do(t, append(withDisks, "--json", dest+"/live")...)), &r))
-	if !r.Finished || r.Whole != 2 || r.Earlier != 1 || len(r.Warnings) > 0 || !slices.Equal(r.Snapshots, []string{"before"}) {
+	if !r.Finished || r.Whole != 2 || r.Earlier != 1 || !slices.Equal(r.Snapshots, []string{"before"}) {
 		t.Errorf("the report is %+v", r)
 	}
+	expect.Contains(t, strings.Join(r.Warnings, "\n"), "may have what is missing: "+c.Nodes[0].Disks[0].Dir)
 	must(t, os.Rename(local+"/"+film, local+"/"+hostile))
 	harness.SameTree(t, "the live files", harness.Hashes(t, local), harness.Hashes(t, dest+"/live/files/home"))
 }

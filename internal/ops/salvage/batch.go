@@ -5,13 +5,15 @@ import (
 	"context"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"dfs/internal/ops/backup/flow"
 )
 
-// The limits of a batch. A crash loses one batch. Each directory in it has two open descriptors.
+// The limits of a batch. A crash loses two. Each directory in it has two open descriptors.
 const (
-	batchSteps = 8192
-	batchDirs  = 400
+	batchSteps = 4096
+	batchDirs  = 200
 	batchBytes = 1 << 30
 	// largeBytes is the size from which files are read one at a time, so that a hard disk need not seek between them.
 	largeBytes = 1 << 20
@@ -44,9 +46,9 @@ func (b *batch) add(s step) (isFull bool) {
 	return len(b.steps) == batchSteps || b.dirs == batchDirs || b.bytes >= batchBytes
 }
 
-// fill runs the steps. After an error it still names the files that are written.
+// fill runs the steps. It writes one batch while it commits the one before. After an error of the walk or of a write, it
+// still names the files that are written.
 func (d *dest) fill(ctx context.Context, produce walk) error {
-	var pending batch
 	var large sync.Mutex
 	write := func(ctx context.Context, s step) (step, error) {
 		if s.write == nil {
@@ -58,26 +60,32 @@ func (d *dest) fill(ctx context.Context, produce walk) error {
 		}
 		return s, s.write(ctx)
 	}
-	err := flow.Pipeline(ctx, produce, write, func(ctx context.Context, s step) error {
+	var pending batch
+	var committing errgroup.Group
+	commitPending := func() error {
+		if err := committing.Wait(); err != nil {
+			return err
+		}
+		steps := pending.steps
+		pending = batch{}
+		committing.Go(func() error { return d.commit(context.WithoutCancel(ctx), steps) })
+		return nil
+	}
+	err := flow.Pipeline(ctx, produce, write, func(_ context.Context, s step) error {
 		if isFull := pending.add(s); isFull {
-			return d.commit(ctx, &pending)
+			return commitPending()
 		}
 		return nil
 	})
-	return cmp.Or(err, d.commit(ctx, &pending))
+	return cmp.Or(err, commitPending(), committing.Wait())
 }
 
-func (d *dest) commit(ctx context.Context, b *batch) error {
-	steps := b.steps
-	*b = batch{}
-	if len(steps) == 0 {
-		return nil
-	}
+func (d *dest) commit(ctx context.Context, steps []step) error {
 	if err := d.sync(); err != nil {
 		return err
 	}
 	for _, s := range steps {
-		if err := s.afterSync(context.WithoutCancel(ctx)); err != nil {
+		if err := s.afterSync(ctx); err != nil {
 			return err
 		}
 	}

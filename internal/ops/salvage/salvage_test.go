@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,11 +15,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/ops/salvage/source"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
@@ -444,6 +448,60 @@ func TestEncryptedDisk(t *testing.T) {
 	if !maps.Equal(before, stamps(t, dir)) {
 		t.Error("the disk has changed")
 	}
+}
+
+func TestDecryptedCopyWithoutALabel(t *testing.T) {
+	f := newHousehold(t)
+	opt := f.save()
+	must(t, os.Mkdir(f.path("copy"), 0o700))
+	must(t, os.Rename(opt.Disks[0], f.path("copy/encrypted")))
+	must(t, os.Remove(opt.Disks[1]+"/label.json"))
+	opt.Disks = []string{f.path("copy"), opt.Disks[1]}
+	expect.Contains(t, strings.Join(run(t, opt).Warnings, "\n"), "label of "+opt.Disks[1]+" is unreadable")
+	checkFiles(t, f.path("dest/files"), f.want)
+}
+
+func TestCopyThatCannotBeOpened(t *testing.T) {
+	f := newHousehold(t)
+	opt := f.save()
+	shard := expect.Value(filepath.Glob(opt.Disks[0] + "/*.shard"))[0]
+	must(t, os.Remove(shard))
+	must(t, os.Symlink(shard, shard))
+	expect.Contains(t, strings.Join(run(t, opt).Warnings, "\n"), "some files in "+opt.Disks[0]+" cannot be opened")
+}
+
+// TestSeveralBatches has a hard link into a directory that an earlier batch has finished.
+func TestSeveralBatches(t *testing.T) {
+	f := newFixture(t)
+	first := f.stored(f.mkdir(f.root, "first"), "first/file", 10)
+	for i := range 2 * batchDirs {
+		f.mkdir(f.root, fmt.Sprint(i))
+	}
+	first.Nlink++
+	f.link(f.mkdir(f.root, "last"), "link", first)
+	f.want["last/link"] = f.want["first/file"]
+	if r := run(t, f.save()); r.Directories != 2*batchDirs+3 || len(r.Warnings) > 0 {
+		t.Errorf("the report is %+v", r)
+	}
+	checkFiles(t, f.path("dest/files"), f.want)
+}
+
+func TestNamesWaitForTheSync(t *testing.T) {
+	d := expect.Value(openDest(t.TempDir(), origin{}, false))
+	defer d.closeDirs()
+	must(t, d.top.self.Close()) // so the sync fails
+	err := d.fill(t.Context(), func(_ context.Context, emit func(step) error) error {
+		return emit(step{afterSync: func(context.Context) error { return errors.Of(errors.KindExist) }})
+	})
+	expect.Error(t, err, errors.KindBadHandle, "syncfs")
+}
+
+func TestDamagedLogIsALoss(t *testing.T) {
+	log := cutplan.Summary{Obstacle: errors.New(errors.KindCorrupt, "log entry 8 is damaged"),
+		Kept: cutplan.Position{Index: 7, Time: time.Unix(1e9, 0)}, Newest: cutplan.Position{Index: 20}}
+	tally := newTally(Options{})
+	tally.describe(&source.Store{State: blockstore.NewState(), Log: log}, blockstore.Snapshot{})
+	expect.Match(t, `/ .*uncertain log entry 8 .* to 20 are left out.* after 2001-09-09`, fmt.Sprint(tally.finish(true).NotWhole))
 }
 
 func TestRangesAreBounded(t *testing.T) {

@@ -54,6 +54,7 @@ var directions = []direction{
 		allow: internal("ops/backup/repo/prune", "ops/backup/repo/unattended"), why: "commands reach backups through backupset"},
 	{from: internal("ops/backup"), except: internal("ops/backup/backupset"), deny: internal("ops/backup/chain"),
 		why: "only backupset knows both formats"},
+	{from: internal("ops/salvage"), deny: internal("net", "client", "node", "pool/poolrpc"), why: "salvage needs no cluster"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
 		allow: append(internal("base/blockio", "base/crc", "space/diskspace", "base/errors",
 			"base/fields", "base/hostfile/directio", "base/hostfile/lockfile", "base/pagemem", "base/progress"), "dfs/wal")},

@@ -2,8 +2,10 @@ package source
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/disk"
@@ -70,7 +72,16 @@ func (s *Source) matchDisks() error {
 				"leave that disk out", d.path, d.Label.Cluster, s.opt.Store, s.Store.Log.Cluster)
 		}
 	}
-	isAhead := func(d poolDisk) bool { return d.isNewerThan(tab, s.Store.Log.Newest.Index) }
+	var absent []string
+	for _, listed := range tab.Disks {
+		if !slices.ContainsFunc(s.Pool.disks, func(d poolDisk) bool { return d.Label.ID == listed.ID }) {
+			absent = append(absent, fmt.Sprintf("%s of node %s", listed.Path, listed.Node))
+		}
+	}
+	if absent != nil {
+		s.opt.Warnf("the pool also has these disks, which may have what is missing: %s", strings.Join(absent, ", "))
+	}
+	isAhead := func(d poolDisk) bool { return s.Pool.isNewer(d, tab, s.Store.Log.Newest.Index) }
 	if i := slices.IndexFunc(s.Pool.disks, isAhead); i >= 0 {
 		s.opt.Warnf("the pool disk %s has newer data than the store %s, which is therefore stale; another member's store "+
 			"may have later files", s.Pool.disks[i].path, s.opt.Store)
@@ -78,8 +89,8 @@ func (s *Source) matchDisks() error {
 	return nil
 }
 
-// isNewerThan reports whether the disk has a copy or a slot that an entry after lastIndex has granted.
-func (d poolDisk) isNewerThan(tab *table.Table, lastIndex uint64) bool {
+// isNewer reports whether a disk has a copy or a slot that an entry after lastIndex has granted.
+func (p *Pool) isNewer(d poolDisk, tab *table.Table, lastIndex uint64) bool {
 	last := slot.Stamp{Timeline: tab.Timeline, Index: lastIndex}
 	return slices.ContainsFunc(d.Copies, func(c disk.OfflineCopy) bool {
 		if c.ID.Compare(last) > 0 {
@@ -89,18 +100,8 @@ func (d poolDisk) isNewerThan(tab *table.Table, lastIndex uint64) bool {
 		if segment == nil || !segment.Open() {
 			return false
 		}
-		return slices.ContainsFunc(summaryOf(c), func(held slot.Info) bool { return held.Slot >= segment.Next })
+		return slices.ContainsFunc(p.summaryOf(c), func(held slot.Info) bool { return held.Slot >= segment.Next })
 	})
-}
-
-// summaryOf is empty for a copy that cannot be opened.
-func summaryOf(c disk.OfflineCopy) []slot.Info {
-	r, err := c.Open()
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = r.Close() }() // it was only read
-	return r.Summary()
 }
 
 // checkOneCluster is matchDisks without a store. A label has the cluster's id of its day, and a recovery changes that id.
@@ -112,7 +113,9 @@ func (p *Pool) checkOneCluster() error {
 	}
 	own, rest := rest[:1:1], rest[1:]
 	for len(rest) > 0 {
-		i := slices.IndexFunc(rest, func(d poolDisk) bool { return slices.ContainsFunc(own, d.isRelated) })
+		i := slices.IndexFunc(rest, func(d poolDisk) bool {
+			return slices.ContainsFunc(own, func(other poolDisk) bool { return p.areRelated(d, other) })
+		})
 		if i < 0 {
 			return errors.New(errors.KindForeign, "the pool disk %s belongs to cluster %s, and %s to cluster %s; salvage "+
 				"each cluster's disks by themselves", own[0].path, own[0].Label.Cluster, rest[0].path, rest[0].Label.Cluster)
@@ -123,14 +126,14 @@ func (p *Pool) checkOneCluster() error {
 	return nil
 }
 
-func (d poolDisk) isRelated(other poolDisk) bool {
+func (p *Pool) areRelated(d, other poolDisk) bool {
 	if d.Label.Cluster == other.Label.Cluster {
 		return true
 	}
 	for _, own := range d.Copies {
 		for _, theirs := range other.Copies {
 			isAfterRecovery := max(own.ID.Timeline, theirs.ID.Timeline) > 0
-			if own.Segment == theirs.Segment && isAfterRecovery && shareSlot(own, theirs) {
+			if own.Segment == theirs.Segment && isAfterRecovery && p.shareSlot(own, theirs) {
 				return true
 			}
 		}
@@ -139,9 +142,9 @@ func (d poolDisk) isRelated(other poolDisk) bool {
 }
 
 // shareSlot reports whether the first slot that both copies hold has the same content.
-func shareSlot(a, b disk.OfflineCopy) bool {
-	inB := summaryOf(b)
-	for _, held := range summaryOf(a) {
+func (p *Pool) shareSlot(a, b disk.OfflineCopy) bool {
+	inB := p.summaryOf(b)
+	for _, held := range p.summaryOf(a) {
 		if slices.Contains(inB, held) {
 			first, second := headOf(a, held.Slot), headOf(b, held.Slot)
 			return first.HasHead && second.HasHead && first.Head.SameSlot(&second.Head)

@@ -69,7 +69,7 @@ func (p *Pool) Inventory(ctx context.Context) (iter.Seq[*PooledFile], error) {
 // slotsIn lists the slots that any copy of a segment holds, in order.
 func (p *Pool) slotsIn(segment slot.SegmentID) (list []slot.Info) {
 	for _, c := range p.copies[segment] {
-		list = append(list, summaryOf(c.OfflineCopy)...)
+		list = append(list, p.summaryOf(c.OfflineCopy)...)
 	}
 	list = slices.DeleteFunc(list, func(held slot.Info) bool {
 		return held.Mask == 0 || held.Piece >= layout.DataBlocksMax/slot.PieceBlocks

@@ -2,6 +2,8 @@ package source
 
 import (
 	"cmp"
+	"errors"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -19,6 +21,7 @@ type Pool struct {
 	disks  []poolDisk
 	copies map[slot.SegmentID][]*segmentCopy // in the order in which to read them
 	coder  *stripe.Coder
+	warnf  func(format string, args ...any)
 
 	mu     sync.Mutex
 	open   []*segmentCopy
@@ -31,8 +34,8 @@ type segmentCopy struct {
 	held   *slot.Set        // nil until Survey needs it
 }
 
-func newPool() *Pool {
-	return &Pool{copies: map[slot.SegmentID][]*segmentCopy{}, coder: stripe.NewCoder()}
+func newPool(warnf func(format string, args ...any)) *Pool {
+	return &Pool{copies: map[slot.SegmentID][]*segmentCopy{}, coder: stripe.NewCoder(), warnf: warnf}
 }
 
 func (p *Pool) add(d poolDisk) {
@@ -54,6 +57,25 @@ func (p *Pool) Close() error {
 	}
 	p.open = nil
 	return nil
+}
+
+// openCopy warns of a failure, which would otherwise pass for lost data. The text is the same for all files of a disk.
+func (p *Pool) openCopy(c disk.OfflineCopy) (*disk.CopyReader, error) {
+	r, err := c.Open()
+	if err != nil {
+		p.warnf("some files in %s cannot be opened: %v", filepath.Dir(c.Path), errors.Unwrap(err))
+	}
+	return r, err
+}
+
+// summaryOf is empty for a copy that cannot be opened.
+func (p *Pool) summaryOf(c disk.OfflineCopy) []slot.Info {
+	r, err := p.openCopy(c)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = r.Close() }() // it was only read
+	return r.Summary()
 }
 
 // Read is a Slots. It reads copies until it has the wanted blocks, and decodes those that no data shard has intact.
@@ -81,7 +103,7 @@ func (p *Pool) readRows(c *segmentCopy, want slot.Info, image []byte) (_ disk.Re
 		if len(p.open) == openCopiesMax {
 			_ = p.Close() // never fails
 		}
-		if c.reader, err = c.Open(); err != nil {
+		if c.reader, err = p.openCopy(c.OfflineCopy); err != nil {
 			return disk.Remains{}, err
 		}
 		p.open = append(p.open, c)
@@ -98,7 +120,7 @@ func (p *Pool) Survey(want slot.Info, _ *[slot.PieceBytes]byte) (good slot.Mask)
 	var holders []slot.Shard
 	for _, c := range p.copies[want.Segment] {
 		if c.held == nil {
-			c.held = new(slotsOf(summaryOf(c.OfflineCopy)))
+			c.held = new(slotsOf(p.summaryOf(c.OfflineCopy)))
 		}
 		if c.held.Has(want.Slot) {
 			holders = append(holders, c.Shard)

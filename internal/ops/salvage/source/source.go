@@ -45,7 +45,7 @@ type Source struct {
 
 // Open unlocks and opens the directories, and refuses those of different clusters.
 func Open(ctx context.Context, opt Options) (*Source, error) {
-	s := &Source{opt: opt, Pool: newPool()}
+	s := &Source{opt: opt, Pool: newPool(opt.Warnf)}
 	s.closeLater(s.Pool)
 	if err := s.open(ctx); err != nil {
 		return nil, stderrors.Join(err, s.Close())

@@ -45,7 +45,7 @@ func (s *Source) openStore(ctx context.Context, path string) (*Store, error) {
 		store.State, store.Log, err = replica.Redo(ctx)
 	}
 	if err != nil {
-		return nil, s.explainStore(path, err)
+		return nil, explainStore(path, err)
 	}
 	return store, nil
 }
@@ -58,12 +58,10 @@ func errNoStore(path, data string) error {
 		"node.json and blocks", path)
 }
 
-func (s *Source) explainStore(path string, err error) error {
+func explainStore(path string, err error) error {
 	switch kind := errors.KindOf(err); kind {
 	case errors.KindBusy:
 		return errInUse(path)
-	case errors.KindNoSpace, errors.KindQuota:
-		return errors.New(kind, "%s is full, and the changes in the log of %s need room there", s.opt.Scratch, path)
 	case errors.KindInterrupted, errors.KindTooNew, errors.KindAccess:
 		return err
 	default:
