@@ -93,6 +93,9 @@ func (o *operator) printSalvaged(r *salvage.Report) {
 		o.printf(", of which %d files are from an earlier run", r.Earlier)
 	}
 	o.printf("; not whole: %d\n", len(r.NotWhole))
+	if !r.Finished {
+		o.printf("the run has stopped early, so the other files are not counted\n")
+	}
 	if r.DryRun {
 		o.printf("nothing was written; damage inside the pool's data shows only in the real run\n")
 	}

@@ -42,28 +42,33 @@ func TestSalvageAfterAPowerCut(t *testing.T) {
 	cutPower(s.nodes...)
 
 	dest := t.TempDir()
-	salvage := func(key string, args ...string) (string, error) {
+	try := func(key string, args ...string) (string, error) {
 		return testcluster.TryProgram(t, key, harness.Binary(t), append([]string{"salvage"}, args...)...)
+	}
+	salvage := func(args ...string) {
+		t.Helper()
+		_, err := try(s.key, args...)
+		must(t, err)
 	}
 	disks := []string{mountAsInTheGuide(t, s.a.Disks[poolDisk]), mountAsInTheGuide(t, s.b.Disks[poolDisk]),
 		mountAsInTheGuide(t, s.c.Disks[poolDisk])}
 	for i, b := range s.nodes { // the box before b is missing
 		flags := []string{"--store", mountAsInTheGuide(t, b.Disks[store]), "--disk", disks[i], "--disk", disks[(i+1)%3]}
 		live, snapshot := fmt.Sprint(dest, "/live", i), fmt.Sprint(dest, "/snapshot", i)
-		expect.Value(salvage(s.key, append(flags, live)...))
+		salvage(append(flags, live)...)
 		harness.SameTree(t, "the live files", harness.Hashes(t, s.files), harness.Hashes(t, live+"/files"))
-		expect.Value(salvage(s.key, append(flags, "--snapshot", "before", snapshot)...))
+		salvage(append(flags, "--snapshot", "before", snapshot)...)
 		harness.SameTree(t, "the snapshot", before, harness.Hashes(t, snapshot+"/files"))
 	}
 
 	wrongKey, _, err := vault.NewRecoveryKey()
 	must(t, err)
-	out, err := salvage(wrongKey, "--disk", disks[0], dest+"/unnamed")
+	out, err := try(wrongKey, "--disk", disks[0], dest+"/unnamed")
 	if _, statErr := os.Stat(dest + "/unnamed"); err == nil || statErr == nil || keyForm.MatchString(out) {
 		t.Errorf("with a wrong key: %s", out)
 	}
 	expect.Contains(t, out, "not the recovery key")
-	expect.Value(salvage(s.key, "--disk", disks[0], "--disk", disks[2], dest+"/unnamed"))
+	salvage("--disk", disks[0], "--disk", disks[2], dest+"/unnamed")
 	found := expect.Value(filepath.Glob(dest + "/unnamed/by-inode/*"))
 	if len(found) != 1 || expect.ReadFile(t, found[0]) != expect.ReadFile(t, s.files+"/large") {
 		t.Errorf("without a store, %q is not the large file", found)

@@ -24,6 +24,8 @@ type origin struct {
 	Cluster  string          `json:"cluster,omitempty"`
 	Snapshot string          `json:"snapshot,omitempty"`
 	View     blockstore.View `json:"view,omitempty"`
+	// DamagedStore names a store whose files are all uncertain. A run with another one must not count them as whole.
+	DamagedStore string `json:"damaged_store,omitempty"`
 	// Disks has the ids of the pool disks if there is no store. Further disks could then make any file longer.
 	Disks []string `json:"disks,omitempty"`
 	// Began is the time of the first run. Files whose own times are lost get it.
@@ -33,13 +35,16 @@ type origin struct {
 func (o origin) encode() ([]byte, error) { return jsonfile.Encode(originMagic, originVersion, o) }
 
 func (o origin) sameAs(other origin) bool {
-	return o.Cluster == other.Cluster && o.View == other.View && slices.Equal(o.Disks, other.Disks)
+	sameFiles := o.Cluster == other.Cluster && o.View == other.View
+	return sameFiles && o.DamagedStore == other.DamagedStore && slices.Equal(o.Disks, other.Disks)
 }
 
 func (o origin) String() string {
 	switch {
 	case o.Disks != nil:
 		return "the pool disks " + strings.Join(o.Disks, ", ") + " without a store"
+	case o.DamagedStore != "":
+		return "the damaged store " + o.DamagedStore
 	case o.Snapshot != "":
 		return "the snapshot " + o.Snapshot + " of cluster " + o.Cluster
 	}

@@ -130,7 +130,11 @@ func (c *copier) prepareTree(ctx context.Context, src *source.Source, opt Option
 		return origin{}, nil, err
 	}
 	c.tally.describe(store, snapshot)
-	return origin{Cluster: store.Cluster(), Snapshot: snapshot.Name, View: snapshot.View}, w.run, nil
+	from := origin{Cluster: store.Cluster(), Snapshot: snapshot.Name, View: snapshot.View}
+	if store.DamagedChunks > 0 || store.Log.Obstacle != nil {
+		from.DamagedStore = fmt.Sprintf("%s at entry %d", cmp.Or(store.Log.Node, "unnamed"), store.Log.Kept.Index)
+	}
+	return from, w.run, nil
 }
 
 // findSnapshot returns the zero Snapshot for the live view.
@@ -157,7 +161,8 @@ func (t *tally) describe(store *source.Store, snapshot blockstore.Snapshot) {
 		t.report.Snapshots = append(t.report.Snapshots, s.Name)
 	}
 	doubt := func(format string, args ...any) {
-		t.lose(Loss{Path: "/", State: Uncertain, Reason: fmt.Sprintf(format, args...) + "; try another member's store"})
+		reason := fmt.Sprintf(format, args...) + "; try another member's store, with a new DEST"
+		t.lose(Loss{Path: "/", State: Uncertain, Reason: reason})
 	}
 	if store.DamagedChunks > 0 {
 		doubt("%d entries of the store's chunk map are damaged, so a file may show older data", store.DamagedChunks)

@@ -220,6 +220,11 @@ func TestDamagedFilesOfTheStore(t *testing.T) {
 	must(t, os.Truncate(f.path("store/blocks/large.0000.data"), 64<<10)) // within the window of the inodes
 	run(t, opt, "uncertain /", "missing /unmapped")
 	checkFiles(t, f.path("dest/files"), map[string]string{"whole": f.want["whole"]})
+
+	must(t, os.RemoveAll(opt.Store))
+	f.saveStore()
+	_, err := Run(t.Context(), opt)
+	expect.Error(t, err, errors.KindForeign, "has a copy of the damaged store")
 }
 
 func TestStoredNameLeavesNoDirectory(t *testing.T) {
@@ -528,6 +533,7 @@ func TestExtensions(t *testing.T) {
 }
 
 func TestGoldenOrigin(t *testing.T) {
-	o := origin{Cluster: "c", Snapshot: "monday", View: 7, Disks: []string{"d"}, Began: time.Unix(1e9, 0).UTC()}
+	o := origin{Cluster: "c", Snapshot: "monday", View: 7, DamagedStore: "a at entry 9", Disks: []string{"d"},
+		Began: time.Unix(1e9, 0).UTC()}
 	golden.Check(t, "origin-v1.hex", expect.Value(o.encode()))
 }
