@@ -28,10 +28,8 @@ func benchSalvagePool(c config) (_ []result, err error) {
 		return nil, err
 	}
 	s, files := source{f, m.dir}, salvagePhotos/int(c.shrink)
-	if err := cmp.Or(s.fill(files, photoBytes), execute(c.dfs, f.operatorArgs("pool", "status", "--wait-idle")...)); err != nil {
-		return nil, err
-	}
-	if err := f.kill(); err != nil {
+	awaitPooled := f.operatorArgs("pool", "status", "--wait-idle")
+	if err := cmp.Or(s.fill(files, photoBytes), execute(c.dfs, awaitPooled...), f.kill()); err != nil {
 		return nil, err
 	}
 	what := fmt.Sprintf("%d files of 4 MiB", files)

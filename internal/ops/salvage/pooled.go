@@ -65,8 +65,14 @@ func (c *copier) pooledFile(dir *directory, pooled *source.PooledFile) *file {
 func withGaps(f *file, pieces iter.Seq[source.Piece]) iter.Seq[source.Piece] {
 	return func(yield func(source.Piece) bool) {
 		var next uint64
+		_, hasEarlier := f.earlierPartial()
 		for p := range pieces {
-			if p.Number > next {
+			for ; hasEarlier && next < p.Number; next++ { // the earlier copy may have that piece
+				if !yield(source.Piece{Number: next, Bytes: new([slot.PieceBytes]byte), Lost: slot.Full, Cause: causeGap}) {
+					return
+				}
+			}
+			if p.Number > next { // in one step, because a sparse file's gap may be huge
 				f.lose(Range{next * slot.PieceBytes, (p.Number - next) * slot.PieceBytes}, causeGap)
 			}
 			next = p.Number + 1

@@ -340,6 +340,24 @@ func TestWithoutAStore(t *testing.T) {
 	expect.Error(t, err, errors.KindForeign, "name a new directory")
 }
 
+func TestGapKeepsWhatAnEarlierRunHas(t *testing.T) {
+	f := newFixture(t)
+	first, last := content("first", slot.PieceBytes), content("last", 4096)
+	f.addSlot(slot.Owner{Ino: 20}, first)
+	f.addSlot(slot.Owner{Ino: 20, Piece: 1}, content("middle", slot.PieceBytes))
+	f.addSlot(slot.Owner{Ino: 20, Piece: 3}, last)
+	opt := Options{Disks: []string{f.saveDisk("disk", diskSpec{})}, Dest: f.path("dest")}
+	run(t, opt, "partial by-inode/20.bin")
+	want := expect.ReadFile(t, f.path("dest/by-inode/20.bin"+PartialSuffix))
+	pooled := expect.Value(disk.Open(t.Context(), disk.OS{}, opt.Disks[0], ""))
+	must(t, pooled.Punch(t.Context(), segment.Whole(), slot.SetOf(1)))
+	pooled.Close()
+	if l := run(t, opt, "partial by-inode/20.bin").NotWhole[0]; l.LostBytes != 2*slot.PieceBytes {
+		t.Errorf("the loss is %+v", l)
+	}
+	checkFiles(t, f.path("dest/by-inode"), map[string]string{"20.bin" + PartialSuffix: want})
+}
+
 func TestDisksFromBeforeAndAfterARecovery(t *testing.T) {
 	f, other := newHousehold(t), newFixture(t)
 	other.inodes = slices.Clone(f.inodes[:4]) // so that the film has the same number
@@ -506,7 +524,8 @@ func TestDamagedLogIsALoss(t *testing.T) {
 		Kept: cutplan.Position{Index: 7, Time: time.Unix(1e9, 0)}, Newest: cutplan.Position{Index: 20}}
 	tally := newTally(Options{})
 	tally.describe(&source.Store{State: blockstore.NewState(), Log: log}, blockstore.Snapshot{})
-	expect.Match(t, `/ .*uncertain log entry 8 .* to 20 are left out.* after 2001-09-09`, fmt.Sprint(tally.finish(true).NotWhole))
+	losses := fmt.Sprint(tally.finish(true).NotWhole)
+	expect.Match(t, `/ .*uncertain log entry 8 .* to 20 are left out.* after 2001-09-09`, losses)
 }
 
 func TestRangesAreBounded(t *testing.T) {
