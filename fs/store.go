@@ -9,6 +9,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
+	"dfs/internal/zeroed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -99,7 +100,7 @@ func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error 
 	if err := s.ss.answer(ctx, false); err != nil {
 		return err
 	}
-	return errors.New(errors.KindIO, "the pool lacks data of inode %d; run dfs fsck: %v", reads[0].Ino, err)
+	return errors.New(errors.KindIO, "%w of inode %d; run dfs fsck: %v", zeroed.ErrPoolLacksData, reads[0].Ino, err)
 }
 
 func (s contentsSource) Flush(ctx context.Context, ino uint64, gen wal.Gen) error {
