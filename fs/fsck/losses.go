@@ -19,7 +19,7 @@ const (
 // Loss names a file that lacks some of its data, or may lack some.
 type Loss struct {
 	Problem
-	Blocks []wal.Span // with LostData: all blocks that the file has in the damaged pieces
+	Blocks []wal.Span // with LostData and LastShards: all blocks that the file has in the damaged pieces
 }
 
 // IsLoss reports whether the problem may cost a file some of its data.

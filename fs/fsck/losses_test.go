@@ -51,6 +51,8 @@ func TestAReadableFileOnItsLastShardIsNamed(t *testing.T) {
 	m.rotten = 0
 	if r := m.checkPool(); !r.Clean() || len(r.Losses) != 1 || r.Losses[0].Kind != LastShards {
 		t.Errorf("problems %v, losses %v", r.Problems, r.Losses)
+	} else if len(r.Losses[0].Blocks) == 0 {
+		t.Error("the loss does not say which blocks need a new slot")
 	}
 }
 

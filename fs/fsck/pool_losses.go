@@ -35,7 +35,7 @@ func (g gap) hasEnoughShards() bool {
 
 type fileLoss struct {
 	lost, unreachable extent
-	damaged           []wal.Span // all its blocks in the slots that have lost some of them
+	damaged           []wal.Span // all its blocks in the slots that have lost some of them, or that cannot be healed
 	hasLastShards     bool       // it uses a segment that has too few shards left for any healing
 }
 
@@ -97,6 +97,7 @@ func (l *lossCheck) report(ino uint64, file *fileLoss) {
 		l.c.rep.Losses[len(l.c.rep.Losses)-1].Blocks = file.damaged
 	} else if file.hasLastShards {
 		l.c.addLoss(LastShards, ino, "it is readable, but uses the remains of lost pieces; replace it by a copy")
+		l.c.rep.Losses[len(l.c.rep.Losses)-1].Blocks = file.damaged
 	}
 	if file.unreachable.blocks > 0 {
 		problem(UnreachableData, file.unreachable, "only on pool disks that do not work now")
@@ -150,6 +151,7 @@ func (l *lossCheck) judge(owner slot.Owner, p filemap.Pointer) {
 		file.damaged = zeroed.AppendPiece(file.damaged, owner, p.Mask)
 	case !g.hasEnoughShards():
 		file.hasLastShards = true
+		file.damaged = zeroed.AppendPiece(file.damaged, owner, p.Mask)
 	}
 }
 

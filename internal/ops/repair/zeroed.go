@@ -33,7 +33,7 @@ func zeroedBy(r fsck.Repair) []wal.Span {
 func blocksToZero(report *admin.FsckReport) map[uint64][]wal.Span {
 	blocks := map[uint64][]wal.Span{}
 	for _, loss := range report.Losses {
-		if len(loss.Blocks) > 0 {
+		if len(loss.Blocks) > 0 && loss.Kind != fsck.LastShards {
 			blocks[loss.Ino] = append(blocks[loss.Ino], loss.Blocks...)
 		}
 	}
