@@ -23,6 +23,7 @@ const (
 	cachedEntries    = 1 << 18
 	cachedFrameBytes = 32 << 20
 	cachedRangeBytes = 32 << 20
+	guessLength      = 0 // in place of the length of a request
 )
 
 // Reader has the caches for all backups of a repository. It is safe for concurrent use.
@@ -50,12 +51,17 @@ func (r *Reader) CheckKey(ctx context.Context, root *format.Root) error {
 
 // Image returns the blocks of a backup.
 func (r *Reader) Image(root *format.Root) extract.Image {
+	return r.image(root, func(context.Context, format.Entry, wal.Span) int64 { return guessLength })
+}
+
+// image asks lengthFor how many bytes to fetch if the frame of an entry of span is not at hand.
+func (r *Reader) image(root *format.Root, lengthFor func(context.Context, format.Entry, wal.Span) int64) extract.Image {
 	return func(ctx context.Context, span wal.Span, f func(archive.Extent) error) error {
 		for e, err := range r.Entries(ctx, root, span) {
 			extent := archive.Extent{Kind: archive.Zero, Span: e.Span}
 			pieces := []archive.Extent{extent}
 			if err == nil && !e.Zeros() {
-				if pieces, err = r.frame(ctx, root.Header, e.Frame); err == nil {
+				if pieces, err = r.frame(ctx, root.Header, e.Frame, lengthFor(ctx, e, span)); err == nil {
 					pieces, err = appendClipped(nil, pieces, e)
 				}
 			}
@@ -131,9 +137,9 @@ func (r *Reader) part(ctx context.Context, p format.Part) ([]format.Entry, error
 	})
 }
 
-func (r *Reader) frame(ctx context.Context, h archive.Header, f format.Frame) ([]archive.Extent, error) {
+func (r *Reader) frame(ctx context.Context, h archive.Header, f format.Frame, length int64) ([]archive.Extent, error) {
 	return cached(ctx, r, &r.frames, f, func() (extents []archive.Extent, cost int, _ error) {
-		around, err := r.readAhead(ctx, f)
+		around, err := r.readAhead(ctx, f, length)
 		if err == nil {
 			extents, err = r.decode(ctx, h, f, around)
 		}
@@ -141,16 +147,16 @@ func (r *Reader) frame(ctx context.Context, h archive.Header, f format.Frame) ([
 	})
 }
 
-// readAhead returns a range with the frame. The ranges grow while a pack is read in order.
-func (r *Reader) readAhead(ctx context.Context, f format.Frame) (packRange, error) {
+// readAhead returns a range with the frame. With guessLength, the ranges grow while a pack is read in order.
+func (r *Reader) readAhead(ctx context.Context, f format.Frame, wanted int64) (packRange, error) {
 	const rangesMax = 64
-	length := int64(f.Length)
+	length := max(wanted, int64(f.Length))
 	if i := slices.IndexFunc(r.ranges, func(p packRange) bool { return p.pack == f.Pack }); i >= 0 {
 		last := r.ranges[i]
 		if last.payload(f) != nil {
 			return last, nil
 		}
-		if f.Offset > last.offset && int(f.Offset-last.offset) <= len(last.bytes) {
+		if wanted == guessLength && f.Offset > last.offset && int(f.Offset-last.offset) <= len(last.bytes) {
 			length = max(length, min(4*int64(len(last.bytes)), rangeBytes))
 		}
 		r.ranges = slices.Delete(r.ranges, i, i+1)
