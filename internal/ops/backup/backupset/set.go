@@ -15,6 +15,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/lost"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/restore"
@@ -34,6 +35,8 @@ type Set interface {
 	Extract(ctx context.Context, from Choice, path, dest string) (extract.Result, error)
 	// Restore loads a backup into an empty cluster. After a success, the caller calls ReportLosses on the result.
 	Restore(ctx context.Context, from Choice, into online.Cluster) (Restored, error)
+	// ForLostFiles returns the backups as sources of lost data, oldest first. It reads none of their data.
+	ForLostFiles(ctx context.Context, d *archive.Decoder) ([]lost.Backup, error)
 }
 
 // Observer receives what a Set has to say while it works.

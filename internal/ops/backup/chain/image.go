@@ -57,6 +57,15 @@ func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, de
 	return extract.Run(ctx, im.each, source, dest, report)
 }
 
+// OpenImage returns the blocks of a chain, which are readable until done.
+func OpenImage(chain []*Entry, d *archive.Decoder) (_ extract.Image, done func(), _ error) {
+	im, err := openImage(chain, d)
+	if err != nil {
+		return nil, nil, err
+	}
+	return im.each, im.close, nil
+}
+
 func openImage(chain []*Entry, d *archive.Decoder) (*image, error) {
 	im := &image{decoder: d}
 	im.lists.Limit, im.frames.Limit = listCacheBytes, dataCacheBytes
