@@ -37,11 +37,13 @@ func (o *operator) listLost(ctx context.Context, asJSON bool) error {
 	}
 	if len(files) > 0 && !slices.ContainsFunc(files, func(f admin.LostFile) bool { return !f.Zeroed }) {
 		return errors.New(errors.KindCorrupt,
-			"restore these files from a backup, or remove them; to keep them as they are, run: dfs fsck --accept-loss PATH")
+			"restore these files from a backup with dfs restore --lost TARGET, or remove them; "+
+				"to keep them as they are, run: dfs fsck --accept-loss PATH")
 	}
 	if len(files) > 0 || more {
 		return errors.New(errors.KindCorrupt,
-			"these files cannot be read whole: bring their disks back (see: dfs disk ls), or restore them from a backup")
+			"these files cannot be read whole: bring their disks back (see: dfs disk ls), "+
+				"or restore them from a backup with dfs restore --lost TARGET")
 	}
 	return err
 }

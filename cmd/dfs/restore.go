@@ -26,21 +26,31 @@ type restoreReport struct {
 
 func newRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore [CLUSTER] TARGET", Short: "restore a backup into an empty cluster",
+		Use: "restore [CLUSTER] TARGET", Short: "restore a backup into an empty cluster, or only the files with lost data",
 		Long: `Restore the whole file system from the backups in TARGET into a cluster that has no files and no
 snapshots. TARGET may also be a file, or - for standard input, that holds a full backup followed by
 any incremental ones.
 
 The cluster cannot be mounted until the restore is complete. After an interruption, run the command
-again. To get single files back, use dfs backup extract.`,
-		Example: "  dfs restore /backup/dfs\n  dfs restore --at 3 /backup/dfs\n  ssh vault cat dfs.dfsb | dfs restore -",
+again. To get single files back, use dfs backup extract.
+
+With --lost, restore only the files that dfs pool status --lost names, while the cluster is in use.
+Each gets its data from the newest backup that has it whole, also after a rename or dfs fsck --repair.
+A file that has changed since stays as it is, and gets the old version beside it. The exit code is 1
+unless all files are whole.`,
+		Example: "  dfs restore /backup/dfs\n  dfs restore --at 3 /backup/dfs\n  ssh vault cat dfs.dfsb | dfs restore -\n" +
+			"  dfs restore --lost --dry-run /backup/dfs",
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
 	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
+	onlyLost := addLostFlags(c)
 	run := func(ctx context.Context, o *operator, from backups) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err
+		}
+		if onlyLost.isSet {
+			return o.restoreLost(ctx, from, decoder, onlyLost.dryRun, *asJSON)
 		}
 		isStream := !from.inRepository && !backupset.IsDirectory(o.operands[0])
 		if isStream && *at != "" {

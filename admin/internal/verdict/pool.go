@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/pool/report"
@@ -66,7 +65,8 @@ func (p pool) lostDataRemedy() string {
 		return p.snapshotLossRemedy()
 	}
 	return p.dfs.Line("pool status --lost") + " names the files; if a forgotten disk has their data, add it again; " +
-		"otherwise " + advice.ForDamagedFiles
+		"otherwise restore them from a backup with " + p.dfs.Line("restore --lost TARGET") +
+		", or copy out what is still readable before you remove them"
 }
 
 func (p pool) unreachableRemedy() string {

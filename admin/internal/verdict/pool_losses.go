@@ -47,8 +47,8 @@ func (p pool) zeroedWarnings() []Warning {
 	case p.ZeroedFiles > 0:
 		return []Warning{{Kind: WarnZeroed,
 			Cause: fmt.Sprintf("a repair has put zeros in place of the lost data of some files, %d in all", p.ZeroedFiles),
-			Next: p.dfs.Line("pool status --lost") + " names the files; restore them from a backup or remove them; " +
-				"to keep them as they are, run " + p.dfs.Line("fsck --accept-loss PATH")}}
+			Next: p.dfs.Line("pool status --lost") + " names the files; restore them from a backup with " +
+				p.dfs.Line("restore --lost TARGET") + ", or remove them; to keep them as they are, run " + p.dfs.Line("fsck --accept-loss PATH")}}
 	}
 	return nil
 }
