@@ -75,15 +75,14 @@ func benchRepoLink(c config) (results []result, err error) {
 		return nil, err
 	}
 	keys := filepath.Join(c.dir, "ssh")
-	if err := cmp.Or(vault.Throttle(), execute("sh", "-ec", sshFiles, "sh", keys, vault.Address),
-		os.Setenv("DFS_SSH_KEY", keys+"/user"), os.Setenv("DFS_SSH_KNOWN_HOSTS", keys+"/known")); err != nil {
+	if err := vault.Throttle(); err != nil {
 		return nil, err
 	}
-	sshd := vault.Command("/usr/sbin/sshd", "-D", "-e", "-f", keys+"/server")
-	if err := startChild(sshd); err != nil {
+	stopSSH, err := startSSH(vault, keys)
+	if err != nil {
 		return nil, err
 	}
-	defer func() { _, _ = sshd.Process.Kill(), sshd.Wait() }()
+	defer stopSSH()
 	f := firstRuns{files: linkFiles / int(c.shrink), prefix: "sftp://root@" + vault.Address,
 		resticPrefix:  "sftp:" + vault.Address + ":",
 		resticOptions: []string{"-o", fmt.Sprintf("sftp.command=ssh -F '%s' %s -s sftp", keys+"/client", vault.Address)}}
@@ -99,6 +98,19 @@ func benchRepoLink(c config) (results []result, err error) {
 	wire := []float64{(time.Duration(f.files) * mebi * 8 * time.Microsecond / 200).Seconds()}
 	return append(results, (&duel{f.backups.ours, wire}).row("that backup", "200 Mbit/s", linkShareMin),
 		(&duel{f.restores.ours, wire}).row("that restore", "200 Mbit/s", linkShareMin)), nil
+}
+
+// startSSH runs OpenSSH on a host, with new keys in a directory. Later commands of dfs log in there as root.
+func startSSH(vault *lab.Host, keys string) (stop func(), _ error) {
+	if err := cmp.Or(execute("sh", "-ec", sshFiles, "sh", keys, vault.Address),
+		os.Setenv("DFS_SSH_KEY", keys+"/user"), os.Setenv("DFS_SSH_KNOWN_HOSTS", keys+"/known")); err != nil {
+		return nil, err
+	}
+	sshd := vault.Command("/usr/sbin/sshd", "-D", "-e", "-f", keys+"/server")
+	if err := startChild(sshd); err != nil {
+		return nil, err
+	}
+	return func() { _, _ = sshd.Process.Kill(), sshd.Wait() }, nil
 }
 
 // sshFiles writes the keys and settings of both sides into $1, for a server at $2.
