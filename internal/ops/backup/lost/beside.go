@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 	"unicode/utf8"
@@ -39,6 +40,11 @@ func (r *run) restoreBeside(ctx context.Context, f *file, from *source) error {
 		return err
 	}
 	c := oldCopy{run: r, from: from, old: old, now: now, dir: w.dir()}
+	names, err := r.Files.ListXattr(ctx, superuser, now.Ino)
+	if err != nil {
+		return err
+	}
+	c.hasACL = slices.Contains(names, layout.XattrACLAccess)
 	name, err := c.ensure(ctx, w.name())
 	if err != nil {
 		return err
@@ -92,6 +98,8 @@ type oldCopy struct {
 	old  *layout.Inode
 	now  fs.Attr // of the file that has lost data
 	dir  fs.Ino
+	// hasACL says that the file that has lost data has an ACL.
+	hasACL bool
 }
 
 // ensure returns the name of the copy. It makes none if an earlier run has.
@@ -113,7 +121,7 @@ func (c oldCopy) ensure(ctx context.Context, original string) (name string, _ er
 
 // isCopy reports whether a file is this copy, and has lost no data itself.
 func (c oldCopy) isCopy(a fs.Attr) bool {
-	isSame := a.Mode&syscall.S_IFMT == syscall.S_IFREG && a.UID == c.now.UID && a.Size == c.old.Size &&
+	isSame := a.Mode&syscall.S_IFMT == syscall.S_IFREG && a.UID == c.access().UID && a.Size == c.old.Size &&
 		a.Mtime.Equal(c.old.Mtime.Time())
 	return isSame && !c.run.hasLoss(uint64(a.Ino))
 }
@@ -156,8 +164,24 @@ func (c oldCopy) writeData(ctx context.Context, h fs.Handle) error {
 	})
 }
 
-// setAttributes gives the copy the times and the user's attributes of the old version. The owner and the permissions
-// are those of the present file, which may have been closed to others since. An old program gets no set-id bits.
+// wasMorePrivate reports whether the present file may admit somebody whom the old version did not.
+func (c oldCopy) wasMorePrivate() bool {
+	_, hadACL := c.old.XattrSize(layout.XattrACLAccess)
+	wasPublic := c.old.Mode&0o044 == 0o044
+	isSame := c.old.UID == c.now.UID && c.old.GID == c.now.GID && c.old.Mode == c.now.Mode
+	return hadACL || !wasPublic && (!isSame || c.hasACL)
+}
+
+// access returns the copy's owner and permissions. They are those of the present file, which may have been closed to
+// others since. A version that was more private is only for its owner. An old program gets no set-id bits.
+func (c oldCopy) access() fs.Attr {
+	if c.wasMorePrivate() {
+		return fs.Attr{UID: c.old.UID, GID: c.old.GID, Mode: 0o600}
+	}
+	return fs.Attr{UID: c.now.UID, GID: c.now.GID, Mode: c.now.Mode & 0o777}
+}
+
+// setAttributes gives the copy its access, and the times and the user's attributes of the old version.
 func (c oldCopy) setAttributes(ctx context.Context, ino fs.Ino) error {
 	files := c.run.Files
 	for _, name := range c.old.XattrNames() {
@@ -175,8 +199,9 @@ func (c oldCopy) setAttributes(ctx context.Context, ino fs.Ino) error {
 	if err := c.copyACL(ctx, ino); err != nil {
 		return err
 	}
-	_, err := files.SetAttr(ctx, superuser, ino, 0, fs.SetAttr{Size: &c.old.Size, Mode: new(c.now.Mode & 0o777),
-		UID: &c.now.UID, GID: &c.now.GID, Atime: new(c.old.Atime.Time()), Mtime: new(c.old.Mtime.Time())})
+	access := c.access()
+	_, err := files.SetAttr(ctx, superuser, ino, 0, fs.SetAttr{Size: &c.old.Size, Mode: &access.Mode,
+		UID: &access.UID, GID: &access.GID, Atime: new(c.old.Atime.Time()), Mtime: new(c.old.Mtime.Time())})
 	return err
 }
 
@@ -184,10 +209,10 @@ func (c oldCopy) setAttributes(ctx context.Context, ino fs.Ino) error {
 func (c oldCopy) copyACL(ctx context.Context, ino fs.Ino) error {
 	files := c.run.Files
 	acl, err := files.GetXattr(ctx, superuser, c.now.Ino, layout.XattrACLAccess)
-	if err == nil {
+	if err == nil && !c.wasMorePrivate() {
 		return files.SetXattr(ctx, superuser, ino, layout.XattrACLAccess, acl, 0)
 	}
-	if errors.Is(err, errors.KindNoAttr) {
+	if err == nil || errors.Is(err, errors.KindNoAttr) {
 		err = files.RemoveXattr(ctx, superuser, ino, layout.XattrACLAccess)
 	}
 	if errors.Is(err, errors.KindNoAttr) {

@@ -152,3 +152,16 @@ func TestCopyThatDoesNotFitLeavesNothing(t *testing.T) {
 		t.Errorf("names %q, %d blocks read", names, *read)
 	}
 }
+
+func TestPrivateOldVersionStaysPrivate(t *testing.T) {
+	w := newWorld(t)
+	w.create("/report", piece)
+	w.set("/report", fs.SetAttr{UID: new(uint32(7)), Mode: new(uint32(0o600))})
+	w.changeAndLose("/report")
+	w.set("/report", fs.SetAttr{UID: new(uint32(8)), Mode: new(uint32(0o644))})
+	for range 2 {
+		if a := w.stat(w.restore(lost.Beside, 1).Copy); a.UID != 7 || a.Mode&0o777 != 0o600 || len(w.names("/")) != 2 {
+			t.Errorf("the copy has %+v, among %q", a, w.names("/"))
+		}
+	}
+}

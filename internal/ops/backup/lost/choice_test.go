@@ -207,3 +207,18 @@ func TestChainsWithTwoKeys(t *testing.T) {
 	expect.Match(t, "none of the backups that could be used", w.restore(lost.Lost, 0).Reason)
 	expect.Match(t, "backup 1 is left out", strings.Join(w.notices, "\n"))
 }
+
+// As after dfs snapshot restore, the file is older than its version in the newest backup.
+func TestRewoundFileFindsItsOlderBackup(t *testing.T) {
+	w := newWorld(t)
+	data := w.create("/film", 2*piece)
+	mtime := w.stat("/film").Mtime
+	w.backUp()
+	w.write("/film", 0, []byte("a mistake"))
+	w.backUp()
+	w.write("/film", 0, data[:100])
+	w.set("/film", fs.SetAttr{Mtime: &mtime})
+	w.lose("/film", 1)
+	w.restore(lost.Restored, 1)
+	w.wantFile("/film", data)
+}

@@ -105,3 +105,11 @@ func (f *file) looksUnchanged(now fs.Attr, old *layout.Inode) bool {
 	}
 	return f.zeroed != nil && len(f.lost) == 0 && f.zeroed.Size == old.Size && f.zeroed.Mtime == old.Mtime
 }
+
+// isOlderThan compares the mtimes. That of a zeroed file is the one before its repair.
+func (f *file) isOlderThan(now fs.Attr, old *layout.Inode) bool {
+	if f.zeroed != nil {
+		return f.zeroed.Mtime.Before(old.Mtime)
+	}
+	return now.Mtime.Before(old.Mtime.Time())
+}

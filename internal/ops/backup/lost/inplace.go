@@ -29,8 +29,8 @@ func (r *run) restoreInPlace(ctx context.Context, f *file, from *source) error {
 			return err
 		}
 		if !f.looksUnchanged(now, old) {
-			// Another cluster's backup may be later than this one's state, as after dfs restore --at.
-			f.hasChanged = from.Header.Cluster == r.ClusterID
+			// A backup may be later than the file: after dfs snapshot restore, or in a cluster from dfs restore --at.
+			f.hasChanged = from.Header.Cluster == r.ClusterID && !f.isOlderThan(now, old)
 			return nil
 		}
 		job := &refill{run: r, file: f, from: from, old: old, now: now}
