@@ -99,7 +99,9 @@ func (d *dest) begin(dir string, from origin) (err error) {
 	if d.origin, d.top.isNew, err = settleOrigin(dir, from); err != nil {
 		return err
 	}
+	d.closeToOthers()
 	if d.top.isNew {
+		_ = d.top.root.Remove(originName + ".tmp") // mostly there is none; it may be a link that another user has left
 		err = d.save(dir)
 	} else {
 		err = d.top.root.RemoveAll(unfinishedName)
@@ -108,6 +110,13 @@ func (d *dest) begin(dir string, from origin) (err error) {
 		d.unfinished, err = d.enter(place{d.top, unfinishedName})
 	}
 	return err
+}
+
+// closeToOthers keeps this machine's users from the copies, which include set-id programs and devices. A file system that
+// refuses this has no owners or modes, and so neither of those.
+func (d *dest) closeToOthers() {
+	_ = d.top.self.Chown(os.Geteuid(), -1)
+	_ = d.top.self.Chmod(0o700)
 }
 
 // close makes the names durable.

@@ -247,6 +247,20 @@ func TestLinkInDestIsNotFollowed(t *testing.T) {
 	expect.Names(t, outside)
 }
 
+// Another user could otherwise run its set-id programs, or have left a link for root to write through.
+func TestOpenDestIsClosed(t *testing.T) {
+	f := newHousehold(t)
+	opt, victim := f.save(), f.path("victim")
+	expect.WriteFile(t, victim, "kept")
+	must(t, os.Mkdir(opt.Dest, 0o755))
+	must(t, os.Symlink(victim, f.path("dest/"+originName+".tmp")))
+	run(t, opt)
+	expect.Content(t, victim, "kept")
+	if mode := expect.Value(os.Stat(opt.Dest)).Mode().Perm(); mode != 0o700 {
+		t.Errorf("DEST has the mode %o", mode)
+	}
+}
+
 func TestDestPassesNoACLOn(t *testing.T) {
 	f := newHousehold(t)
 	opt := f.save()
