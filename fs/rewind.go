@@ -134,7 +134,7 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 			return false, err
 		}
 	}
-	if isMixed := !s.IsLast || unfinished; isMixed && !in.IsDir() {
+	if isMixed := s.Contents && (!s.IsLast || unfinished); isMixed {
 		if err := t.closeToUsers(ctx, n); err != nil {
 			return false, err
 		}

@@ -170,7 +170,7 @@ func (r *snapshotRestore) isRemoved(ctx context.Context, name string) bool {
 // addLostFiles adds the files below the path that lack data. A restore reads no pooled data, so it cannot see a loss.
 func (r *snapshotRestore) addLostFiles(ctx context.Context, failures []snaprestore.Failure) ([]snaprestore.Failure, error) {
 	pool, err := r.client.PoolStatus(ctx)
-	if err != nil || pool.Safety.LostBytes == 0 {
+	if err != nil || pool.Safety.LostBytes == 0 && pool.ZeroedFiles == 0 {
 		return failures, err
 	}
 	files, _, err := r.client.LostFiles(ctx, func(p admin.FsckProgress) {

@@ -8,7 +8,7 @@
 //
 //   - A call changes or removes only a Version that its caller has seen. So what a program writes meanwhile is not lost.
 //   - A draft has no name until Link, and a crash frees it. So nobody sees a part of a draft.
-//   - A Step is one record, unless its extended attributes are large. Between two steps, only root can open the file.
+//   - A Step is one record, unless its extended attributes are large. Only root can open a mix of two contents.
 //   - The store refuses a record that points to a slot which has been freed. That ends the session, so the caller needs
 //     a session of its own.
 package rewind

@@ -8,7 +8,7 @@
 //
 // An entry says which blocks a repair was about to zero. Its file counts as zeroed while it has a name, and one of those
 // blocks is a hole. So an entry follows renames, means nothing if its repair never ran, and needs no update when the file
-// is removed, replaced or overwritten. Inode numbers are never reused.
+// is removed, replaced or overwritten. An inode number never names another file.
 //
 // # Format
 //

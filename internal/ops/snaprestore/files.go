@@ -125,6 +125,9 @@ func (j *fileJob) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if _, isZeroed := j.zeroed[j.ino]; isZeroed && m != relink && m != setAttributes {
+		return errZeroed
+	}
 	if j.isDryRun() {
 		return j.giveNames(ctx, m, rewind.VersionOf(reused))
 	}

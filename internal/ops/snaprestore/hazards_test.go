@@ -5,8 +5,11 @@ import (
 	"testing"
 
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/expect"
+	"dfs/internal/zeroed"
 	"dfs/wal"
 )
 
@@ -82,5 +85,23 @@ func TestManyAttributesFitTheRecords(t *testing.T) {
 	old, want := w.snapshot(), w.tree()
 	w.removeAll("/tagged")
 	w.restore(old, Options{Path: "/", Revives: true})
+	wantTree(t, w.tree(), want)
+}
+
+// The present list of zeroed files would not name the file, so its holes would pass for data.
+func TestZeroedVersionIsNotRestored(t *testing.T) {
+	w := roomyWorld(t)
+	w.write("/film", wal.BlockSize, 1, 100)
+	film, list := &layout.Inode{Ino: uint64(w.ino("/film"))}, zeroed.List{}
+	list.Add(film, []wal.Span{{VDisk: film.Ino, Count: 1}})
+	w.mkdir("/" + zeroed.Dir)
+	_, err := w.Write(ctx, w.open("/"+zeroed.Dir+"/"+zeroed.Name), expect.Value(list.Encode()), 0, false)
+	must(t, err)
+	old := w.snapshot()
+	w.write("/film", 0, 2, wal.BlockSize)
+	want := w.tree()
+	if report := w.restore(old, Options{Path: "/film"}); len(report.Failures) != 1 {
+		t.Errorf("%+v", report)
+	}
 	wantTree(t, w.tree(), want)
 }

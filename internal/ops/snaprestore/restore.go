@@ -26,6 +26,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/rewind"
+	"dfs/internal/zeroed"
 )
 
 // Options describes a restore.
@@ -85,6 +86,7 @@ type Restorer struct {
 	opt      Options
 	old, now snapshot
 	plan     *plan
+	zeroed   zeroed.List // of the old snapshot
 
 	server *fs.Server // nil in a dry run
 	live   rewind.Files
@@ -98,7 +100,9 @@ type Restorer struct {
 func Plan(ctx context.Context, opt Options) (*Restorer, error) {
 	r := &Restorer{opt: opt, old: newSnapshot(opt.Store, opt.Old), now: newSnapshot(opt.Store, opt.Now)}
 	var err error
-	r.plan, err = makePlan(ctx, r.old, r.now, opt)
+	if r.plan, err = makePlan(ctx, r.old, r.now, opt); err == nil {
+		r.zeroed, err = r.old.zeroedFiles(ctx)
+	}
 	return r, removedMeanwhile(err)
 }
 
@@ -169,14 +173,15 @@ func (r *Restorer) fail(path string, err error) error {
 	return err
 }
 
-// errOtherType and errNoParent are failures that the plan foresees.
+// The failures that a dry run foresees.
 var (
 	errOtherType = stderrors.New("a file and a directory cannot replace each other without --delete")
 	errNoParent  = stderrors.New("its directory could not be restored")
+	errZeroed    = stderrors.New("the snapshot has it with zeros in place of lost data; copy it from there if you want that")
 )
 
 func concernsOnePath(err error) bool {
-	for _, refusal := range []error{rewind.ErrChanged, rewind.ErrInUse, errOtherType, errNoParent} {
+	for _, refusal := range []error{rewind.ErrChanged, rewind.ErrInUse, errOtherType, errNoParent, errZeroed} {
 		if stderrors.Is(err, refusal) {
 			return true
 		}

@@ -7,11 +7,13 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/fstree"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/snapdiff"
 	"dfs/internal/pool/slot"
 	"dfs/internal/rewind"
+	"dfs/internal/zeroed"
 	"dfs/wal"
 )
 
@@ -68,6 +70,23 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []rewind.X
 		list = append(list, rewind.Xattr{Name: name, Value: value})
 	}
 	return list, nil
+}
+
+// zeroedFiles returns the files in which a repair had put zeros. A list that cannot be read names none.
+func (s snapshot) zeroedFiles(ctx context.Context) (list zeroed.List, _ error) {
+	err := flow.Bounded(ctx, func(ctx context.Context) error {
+		reader := s.store.Reader.At(s.view)
+		view := zeroed.LiveView(ctx, 0, reader.Read, reader.Presence)
+		file, err := view.Find()
+		if err == nil {
+			list, err = view.Load(file)
+		}
+		return err
+	})
+	if zeroed.IsUnreadable(err) {
+		return nil, nil
+	}
+	return list, err
 }
 
 // target returns "" for a file that is no symbolic link.
