@@ -11,7 +11,7 @@ const turn = 2
 
 // groupCount is the number of groups into which the long tests are dealt. When the long run outgrows its budget, raise
 // the number and deal anew.
-const groupCount = 8
+const groupCount = 12
 
 // releaseSuite checks the compatibility promises, so all its tests run in every turn.
 const releaseSuite = suitePrefix + "release"
