@@ -86,7 +86,7 @@ BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
 FIGURES := $(CURDIR)/docs/reference/performance.json
 ALL_SYSTEMS := pool,plain-pool,tls,dfs,E,moosefs,glusterfs
 
-bench: RUN ?= speed,sharing,cpu,tools,scale,watch,away,link,salvage,far
+bench: RUN ?= speed,sharing,cpu,tools,scale,watch,away,link,undo,undofew,lostfiles,salvage,far
 bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)
 	@set -e; $(if $(findstring far,$(RUN)),scripts/setup.sh peers >/dev/null;) go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
