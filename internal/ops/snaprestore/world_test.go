@@ -228,12 +228,6 @@ func (m *mount) rename(from, to string) {
 	must(m.t, m.Rename(ctx, nil, m.dirOf(from), path.Base(from), m.dirOf(to), path.Base(to), 0))
 }
 
-func (m *mount) link(from, to string) {
-	m.t.Helper()
-	_, err := m.Link(ctx, nil, m.ino(from), m.dirOf(to), path.Base(to))
-	must(m.t, err)
-}
-
 func (m *mount) names(dir fs.Ino) (names []string) {
 	h, err := m.OpenDir(ctx, nil, dir)
 	must(m.t, err)
