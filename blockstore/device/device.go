@@ -171,12 +171,7 @@ func (d *Device) open(opt *Options) error {
 		return errors.New(errors.KindForeign, "device %s: chunk map %s belongs to another device: put the right file back",
 			d.status.Dir, chunkmap.FileName)
 	}
-	d.status.Applied.Store(st.Index)
-	d.status.Incomplete.Store(st.Incomplete)
-	if err := d.windows.Open(); err != nil {
-		return err
-	}
-	if err := d.chunks.Load(st, d.first); err != nil {
+	if err := d.loadCheckpoint(st); err != nil {
 		return err
 	}
 	if d.first {
@@ -185,6 +180,16 @@ func (d *Device) open(opt *Options) error {
 		}
 	}
 	return d.windows.Recover(st.Index, d.chunks.Locate)
+}
+
+// loadCheckpoint opens the block files, and loads the chunk map as of its last checkpoint.
+func (d *Device) loadCheckpoint(st chunkmap.State) error {
+	d.status.Applied.Store(st.Index)
+	d.status.Incomplete.Store(st.Incomplete)
+	if err := d.windows.Open(); err != nil {
+		return err
+	}
+	return d.chunks.Load(st, d.first)
 }
 
 // retryingMap repeats a commit that has found the disk full. bbolt has rolled that one back.

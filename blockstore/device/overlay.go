@@ -71,12 +71,7 @@ func (d *Device) recoverOverlay() error {
 	if st.DeviceID != d.status.DeviceID {
 		return errors.New(errors.KindForeign, "%s belongs to another device", d.path(chunkmap.FileName))
 	}
-	d.status.Applied.Store(st.Index)
-	d.status.Incomplete.Store(st.Incomplete)
-	if err := d.windows.Open(); err != nil {
-		return err
-	}
-	if err := d.chunks.Load(st, d.first); err != nil {
+	if err := d.loadCheckpoint(st); err != nil {
 		return err
 	}
 	return d.windows.Recover(st.Index, d.chunks.Locate)
