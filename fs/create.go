@@ -388,24 +388,14 @@ func (ss *session) link(ctx context.Context, c *Caller, t *tx, dn, n *node, name
 	if err := ss.checkDirWrite(ctx, c, dn, din); err != nil {
 		return err
 	}
-	if old.Nlink >= layout.LinkMax {
-		return errors.Of(errors.KindTooManyLinks)
+	if old.Flags&layout.FlagOrphan != 0 && !ss.s.handles.isOpen(n.ino) {
+		return errors.Of(errors.KindNotExist)
 	}
-	in := t.edit(n)
-	if err := t.linkLabel(ctx, in, din); err != nil {
+	if err := t.addLink(ctx, n, din); err != nil {
 		return err
 	}
-	if in.Flags&layout.FlagOrphan != 0 {
-		if !ss.s.handles.isOpen(n.ino) {
-			return errors.Of(errors.KindNotExist)
-		}
-		in.Flags &^= layout.FlagOrphan // linkat of an O_TMPFILE
-		t.clearOrphan(n.ino, layout.OrphanUnlinked)
-	}
-	in.Nlink++
-	ss.stampChange(in, false)
 	d := t.dir(ctx, dn)
-	if err := d.Insert(name, n.ino, in.Mode&typeMask); err != nil {
+	if err := d.Insert(name, n.ino, old.Mode&typeMask); err != nil {
 		return err
 	}
 	ss.stampChange(d.In, true)

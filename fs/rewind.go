@@ -154,7 +154,7 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 	return unfinished, nil
 }
 
-// excludesOpens reports whether a step must not be made under a program that has the file open. That program would mix its
+// excludesOpens reports whether a step needs the file to be closed. A program that has the file open would mix its
 // writes with the old contents, or could write to a file that has just become privileged or another user's.
 func excludesOpens(in *layout.Inode, s rewind.Step) bool {
 	hasCapability := slices.ContainsFunc(s.Xattrs, func(x rewind.Xattr) bool { return x.Name == "security.capability" })
@@ -165,7 +165,7 @@ func excludesOpens(in *layout.Inode, s rewind.Step) bool {
 	return isPrivileged || in.UID != s.Old.UID || in.GID != s.Old.GID
 }
 
-// closeToUsers leaves a file to root until its last step. So nobody reads a mix, or old data under new permissions.
+// closeToUsers gives a file to root, with mode 0, until its last step. So no user can read a half-restored file.
 func (t *tx) closeToUsers(ctx context.Context, n *node) error {
 	in := t.edit(n)
 	in.Mode, in.UID = in.Mode&typeMask, 0

@@ -112,7 +112,7 @@ func (r *rewinder) place(ctx context.Context, ss *session, p *pins, pl rewind.Pl
 	return nil
 }
 
-// addLink counts a new name in dir for a file or a draft.
+// addLink counts a new name in dir. An open file without a name, such as one of O_TMPFILE, stops being an orphan.
 func (t *tx) addLink(ctx context.Context, n *node, dir *layout.Inode) error {
 	in := t.edit(n)
 	if in.Nlink >= layout.LinkMax {
