@@ -123,14 +123,6 @@ func (s snapshot) read(ctx context.Context, in *layout.Inode, piece uint64, bloc
 	return data, removedMeanwhile(err)
 }
 
-func spansOf(ino, piece uint64, blocks slot.Mask) (spans []wal.Span) {
-	for _, i := range blocks.All() {
-		block := piece*slot.PieceBlocks + uint64(i)
-		if last := len(spans) - 1; last >= 0 && spans[last].Block+spans[last].Count == block {
-			spans[last].Count++
-		} else {
-			spans = append(spans, wal.Span{VDisk: ino, Block: block, Count: 1})
-		}
-	}
-	return spans
+func spansOf(ino, piece uint64, blocks slot.Mask) []wal.Span {
+	return zeroed.AppendPiece(nil, slot.Owner{Ino: ino, Piece: piece}, blocks)
 }
