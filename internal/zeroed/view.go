@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -158,7 +159,7 @@ func (v View) readList(file *layout.Inode) (List, error) {
 		return decode(file.Inline)
 	}
 	var contents []byte
-	for block, end := uint64(0), blocksOf(file); block < end; block += readBlocksMax {
+	for block, end := uint64(0), blockcount.For(file.Size); block < end; block += readBlocksMax {
 		data, err := v.Read(wal.Span{VDisk: file.Ino, Block: block, Count: min(readBlocksMax, end-block)})
 		if err != nil {
 			return nil, err
@@ -168,15 +169,13 @@ func (v View) readList(file *layout.Inode) (List, error) {
 	return decode(contents[:file.Size])
 }
 
-func blocksOf(in *layout.Inode) uint64 { return (in.Size + wal.BlockSize - 1) / wal.BlockSize }
-
 func (v View) isZeroed(ino uint64, e Entry) (bool, error) {
 	in, err := v.Inode(ino)
 	if in == nil || in.Flags&layout.FlagInline != 0 {
 		return false, err
 	}
 	for _, run := range e.Blocks {
-		for block, end := run.Block, min(run.Block+run.Count, blocksOf(in)); block < end; {
+		for block, end := run.Block, min(run.Block+run.Count, blockcount.For(in.Size)); block < end; {
 			count := min(end-block, readBlocksMax-block%readBlocksMax)
 			if found, err := v.hasHole(wal.Span{VDisk: ino, Block: block, Count: count}); found || err != nil {
 				return found, err

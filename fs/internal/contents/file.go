@@ -17,6 +17,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/blockcount"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -91,13 +92,9 @@ func (f *File) span(first, end uint64) wal.Span {
 }
 
 // DataBlocks is how many of an inode's blocks hold file data, in the store or in the pool.
-func DataBlocks(in *layout.Inode) uint64 {
-	n := in.Blocks - in.MapPages
-	in.XattrBlocks(func(_, count uint64) { n -= count })
-	return n
-}
+func DataBlocks(in *layout.Inode) uint64 { return blockcount.Data(in) }
 
 func inline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
 
 // BlocksFor is the number of blocks that hold so many bytes.
-func BlocksFor(bytes uint64) uint64 { return (bytes + blockSize - 1) / blockSize }
+func BlocksFor(bytes uint64) uint64 { return blockcount.For(bytes) }

@@ -10,6 +10,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/rewind"
 	"dfs/wal"
 )
@@ -246,7 +247,7 @@ func (j *fileJob) changeOf(m method) Change {
 	if !old.IsRegular() || m == relink || m == setAttributes {
 		return Change{Action: Restore}
 	}
-	bytes := uint64(len(old.Inline)) + storedBlocks(old)*wal.BlockSize
+	bytes := uint64(len(old.Inline)) + blockcount.Stored(old)*wal.BlockSize
 	if m != copyAnew || old.Pooled == 0 {
 		return Change{Action: Restore, Bytes: min(old.Size, bytes)}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
+	"dfs/internal/blockcount"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool/filemap"
@@ -66,7 +67,7 @@ func (s snapshot) extentOf(ctx context.Context, in *layout.Inode) (e extent, err
 	}
 	if isInline(in) {
 		e.stored = map[uint64]slot.Mask{0: 1}
-	} else if storedBlocks(in) > 0 {
+	} else if blockcount.Stored(in) > 0 {
 		if e.stored, err = s.present(ctx, in.Ino, 0, layout.DataBlocksMax); err != nil {
 			return e, err
 		}

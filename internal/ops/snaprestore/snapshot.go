@@ -100,13 +100,6 @@ func (s snapshot) target(ctx context.Context, in *layout.Inode) (string, error) 
 
 func isInline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
 
-// storedBlocks counts a regular file's blocks of data in the store.
-func storedBlocks(in *layout.Inode) uint64 {
-	blocks := in.Blocks - in.Pooled - in.MapPages
-	in.XattrBlocks(func(_, count uint64) { blocks -= count })
-	return blocks
-}
-
 // read returns the given blocks of a piece of a regular file, in order. A hole reads as zeros.
 func (s snapshot) read(ctx context.Context, in *layout.Inode, piece uint64, blocks slot.Mask) ([]byte, error) {
 	data := make([]byte, blocks.Count()*wal.BlockSize)

@@ -7,6 +7,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/zeroed"
 	"dfs/wal"
 )
@@ -68,7 +69,7 @@ func (j *refill) do(ctx context.Context, h fs.Handle) error {
 		defer c.spool.close(ctx)
 		wanted, read = c.wanted, c.spool.readBlocks
 	}
-	wanted = wanted.within(between(j.file.Ino, j.file.refilledEnd, blocksFor(j.now.Size)))
+	wanted = wanted.within(between(j.file.Ino, j.file.refilledEnd, blockcount.For(j.now.Size)))
 	if err := j.writeAll(ctx, wanted, read); err != nil {
 		return err
 	}
@@ -131,6 +132,6 @@ func (j *refill) write(ctx context.Context, step zeroed.Refill) (err error) {
 	}
 	offset := step.Block * wal.BlockSize
 	j.file.Refilled += min(uint64(len(step.Data)), j.now.Size-offset)
-	j.file.refilledEnd = step.Block + blocksFor(uint64(len(step.Data)))
+	j.file.refilledEnd = step.Block + blockcount.For(uint64(len(step.Data)))
 	return nil
 }

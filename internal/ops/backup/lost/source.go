@@ -9,6 +9,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/fstree"
 	"dfs/internal/pool/slot"
@@ -98,7 +99,7 @@ func (s *source) checkNotZeroed(ctx context.Context, in *layout.Inode) error {
 	if _, isListed := s.zeroed[in.Ino]; isListed {
 		return flaw("it has zeros from a repair there")
 	}
-	if hasHoles := !isInline(in) && dataBlocks(in) < blocksFor(in.Size); hasHoles && s.hasLostZeroed {
+	if hasHoles := !isInline(in) && blockcount.Data(in) < blockcount.For(in.Size); hasHoles && s.hasLostZeroed {
 		return flaw("it has holes there, and the list of zeroed files is unreadable")
 	}
 	return nil
@@ -131,13 +132,6 @@ func (s *source) loadZeroed(ctx context.Context) (zeroed.List, error) {
 }
 
 func isInline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
-
-// dataBlocks is how many blocks of contents a file of a backup has, by its inode.
-func dataBlocks(in *layout.Inode) uint64 {
-	blocks := in.Blocks
-	in.XattrBlocks(func(_, count uint64) { blocks -= min(blocks, count) })
-	return blocks
-}
 
 // pieceFunc gets present blocks that lie in one piece. data is valid only during the call.
 type pieceFunc func(part wal.Span, data []byte) error
@@ -190,7 +184,7 @@ func (s *source) readBlocks(ctx context.Context, span wal.Span, f pieceFunc) err
 // readFile is eachPiece for all blocks below a file's size. At the end it checks their number, because the cluster may
 // have lost blocks unnoticed before the backup.
 func (s *source) readFile(ctx context.Context, in *layout.Inode, f pieceFunc) error {
-	end := blocksFor(in.Size)
+	end := blockcount.For(in.Size)
 	present, err := s.eachPiece(ctx, between(in.Ino, 0, end), f)
 	if err != nil {
 		return err
@@ -199,7 +193,7 @@ func (s *source) readFile(ctx context.Context, in *layout.Inode, f pieceFunc) er
 		present += allocated.Count
 		return nil
 	})
-	if err == nil && present < dataBlocks(in) {
+	if err == nil && present < blockcount.Data(in) {
 		return errMissingBlocks
 	}
 	return ofBackup(err)

@@ -17,8 +17,6 @@ func between(ino, first, end uint64) wal.Span {
 	return wal.Span{VDisk: ino, Block: first, Count: end - min(first, end)}
 }
 
-func blocksFor(bytes uint64) uint64 { return (bytes + wal.BlockSize - 1) / wal.BlockSize }
-
 // add takes a span that lies behind the others.
 func (set *spans) add(s wal.Span) {
 	switch last := len(*set) - 1; {

@@ -5,6 +5,7 @@ import (
 	"syscall"
 
 	"dfs/fs"
+	"dfs/internal/blockcount"
 	"dfs/wal"
 )
 
@@ -22,7 +23,7 @@ type spool struct {
 
 func (j *refill) openSpool(ctx context.Context, present spans) *spool {
 	s := &spool{run: j.run, from: j.from}
-	old := dataBlocks(j.old)
+	old := blockcount.Data(j.old)
 	wanted := j.file.lost.count() + old - min(old, present.count())
 	if old <= cachedBlocksMax || j.run.checkRoom(ctx, fs.RootIno, 2*wanted) != nil {
 		return s
