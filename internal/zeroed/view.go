@@ -121,6 +121,15 @@ func (d dirBlocks) Get(block uint64) ([]byte, error) {
 func (dirBlocks) Put(uint64, []byte) {}
 func (dirBlocks) Free(uint64)        {}
 
+// List is Find and then Load.
+func (v View) List() (List, error) {
+	file, err := v.Find()
+	if err != nil {
+		return nil, err
+	}
+	return v.Load(file)
+}
+
 // Load returns the entries whose files count as zeroed now. file is the result of Find.
 func (v View) Load(file *layout.Inode) (List, error) {
 	if file == nil {

@@ -47,12 +47,7 @@ func blocksToZero(report *admin.FsckReport) map[uint64][]wal.Span {
 
 // loadZeroed reads the list. It has not changed since the check, because the run has the maintenance lock.
 func (r *run) loadZeroed(ctx context.Context, report *admin.FsckReport) (zeroed.List, error) {
-	view := r.view(ctx, report)
-	file, err := view.Find()
-	if err != nil {
-		return nil, err
-	}
-	return view.Load(file)
+	return r.view(ctx, report).List()
 }
 
 func (r *run) view(ctx context.Context, report *admin.FsckReport) zeroed.View {

@@ -74,13 +74,9 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []rewind.X
 
 // zeroedFiles returns the files in which a repair had put zeros. A list that cannot be read names none.
 func (s snapshot) zeroedFiles(ctx context.Context) (list zeroed.List, _ error) {
-	err := flow.Bounded(ctx, func(ctx context.Context) error {
+	err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
 		reader := s.store.Reader.At(s.view)
-		view := zeroed.LiveView(ctx, 0, reader.Read, reader.Presence)
-		file, err := view.Find()
-		if err == nil {
-			list, err = view.Load(file)
-		}
+		list, err = zeroed.LiveView(ctx, 0, reader.Read, reader.Presence).List()
 		return err
 	})
 	if zeroed.IsUnreadable(err) {

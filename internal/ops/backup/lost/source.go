@@ -124,11 +124,7 @@ func (s *source) loadZeroed(ctx context.Context) (zeroed.List, error) {
 			})
 		},
 	}
-	list, err := view.Find()
-	if err != nil {
-		return nil, err
-	}
-	return view.Load(list)
+	return view.List()
 }
 
 func isInline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }

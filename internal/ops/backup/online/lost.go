@@ -73,14 +73,9 @@ func (c Cluster) findLosses(ctx context.Context, checking func(admin.FsckProgres
 // loadZeroed reads the list only if the check has found files on it. An unreadable list is a loss of its own.
 func loadZeroed(view zeroed.View, losses []fsck.Loss) (zeroed.List, error) {
 	for _, loss := range losses {
-		if loss.Kind != fsck.ZeroedData {
-			continue
+		if loss.Kind == fsck.ZeroedData {
+			return view.List()
 		}
-		file, err := view.Find()
-		if err != nil {
-			return nil, err
-		}
-		return view.Load(file)
 	}
 	return nil, nil
 }
