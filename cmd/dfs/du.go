@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -96,9 +95,7 @@ func largestDirs(dirs []*diskuse.Dir, depth, top uint) (rows []duRow) {
 	for _, d := range dirs {
 		row := duRow{Path: d.Path(), Bytes: uint64(d.Size) * wal.BlockSize, HeldBytes: uint64(d.Held) * wal.BlockSize,
 			Files: d.Files, Removed: d.Removed}
-		if !utf8.ValidString(row.Path) {
-			row.PathBase64 = []byte(row.Path)
-		}
+		row.PathBase64 = escape.BytesUnlessUTF8(row.Path)
 		rows = append(rows, row)
 	}
 	return rows

@@ -9,7 +9,6 @@ import (
 	"io"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -104,9 +103,7 @@ func (p *diffPrinter) print(d snapdiff.Difference) error {
 		return err
 	}
 	row := diffRow{Change: d.Kind, Type: fileTypes[d.Type], Path: d.Path}
-	if !utf8.ValidString(d.Path) {
-		row.PathBase64 = []byte(d.Path)
-	}
+	row.PathBase64 = escape.BytesUnlessUTF8(d.Path)
 	encoded, err := json.Marshal(row)
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"unicode/utf8"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -38,9 +37,7 @@ type restoredPath struct {
 
 func (p restoredPath) at(path string) restoredPath {
 	p.Path = path
-	if !utf8.ValidString(path) {
-		p.PathBase64 = []byte(path)
-	}
+	p.PathBase64 = escape.BytesUnlessUTF8(path)
 	return p
 }
 

@@ -8,7 +8,6 @@ import (
 	"path"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -116,14 +115,9 @@ func (w watching) print(c changes.Change) error {
 		_, err := fmt.Fprintln(w.out, changeLine(c))
 		return err
 	}
-	exact := func(name string) []byte {
-		if utf8.ValidString(name) {
-			return nil
-		}
-		return []byte(name)
-	}
 	return json.NewEncoder(escape.JSONWriter{To: w.out}).Encode(changeRow{Change: c.Kind.String(), Type: fileTypes[c.Type],
-		Path: c.Path, PathBase64: exact(c.Path), To: c.To, ToBase64: exact(c.To), Reason: c.Reason})
+		Path: c.Path, PathBase64: escape.BytesUnlessUTF8(c.Path),
+		To: c.To, ToBase64: escape.BytesUnlessUTF8(c.To), Reason: c.Reason})
 }
 
 // changeLine separates its fields by tabs, which no escaped name contains.

@@ -95,6 +95,14 @@ func NameFor(w io.Writer, s string) string {
 	return s
 }
 
+// BytesUnlessUTF8 returns nil if JSON can carry s as a string. Otherwise it returns the bytes, for a field in base64.
+func BytesUnlessUTF8(s string) []byte {
+	if utf8.ValidString(s) {
+		return nil
+	}
+	return []byte(s)
+}
+
 // FirstLine returns s up to its first newline.
 func FirstLine(s string) string {
 	line, _, _ := strings.Cut(s, "\n")

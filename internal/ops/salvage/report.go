@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
+	"dfs/internal/base/escape"
 	"dfs/internal/ops/backup/flow"
 )
 
@@ -120,9 +120,7 @@ func (t *tally) advance(bytes uint64) {
 }
 
 func (t *tally) lose(l Loss) {
-	if !utf8.ValidString(l.Path) {
-		l.PathBase64 = []byte(l.Path)
-	}
+	l.PathBase64 = escape.BytesUnlessUTF8(l.Path)
 	t.update(func(r *Report) { r.NotWhole = append(r.NotWhole, l) })
 }
 
