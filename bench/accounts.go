@@ -30,17 +30,24 @@ func (h *household) start(accounts int) error {
 		return err
 	}
 	for i := range accounts {
-		add := exec.Command(h.c.dfs, "user", "add", accountName(i), "--quota", "200G", "--password-stdin",
-			"--key", h.sshKey()+".pub", "--config", h.configOf("n0"))
-		add.Stdin = strings.NewReader(h.password)
-		if out, err := add.CombinedOutput(); err != nil {
-			return fmt.Errorf("dfs user add: %w\n%s", err, out)
+		if err := h.addAccount(i, "--quota", "200G", "--key", h.sshKey()+".pub"); err != nil {
+			return err
 		}
 	}
 	if err := h.logIn("share", "--role", "share"); err != nil {
 		return err
 	}
 	return h.startShare()
+}
+
+func (h *household) addAccount(i int, flags ...string) error {
+	args := []string{"user", "add", accountName(i), "--password-stdin", "--config", h.configOf("n0")}
+	add := exec.Command(h.c.dfs, append(args, flags...)...)
+	add.Stdin = strings.NewReader(h.password)
+	if out, err := add.CombinedOutput(); err != nil {
+		return fmt.Errorf("dfs user add: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // logIn makes the named configuration from a token with these flags.

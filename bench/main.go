@@ -80,7 +80,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"repomemory", benchRepoMemory}, {"du", benchDu}, {"quota", benchQuota}, {"repochange", benchRepoChange},
 	{"space", benchFill}, {"scatter", benchScatter}, {"recorder", benchRecorder}, {"nodememory", benchNodeMemory},
 	{"salvagepool", benchSalvagePool}, {"salvagestore", benchSalvageStore},
-	{"encryption", benchEncryption}, {"lostfiles", benchLostFiles},
+	{"encryption", benchEncryption}, {"lostfiles", benchLostFiles}, {"aged", benchAged},
 	{"watchdelay", benchWatchDelay}, {"watchtree", benchWatchTree}, {"watchcost", benchWatchCost},
 	{"watchmemory", benchWatchMemory},
 	{"awaygaps", benchAwayGaps}, {"awaymemory", benchAwayMemory},

@@ -76,7 +76,11 @@ func (s *peerSystem) start(dir string) error {
 func await(try func() error) error { return awaitEvery(50*time.Millisecond, try) }
 
 func awaitEvery(pause time.Duration, try func() error) error {
-	for end := time.Now().Add(peerWait); ; time.Sleep(pause) {
+	return awaitWithin(peerWait, pause, try)
+}
+
+func awaitWithin(limit, pause time.Duration, try func() error) error {
+	for end := time.Now().Add(limit); ; time.Sleep(pause) {
 		if err := try(); err == nil || time.Now().After(end) {
 			return err
 		}

@@ -49,9 +49,14 @@ func withSource(c config, name string, use func(source) error) error {
 
 // write gives the numbered files new contents that neither compress nor repeat.
 func (s source) write(numbers []int, size int) error {
+	return s.writeSized(numbers, func(int) int { return size })
+}
+
+func (s source) writeSized(numbers []int, sizeOf func(number int) int) error {
 	var seed [32]byte
 	_, _ = rand.Read(seed[:]) // never fails
-	data, random, made := make([]byte, size), mathrand.NewChaCha8(seed), ""
+	var data []byte
+	random, made := mathrand.NewChaCha8(seed), ""
 	for _, i := range slices.Sorted(slices.Values(numbers)) {
 		dir := filepath.Join(s.root, fmt.Sprint(i/filesPerDir/filesPerDir), fmt.Sprint(i/filesPerDir))
 		if dir != made {
@@ -60,6 +65,7 @@ func (s source) write(numbers []int, size int) error {
 			}
 		}
 		made = dir
+		data = slices.Grow(data[:0], sizeOf(i))[:sizeOf(i)]
 		_, _ = random.Read(data)
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), data, 0o644); err != nil {
 			return err

@@ -13,6 +13,8 @@ type dfsSystem struct {
 	tls  bool
 	pool bool
 	farm *farm
+
+	poolFlags []string // of dfs pool enable
 }
 
 func (s *dfsSystem) start(dir string) error {
@@ -38,7 +40,7 @@ func (s *dfsSystem) startPool() error {
 			return err
 		}
 	}
-	return s.administer(0, "pool", "enable")
+	return s.administer(0, append([]string{"pool", "enable"}, s.poolFlags...)...)
 }
 
 // administer repeats a command on a node's machine until it succeeds.
