@@ -48,6 +48,7 @@ type Mover struct {
 	// Only Run uses these.
 	history   []storeState // of the last overwriteRest, and one older
 	next      time.Time    // no scan starts earlier
+	scanner   backlog.Scanner
 	sweep     backlog.Sweep
 	nextSweep time.Time
 	found     []slot.Owner // by the sweep's last step
@@ -268,7 +269,7 @@ func (m *Mover) round(ctx context.Context, now storeState) error {
 	var isNeeded bool
 	policy.Skip, isNeeded = m.reviewSkips(now)
 	start := time.Now()
-	totals, err := backlog.Scan(ctx, m.device, policy, func(slot.Owner) error { return nil })
+	totals, err := m.scanner.Scan(ctx, m.device, policy, func(slot.Owner) error { return nil })
 	if err != nil {
 		return err
 	}
@@ -325,7 +326,7 @@ func (m *Mover) moveDue(ctx context.Context, files *fs.Server, policy backlog.Po
 		}
 		return m.moveOptionally(ctx, files, pieces, false)
 	}
-	_, err := backlog.Scan(ctx, m.device, policy, func(o slot.Owner) error {
+	_, err := m.scanner.Scan(ctx, m.device, policy, func(o slot.Owner) error {
 		if pieces = append(pieces, o); len(pieces) < roundPieces {
 			return nil
 		}

@@ -96,6 +96,7 @@ func TestHollowSlotsAreRewritten(t *testing.T) {
 		c.mu.Lock()
 		c.changed[blockstore.ChunkOf(wal.Addr{VDisk: uint64(e.Attr.Ino), Block: filemap.Base})] = now.lastWrite
 		c.mu.Unlock()
+		c.touched.Note(uint64(e.Attr.Ino))
 		c.after(time.Minute, 5*slot.PieceBlocks, 0)
 		c.poolFull.Store(true)
 		for range 20 {

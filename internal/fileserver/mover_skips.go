@@ -81,7 +81,7 @@ func (m *Mover) skipRound(ctx context.Context, policy backlog.Policy, rewrites [
 		}
 		return nil
 	}
-	_, err := backlog.Scan(ctx, m.device, policy, add)
+	_, err := m.scanner.Scan(ctx, m.device, policy, add)
 	for _, o := range rewrites {
 		files = append(files, o.Ino)
 	}

@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/touched"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
@@ -35,6 +36,7 @@ type movingCluster struct {
 
 	mu      sync.Mutex
 	changed map[blockstore.ChunkID]uint64 // by write
+	touched touched.Tracker
 
 	locksRoot atomic.Bool // at the start of each session, as Attach does
 }
@@ -111,6 +113,10 @@ func (c *movingCluster) Chunks(after *blockstore.ChunkID, _ int) ([]blockstore.C
 	return list, err
 }
 
+func (c *movingCluster) Touched(since touched.Moment) (touched.Set, touched.Moment) {
+	return c.touched.Since(since)
+}
+
 func (c *movingCluster) Presence(span wal.Span, present []byte) error {
 	_, err := c.Read(span, nil, present)
 	return err
@@ -138,6 +144,7 @@ func (c *movingCluster) write(name string, first, count uint64) fs.Ino {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range count {
+		c.touched.Note(uint64(e.Attr.Ino))
 		c.changed[blockstore.ChunkOf(wal.Addr{VDisk: uint64(e.Attr.Ino), Block: first + i})] = now.lastWrite
 	}
 	return e.Attr.Ino

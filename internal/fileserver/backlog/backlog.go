@@ -8,15 +8,17 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/touched"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
-// Device is the part of blockstore.Device that a scan reads.
+// Device is the part of a replica's device that a scan reads.
 type Device interface {
 	Chunks(after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, error)
 	Presence(span wal.Span, present []byte) error
 	Read(span wal.Span, dst, present []byte) ([]blockstore.BadBlock, error)
+	Touched(since touched.Moment) (touched.Set, touched.Moment)
 }
 
 // Policy says which pieces are due.
@@ -47,10 +49,18 @@ type Totals struct {
 	busyPatches uint64
 }
 
+// Scanner visits all files in its first scan. Later scans visit only the files that have changed, and the large ones
+// with data in the store, because time or a change of the inode can make those due. The zero Scanner is ready.
+type Scanner struct {
+	began touched.Moment // the last complete scan
+	large touched.Set
+}
+
 // Scan calls due for each piece that is due, in order. It skips damaged files.
-func Scan(ctx context.Context, device Device, policy Policy, due func(slot.Owner) error) (Totals, error) {
+func (sc *Scanner) Scan(ctx context.Context, device Device, policy Policy, due func(slot.Owner) error) (Totals, error) {
 	s := scan{reader: reader{device: device}, policy: policy, due: due}
-	for c, err := range fileChunks(ctx, device, nil) {
+	changed, began := device.Touched(sc.began)
+	for c, err := range fileChunks(ctx, device, changed.Union(sc.large), nil) {
 		if err == nil {
 			err = s.chunk(c)
 		}
@@ -58,6 +68,7 @@ func Scan(ctx context.Context, device Device, policy Policy, due func(slot.Owner
 			return s.totals, err
 		}
 	}
+	*sc = Scanner{began: began, large: s.large}
 	err := s.finishPiece()
 	return s.totals, err
 }
@@ -67,6 +78,7 @@ type scan struct {
 	policy Policy
 	due    func(slot.Owner) error
 	totals Totals
+	large  touched.Set
 	piece  storedPiece // being counted; a file's first piece has two chunks
 }
 
@@ -93,8 +105,12 @@ func (s *scan) chunk(c listedChunk) error {
 		return err
 	}
 	has := func(i uint64) bool { return present[i/8]>>(i%8)&1 != 0 }
-	if small := c.Chunk == 0 && c.final && !has(span.Count-1); small || !s.movable(c.VDisk) {
+	if small := c.Chunk == 0 && c.final && !has(span.Count-1); small {
 		return nil // the inodes of small files are not read
+	}
+	s.large.Add(c.VDisk)
+	if !s.movable(c.VDisk) {
+		return nil
 	}
 	for i := range span.Count {
 		if !has(i) {

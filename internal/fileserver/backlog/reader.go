@@ -3,9 +3,11 @@ package backlog
 import (
 	"context"
 	"iter"
+	"math"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/touched"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -20,11 +22,17 @@ type listedChunk struct {
 	final bool // it is known to be the file's last
 }
 
-// fileChunks yields the chunks of all files that follow a chunk. An error ends the sequence.
-func fileChunks(ctx context.Context, device Device, after *blockstore.ChunkID) iter.Seq2[listedChunk, error] {
+// fileChunks yields the chunks of some files that follow a chunk. An error ends the sequence.
+func fileChunks(ctx context.Context, device Device, files touched.Set,
+	after *blockstore.ChunkID,
+) iter.Seq2[listedChunk, error] {
 	return func(yield func(listedChunk, error) bool) {
 		for ctx.Err() == nil {
-			chunks, err := device.Chunks(after, pageChunks)
+			start, hasMore := skipTo(files, after)
+			if !hasMore {
+				return
+			}
+			chunks, err := device.Chunks(start, pageChunks)
 			if err != nil {
 				yield(listedChunk{}, err)
 			}
@@ -33,7 +41,10 @@ func fileChunks(ctx context.Context, device Device, after *blockstore.ChunkID) i
 			}
 			for i, c := range chunks {
 				final := i+1 < len(chunks) && chunks[i+1].VDisk != c.VDisk
-				if c.VDisk > layout.MaxIno || !yield(listedChunk{c, final}, nil) {
+				if c.VDisk > layout.MaxIno {
+					return
+				}
+				if files.Has(c.VDisk) && !yield(listedChunk{c, final}, nil) {
 					return
 				}
 			}
@@ -41,6 +52,19 @@ func fileChunks(ctx context.Context, device Device, after *blockstore.ChunkID) i
 		}
 		yield(listedChunk{}, ctx.Err())
 	}
+}
+
+// skipTo moves a listing's position forward to the next of some files.
+func skipTo(files touched.Set, after *blockstore.ChunkID) (_ *blockstore.ChunkID, hasMore bool) {
+	var at uint64
+	if after != nil {
+		at = after.VDisk
+	}
+	next, ok := files.Next(at)
+	if next > at {
+		after = &blockstore.ChunkID{VDisk: next - 1, Chunk: math.MaxUint64}
+	}
+	return after, ok && next <= layout.MaxIno
 }
 
 // reader reads inodes and map pages, and keeps the last of each. It hides damage, which a mover reports.

@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/touched"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -21,6 +22,8 @@ type Sweep struct {
 	from  uint64              // the chunks that last changed before this log index have been read
 	began uint64              // the last write before this pass
 	after *blockstore.ChunkID // nil between passes
+	files touched.Set         // that this pass lists
+	asked touched.Moment      // when the device named those files
 	// before and found have the chunks with hollow pieces, of the last pass and of this one.
 	before, found map[blockstore.ChunkID]bool
 }
@@ -38,9 +41,10 @@ func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]sl
 	if !w.Midway() {
 		w.began = lastWrite
 		w.found = map[blockstore.ChunkID]bool{}
+		w.addFiles(device)
 	}
 	step := sweepStep{reader: reader{device: device}}
-	for c, err := range fileChunks(ctx, device, w.after) {
+	for c, err := range fileChunks(ctx, device, w.files, w.after) {
 		if err != nil {
 			return nil, err
 		}
@@ -60,8 +64,18 @@ func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]sl
 			return step.hollow, nil
 		}
 	}
-	*w = Sweep{from: w.began + 1, before: w.found}
+	*w = Sweep{from: w.began + 1, before: w.found, asked: w.asked}
 	return step.hollow, nil
+}
+
+// addFiles keeps the files of a pass whose first step has failed.
+func (w *Sweep) addFiles(device Device) {
+	changed, now := device.Touched(w.asked)
+	w.asked = now
+	w.files = w.files.Union(changed)
+	for id := range w.before {
+		w.files.Add(id.VDisk)
+	}
 }
 
 // StillHollow returns those of a step's pieces that are hollow now. A step may see a move half applied: the overwrites

@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/touched"
 	"dfs/wal"
 )
 
@@ -16,7 +17,8 @@ const blockSize = wal.BlockSize
 
 // Map is the chunks of one device.
 type Map struct {
-	Table Table // set before Load
+	Table   Table // set before Load
+	Touched touched.Tracker
 
 	status  *status.Status
 	windows *window.Store

@@ -120,6 +120,7 @@ func (m *Map) publish(c *chunk, freed ...window.ID) {
 	m.mapMu.Lock()
 	defer m.mapMu.Unlock()
 	m.delta.Set(c.Chunk, c.entry)
+	m.Touched.Note(c.Chunk.VDisk)
 	for _, w := range freed {
 		if w != window.None {
 			m.freed = append(m.freed, w)
