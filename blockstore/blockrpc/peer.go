@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
@@ -72,13 +73,34 @@ func (p *peerServer) FetchChunks(ctx context.Context, in *blockpb.FetchChunksReq
 // FetchChunk gives one chunk.
 func (p *peerServer) FetchChunk(ctx context.Context, in *blockpb.FetchChunkRequest) (*blockpb.FetchChunkResponse, error) {
 	id := blockstore.ChunkID{VDisk: in.GetId().GetVdisk(), Chunk: in.GetId().GetChunk()}
-	l, err := layersOf(p.src, in.Layers).ServeLayer(ctx,
-		raftstore.LayerRequest{Chunk: id, From: blockstore.View(in.From), MinApplied: in.MinApplied, WithLost: in.TakeLost})
+	read := func(from blockstore.View) (raftstore.PeerLayer, error) {
+		return layersOf(p.src, in.Layers).ServeLayer(ctx,
+			raftstore.LayerRequest{Chunk: id, From: from, MinApplied: in.MinApplied, WithLost: in.TakeLost})
+	}
+	layers, err := reuse.Serve(reuse.Digests{Salt: in.Salt, List: in.Digests}, blockstore.View(in.From), read)
 	if err != nil {
 		return nil, err
 	}
+	out := layerToWire(layers[0])
+	for _, l := range layers[1:] {
+		out.Following = append(out.Following, layerToWire(l))
+	}
+	return out, nil
+}
+
+func layerToWire(l reuse.Layer) *blockpb.FetchChunkResponse {
 	return &blockpb.FetchChunkResponse{LastIndex: l.LastIndex, Applied: l.Applied, Present: l.Present, Data: l.Data, Lost: l.Lost,
-		Holes: l.Holes, Birth: uint64(l.Birth), Next: uint64(l.Next), LastDeletion: l.LastDeletion}, nil
+		Holes: l.Holes, Birth: uint64(l.Birth), Next: uint64(l.Next), LastDeletion: l.LastDeletion,
+		Refs: l.Refs, Checksum: uint64(l.Checksum)}
+}
+
+func layerFromWire(in *blockpb.FetchChunkResponse, id blockstore.ChunkID, from blockstore.View) reuse.Layer {
+	out := reuse.Layer{Refs: in.Refs, Checksum: uint32(in.Checksum)}
+	out.ChunkID, out.From = id, from
+	out.LastIndex, out.Present, out.Data, out.Lost = in.LastIndex, in.Present, in.Data, in.Lost
+	out.Holes, out.Birth, out.Next = in.Holes, blockstore.View(in.Birth), blockstore.View(in.Next)
+	out.Applied, out.LastDeletion = in.Applied, in.LastDeletion
+	return out
 }
 
 // blockRequest is FetchBlockRequest or FetchSuspectRequest.
@@ -209,21 +231,39 @@ func (p *Peers) FetchWithLost(ctx context.Context, addr string, id blockstore.Ch
 // fetchLayer fetches a layer, or the whole live chunk unless layers is set.
 func (p *Peers) fetchLayer(ctx context.Context, addr string, q raftstore.LayerRequest, layers bool) (out raftstore.PeerLayer, err error) {
 	out.ChunkID, out.From = q.Chunk, q.From
+	reply, err := p.fetchLayers(ctx, addr, q, reuse.Digests{}, layers)
+	if err != nil {
+		return out, err
+	}
+	return reply[0].PeerLayer, nil
+}
+
+// For dfs's own packages: FetchLayers returns the layer of FetchLayer, and perhaps the following ones. They lack the
+// blocks in have, unless the node is of a release that ignores digests.
+func (p *Peers) FetchLayers(ctx context.Context, addr string, q raftstore.LayerRequest,
+	have reuse.Digests) ([]reuse.Layer, error) {
+	return p.fetchLayers(ctx, addr, q, have, true)
+}
+
+func (p *Peers) fetchLayers(ctx context.Context, addr string, q raftstore.LayerRequest, have reuse.Digests,
+	layers bool) ([]reuse.Layer, error) {
 	cl, err := p.client(addr)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
 	in, err := cl.FetchChunk(ctx, &blockpb.FetchChunkRequest{Id: &blockpb.ChunkID{Vdisk: q.Chunk.VDisk, Chunk: q.Chunk.Chunk},
-		MinApplied: q.MinApplied, TakeLost: q.WithLost, Layers: layers, From: uint64(q.From)})
+		MinApplied: q.MinApplied, TakeLost: q.WithLost, Layers: layers, From: uint64(q.From),
+		Digests: have.List, Salt: have.Salt})
 	if err != nil {
-		return out, err
+		return nil, err
 	}
 	if in.Applied < q.MinApplied {
-		return out, errors.New(errors.KindNotReached, "the node at %s has applied %d, not %d", addr, in.Applied, q.MinApplied)
+		return nil, errors.New(errors.KindNotReached, "the node at %s has applied %d, not %d", addr, in.Applied, q.MinApplied)
 	}
-	out.LastIndex, out.Present, out.Data, out.Lost = in.LastIndex, in.Present, in.Data, in.Lost
-	out.Holes, out.Birth, out.Next = in.Holes, blockstore.View(in.Birth), blockstore.View(in.Next)
-	out.Applied, out.LastDeletion = in.Applied, in.LastDeletion
+	out := []reuse.Layer{layerFromWire(in, q.Chunk, q.From)}
+	for below, l := range in.Following {
+		out = append(out, layerFromWire(l, q.Chunk, out[below].Next))
+	}
 	return out, nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
@@ -286,8 +287,8 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 		dev.Close()
 		return nil, err
 	}
-	_, flat := tn.fetcher.(flatFetcher)
-	if _, partial := tn.device.(partialDevice); (flat || partial) && !c.adapted {
+	_, adapted := tn.fetcher.(partialFetcher)
+	if _, partial := tn.device.(partialDevice); (adapted || partial) && !c.adapted {
 		c.t.Errorf("%T or %T is incomplete, so the test does not take a node's path", o.Peers, o.Device)
 	}
 	return tn, nil
@@ -479,6 +480,18 @@ func (f *memFetcher) FetchLayer(ctx context.Context, addr string, q LayerRequest
 		return PeerLayer{}, err
 	}
 	return n.ServeLayer(ctx, q)
+}
+
+func (f *memFetcher) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
+	return serveLayers(ctx, f, addr, q, have)
+}
+
+// serveLayers makes FetchLayers of the FetchLayer of f, as the service Peer does.
+func serveLayers(ctx context.Context, f LayerFetcher, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
+	return reuse.Serve(have, q.From, func(from blockstore.View) (PeerLayer, error) {
+		q.From = from
+		return f.FetchLayer(ctx, addr, q)
+	})
 }
 
 func (f *memFetcher) FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/wal"
@@ -28,10 +29,27 @@ type LostFetcher interface {
 
 // completeFetcher adapts the released PeerFetcher interface.
 func completeFetcher(f PeerFetcher) replsync.Fetcher {
-	if complete, ok := f.(replsync.Fetcher); ok {
-		return complete
+	switch able := f.(type) {
+	case replsync.Fetcher:
+		return able
+	case layeredFetcher:
+		return partialFetcher{able}
 	}
-	return flatFetcher{f}
+	return partialFetcher{flatFetcher{f}}
+}
+
+type layeredFetcher interface {
+	PeerFetcher
+	LayerFetcher
+}
+
+// partialFetcher fetches one complete layer at a time.
+type partialFetcher struct{ layeredFetcher }
+
+func (f partialFetcher) FetchLayers(ctx context.Context, addr string, q LayerRequest,
+	_ reuse.Digests) ([]reuse.Layer, error) {
+	l, err := f.FetchLayer(ctx, addr, q)
+	return []reuse.Layer{{PeerLayer: l}}, err
 }
 
 // flatFetcher presents each chunk of a PeerFetcher as a single layer.
@@ -84,6 +102,11 @@ type layeredDevice interface {
 type partialDevice struct {
 	layeredDevice
 	original blockstore.Device
+}
+
+// CollectLayer finds no blocks, so a copy fetches all of them.
+func (partialDevice) CollectLayer(blockstore.ChunkID, int, *reuse.Blocks) (more bool, err error) {
+	return false, nil
 }
 
 func (p partialDevice) Prefetch(span wal.Span) {

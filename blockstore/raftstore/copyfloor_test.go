@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
@@ -50,6 +51,10 @@ func (s *sourceAt) FetchLayer(ctx context.Context, _ string, q LayerRequest) (l 
 		}
 	}
 	return l, nil
+}
+
+func (s *sourceAt) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
+	return serveLayers(ctx, s, addr, q, have)
 }
 
 // opened gives node a, which does not run, and what ends it.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 )
 
@@ -22,6 +23,10 @@ const chunkTakes = 100 * time.Millisecond
 func (p slowPeers) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
 	time.Sleep(p.delay)
 	return p.Fetcher.FetchLayer(ctx, addr, q)
+}
+
+func (p slowPeers) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
+	return serveLayers(ctx, p, addr, q, have)
 }
 
 // TestCopyFollowsTheLog: a copy that is much slower than the writers fetches each chunk once, does not run after a file that grows, and ends where they are; also if its

@@ -3,6 +3,7 @@ package blockpb
 import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"dfs/internal/wire/codec"
 )
@@ -132,6 +133,12 @@ func (m *FetchChunkResponse) MarshalBuffers() mem.BufferSlice {
 	b = codec.AppendUint(b, 7, m.Birth)
 	b = codec.AppendUint(b, 8, m.Next)
 	b = codec.AppendUint(b, 9, m.LastDeletion)
+	b = codec.AppendBytes(b, 10, m.Refs)
+	b = codec.AppendUint(b, 11, m.Checksum)
+	for _, l := range m.Following {
+		encoded := l.MarshalBuffers().Materialize()
+		b = append(codec.AppendBytesHead(b, 12, len(encoded)), encoded...)
+	}
 	if len(m.Data) > 0 {
 		b = codec.AppendBytesHead(b, 4, len(m.Data))
 	}
@@ -160,7 +167,24 @@ func (m *FetchChunkResponse) UnmarshalBuffers(data mem.BufferSlice) error {
 			return true, codec.ReadUint(r, typ, &m.Next)
 		case 9:
 			return true, codec.ReadUint(r, typ, &m.LastDeletion)
+		case 10:
+			return true, codec.ReadBytes(r, typ, &m.Refs)
+		case 11:
+			return true, codec.ReadUint(r, typ, &m.Checksum)
+		case 12:
+			return true, m.readFollowing(r, typ)
 		}
 		return false, nil
 	})
+}
+
+// readFollowing leaves a nested layer to the generated code, which bounds the depth of nesting.
+func (m *FetchChunkResponse) readFollowing(r *codec.Reader, typ protowire.Type) error {
+	var encoded []byte
+	if err := codec.ReadBytes(r, typ, &encoded); err != nil {
+		return err
+	}
+	l := new(FetchChunkResponse)
+	m.Following = append(m.Following, l)
+	return proto.Unmarshal(encoded, l)
 }

@@ -48,10 +48,18 @@ func randomMessages(rnd *rand.Rand) []message {
 	for range rnd.IntN(4) {
 		read.Data, read.Present = append(read.Data, randomBytes(rnd)), append(read.Present, randomBytes(rnd))
 	}
+	layer := func() *FetchChunkResponse {
+		return &FetchChunkResponse{LastIndex: u(), Applied: u(), Present: randomBytes(rnd), Data: randomBytes(rnd),
+			Lost: randomBytes(rnd), Refs: randomBytes(rnd), Checksum: u()}
+	}
+	chunk := layer()
+	for range rnd.IntN(3) {
+		chunk.Following = append(chunk.Following, layer())
+	}
 	return []message{
 		&WriteRequest{Writer: u(), Token: randomBytes(rnd), Epoch: u(), Seq: u(), Record: randomBytes(rnd)},
 		read,
-		&FetchChunkResponse{LastIndex: u(), Applied: u(), Present: randomBytes(rnd), Data: randomBytes(rnd), Lost: randomBytes(rnd)},
+		chunk,
 	}
 }
 

@@ -254,6 +254,8 @@ type FetchChunkRequest struct {
 	TakeLost      bool                   `protobuf:"varint,3,opt,name=take_lost,json=takeLost,proto3" json:"take_lost,omitempty"` // who asks takes a chunk with lost blocks; else it is an error
 	Layers        bool                   `protobuf:"varint,4,opt,name=layers,proto3" json:"layers,omitempty"`                     // reply with one layer (blockstore.Layer), not with the live view
 	From          uint64                 `protobuf:"varint,5,opt,name=from,proto3" json:"from,omitempty"`                         // the snapshot after which the layer begins
+	Digests       []byte                 `protobuf:"bytes,6,opt,name=digests,proto3" json:"digests,omitempty"`                    // of the blocks that the requester has (reuse.Digests); empty: reply with one complete layer
+	Salt          []byte                 `protobuf:"bytes,7,opt,name=salt,proto3" json:"salt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,17 +325,35 @@ func (x *FetchChunkRequest) GetFrom() uint64 {
 	return 0
 }
 
+func (x *FetchChunkRequest) GetDigests() []byte {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *FetchChunkRequest) GetSalt() []byte {
+	if x != nil {
+		return x.Salt
+	}
+	return nil
+}
+
 type FetchChunkResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LastIndex     uint64                 `protobuf:"varint,1,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	Applied       uint64                 `protobuf:"varint,2,opt,name=applied,proto3" json:"applied,omitempty"` // after the chunk was read
-	Present       []byte                 `protobuf:"bytes,3,opt,name=present,proto3" json:"present,omitempty"`  // a bit for each block of the chunk, LSB first
-	Data          []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`        // the present blocks in order
-	Lost          []byte                 `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`        // a bit for each block that no replica gave a good copy of; empty: none
-	Holes         []byte                 `protobuf:"bytes,6,opt,name=holes,proto3" json:"holes,omitempty"`      // this field and the next two are those of blockstore.Layer
-	Birth         uint64                 `protobuf:"varint,7,opt,name=birth,proto3" json:"birth,omitempty"`
-	Next          uint64                 `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`
-	LastDeletion  uint64                 `protobuf:"varint,9,opt,name=last_deletion,json=lastDeletion,proto3" json:"last_deletion,omitempty"` // the log index at which a snapshot was last deleted
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	LastIndex    uint64                 `protobuf:"varint,1,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	Applied      uint64                 `protobuf:"varint,2,opt,name=applied,proto3" json:"applied,omitempty"` // after the chunk was read
+	Present      []byte                 `protobuf:"bytes,3,opt,name=present,proto3" json:"present,omitempty"`  // a bit for each block of the chunk, LSB first
+	Data         []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`        // the present blocks in order
+	Lost         []byte                 `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`        // a bit for each block that no replica gave a good copy of; empty: none
+	Holes        []byte                 `protobuf:"bytes,6,opt,name=holes,proto3" json:"holes,omitempty"`      // this field and the next two are those of blockstore.Layer
+	Birth        uint64                 `protobuf:"varint,7,opt,name=birth,proto3" json:"birth,omitempty"`
+	Next         uint64                 `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`
+	LastDeletion uint64                 `protobuf:"varint,9,opt,name=last_deletion,json=lastDeletion,proto3" json:"last_deletion,omitempty"` // the log index at which a snapshot was last deleted
+	// The remaining fields are set only in reply to digests; see reuse.Layer.
+	Refs          []byte                `protobuf:"bytes,10,opt,name=refs,proto3" json:"refs,omitempty"`           // 2 bytes, little-endian, for each present block: n for the n-th digest, 0 for the next in data
+	Checksum      uint64                `protobuf:"varint,11,opt,name=checksum,proto3" json:"checksum,omitempty"`  // CRC32C of all present blocks
+	Following     []*FetchChunkResponse `protobuf:"bytes,12,rep,name=following,proto3" json:"following,omitempty"` // the next layers, in order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -429,6 +449,27 @@ func (x *FetchChunkResponse) GetLastDeletion() uint64 {
 		return x.LastDeletion
 	}
 	return 0
+}
+
+func (x *FetchChunkResponse) GetRefs() []byte {
+	if x != nil {
+		return x.Refs
+	}
+	return nil
+}
+
+func (x *FetchChunkResponse) GetChecksum() uint64 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
+}
+
+func (x *FetchChunkResponse) GetFollowing() []*FetchChunkResponse {
+	if x != nil {
+		return x.Following
+	}
+	return nil
 }
 
 // BlockVersion selects the version of a block that is damaged on the requester (raftstore.VersionRequest).
@@ -976,14 +1017,16 @@ const file_peer_proto_rawDesc = "" +
 	"\x06stacks\x18\x03 \x01(\bR\x06stacks\"`\n" +
 	"\x13FetchChunksResponse\x12/\n" +
 	"\x06chunks\x18\x01 \x03(\v2\x17.dfs.block.v1.ChunkInfoR\x06chunks\x12\x18\n" +
-	"\aapplied\x18\x02 \x01(\x04R\aapplied\"\xa4\x01\n" +
+	"\aapplied\x18\x02 \x01(\x04R\aapplied\"\xd2\x01\n" +
 	"\x11FetchChunkRequest\x12%\n" +
 	"\x02id\x18\x01 \x01(\v2\x15.dfs.block.v1.ChunkIDR\x02id\x12\x1f\n" +
 	"\vmin_applied\x18\x02 \x01(\x04R\n" +
 	"minApplied\x12\x1b\n" +
 	"\ttake_lost\x18\x03 \x01(\bR\btakeLost\x12\x16\n" +
 	"\x06layers\x18\x04 \x01(\bR\x06layers\x12\x12\n" +
-	"\x04from\x18\x05 \x01(\x04R\x04from\"\xf4\x01\n" +
+	"\x04from\x18\x05 \x01(\x04R\x04from\x12\x18\n" +
+	"\adigests\x18\x06 \x01(\fR\adigests\x12\x12\n" +
+	"\x04salt\x18\a \x01(\fR\x04salt\"\xe4\x02\n" +
 	"\x12FetchChunkResponse\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x01 \x01(\x04R\tlastIndex\x12\x18\n" +
@@ -994,7 +1037,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x05holes\x18\x06 \x01(\fR\x05holes\x12\x14\n" +
 	"\x05birth\x18\a \x01(\x04R\x05birth\x12\x12\n" +
 	"\x04next\x18\b \x01(\x04R\x04next\x12#\n" +
-	"\rlast_deletion\x18\t \x01(\x04R\flastDeletion\"O\n" +
+	"\rlast_deletion\x18\t \x01(\x04R\flastDeletion\x12\x12\n" +
+	"\x04refs\x18\n" +
+	" \x01(\fR\x04refs\x12\x1a\n" +
+	"\bchecksum\x18\v \x01(\x04R\bchecksum\x12>\n" +
+	"\tfollowing\x18\f \x03(\v2 .dfs.block.v1.FetchChunkResponseR\tfollowing\"O\n" +
 	"\fBlockVersion\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\x04R\x04view\x12+\n" +
 	"\x11requester_applied\x18\x02 \x01(\x04R\x10requesterApplied\"\x96\x01\n" +
@@ -1077,25 +1124,26 @@ var file_peer_proto_depIdxs = []int32{
 	0,  // 0: dfs.block.v1.FetchChunksRequest.after:type_name -> dfs.block.v1.ChunkID
 	1,  // 1: dfs.block.v1.FetchChunksResponse.chunks:type_name -> dfs.block.v1.ChunkInfo
 	0,  // 2: dfs.block.v1.FetchChunkRequest.id:type_name -> dfs.block.v1.ChunkID
-	6,  // 3: dfs.block.v1.FetchBlockRequest.version:type_name -> dfs.block.v1.BlockVersion
-	6,  // 4: dfs.block.v1.FetchSuspectRequest.version:type_name -> dfs.block.v1.BlockVersion
-	2,  // 5: dfs.block.v1.Peer.FetchChunks:input_type -> dfs.block.v1.FetchChunksRequest
-	4,  // 6: dfs.block.v1.Peer.FetchChunk:input_type -> dfs.block.v1.FetchChunkRequest
-	7,  // 7: dfs.block.v1.Peer.FetchBlock:input_type -> dfs.block.v1.FetchBlockRequest
-	9,  // 8: dfs.block.v1.Peer.FetchSuspect:input_type -> dfs.block.v1.FetchSuspectRequest
-	11, // 9: dfs.block.v1.Peer.AppliedIndex:input_type -> dfs.block.v1.AppliedIndexRequest
-	13, // 10: dfs.block.v1.Peer.Usage:input_type -> dfs.block.v1.UsageRequest
-	3,  // 11: dfs.block.v1.Peer.FetchChunks:output_type -> dfs.block.v1.FetchChunksResponse
-	5,  // 12: dfs.block.v1.Peer.FetchChunk:output_type -> dfs.block.v1.FetchChunkResponse
-	8,  // 13: dfs.block.v1.Peer.FetchBlock:output_type -> dfs.block.v1.FetchBlockResponse
-	10, // 14: dfs.block.v1.Peer.FetchSuspect:output_type -> dfs.block.v1.FetchSuspectResponse
-	12, // 15: dfs.block.v1.Peer.AppliedIndex:output_type -> dfs.block.v1.AppliedIndexResponse
-	14, // 16: dfs.block.v1.Peer.Usage:output_type -> dfs.block.v1.UsageResponse
-	11, // [11:17] is the sub-list for method output_type
-	5,  // [5:11] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	5,  // 3: dfs.block.v1.FetchChunkResponse.following:type_name -> dfs.block.v1.FetchChunkResponse
+	6,  // 4: dfs.block.v1.FetchBlockRequest.version:type_name -> dfs.block.v1.BlockVersion
+	6,  // 5: dfs.block.v1.FetchSuspectRequest.version:type_name -> dfs.block.v1.BlockVersion
+	2,  // 6: dfs.block.v1.Peer.FetchChunks:input_type -> dfs.block.v1.FetchChunksRequest
+	4,  // 7: dfs.block.v1.Peer.FetchChunk:input_type -> dfs.block.v1.FetchChunkRequest
+	7,  // 8: dfs.block.v1.Peer.FetchBlock:input_type -> dfs.block.v1.FetchBlockRequest
+	9,  // 9: dfs.block.v1.Peer.FetchSuspect:input_type -> dfs.block.v1.FetchSuspectRequest
+	11, // 10: dfs.block.v1.Peer.AppliedIndex:input_type -> dfs.block.v1.AppliedIndexRequest
+	13, // 11: dfs.block.v1.Peer.Usage:input_type -> dfs.block.v1.UsageRequest
+	3,  // 12: dfs.block.v1.Peer.FetchChunks:output_type -> dfs.block.v1.FetchChunksResponse
+	5,  // 13: dfs.block.v1.Peer.FetchChunk:output_type -> dfs.block.v1.FetchChunkResponse
+	8,  // 14: dfs.block.v1.Peer.FetchBlock:output_type -> dfs.block.v1.FetchBlockResponse
+	10, // 15: dfs.block.v1.Peer.FetchSuspect:output_type -> dfs.block.v1.FetchSuspectResponse
+	12, // 16: dfs.block.v1.Peer.AppliedIndex:output_type -> dfs.block.v1.AppliedIndexResponse
+	14, // 17: dfs.block.v1.Peer.Usage:output_type -> dfs.block.v1.UsageResponse
+	12, // [12:18] is the sub-list for method output_type
+	6,  // [6:12] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }

@@ -132,3 +132,27 @@ func (m *Map) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore
 	l.ChunkData, bad = v.pack()
 	return l, bad, nil
 }
+
+// PeekLayer visits the blocks of layer n that the disk can read, without a check. It reports whether the stack has a
+// higher layer.
+func (m *Map) PeekLayer(id blockstore.ChunkID, n int, visit func(block []byte)) (more bool, err error) {
+	c, err := m.lockShared(id)
+	if err != nil {
+		return false, err
+	}
+	defer m.unlockShared(c)
+	if !c.entry.exists() || n >= c.entry.Depth() {
+		return false, nil
+	}
+	lo, hi := c.entry.Layer(n).Present.Bounds()
+	v := view{Read: window.Read{Piece: geom.Piece{ID: id, Lo: lo, Hi: hi}, Data: pagemem.Make((hi - lo) * blockSize)}}
+	if err := v.readLayers(m, c, n, n+1); err != nil {
+		return false, err
+	}
+	for slot := lo; slot < hi; slot++ {
+		if v.Readable(slot) {
+			visit(v.Buffer(slot, slot+1))
+		}
+	}
+	return n+1 < c.entry.Depth(), nil
+}

@@ -22,7 +22,7 @@ type Progress struct {
 	ChunksListed uint64 // at the source, so far
 	ChunksDone   uint64 // of those, already equal or fetched
 	ChunksPulled uint64
-	Bytes        uint64 // fetched
+	Bytes        uint64 // of the blocks fetched, and of the digests sent
 	Since        time.Time
 	LastError    string // why the previous source was abandoned
 }

@@ -21,7 +21,8 @@
 // it is stored, and a later copy never lowers it.
 //
 // A chunk is copied with all its layers (blockstore.StackDevice). The layers lack the snapshots that the source has
-// deleted, so the floor also covers the source's last deletion.
+// deleted, so the floor also covers the source's last deletion. Only the blocks that the local chunk lacks cross the
+// network. Package reuse rebuilds the layers from those and the local ones, and the device stores them whole.
 //
 // Raft keeps running during a copy, and the replica votes and stores entries. A source that has lost power is
 // unreadable until there is a leader, whose election may need the vote of the copying replica.

@@ -73,12 +73,12 @@ func (c *pull) followEntry(l *raft.Log) error {
 type stepStart struct {
 	at     time.Time
 	logged uint64 // the last entry of the log
-	copied uint64 // bytes
+	stored int64  // bytes
 }
 
 func (c *pull) beginStep() stepStart {
 	logged, _ := c.copier.stores.Entries.LastIndex()
-	return stepStart{time.Now(), logged, c.copier.Progress().Bytes}
+	return stepStart{time.Now(), logged, c.stored}
 }
 
 // pause returns how long to leave disks and network to the writers after a step. There is no pause once the log has
@@ -87,7 +87,7 @@ func (c *pull) pause(s stepStart) time.Duration {
 	if c.copier.currentGoal().replaced || c.copier.stores.BytesSinceSnapshot() > c.copier.stores.Bounds.Copy.Load()/4*3 {
 		return 0
 	}
-	return pauseAfter(time.Since(s.at), int64(c.copier.Progress().Bytes-s.copied), c.copier.stores.Entries.BytesSince(s.logged+1))
+	return pauseAfter(time.Since(s.at), c.stored-s.stored, c.copier.stores.Entries.BytesSince(s.logged+1))
 }
 
 const (

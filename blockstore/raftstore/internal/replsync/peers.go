@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/wal"
 )
 
@@ -57,11 +58,7 @@ type LayerRequest struct {
 }
 
 // PeerLayer is a verified layer, and the replica's position in the log after the read.
-type PeerLayer struct {
-	blockstore.Layer
-	Applied      uint64
-	LastDeletion uint64 // see blockstore.State.LastDeletion
-}
+type PeerLayer = reuse.PeerLayer
 
 // VersionRequest asks a replica for the version of a block that is damaged on the requester.
 type VersionRequest struct {
@@ -86,4 +83,6 @@ type LayerFetcher interface {
 type Fetcher interface {
 	PeerFetcher
 	LayerFetcher
+	// FetchLayers returns the layer of FetchLayer, and perhaps the following ones. They may lack the blocks in have.
+	FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error)
 }

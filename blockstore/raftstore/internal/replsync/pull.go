@@ -3,6 +3,7 @@ package replsync
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore"
@@ -96,9 +97,11 @@ type pull struct {
 	work    pullWork
 	applied uint64 // the highest index that the source has reported
 	floor   uint64 // as recorded in the mark
+	stored  int64  // bytes put, whether fetched or reused
 	local   bool   // the error is this node's, not the source's
 
-	takeLost bool // blocks without a good copy are copied as damaged
+	takeLost       bool        // blocks without a good copy are copied as damaged
+	ignoresDigests atomic.Bool // the source is of a release that sends every block
 }
 
 func (c *pull) run(ctx context.Context) error {

@@ -5,8 +5,6 @@ import (
 	"sync"
 
 	"dfs/blockstore"
-	"dfs/internal/base/errors"
-	"dfs/internal/base/progress"
 )
 
 // fetched is a source's reply for one layer.
@@ -53,23 +51,24 @@ func (c *pull) store(l *PeerLayer) error {
 	if err := c.put(l.Layer); err != nil {
 		return err
 	}
-	c.copier.update(func(p *Progress) {
-		if l.Next == 0 {
+	c.stored += int64(len(l.Data))
+	if l.Next == 0 {
+		c.copier.update(func(p *Progress) {
 			p.ChunksDone++
 			p.ChunksPulled++
-		}
-		p.Bytes += uint64(len(l.Data))
-	})
+		})
+	}
 	return nil
 }
 
 // startFetching fetches the chunks in parallel into out, until ctx ends.
 func (c *pull) startFetching(ctx context.Context, wg *sync.WaitGroup, want []blockstore.ChunkID, out chan<- fetched) {
+	stacks := &stackFetcher{pull: c, out: out, large: make(chan struct{}, 1)}
 	ids := make(chan blockstore.ChunkID)
 	for range min(c.copier.limits.CatchUpParallel, len(want)) {
 		wg.Go(func() {
 			for id := range ids {
-				c.fetchStack(ctx, id, out)
+				stacks.fetch(ctx, id)
 			}
 		})
 	}
@@ -83,42 +82,4 @@ func (c *pull) startFetching(ctx context.Context, wg *sync.WaitGroup, want []blo
 			}
 		}
 	})
-}
-
-// fetchStack sends the layers of a chunk to out, or an error. It starts again if the source deletes the snapshot at
-// which the next layer begins.
-func (c *pull) fetchStack(ctx context.Context, id blockstore.ChunkID, out chan<- fetched) {
-	for from := blockstore.View(0); ; {
-		l, err := c.fetchLayer(ctx, id, from)
-		if from != 0 && errors.Is(err, errors.KindStale) {
-			from = 0
-			continue
-		}
-		select {
-		case out <- fetched{l, err}:
-		case <-ctx.Done():
-			return
-		}
-		if from = l.Next; from == 0 || err != nil {
-			return
-		}
-	}
-}
-
-func (c *pull) fetchLayer(ctx context.Context, id blockstore.ChunkID, from blockstore.View) (PeerLayer, error) {
-	ctx, cancel := progress.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	l, err := c.copier.sources.fetcher.FetchLayer(ctx, c.source,
-		LayerRequest{Chunk: id, From: from, MinApplied: c.goal.index, WithLost: c.takeLost})
-	switch {
-	case err != nil:
-	case l.ChunkID != id || l.From != from || l.Next != 0 && l.Next <= from:
-		err = errors.New(errors.KindCorrupt, "asked for chunk %v from snapshot %d, got %v from %d", id, from, l.ChunkID, l.From)
-	case len(l.Lost) > 0:
-		c.copier.log.Error("blocks are copied as damaged: no replica gave a good copy", "vdisk", id.VDisk, "chunk",
-			id.Chunk, "source", c.source)
-	case len(l.Data) == 0:
-		l.Present = emptyChunk(id).Present
-	}
-	return l, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
@@ -18,6 +19,9 @@ type Device interface {
 	blockstore.SnapshotDevice
 	blockstore.ViewDevice
 	blockstore.StackDevice
+	// CollectLayer adds the unverified blocks of a chunk's n-th stored layer to a set, also during a copy. It reports
+	// whether there is a further layer.
+	CollectLayer(id blockstore.ChunkID, n int, to *reuse.Blocks) (more bool, err error)
 	// Prefetch starts the disk's reads of a span of the live view, and does not wait for them.
 	Prefetch(span wal.Span)
 	// Incomplete reports whether a copy has begun and not ended, even in an earlier process.
