@@ -1,0 +1,65 @@
+package release
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"dfs/internal/testing/tier"
+	"dfs/tests/harness"
+)
+
+const editedBytes = 8 << 20
+
+// TestCatchUpWithSnapshots has a node of one build copy layers from nodes of the other. Only between two nodes of this
+// build do the unchanged blocks stay where they are.
+func TestCatchUpWithSnapshots(t *testing.T) {
+	tier.Long(t)
+	bothWays(t, []harness.Release{harness.Release06}, func(t *testing.T, b builds) { missANight(t, b) })
+	t.Run("this build alone", func(t *testing.T) {
+		current := harness.Binary(t)
+		if bytes := missANight(t, builds{current, current, current}); bytes > uint64(len(filler))+editedBytes/8 {
+			t.Errorf("%d bytes were fetched for the filler and a few edits", bytes)
+		}
+	})
+}
+
+// missANight lets a node miss edits, a new snapshot and the deletion of one. The node returns beyond the log as the
+// second build. The result is the bytes that it has fetched.
+func missANight(t *testing.T, b builds) uint64 {
+	c := b.start(t, 3, smallLog...)
+	m := c.Mount()
+	must(t, os.WriteFile(m.Path("edited"), pattern("edited", editedBytes), 0o644))
+	night := func(n int64) {
+		f, err := os.OpenFile(m.Path("edited"), os.O_WRONLY, 0)
+		must(t, err)
+		for at := n * 3000; at < editedBytes; at += 1 << 20 {
+			_, err := f.WriteAt([]byte("an edit"), at)
+			must(t, err)
+		}
+		must(t, f.Close())
+		m.Sync()
+		c.Run("snapshot", "create", fmt.Sprint("night", n))
+	}
+	for n := range int64(3) {
+		night(n)
+	}
+	outrunLog(t, c, m) // a node returns with the blocks of its last checkpoint
+	away := c.Followers()[0]
+	stopCleanly(t, away)
+	night(3)
+	c.Run("snapshot", "rm", "night1")
+	outrunLog(t, c, m)
+	c.UseBinary(b.second)
+	away.Start()
+	harness.Eventually(t, time.Minute, "the node to copy blocks", func() bool {
+		details := c.StatusOf(away).Details
+		return details.Ready && details.CatchUp.ChunksPulled > 0
+	})
+	m.Unmount()
+	c.Check()
+	bytes := c.StatusOf(away).Details.CatchUp.Bytes
+	t.Logf("fetched %d KiB", bytes>>10)
+	return bytes
+}
