@@ -6,7 +6,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/pagemem"
 )
 
 // Repair puts another replica's content (data, or absent if !present) in the place of a bad block, if the block is still bad and its chunk did
@@ -52,9 +51,8 @@ func (d *Device) ScrubNext(after *blockstore.ChunkID, maxChunks int) (bad []BadB
 	if err != nil {
 		return nil, nil, err
 	}
-	buf := pagemem.Make(geom.LargeBlocks * blockSize)
 	for i := range infos {
-		b, err := d.chunks.ScrubStack(infos[i].ID, buf)
+		b, err := d.chunks.ScrubStack(infos[i].ID)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -2,6 +2,7 @@ package chunkmap
 
 import (
 	"slices"
+	"sync"
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
@@ -16,6 +17,19 @@ type view struct {
 	stack     Entry
 	layers    int // the read saw the layers below this one
 	snapshots *SnapshotSet
+	// onlyPresent says that nobody looks at the absent blocks, so they need not become zeros.
+	onlyPresent bool
+}
+
+type chunkBuffer [geom.LargeBlocks * blockSize]byte
+
+// chunkBuffers serves the walks over all layers, of which most have only a few blocks.
+var chunkBuffers = sync.Pool{New: func() any { return (*chunkBuffer)(pagemem.Make(len(chunkBuffer{}))) }}
+
+// viewOf prepares a read of a chunk's present blocks into b.
+func (b *chunkBuffer) viewOf(id blockstore.ChunkID) view {
+	n := geom.ChunkBlocks(id.Chunk)
+	return view{Read: window.Read{Piece: geom.Piece{ID: id, Hi: n}, Data: b[:n*blockSize]}, onlyPresent: true}
 }
 
 // check returns the blocks that do not fit their checksums.
@@ -180,8 +194,10 @@ func (v *view) readLayers(m *Map, c *chunk, lo, hi int) error {
 			return err
 		}
 	}
-	for from, to := range absent.Runs {
-		clear(v.Buffer(from, to))
+	if !v.onlyPresent {
+		for from, to := range absent.Runs {
+			clear(v.Buffer(from, to))
+		}
 	}
 	return v.ReadPrefetched(m.windows)
 }

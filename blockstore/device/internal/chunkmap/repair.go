@@ -67,15 +67,17 @@ func (m *Map) removeBlock(c, l *chunk, i, slot int) error {
 
 // ScrubStack reads every block of a chunk that some view contains from the disk itself, and returns the bad ones. It
 // locks the chunk for one era at a time.
-func (m *Map) ScrubStack(id blockstore.ChunkID, buf []byte) (bad []blockstore.BadBlock, err error) {
-	p := geom.Piece{ID: id, Hi: geom.ChunkBlocks(id.Chunk)}
+func (m *Map) ScrubStack(id blockstore.ChunkID) (bad []blockstore.BadBlock, err error) {
+	buf := chunkBuffers.Get().(*chunkBuffer)
+	defer chunkBuffers.Put(buf)
 	for birth := uint64(0); ; {
 		c, err := m.lockShared(id)
 		if err != nil {
 			return nil, err
 		}
 		lo, hi := c.entry.nextEra(m.snapshots.Load(), c.entry.bornBefore(birth))
-		v := view{Read: window.Read{Piece: p, Data: buf, Medium: true}}
+		v := buf.viewOf(id)
+		v.Medium = true
 		err = v.readLayers(m, c, lo, hi)
 		m.unlockShared(c)
 		if err != nil {

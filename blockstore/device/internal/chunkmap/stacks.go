@@ -1,11 +1,11 @@
 package chunkmap
 
 import (
+	"bytes"
+
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/pagemem"
 )
 
 // nextEra returns the first run [lo, hi) of layers from start on that no snapshot separates and that changes a
@@ -122,19 +122,21 @@ func (m *Map) ForgetLastAbove(older blockstore.ChunkInfo) (bool, error) {
 
 // ReadLayer returns the first era of a stack that view from does not contain, as one layer.
 func (m *Map) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockstore.Layer, []blockstore.BadBlock, error) {
-	n := geom.ChunkBlocks(id.Chunk)
-	v := view{Read: window.Read{Piece: geom.Piece{ID: id, Hi: n}, Data: pagemem.Make(n * blockSize)}}
+	buf := chunkBuffers.Get().(*chunkBuffer)
+	defer chunkBuffers.Put(buf)
+	v := buf.viewOf(id)
 	l, err := m.readEra(&v, from)
 	if err != nil {
 		return blockstore.Layer{}, nil, err
 	}
 	var bad []blockstore.BadBlock
 	l.ChunkData, bad = v.pack()
+	l.Data = bytes.Clone(l.Data)
 	return l, bad, nil
 }
 
 // PeekLayer visits the blocks of layer n that the disk can read, without a check. It reports whether the stack has a
-// higher layer.
+// higher layer. A block is valid only during its visit.
 func (m *Map) PeekLayer(id blockstore.ChunkID, n int, visit func(block []byte)) (more bool, err error) {
 	c, err := m.lockShared(id)
 	if err != nil {
@@ -144,12 +146,13 @@ func (m *Map) PeekLayer(id blockstore.ChunkID, n int, visit func(block []byte)) 
 	if !c.entry.exists() || n >= c.entry.Depth() {
 		return false, nil
 	}
-	lo, hi := c.entry.Layer(n).Present.Bounds()
-	v := view{Read: window.Read{Piece: geom.Piece{ID: id, Lo: lo, Hi: hi}, Data: pagemem.Make((hi - lo) * blockSize)}}
+	buf := chunkBuffers.Get().(*chunkBuffer)
+	defer chunkBuffers.Put(buf)
+	v := buf.viewOf(id)
 	if err := v.readLayers(m, c, n, n+1); err != nil {
 		return false, err
 	}
-	for slot := lo; slot < hi; slot++ {
+	for slot := range v.Piece.Hi {
 		if v.Readable(slot) {
 			visit(v.Buffer(slot, slot+1))
 		}
