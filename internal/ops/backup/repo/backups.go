@@ -32,19 +32,28 @@ func ErrIncomplete(n format.Name) error {
 // Backups reads every root, oldest first.
 func (v *Inventory) Backups(ctx context.Context) (list []Backup, _ error) {
 	for _, n := range v.Names(format.KindRoot) {
-		b := Backup{Name: n, Verdict: v.Verdict(n)}
-		switch root, err := v.Root(ctx, n); {
-		case errors.Is(err, errors.KindCorrupt):
-			b.Err = errors.New(errors.KindCorrupt, "backup %d cannot be read: %w", n.Number, err)
-		case err != nil:
+		b, _, err := v.Backup(ctx, n)
+		if err != nil {
 			return nil, err
-		default:
-			b.Header, b.Added, b.Err = root.Header, root.Added, v.CheckWhole(n, root)
-			b.Incomplete = root.Incomplete()
 		}
 		list = append(list, b)
 	}
 	return list, nil
+}
+
+// Backup reads one root. If no copy is intact, the root is nil and the summary says why.
+func (v *Inventory) Backup(ctx context.Context, n format.Name) (Backup, *format.Root, error) {
+	b := Backup{Name: n, Verdict: v.Verdict(n)}
+	root, err := v.Root(ctx, n)
+	if errors.Is(err, errors.KindCorrupt) {
+		b.Err = errors.New(errors.KindCorrupt, "backup %d cannot be read: %w", n.Number, err)
+		return b, nil, nil
+	} else if err != nil {
+		return b, nil, err
+	}
+	b.Header, b.Added, b.Err = root.Header, root.Added, v.CheckWhole(n, root)
+	b.Incomplete = root.Incomplete()
+	return b, root, nil
 }
 
 // CheckWhole gives KindCorrupt if an object of a backup has no sound copy.

@@ -3,6 +3,7 @@ package prune
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup"
@@ -88,10 +89,12 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 	return kept
 }
 
-// prove establishes points 3 and 4, and returns the objects that must stay.
+// prove establishes points 3 and 4, and returns the objects that must stay. An index part joins them only
+// together with the packs of its entries, so this prune need not download it again.
 func (p *prune) prove(ctx context.Context, c choice) (map[format.Name]bool, error) {
+	needed := map[format.Name]bool{repo.Config().Name: true}
 	for _, n := range slices.Backward(c.replacements) {
-		err := p.checkWhole(ctx, n)
+		err := p.checkWhole(ctx, n, needed)
 		if errors.Is(err, errors.KindCorrupt) && n == c.kept[len(c.kept)-1] {
 			return nil, errors.New(errors.KindCorrupt, "nothing is removed, because the newest backup is not whole: %w; "+
 				"make a new one with %s", err, p.repo.Command("backup"))
@@ -99,7 +102,6 @@ func (p *prune) prove(ctx context.Context, c choice) (map[format.Name]bool, erro
 			return nil, p.blockedBy(n, err)
 		}
 	}
-	needed := map[format.Name]bool{repo.Config().Name: true}
 	for _, n := range c.kept {
 		if err := p.mark(ctx, n, needed); err != nil {
 			return nil, p.blockedBy(n, err)
@@ -138,7 +140,8 @@ func (p *prune) candidates(ctx context.Context, expired []format.Name) ([]format
 	return slices.DeleteFunc(listed, func(n format.Name) bool { return !named[n] }), nil
 }
 
-func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
+// checkWhole reads a kept backup back, and adds the index parts that it has read to needed.
+func (p *prune) checkWhole(ctx context.Context, name format.Name, needed map[format.Name]bool) error {
 	v := p.inventory
 	root, err := v.Root(ctx, name)
 	if err != nil {
@@ -147,17 +150,47 @@ func (p *prune) checkWhole(ctx context.Context, name format.Name) error {
 	var unread []format.Name
 	for s := range root.Objects() {
 		for _, n := range s.Copies() {
-			// The index is small, and a backup is worthless without it, so no earlier finding counts for it.
-			due := n.Kind == format.KindIndex || v.Checks[n].Round == 0 && !p.NoReadBack
+			// The index is small, and a backup is worthless without it, so only this prune's findings count for it.
+			unreadPart := n.Kind == format.KindIndex && !needed[s.Name]
+			due := unreadPart || v.Checks[n].Round == 0 && !p.NoReadBack
 			if due && !p.DryRun && v.Sound(n, s.Size) {
 				unread = append(unread, n)
 			}
 		}
 	}
-	if _, err := v.ReadBack(ctx, unread, nil, p.Reporter); err != nil {
+	if _, err := v.ReadBack(ctx, unread, partMarker(root, needed), p.Reporter); err != nil {
 		return err
 	}
 	return v.CheckWhole(name, root)
+}
+
+// partMarker returns a function for ReadBack that adds a root's index parts and their packs to needed.
+func partMarker(root *format.Root, needed map[format.Name]bool) func(format.Name, []byte) {
+	parts := map[format.Name]format.Part{}
+	for _, part := range root.Parts {
+		parts[part.Stored().Name] = part
+	}
+	var mu sync.Mutex
+	return func(n format.Name, b []byte) {
+		part, isFirstCopy := parts[n]
+		if !isFirstCopy {
+			return
+		}
+		entries, err := format.DecodePart(part, b)
+		if err != nil {
+			return // mark reads the part again, and reports it
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		needed[n] = true
+		markPacks(entries, needed)
+	}
+}
+
+func markPacks(entries []format.Entry, needed map[format.Name]bool) {
+	for _, e := range entries {
+		needed[e.Frame.Stored().Name] = true
+	}
 }
 
 // mark adds what a backup needs. It takes the packs from the index as well as from the root's summary of it.
@@ -178,9 +211,7 @@ func (p *prune) mark(ctx context.Context, name format.Name, needed map[format.Na
 		}
 	}
 	return flow.Pipeline(ctx, flow.Each(unread), p.repo.Part, func(_ context.Context, entries []format.Entry) error {
-		for _, e := range entries {
-			needed[e.Frame.Stored().Name] = true
-		}
+		markPacks(entries, needed)
 		return nil
 	})
 }

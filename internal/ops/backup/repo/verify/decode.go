@@ -43,7 +43,7 @@ func newDecoding(ctx context.Context, r *repo.Repository, roots []format.Name, d
 		if err == nil && decoder.CanDecode(root.Header) {
 			err = d.addBackup(ctx, r, root)
 		}
-		if err != nil && !errors.Is(err, errors.KindCorrupt) { // Inventory.Backups reports a damaged root
+		if err != nil && !errors.Is(err, errors.KindCorrupt) { // Inventory.Backup reports a damaged root
 			return nil, err
 		}
 	}

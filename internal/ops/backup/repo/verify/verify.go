@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
@@ -30,6 +29,9 @@ type Options struct {
 	BytesMin int64
 	// NoPacks checks only the sizes of packs.
 	NoPacks bool
+	// Since, unless it is zero, names a root. Earlier roots that have been verified are then read only in their turn,
+	// and the findings say which objects they need. Any damage, or an unconfirmed manifest, has every root read.
+	Since format.Name
 	// Decoder, unless it is nil, also decodes the objects that are read, as far as it has a key. A wrong key gives
 	// KindAccess.
 	Decoder *archive.Decoder
@@ -42,6 +44,8 @@ type Result struct {
 	Damaged []format.Name // the copies that are missing or damaged
 	Found   []format.Name // those of Damaged that no earlier verification has recorded
 	Read    uint64        // bytes
+	Size    uint64        // bytes of all objects
+	Partial bool          // Options.Since has applied, so Backups may omit earlier ones. No damage is known
 }
 
 // Run verifies a repository. Damage is in the result, and is no error.
@@ -50,7 +54,7 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 	if err != nil {
 		return result, err
 	}
-	needed, err := neededCopies(ctx, v)
+	c, err := readContents(ctx, v, o.Since)
 	if err != nil {
 		return result, err
 	}
@@ -64,14 +68,19 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 	if err != nil {
 		return result, err
 	}
-	if result.Read, err = v.ReadBack(ctx, choose(v, needed, o), d.inspect, o.Reporter); err != nil {
+	if result.Read, err = v.ReadBack(ctx, choose(v, c.needed, o), d.inspect, o.Reporter); err != nil {
 		saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveWait)
 		defer cancel()
 		return result, cmp.Or(err, d.record(saving, v, o.Reporter), v.SaveChecks(saving))
 	}
 	wrongKey := d.record(ctx, v, o.Reporter)
-	if result.Damaged, result.Backups, err = assess(ctx, r, v, needed); err != nil {
+	if c, err = assess(ctx, r, v, c); err != nil {
 		return result, err
+	}
+	result.Backups, result.Partial = c.backups, c.partial
+	result.Damaged = unsound(v, c.needed)
+	for _, size := range v.Sizes {
+		result.Size += uint64(size)
 	}
 	for _, n := range result.Damaged {
 		if v.Record(n, true); !known[n] {
@@ -84,43 +93,67 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 	return result, wrongKey
 }
 
-// neededCopies returns every copy that the repository should have, with its size or 0.
-func neededCopies(ctx context.Context, v *repo.Inventory) (map[format.Name]int64, error) {
-	needed := map[format.Name]int64{}
-	need := func(s format.Stored) {
-		for _, n := range s.Copies() {
-			needed[n] = s.Size
-		}
-	}
-	need(repo.Config())
-	for _, n := range v.Names(format.KindRoot) {
-		need(format.Stored{Name: n, Twice: true})
-		root, err := v.Root(ctx, n)
-		if errors.Is(err, errors.KindCorrupt) {
-			continue // Inventory.Backups reports it
-		} else if err != nil {
-			return nil, err
-		}
-		for s := range root.Objects() {
-			need(s)
-		}
-	}
-	return needed, nil
+// contents is what a repository should hold.
+type contents struct {
+	backups []repo.Backup         // those whose roots were read
+	needed  map[format.Name]int64 // every copy, with its size or 0
+	partial bool                  // the findings stand in for some roots
 }
 
-// assess repeats its work until the known roots have stayed the same, because a run or a prune may be at work.
-func assess(ctx context.Context, r *repo.Repository, v *repo.Inventory, needed map[format.Name]int64,
-) ([]format.Name, []repo.Backup, error) {
-	for {
-		backups, err := v.Backups(ctx)
+func (c contents) need(s format.Stored) {
+	for _, n := range s.Copies() {
+		c.needed[n] = s.Size
+	}
+}
+
+// isIntact reports whether the inventory knows of no damage.
+func (c contents) isIntact(v *repo.Inventory) bool {
+	isDamaged := func(b repo.Backup) bool { return b.Err != nil }
+	return !slices.ContainsFunc(c.backups, isDamaged) && len(unsound(v, c.needed)) == 0
+}
+
+// readContents reads the roots. since is as in Options.
+func readContents(ctx context.Context, v *repo.Inventory, since format.Name) (contents, error) {
+	c := contents{needed: map[format.Name]int64{}}
+	c.partial = since.Kind == format.KindRoot && v.Sizes[since] > 0 && v.Manifest.Coverage == format.Exhaustive
+	if c.partial {
+		for n := range v.Checks {
+			c.needed[n] = 0
+		}
+	}
+	c.need(repo.Config())
+	for _, n := range v.Names(format.KindRoot) {
+		c.need(format.Stored{Name: n, Twice: true})
+		if verified := v.Checks[n].Round > 0; c.partial && verified && n.Number < since.Number {
+			continue
+		}
+		b, root, err := v.Backup(ctx, n)
 		if err != nil {
-			return nil, nil, err
+			return c, err
 		}
-		if changed, err := updateRoots(ctx, r, v); !changed {
-			return unsound(v, needed), backups, err
+		c.backups = append(c.backups, b)
+		if root == nil {
+			continue
 		}
-		if needed, err = neededCopies(ctx, v); err != nil {
-			return nil, nil, err
+		for s := range root.Objects() {
+			c.need(s)
+		}
+	}
+	return c, nil
+}
+
+// assess brings c up to date. If anything is damaged, it reads every root to learn which backups are affected.
+// It repeats that until the known roots have stayed the same, because a run or a prune may be at work.
+func assess(ctx context.Context, r *repo.Repository, v *repo.Inventory, c contents) (_ contents, err error) {
+	outdated := !c.isIntact(v)
+	for {
+		if outdated {
+			if c, err = readContents(ctx, v, format.Name{}); err != nil {
+				return c, err
+			}
+		}
+		if outdated, err = updateRoots(ctx, r, v); !outdated {
+			return c, err
 		}
 	}
 }
