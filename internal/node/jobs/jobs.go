@@ -59,7 +59,7 @@ func newTask(j backupjob.Job, all []backupjob.Job) Task {
 type Worker interface {
 	// Try checks that the target has a repository that the job can and may write.
 	Try(ctx context.Context, t Task) (Outcome, error)
-	// Run backs up, verifies and prunes.
+	// Run backs up and verifies, and prunes if that is due.
 	Run(ctx context.Context, t Task) (Outcome, error)
 }
 

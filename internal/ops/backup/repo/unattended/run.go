@@ -15,6 +15,7 @@ import (
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/repo/save"
 	"dfs/internal/ops/backup/repo/verify"
@@ -32,12 +33,29 @@ type Run struct {
 	Cluster  backup.Cluster
 	Repo     *repo.Repository
 	Reporter flow.Reporter
+	Audits   *Audits // nil: every run is an audit
 	Outcome  jobs.Outcome
+
+	audit   audit         // the last one; zero if none counts
+	since   format.Name   // the new backup, or zero if an audit is due
+	checked verify.Result // of the last verification
 }
 
-// Do backs up, verifies and prunes. If the last run has failed after its backup, Do first verifies that one. It then
-// adds another only if that one is damaged or removed, or for a user who waits.
+// Do backs up and verifies, and prunes if the run is an audit. If the last run has failed after its backup, Do first
+// verifies that one. It then adds another only if that one is damaged or removed, or for a user who waits.
 func (r *Run) Do(ctx context.Context) error {
+	if r.Audits == nil {
+		return r.steps(ctx)
+	}
+	r.audit = r.Audits.take(r.Repo.ID)
+	err := r.steps(ctx)
+	if err == nil && r.Outcome.Damage == "" && r.Outcome.Doubt == "" {
+		r.Audits.put(r.Repo.ID, r.audit)
+	}
+	return err
+}
+
+func (r *Run) steps(ctx context.Context) error {
 	t := r.Task
 	r.Cluster.Node = t.Node
 	sameDisk := slices.Index(t.Repositories, r.Repo.ID) == 0
@@ -67,6 +85,7 @@ func (r *Run) save(ctx context.Context) error {
 	options := save.Options{AllowForeign: r.Task.AllowForeign || !r.Task.Guarded, Reporter: r.Reporter}
 	saved, err := save.Run(ctx, r.Cluster, r.Repo, options)
 	if repo.MayBeFull(err) {
+		r.audit = audit{}
 		if pruned, failure := r.prune(ctx); failure != nil {
 			r.Reporter.Noticef("cannot make room: %v", failure)
 		} else if len(pruned.Removed) > 0 {
@@ -78,6 +97,10 @@ func (r *Run) save(ctx context.Context) error {
 		return fmt.Errorf("the settings of dfs backup job add do not allow this target: %w", err)
 	} else if err != nil {
 		return err
+	}
+	r.audit.added += saved.Written
+	if !r.audit.isDue(r.Task, saved.Root.Time()) {
+		r.since = saved.Root
 	}
 	r.Outcome.Added = true
 	r.Outcome.Number = saved.Root.Number
@@ -93,7 +116,7 @@ func (r *Run) save(ctx context.Context) error {
 // verify returns this cluster's newest backup. takeTurn says whether a fraction of the old packs is due.
 // The damage of older backups is reported only once, because no run can repair them.
 func (r *Run) verify(ctx context.Context, takeTurn bool) (repo.Backup, error) {
-	options := verify.Options{NoPacks: r.Task.ReadBack == backupjob.ReadBackNone, Reporter: r.Reporter}
+	options := verify.Options{NoPacks: r.Task.ReadBack == backupjob.ReadBackNone, Since: r.since, Reporter: r.Reporter}
 	if takeTurn && r.Task.ReadBack == backupjob.ReadBackAll {
 		options.Fraction = min(1, float64(r.Task.Every())/float64(verifyCycle))
 		options.BytesMin = verifyBytesMin
@@ -114,6 +137,7 @@ func (r *Run) verify(ctx context.Context, takeTurn bool) (repo.Backup, error) {
 			damaged++
 		}
 	}
+	r.checked = checked
 	o := &r.Outcome
 	o.Verified = true
 	o.Whole = newest.Err == nil && !newest.Incomplete
@@ -131,8 +155,11 @@ func (r *Run) finish(ctx context.Context, newest repo.Backup) error {
 	if newest.Err != nil {
 		return nil // the outcome has the damage
 	}
-	if _, err := r.prune(ctx); err != nil {
-		return fmt.Errorf("pruning after the backup: %w", err)
+	if !r.checked.Partial {
+		if _, err := r.prune(ctx); err != nil {
+			return fmt.Errorf("pruning after the backup: %w", err)
+		}
+		r.audit = audit{job: r.Task.ID, taken: newest.Name.Time(), size: r.checked.Size}
 	}
 	if newest.Incomplete {
 		return repo.ErrIncomplete(newest.Name)

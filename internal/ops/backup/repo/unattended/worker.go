@@ -28,13 +28,14 @@ const tryPatience = 15 * time.Second
 type Worker struct {
 	connect backup.Connector
 	log     *slog.Logger
+	audits  *Audits
 }
 
 var _ jobs.Worker = Worker{}
 
 // NewWorker returns the worker of the node that opt describes. It connects to that node for each run.
 func NewWorker(opt node.Options) Worker {
-	return Worker{connect: online.Connector(online.OwnTarget(opt)), log: opt.Logger}
+	return Worker{connect: online.Connector(online.OwnTarget(opt)), log: opt.Logger, audits: &Audits{}}
 }
 
 func open(ctx context.Context, j jobs.Task, patience time.Duration) (*repo.Repository, jobs.Outcome, error) {
@@ -128,7 +129,7 @@ func (w Worker) Run(ctx context.Context, t jobs.Task) (jobs.Outcome, error) {
 	}
 	defer disconnect()
 	report := flow.Reporter{Notice: func(text string) { w.log.Info("backup job", "job", t.Name, "notice", text) }}
-	run := Run{Task: t, Cluster: cluster, Repo: r, Reporter: report, Outcome: outcome}
+	run := Run{Task: t, Cluster: cluster, Repo: r, Reporter: report, Audits: w.audits, Outcome: outcome}
 	err = run.Do(ctx)
 	return run.Outcome, err
 }
