@@ -50,7 +50,7 @@ type jobFlags struct {
 
 func newJobAddCommand() *cobra.Command {
 	c := &cobra.Command{Use: "add [CLUSTER] NAME TARGET", Short: "add a job, or change one",
-		Long: `Let this machine's node back up into the repository TARGET on a schedule. Each run also verifies and prunes.
+		Long: `Let this machine's node back up into the repository TARGET on a schedule. The job also verifies and prunes.
 The node tries TARGET first, and keeps a copy of your credentials for it. A directory is given to the node's
 service, which may restart once.
 
