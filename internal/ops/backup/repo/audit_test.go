@@ -66,6 +66,10 @@ func TestWhatBringsAnAuditForward(t *testing.T) {
 			wantError(n, err, errors.KindNoSpace, "full")
 			n.stored.Capacity = 0
 		},
+		"a repair": func(n *nightly) {
+			n.spoil(n.stored.Names("roots/000001")[0], "flipped")
+			n.verify(1)
+		},
 		"a warning": func(n *nightly) {
 			n.dropManifest()
 			if expect.Value(n.night()).Doubt == "" {

@@ -91,5 +91,6 @@ func (r *run) repairCopy(ctx context.Context, n format.Name) error {
 	r.Noticef("repaired %s from its other copy", n)
 	r.inventory.Sizes[n] = int64(len(b))
 	r.inventory.Forget(n)
+	r.result.Repaired = true
 	return nil
 }

@@ -43,6 +43,7 @@ type Result struct {
 	Root      format.Name
 	Header    archive.Header // Base is the snapshot since which the run read changes
 	Resumed   bool           // an interrupted backup was finished first
+	Repaired  bool           // a copy of an object was written again from its twin
 	Read      uint64         // bytes of blocks read from the cluster
 	Refreshed uint64         // the part of Read that had not changed
 	Written   uint64         // bytes of packs, index parts and roots

@@ -99,7 +99,8 @@ func (r *Run) save(ctx context.Context) error {
 		return err
 	}
 	r.audit.added += saved.Written
-	if !r.audit.isDue(r.Task, saved.Root.Time()) {
+	// A repaired copy has no finding, so only its root says that it must be read back.
+	if !saved.Repaired && !r.audit.isDue(r.Task, saved.Root.Time()) {
 		r.since = saved.Root
 	}
 	r.Outcome.Added = true
