@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
+	"dfs/internal/chunkdiff"
 	"dfs/internal/net/readconn"
 	"dfs/wal"
 )
@@ -29,6 +30,10 @@ type partialReplica struct {
 
 // Applied leaves each read's index to WaitApplied.
 func (partialReplica) Applied() uint64 { return 0 }
+
+func (partialReplica) Diff(context.Context, chunkdiff.Query) (chunkdiff.Page, error) {
+	return chunkdiff.Page{}, chunkdiff.ErrNotImpl
+}
 
 // noSnapshots refuses every read of a snapshot.
 type noSnapshots struct{ err error }

@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/chunkdiff"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/readconn"
@@ -64,6 +65,7 @@ func (o *ServerOptions) Validate() error {
 type replica interface {
 	blockstore.Replica
 	blockstore.SnapshotReplica
+	chunkdiff.Lister
 	// Applied returns an index that the node has applied, without waiting.
 	Applied() uint64
 }
@@ -98,7 +100,9 @@ func NewServer(o ServerOptions) (*Server, error) {
 // Register puts the services onto r, which must have been made with
 // cluster.ServerOptions.
 func (s *Server) Register(r grpc.ServiceRegistrar) {
-	r.RegisterService(blockStoreDesc(), &blockServer{s: s})
+	blocks := &blockServer{s: s}
+	r.RegisterService(blockStoreDesc(), blocks)
+	blockpb.RegisterChunkMapServer(r, chunkMapServer{blocks: blocks})
 	if s.peer != nil {
 		blockpb.RegisterPeerServer(r, &peerServer{src: s.peer})
 	}

@@ -65,30 +65,42 @@ func (c *caller) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 // Changes implements blockstore.SnapshotReader.
 func (c *caller) Changes(ctx context.Context, from, to blockstore.View, after *blockstore.ChunkID) (
 	page []blockstore.Change, next *blockstore.ChunkID, err error) {
-	const what = "listing changed blocks"
 	ask := func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ChangesResponse, error) {
 		return blockpb.NewBlockStoreClient(cc).Changes(ctx,
 			&blockpb.ChangesRequest{From: uint64(from), To: uint64(to), After: cursorOf(after), WaitMillis: wait,
 				KnowsPool: true, KnowsParity: true})
 	}
-	var in *blockpb.ChangesResponse
-	if to == blockstore.Live {
-		err = c.onLeader(ctx, what, func(ctx context.Context, cc *grpc.ClientConn) (err error) {
-			in, err = ask(ctx, cc, 0)
-			return err
-		})
-	} else {
-		in, err = anyReplica(ctx, c, what, uint64(to), route{}, ask)
-	}
+	in, err := askForChanges(ctx, c, to, ask)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, m := range in.Changes {
-		change := blockstore.Change{ChunkID: blockstore.ChunkID{VDisk: m.Vdisk, Chunk: m.Chunk}, Written: m.Written, Trimmed: m.Trimmed}
-		if size := int(change.Span().Count / 8); len(m.Written) != size || len(m.Trimmed) != size {
-			return nil, nil, errors.New(errors.KindCorrupt, "the changes of chunk %v have bitmaps of a wrong size", change.ChunkID)
+		change, err := changeOf(m)
+		if err != nil {
+			return nil, nil, err
 		}
 		page = append(page, change)
 	}
 	return page, chunkAt(in.Next), nil
+}
+
+// askForChanges asks a node that has the view. Only the leader surely has the live one.
+func askForChanges[T any](ctx context.Context, c *caller, to blockstore.View, ask question[T]) (reply T, err error) {
+	const what = "listing changed blocks"
+	if to != blockstore.Live {
+		return anyReplica(ctx, c, what, uint64(to), route{}, ask)
+	}
+	err = c.onLeader(ctx, what, func(ctx context.Context, cc *grpc.ClientConn) (err error) {
+		reply, err = ask(ctx, cc, 0)
+		return err
+	})
+	return reply, err
+}
+
+func changeOf(m *blockpb.ChunkChange) (blockstore.Change, error) {
+	c := blockstore.Change{ChunkID: blockstore.ChunkID{VDisk: m.Vdisk, Chunk: m.Chunk}, Written: m.Written, Trimmed: m.Trimmed}
+	if size := int(c.Span().Count / 8); len(m.Written) != size || len(m.Trimmed) != size {
+		return c, errors.New(errors.KindCorrupt, "the changes of chunk %v have bitmaps of a wrong size", c.ChunkID)
+	}
+	return c, nil
 }

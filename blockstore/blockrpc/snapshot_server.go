@@ -84,9 +84,13 @@ func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (
 	}
 	out := &blockpb.ChangesResponse{Next: cursorOf(next), Changes: make([]*blockpb.ChunkChange, len(page))}
 	for i, c := range page {
-		out.Changes[i] = &blockpb.ChunkChange{Vdisk: c.VDisk, Chunk: c.Chunk, Written: c.Written, Trimmed: c.Trimmed}
+		out.Changes[i] = changeToWire(c)
 	}
 	return out, nil
+}
+
+func changeToWire(c blockstore.Change) *blockpb.ChunkChange {
+	return &blockpb.ChunkChange{Vdisk: c.VDisk, Chunk: c.Chunk, Written: c.Written, Trimmed: c.Trimmed}
 }
 
 func chunkAt(c *blockpb.ChunkCursor) *blockstore.ChunkID {

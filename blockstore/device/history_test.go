@@ -143,6 +143,9 @@ func (h *history) compare(d *Device) error {
 		return fmt.Errorf("usage is %+v, want %+v", got, want)
 	}
 	views := append(slices.Clone(h.viewsAt(h.end())), blockstore.Live)
+	if err := compareDiffs(d, views); err != nil {
+		return err
+	}
 	for i, to := range views {
 		for _, from := range append([]blockstore.View{0}, views[:i]...) {
 			if err := h.compareChanges(d, from, to); err != nil {

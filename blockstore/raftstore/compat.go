@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
+	"dfs/internal/chunkdiff"
 	"dfs/wal"
 )
 
@@ -113,6 +114,13 @@ func (p partialDevice) Prefetch(span wal.Span) {
 	if d, ok := p.original.(interface{ Prefetch(wal.Span) }); ok {
 		d.Prefetch(span)
 	}
+}
+
+func (p partialDevice) Diff(q chunkdiff.Query, limit int) (chunkdiff.Page, error) {
+	if d, ok := p.original.(chunkdiff.Device); ok {
+		return d.Diff(q, limit)
+	}
+	return chunkdiff.Page{}, chunkdiff.ErrNotImpl
 }
 
 func (p partialDevice) Incomplete() bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/internal/chunkdiff"
 )
 
 var _ blockstore.SnapshotReplica = (*Node)(nil)
@@ -33,4 +34,18 @@ func (n *Node) ChangesLocal(ctx context.Context, from, to blockstore.View, after
 		return nil, err
 	})
 	return page, next, err
+}
+
+// For dfs's own packages: Diff is ChangesLocal for many pairs of views.
+func (n *Node) Diff(ctx context.Context, q chunkdiff.Query) (page chunkdiff.Page, err error) {
+	newest, _ := q.Newest()
+	r := n.readerAt(newest)
+	if err := r.waitReadable(ctx, 0); err != nil {
+		return page, err
+	}
+	_, err = r.steady(ctx, nil, func() (_ []blockstore.BadBlock, err error) {
+		page, err = n.device.Diff(q, changesPage)
+		return nil, err
+	})
+	return page, err
 }

@@ -174,7 +174,8 @@ var forbidden = map[pki.Role]func(method string) bool{
 	},
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Feed/", ".Files/", ".Visitors/Check", "/RecordFailedCheck") && !isStatusCall(m) &&
-			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room")
+			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room") &&
+			!hasAny(m, ".ChunkMap/Diff")
 	},
 	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },

@@ -36,7 +36,7 @@ var files = []protoreflect.FileDescriptor{
 	blockpb.File_block_proto, blockpb.File_peer_proto, blockpb.File_admin_proto, clusterpb.File_cluster_proto,
 	errpb.File_err_proto, filepb.File_file_proto, filepb.File_check_proto, lockpb.File_lock_proto,
 	maintenancepb.File_maintenance_proto, webpb.File_web_proto, sessionpb.File_session_proto,
-	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto,
+	upgradepb.File_upgrade_proto, snapshotpb.File_snapshot_proto, blockpb.File_diff_proto,
 	poolpb.File_pool_proto, poolpb.File_pool_admin_proto, accountpb.File_account_proto,
 	encryptionpb.File_encryption_proto, lockpb.File_feed_proto, linkpb.File_link_proto, checkpb.File_autocheck_proto,
 }

@@ -146,6 +146,7 @@ var table = map[string]rule{
 	blockpb.BlockStore_Retired_FullMethodName:    blocks,
 	blockpb.BlockStore_Snapshots_FullMethodName:  blocks,
 	blockpb.BlockStore_Changes_FullMethodName:    blocks,
+	blockpb.ChunkMap_Diff_FullMethodName:         blocks,
 
 	poolpb.Pool_Grant_FullMethodName:   blocks,
 	poolpb.Pool_Space_FullMethodName:   blocks,

@@ -195,6 +195,7 @@ func (c *Conn) divertStream(ctx context.Context, desc *grpc.StreamDesc, over *gr
 func isBulkCall(_ context.Context, method string, _ any) bool {
 	switch method {
 	case blockpb.BlockStore_Write_FullMethodName, blockpb.BlockStore_Read_FullMethodName,
+		blockpb.ChunkMap_Diff_FullMethodName,
 		blockpb.BlockStore_Changes_FullMethodName, blockpb.Peer_FetchChunks_FullMethodName,
 		blockpb.Peer_FetchChunk_FullMethodName, blockpb.Peer_FetchBlock_FullMethodName,
 		blockpb.Peer_FetchSuspect_FullMethodName, lockpb.Feed_Subscribe_FullMethodName:

@@ -23,7 +23,8 @@ var levels = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
 	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"),
-	{"dfs/fs", "dfs/internal/zeroed", "dfs/internal/rewind", "dfs/internal/blockcount"}, {"dfs/lockserver"}, {"dfs/blockstore"},
+	{"dfs/fs", "dfs/internal/zeroed", "dfs/internal/rewind", "dfs/internal/blockcount"}, {"dfs/lockserver"},
+	{"dfs/blockstore", "dfs/internal/chunkdiff"},
 	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
 	internal("space"), internal("base"),
 }

@@ -103,10 +103,8 @@ func (m *Map) Changes(from, to blockstore.View, after *blockstore.ChunkID,
 		return nil, nil, err
 	}
 	for i := range stacks {
-		id, e := stacks[i].ID, &stacks[i].Entry
-		if written, trimmed := e.changes(e.bornBefore(uint64(from)), e.seenBy(to)); !written.Or(trimmed).Empty() {
-			n := geom.ChunkBlocks(id.Chunk)
-			page = append(page, blockstore.Change{ChunkID: id, Written: written.Bitmap(n), Trimmed: trimmed.Bitmap(n)})
+		if c, ok := stacks[i].change(from, to); ok {
+			page = append(page, c)
 		}
 	}
 	if len(stacks) == limit {
