@@ -5,9 +5,12 @@ import (
 	"slices"
 
 	"dfs/admin"
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 
@@ -15,8 +18,16 @@ import (
 // changed since the one before. It is not safe for concurrent use.
 type SnapshotSizes struct {
 	Connect backup.Connector
-	known   map[uint64]archive.Header // by log index
+	known   map[uint64]snapshotSize // by log index
 }
+
+type snapshotSize struct {
+	beyondStore uint64 // the sum of logical.Page.BeyondStore
+	usedBlocks  uint64 // 0 if the listing's figure stands
+}
+
+// countTries bounds how often a count goes on after the removal of a snapshot. The next listing counts the rest.
+const countTries = 3
 
 // Complete corrects UsedBytes in a listing.
 func (s *SnapshotSizes) Complete(ctx context.Context, list []admin.Snapshot) error {
@@ -26,7 +37,7 @@ func (s *SnapshotSizes) Complete(ctx context.Context, list []admin.Snapshot) err
 		}
 	}
 	for i := range list {
-		if blocks := s.known[list[i].Index].UsedBlocks; blocks > 0 {
+		if blocks := s.known[list[i].Index].usedBlocks; blocks > 0 {
 			list[i].UsedBytes = blocks * wal.BlockSize
 		}
 	}
@@ -39,25 +50,59 @@ func (s *SnapshotSizes) count(ctx context.Context) error {
 		return err
 	}
 	defer disconnect()
-	snapshots, err := cluster.Logical().Snapshots(ctx)
+	for range countTries {
+		if err := s.countUnknown(ctx, cluster.Logical()); !errors.Is(err, errors.KindStale) {
+			return err
+		}
+	}
+	return nil
+}
+
+// countUnknown walks the chunk map once. After an error, the snapshots that it has counted stay known.
+func (s *SnapshotSizes) countUnknown(ctx context.Context, store logical.Store) error {
+	snapshots, err := store.Snapshots(ctx)
 	if err != nil {
 		return err
 	}
-	current := map[uint64]archive.Header{}
-	var earlier archive.Header
+	current := map[uint64]snapshotSize{}
+	var unknown []blockstore.Snapshot
+	var terms []interval
+	var earlier blockstore.View
 	for _, snapshot := range snapshots {
-		h, ok := s.known[uint64(snapshot.View)]
-		if !ok && cluster.Pool != nil {
-			switch h, err = cluster.Logical().Header(ctx, snapshot, earlier); {
-			case errors.Is(err, errors.KindStale): // a snapshot was removed meanwhile
-				continue
-			case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindBusy): // it has no file system
-			case err != nil:
-				return err
-			}
+		if size, ok := s.known[uint64(snapshot.View)]; ok || store.Pool == nil {
+			current[uint64(snapshot.View)] = size
+		} else {
+			unknown = append(unknown, snapshot)
+			terms = append(terms, interval{from: earlier, to: snapshot.View})
 		}
-		current[uint64(snapshot.View)], earlier = h, h
+		earlier = snapshot.View
 	}
 	s.known = current
+	mapPages, err := listChanges(ctx, store, terms, nil, func(chunkdiff.Change) {})
+	for i := 0; i < len(terms) && err == nil; i++ {
+		err = s.add(ctx, store, terms[i].from, unknown[i], mapPages[i])
+	}
+	return err
+}
+
+// add counts a snapshot from the pages that have changed since a known one, or since the empty store.
+func (s *SnapshotSizes) add(ctx context.Context, store logical.Store, from blockstore.View, snapshot blockstore.Snapshot,
+	mapPages []wal.Addr,
+) error {
+	size := snapshotSize{beyondStore: s.known[uint64(from)].beyondStore}
+	if err := store.PageVersions(ctx, from, snapshot.View, mapPages, func(old, now *logical.Page) error {
+		size.beyondStore += now.BeyondStore() - old.BeyondStore()
+		return nil
+	}); err != nil {
+		return err
+	}
+	switch h, err := withoutPool(store).Header(ctx, snapshot, archive.Header{}); {
+	case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindBusy): // it has no file system
+	case err != nil:
+		return err
+	default:
+		size.usedBlocks = h.UsedBlocks + size.beyondStore
+	}
+	s.known[uint64(snapshot.View)] = size
 	return nil
 }

@@ -1,6 +1,7 @@
 // Package diskuse says which directories and snapshots take a cluster's space.
 //
-// It counts blocks in the store's chunk map, and slots in the files' maps. It reads no file's inode or contents.
+// It counts blocks in the store's chunk map, and slots in the files' maps. It reads no file's inode or contents. It
+// visits a chunk once for all snapshots. For a directory other than the root, it visits only the chunks of that tree.
 //
 // What a sequence of views holds is all that was written from each of them to the next. A slot that a restore has
 // revived enters the sequence more than once, and counts once. What only some views hold is the difference between the
@@ -8,7 +9,6 @@
 package diskuse
 
 import (
-	"cmp"
 	"context"
 	"math/bits"
 	"slices"
@@ -18,13 +18,15 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool/slot"
+	"dfs/wal"
 )
 
-// listingsAtOnce bounds the listings of the chunk map that run in parallel.
-const listingsAtOnce = 4
+// readsAtOnce bounds the reads of map pages that run in parallel.
+const readsAtOnce = 4
 
 // Blocks is an amount of space. The pool's part is counted once, without its copies.
 type Blocks struct{ Store, Pool int64 }
@@ -50,20 +52,15 @@ func withoutOpposites(terms []interval) []interval {
 	})
 }
 
-// slotSet is the slots that a sequence has counted. It is safe for concurrent use.
-type slotSet struct {
-	mu       sync.Mutex
-	segments map[slot.SegmentID]*[slot.SetBytesMax]byte
-}
+// slotSet is the slots that a sequence has counted.
+type slotSet map[slot.SegmentID]*[slot.SetBytesMax]byte
 
 // add reports whether the slot is new.
-func (s *slotSet) add(r slot.Ref) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.segments[r.Segment] == nil {
-		s.segments[r.Segment] = new([slot.SetBytesMax]byte)
+func (s slotSet) add(r slot.Ref) bool {
+	if s[r.Segment] == nil {
+		s[r.Segment] = new([slot.SetBytesMax]byte)
 	}
-	bitmap, bit := s.segments[r.Segment], byte(1)<<(r.Slot%8)
+	bitmap, bit := s[r.Segment], byte(1)<<(r.Slot%8)
 	isNew := bitmap[r.Slot/8]&bit == 0
 	bitmap[r.Slot/8] |= bit
 	return isNew
@@ -76,60 +73,55 @@ type written struct {
 	zeros int64 // allocated in the pool; a snapshot does not hold them
 }
 
-// count calls add for all that the intervals wrote. The calls do not overlap. A slot counts once for each sign.
-func count(ctx context.Context, s logical.Store, terms []interval, add func(interval, written)) error {
+// countStore calls add for what a change has written to the store.
+func countStore(t interval, c blockstore.Change, add func(interval, written)) {
+	var w written
+	switch layout.KindOfVDisk(c.VDisk) {
+	case layout.VDiskTable:
+		for _, ino := range logical.InodesIn(c.Span(), c.Written) {
+			add(t, written{ino: ino, Blocks: Blocks{Store: 1}})
+		}
+		return
+	case layout.VDiskInode:
+		w.ino = c.VDisk
+	}
+	for _, b := range c.Written {
+		w.Store += int64(bits.OnesCount8(b))
+	}
+	add(t, w)
+}
+
+// countPool calls add for what each term has written to the pool through its map pages. The calls do not overlap. A slot
+// counts once for each sign.
+func countPool(ctx context.Context, s logical.Store, terms []interval, mapPages [][]wal.Addr,
+	add func(interval, written),
+) error {
 	var mu sync.Mutex
-	counted := map[int64]*slotSet{}
+	counted := map[int64]slotSet{-1: {}, 0: {}, 1: {}}
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(listingsAtOnce)
-	for _, t := range terms {
-		slots := cmp.Or(counted[t.sign], &slotSet{segments: map[slot.SegmentID]*[slot.SetBytesMax]byte{}})
-		counted[t.sign] = slots
-		yield := func(w written) {
-			mu.Lock()
-			defer mu.Unlock()
-			add(t, w)
-		}
-		g.Go(func() error { return t.countStore(ctx, s, yield) })
-		if s.Pool != nil {
-			g.Go(func() error { return t.countPool(ctx, s, slots, yield) })
-		}
+	g.SetLimit(readsAtOnce)
+	for i, t := range terms {
+		g.Go(func() error {
+			return s.PageVersions(ctx, t.from, t.to, mapPages[i], func(old, now *logical.Page) error {
+				mu.Lock()
+				defer mu.Unlock()
+				add(t, countPage(old, now, counted[t.sign]))
+				return nil
+			})
+		})
 	}
 	return g.Wait()
 }
 
-func (t interval) countStore(ctx context.Context, s logical.Store, yield func(written)) error {
-	return s.StoredChanges(ctx, t.from, t.to, nil, func(c blockstore.Change) error {
-		var w written
-		switch layout.KindOfVDisk(c.VDisk) {
-		case layout.VDiskTable:
-			for _, ino := range logical.InodesIn(c.Span(), c.Written) {
-				yield(written{ino: ino, Blocks: Blocks{Store: 1}})
-			}
-			return nil
-		case layout.VDiskInode:
-			w.ino = c.VDisk
+func countPage(old, now *logical.Page, counted slotSet) written {
+	w := written{ino: now.VDisk}
+	for i, p := range &now.Pointers {
+		w.zeros += int64(p.Zeros.Count())
+		if p.Mask != 0 && p.Ref != old.Pointers[i].Ref && counted.add(p.Ref) {
+			w.Pool += int64(p.Stored)
 		}
-		for _, b := range c.Written {
-			w.Store += int64(bits.OnesCount8(b))
-		}
-		yield(w)
-		return nil
-	})
-}
-
-func (t interval) countPool(ctx context.Context, s logical.Store, counted *slotSet, yield func(written)) error {
-	return s.MapChanges(ctx, t.from, t.to, 0, func(old, now *logical.Page) error {
-		w := written{ino: now.VDisk}
-		for i, p := range &now.Pointers {
-			w.zeros += int64(p.Zeros.Count())
-			if p.Mask != 0 && p.Ref != old.Pointers[i].Ref && counted.add(p.Ref) {
-				w.Pool += int64(p.Stored)
-			}
-		}
-		yield(w)
-		return nil
-	})
+	}
+	return w
 }
 
 // history returns the empty store, the snapshots before now, and now.
@@ -159,10 +151,17 @@ func Freed(ctx context.Context, s logical.Store, removed []blockstore.View, now 
 		terms = withoutOpposites(terms)
 	}
 	var sum Blocks
-	err = count(ctx, s, terms, func(t interval, w written) {
+	add := func(t interval, w written) {
 		sum.Store += t.sign * w.Store
 		sum.Pool += t.sign * w.Pool
+	}
+	mapPages, err := listChanges(ctx, s, terms, nil, func(c chunkdiff.Change) {
+		countStore(terms[c.Interval], c.Change, add)
 	})
+	if err != nil {
+		return Blocks{}, err
+	}
+	err = countPool(ctx, s, terms, mapPages, add)
 	return Blocks{max(0, sum.Store), max(0, sum.Pool)}, err
 }
 

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	dirsAtOnce  = 32 // whose inodes are read together
-	groupInodes = 16
+	dirsAtOnce    = 32      // whose inodes are read together
+	backlogInodes = 1 << 15 // whose accounts are loaded together
 )
 
 // Dir is a directory with all that lies below it.
@@ -43,13 +43,10 @@ func (d *Dir) Path() string {
 	return path.Join(names...)
 }
 
-// account is the blocks of one inode that no directory has taken yet.
-type account struct{ size, held int64 }
-
-// survey is one call of Directories.
+// survey is one count of a tree.
 type survey struct {
 	store    logical.Store
-	accounts map[uint64]*[groupInodes]account
+	accounts *accounts
 	dirs     []*Dir // parents first
 	byInode  map[uint64]*Dir
 }
@@ -57,10 +54,7 @@ type survey struct {
 // Directories returns the directory top, followed by all below it. now is as for Freed. A file with several names
 // counts once. A removed file counts in its directory of the newest snapshot that has it.
 func Directories(ctx context.Context, store logical.Store, top string, now blockstore.View) ([]*Dir, error) {
-	// Directories are never pooled.
-	s := survey{store: logical.Store{Reader: store.Reader}, accounts: map[uint64]*[groupInodes]account{},
-		byInode: map[uint64]*Dir{}}
-	first, err := resolve(ctx, s.store.Tree(now), path.Clean("/"+top))
+	first, err := resolve(ctx, withoutPool(store).Tree(now), path.Clean("/"+top))
 	if err != nil {
 		return nil, err
 	}
@@ -68,22 +62,30 @@ func Directories(ctx context.Context, store logical.Store, top string, now block
 	if err != nil {
 		return nil, err
 	}
-	terms := []interval{{to: now}}
-	if hasSnapshots := len(views) > 2; hasSnapshots {
-		terms = append(sequence(views, 1), interval{to: now, sign: -1})
-	}
-	if err := count(ctx, store, terms, func(t interval, w written) {
-		a := s.account(w.ino)
-		if a.held += t.sign * (w.Store + w.Pool); t.from == 0 && t.to == now {
-			a.size += w.Store + w.Pool + w.zeros
+	if first.ino != layout.RootIno { // for the root, one walk of the map costs less than a search for each inode
+		if dirs, err := countTree(ctx, newAccounts(store, views), *first, views); !errors.Is(err, errors.KindNotImpl) {
+			return dirs, err
 		}
-	}); err != nil {
+	}
+	all := newAccounts(store, views)
+	if err := all.loadAll(ctx); err != nil {
 		return nil, err
 	}
-	s.addDir(first)
-	err = s.walk(ctx, now, []*Dir{first}, false)
+	return countTree(ctx, all, *first, views)
+}
+
+// withoutPool suits directories and the superblock, which are never pooled.
+func withoutPool(s logical.Store) logical.Store { return logical.Store{Reader: s.Reader} }
+
+func countTree(ctx context.Context, as *accounts, top Dir, views []blockstore.View) ([]*Dir, error) {
+	if err := as.load(ctx, []uint64{top.ino}); err != nil {
+		return nil, err
+	}
+	s := survey{store: withoutPool(as.store), accounts: as, byInode: map[uint64]*Dir{}}
+	s.addDir(&top)
+	err := s.walk(ctx, as.now, []*Dir{&top}, false)
 	for i := len(views) - 2; i > 0 && err == nil; i-- {
-		err = s.findRemoved(ctx, views[i], views[i+1])
+		err = s.findRemoved(ctx, views[i])
 	}
 	for _, d := range slices.Backward(s.dirs[1:]) {
 		d.Parent.Size += d.Size
@@ -114,36 +116,22 @@ func resolve(ctx context.Context, tree fstree.Tree, top string) (*Dir, error) {
 	return &Dir{Name: top, ino: in.Ino}, nil
 }
 
-func (s *survey) account(ino uint64) *account {
-	group := s.accounts[ino/groupInodes]
-	if group == nil {
-		group = new([groupInodes]account)
-		s.accounts[ino/groupInodes] = group
-	}
-	return &group[ino%groupInodes]
-}
-
 func (d *Dir) take(a *account) {
 	d.Size, d.Held, *a = d.Size+a.size, d.Held+max(0, a.held), account{}
 }
 
 func (s *survey) addDir(d *Dir) {
 	s.dirs, s.byInode[d.ino] = append(s.dirs, d), d
-	d.take(s.account(d.ino))
+	d.take(s.accounts.of(d.ino))
 }
 
 // findRemoved lists the known directories that changed after a snapshot, as that snapshot has them.
-func (s *survey) findRemoved(ctx context.Context, snapshot, next blockstore.View) error {
+func (s *survey) findRemoved(ctx context.Context, snapshot blockstore.View) error {
 	var changed []*Dir
-	if err := s.store.InodeChanges(ctx, snapshot, next, func(c blockstore.Change) error {
-		for _, ino := range logical.InodesIn(c.Span(), c.Written) {
-			if d := s.byInode[ino]; d != nil {
-				changed = append(changed, d)
-			}
+	for _, ino := range s.accounts.writtenAfter(snapshot) {
+		if d := s.byInode[ino]; d != nil {
+			changed = append(changed, d)
 		}
-		return nil
-	}); err != nil {
-		return err
 	}
 	return s.walk(ctx, snapshot, changed, true)
 }
@@ -168,6 +156,7 @@ func (l *listing) add(e layout.Entry) error {
 func (s *survey) walk(ctx context.Context, v blockstore.View, level []*Dir, past bool) error {
 	for len(level) > 0 {
 		known := len(s.dirs)
+		var waiting backlog
 		err := flow.Pipeline(ctx, func(_ context.Context, emit func([]*Dir) error) error {
 			for dirs := range slices.Chunk(level, min(dirsAtOnce, 1+len(level)/dirsAtOnce)) {
 				if err := emit(dirs); err != nil {
@@ -177,13 +166,17 @@ func (s *survey) walk(ctx context.Context, v blockstore.View, level []*Dir, past
 			return nil
 		}, func(ctx context.Context, dirs []*Dir) ([]listing, error) {
 			return list(ctx, s.store.Tree(v), dirs)
-		}, func(_ context.Context, listings []listing) error {
-			for _, l := range listings {
-				s.add(l, past)
+		}, func(ctx context.Context, listings []listing) error {
+			waiting.add(listings)
+			if len(waiting.inos) < backlogInodes {
+				return nil
 			}
-			return nil
+			return s.flush(ctx, &waiting, past)
 		})
 		if err != nil {
+			return err
+		}
+		if err := s.flush(ctx, &waiting, past); err != nil {
 			return err
 		}
 		level = s.dirs[known:]
@@ -191,16 +184,43 @@ func (s *survey) walk(ctx context.Context, v blockstore.View, level []*Dir, past
 	return nil
 }
 
+// backlog is listings that wait for the accounts of their entries.
+type backlog struct {
+	listings []listing
+	inos     []uint64
+}
+
+func (b *backlog) add(listings []listing) {
+	b.listings = append(b.listings, listings...)
+	for _, l := range listings {
+		b.inos = append(b.inos, l.files...)
+		for _, e := range l.subdirs {
+			b.inos = append(b.inos, e.Ino)
+		}
+	}
+}
+
+func (s *survey) flush(ctx context.Context, b *backlog, past bool) error {
+	if err := s.accounts.load(ctx, b.inos); err != nil {
+		return err
+	}
+	for _, l := range b.listings {
+		s.add(l, past)
+	}
+	*b = backlog{}
+	return nil
+}
+
 // add gives a directory the accounts of its entries. Of past entries it leaves out those that now exist elsewhere.
 func (s *survey) add(l listing, past bool) {
 	for _, ino := range l.files {
-		if a := s.account(ino); past == (a.size == 0) {
+		if a := s.accounts.of(ino); past == (a.size == 0) {
 			l.dir.Files += min(1, a.size)
 			l.dir.take(a)
 		}
 	}
 	for _, e := range l.subdirs {
-		if s.byInode[e.Ino] == nil && past == (s.account(e.Ino).size == 0) {
+		if s.byInode[e.Ino] == nil && past == (s.accounts.of(e.Ino).size == 0) {
 			s.addDir(&Dir{Name: e.Name, Parent: l.dir, Depth: l.dir.Depth + 1, Removed: past, ino: e.Ino})
 		}
 	}

@@ -2,6 +2,8 @@ package logical
 
 import (
 	"context"
+	"iter"
+	"slices"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
@@ -47,8 +49,8 @@ func (p *Page) Pooled() (blocks uint64) {
 	return blocks
 }
 
-// beyondStore returns the pooled blocks less the page's own, which the store counts.
-func (p *Page) beyondStore() uint64 {
+// BeyondStore returns the pooled blocks less the page's own, which the store counts.
+func (p *Page) BeyondStore() uint64 {
 	if absent := p.Pooled() == 0 && p.unknown == nil; absent {
 		return 0
 	}
@@ -77,6 +79,15 @@ func (s Store) MapChanges(ctx context.Context, from, to blockstore.View, firstIn
 	f func(old, now *Page) error,
 ) error {
 	return s.ChangedPages(ctx, from, to, firstIno, func(addrs []wal.Addr) error {
+		return s.PageVersions(ctx, from, to, addrs, f)
+	})
+}
+
+// PageVersions is MapChanges for the given pages.
+func (s Store) PageVersions(ctx context.Context, from, to blockstore.View, pages []wal.Addr,
+	f func(old, now *Page) error,
+) error {
+	for addrs := range slices.Chunk(pages, ReadBlocksMax) {
 		now, err := s.paddedPages(ctx, to, addrs)
 		var old []*Page
 		if err == nil && from != 0 {
@@ -88,8 +99,11 @@ func (s Store) MapChanges(ctx context.Context, from, to blockstore.View, firstIn
 			}
 			err = f(old[i], now[i])
 		}
-		return err
-	})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ChangedPages calls f with the addresses of the pages that MapChanges reads, some at a time.
@@ -99,9 +113,8 @@ func (s Store) ChangedPages(ctx context.Context, from, to blockstore.View, first
 	var addrs []wal.Addr
 	c := cursor{reader: s.Reader, from: from, to: to, after: &blockstore.ChunkID{VDisk: firstIno}, wanted: IsMap}
 	err := c.each(ctx, nil, func(c blockstore.Change) error {
-		changed := changedBlocks(c)
-		for at := range filemap.Pages(c.Span(), changed[:]) {
-			addrs = append(addrs, at.Addr)
+		for at := range PagesIn(c) {
+			addrs = append(addrs, at)
 			if len(addrs) == ReadBlocksMax {
 				if err := f(addrs); err != nil {
 					return err
@@ -115,6 +128,18 @@ func (s Store) ChangedPages(ctx context.Context, from, to blockstore.View, first
 		return err
 	}
 	return f(addrs)
+}
+
+// PagesIn yields the map pages that a change has written or trimmed. IsMap must hold for its chunk.
+func PagesIn(c blockstore.Change) iter.Seq[wal.Addr] {
+	return func(yield func(wal.Addr) bool) {
+		changed := changedBlocks(c)
+		for at := range filemap.Pages(c.Span(), changed[:]) {
+			if !yield(at.Addr) {
+				return
+			}
+		}
+	}
 }
 
 // changedBlocks returns the bitmap of the blocks that were written or trimmed.

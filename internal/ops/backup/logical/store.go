@@ -90,7 +90,7 @@ func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archi
 		}
 	}
 	err = s.MapChanges(ctx, from, of.View, 0, func(old, now *Page) error {
-		h.UsedBlocks += now.beyondStore() - old.beyondStore()
+		h.UsedBlocks += now.BeyondStore() - old.BeyondStore()
 		return nil
 	})
 	return h, err
