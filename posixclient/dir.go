@@ -120,7 +120,7 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 		if n > 0 {
 			most = n - len(list)
 		}
-		reply, err := f.readDirSome(most)
+		reply, err := f.readDirSome(most, true)
 		if err != nil {
 			return list, pathError("readdir", f.path, err)
 		}
@@ -144,9 +144,10 @@ func (f *File) ReadDir(n int) ([]os.DirEntry, error) {
 }
 
 // readDirSome asks for the entries behind the cookie, at most most of them if that is not 0.
-func (f *File) readDirSome(most int) (reply *filepb.ReadDirResponse, err error) {
+func (f *File) readDirSome(most int, withAttrs bool) (reply *filepb.ReadDirResponse, err error) {
 	err = f.call("readdir", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
-		r, err := a.Files.ReadDir(ctx, &filepb.ReadDirRequest{Handle: h, Cookie: f.cookie, Plus: true, Max: uint32(min(most, 1<<20))})
+		r, err := a.Files.ReadDir(ctx, &filepb.ReadDirRequest{Handle: h, Cookie: f.cookie, Plus: withAttrs,
+			Max: uint32(min(most, 1<<20))})
 		reply = r
 		return err
 	})

@@ -14,6 +14,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/base/away"
+	"dfs/internal/client/fileconn"
 	"dfs/posixclient"
 )
 
@@ -86,8 +87,6 @@ func (u *User) TopAdvice(prefix string) string {
 // ReadDir returns up to n further entries of an open directory, or io.EOF. In an account's root, and in that of each
 // snapshot, it leaves out the folders that the account cannot enter. It also leaves out hidden directories.
 func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ error) {
-	const rootIno = 1
-	filters := u.IsAccount() && dir.Ino() == rootIno
 	for len(page) == 0 {
 		entries, err := dir.ReadDir(n)
 		if err != nil {
@@ -103,17 +102,47 @@ func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ erro
 			if err != nil {
 				return nil, err
 			}
-			if filters && info.IsDir() {
-				err = u.Files.Access(dir.Name()+"/"+e.Name(), unix.X_OK)
-			}
-			if err == nil {
-				page = append(page, info)
-			} else if !errors.Is(err, os.ErrPermission) && !errors.Is(err, os.ErrNotExist) {
+			if isClosed, err := u.isClosedTop(dir, e.Name(), e.IsDir()); err != nil {
 				return nil, err
+			} else if !isClosed {
+				page = append(page, info)
 			}
 		}
 	}
 	return page, nil
+}
+
+// isClosedTop reports whether an entry of dir is a top folder that the account cannot enter.
+func (u *User) isClosedTop(dir *posixclient.File, name string, isDir bool) (bool, error) {
+	const rootIno = 1
+	if !isDir || !u.IsAccount() || dir.Ino() != rootIno {
+		return false, nil
+	}
+	err := u.Files.Access(dir.Name()+"/"+name, unix.X_OK)
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
+		return true, nil
+	}
+	return false, err
+}
+
+// Scan is files.Scan without the entries that ReadDir leaves out. files is as for ReadPages.
+func (u *User) Scan(files *posixclient.Client, scan fileconn.Scan, use func([]fileconn.Found) error) error {
+	return files.Scan(scan, func(dir *posixclient.File, page []fileconn.Found) error {
+		var shown []fileconn.Found
+		for _, e := range page {
+			isLeftOut, err := u.hides(dir, e.Name)
+			if err == nil && !isLeftOut {
+				isLeftOut, err = u.isClosedTop(dir, e.Name, e.IsDir())
+			}
+			if err != nil {
+				return err
+			}
+			if !isLeftOut {
+				shown = append(shown, e)
+			}
+		}
+		return use(shown)
+	})
 }
 
 // ReadPages passes a directory's entries to use, n at a time and in the directory's order. Only the last page can be

@@ -1,15 +1,18 @@
 package davd
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"dfs/internal/client/fileconn"
 )
 
 // searchLimits bound one search by name.
@@ -17,7 +20,7 @@ type searchLimits struct {
 	time       time.Duration
 	results    int
 	queueBytes int // for the folders that wait to be read
-	nesting    int // of folders that find the queue full, and are read at once. Each holds a page of its parent's entries
+	nesting    int // of folders that find the queue full, and are read at once. Each holds pages of its parent's entries
 }
 
 var (
@@ -28,7 +31,7 @@ var (
 
 const (
 	// queuedBytes is what a waiting folder takes beside its path.
-	queuedBytes = 32
+	queuedBytes = 64
 	// progressInterval is the time between two lines of a stream that finds nothing. They also keep a proxy from timing out.
 	progressInterval = 500 * time.Millisecond
 )
@@ -47,16 +50,17 @@ type searchProgress struct {
 	Folders int `json:"folders"` // whose reading has begun
 }
 
-// nameSearch goes breadth first, so the nearest names come first. It reads one folder at a time, follows no symbolic
-// link, and ends with its request.
+// nameSearch goes breadth first, so the nearest names come first. It follows no symbolic link, and ends with its
+// request. It asks only for the attributes of matches, because each inode costs the node a lock and a block.
 type nameSearch struct {
 	*exchange
 	words    searchWords
 	left     searchLimits // all but the time are counted down
 	deadline time.Time
-	queue    []string // relative paths
+	queue    []searchFolder
 	progress searchProgress
 	unsent   matches
+	readers  sync.WaitGroup
 
 	isStream bool
 	lastSent time.Time
@@ -87,13 +91,12 @@ func (s *nameSearch) run() error {
 	s.lastSent = time.Now()
 	s.deadline = s.lastSent.Add(s.left.time)
 	s.unsent.Entries = [][4]any{}
-	err := s.read("")
+	defer s.readers.Wait()
+	ctx, cancel := context.WithCancel(s.user.WhileLoggedIn())
+	defer cancel()
+	err := s.read(ctx, s.startReader(ctx, searchFolder{}))
 	for err == nil && len(s.queue) > 0 {
-		dir := s.queue[0]
-		s.queue[0] = ""
-		s.queue = s.queue[1:]
-		s.left.queueBytes += queuedBytes + len(dir)
-		err = s.readIfPossible(dir)
+		err = s.readQueued(ctx)
 	}
 	if errors.Is(err, errEnough) {
 		s.unsent.More = true
@@ -102,8 +105,25 @@ func (s *nameSearch) run() error {
 	return err
 }
 
-func (s *nameSearch) readIfPossible(dir string) error {
-	err := s.read(dir)
+// readQueued reads the first folders of the queue together, and visits them in order.
+func (s *nameSearch) readQueued(ctx context.Context) error {
+	readers := make([]*folderReader, min(len(s.queue), foldersAtOnce))
+	for i := range readers {
+		readers[i] = s.startReader(ctx, s.queue[i])
+	}
+	clear(s.queue[:len(readers)])
+	s.queue = s.queue[len(readers):]
+	for _, dir := range readers {
+		s.left.queueBytes += queuedBytes + len(dir.path)
+		if err := s.readIfPossible(ctx, dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *nameSearch) readIfPossible(ctx context.Context, dir *folderReader) error {
+	err := s.read(ctx, dir)
 	switch {
 	case errors.Is(err, syscall.EACCES), isMissing(err): // EPERM means that the login has ended
 		return nil
@@ -114,19 +134,22 @@ func (s *nameSearch) readIfPossible(dir string) error {
 	return err
 }
 
-func (s *nameSearch) read(dir string) error {
+func (s *nameSearch) read(ctx context.Context, dir *folderReader) error {
 	if err := s.beforeRead(); err != nil {
 		return err
 	}
 	s.progress.Folders++
-	return s.user.ReadPages(s.Files, path.Join(s.path, dir), pageEntries, func(page []os.FileInfo) error {
-		for _, stat := range page {
-			if err := s.visit(dir, stat); err != nil {
+	for page := range dir.pages {
+		for _, e := range page {
+			if err := s.visit(ctx, dir.path, e); err != nil {
 				return err
 			}
 		}
-		return s.beforeRead()
-	})
+		if err := s.beforeRead(); err != nil {
+			return err
+		}
+	}
+	return dir.err
 }
 
 // beforeRead ends a search that has no time or no client left. Else it sends a stream's matches, because the next read
@@ -148,27 +171,27 @@ func (s *nameSearch) beforeRead() error {
 	return s.out.control.Flush()
 }
 
-func (s *nameSearch) visit(dir string, stat os.FileInfo) error {
-	if !isFindable(stat) {
+func (s *nameSearch) visit(ctx context.Context, dir string, e fileconn.Found) error {
+	if isTemporaryName(e.Name) {
 		return nil
 	}
-	name := path.Join(dir, stat.Name())
-	if s.words.areIn(stat.Name()) {
+	name := path.Join(dir, e.Name)
+	if stat := e.Info; stat != nil && isFindable(stat) {
 		if s.left.results == 0 {
 			return errEnough
 		}
 		s.left.results--
 		s.unsent.Entries = append(s.unsent.Entries, [4]any{escapeNames(name), stat.Size(), stat.ModTime().Unix(), stat.IsDir()})
 	}
-	if stat.IsDir() {
-		return s.enqueueOrRead(name)
+	if e.IsDir() {
+		return s.enqueueOrRead(ctx, searchFolder{path: name, id: e.Dir})
 	}
 	return nil
 }
 
 // enqueueOrRead goes depth first while the queue is full, so a wide tree loses no folder.
-func (s *nameSearch) enqueueOrRead(dir string) error {
-	if bytes := queuedBytes + len(dir); bytes <= s.left.queueBytes {
+func (s *nameSearch) enqueueOrRead(ctx context.Context, dir searchFolder) error {
+	if bytes := queuedBytes + len(dir.path); bytes <= s.left.queueBytes {
 		s.left.queueBytes -= bytes
 		s.queue = append(s.queue, dir)
 		return nil
@@ -179,7 +202,7 @@ func (s *nameSearch) enqueueOrRead(dir string) error {
 	}
 	s.left.nesting--
 	defer func() { s.left.nesting++ }()
-	return s.readIfPossible(dir)
+	return s.readIfPossible(ctx, s.startReader(ctx, dir))
 }
 
 // send writes one line. progress is nil for the last.

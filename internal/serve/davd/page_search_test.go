@@ -156,3 +156,65 @@ func (h *household) testSearchesAreLimited(t *testing.T) {
 		t.Errorf("an aborted search gives %v", err)
 	}
 }
+
+func (h *household) testASearchNeedsPermissions(t *testing.T) {
+	ben := h.visit(t, "ben")
+	accounttest.Write(t, ben.Files, "/ben/modes/open/x", "/ben/modes/blind/x", "/ben/modes/shut/x1",
+		"/ben/modes/shut/x2", "/ben/modes/shut/x3")
+	must(t, ben.Files.Chmod("/ben/modes/blind", 0o100))
+	must(t, ben.Files.Chmod("/ben/modes/shut", 0o400))
+	if got := decode[matches](ben, http.StatusOK, "GET /ben/modes/?search=x").summary(); got != "open/x" {
+		t.Errorf("the search gives %q", got)
+	}
+	ben.send(http.StatusForbidden, "GET /ben/modes/shut/?search=none", "")
+	if got := decode[matches](h.visit(t, "anna"), http.StatusOK, "GET /?search=ben").summary(); got != "" {
+		t.Errorf("another account finds %q", got)
+	}
+}
+
+func (h *household) testFoldersChangeDuringASearch(t *testing.T) {
+	ben := h.visit(t, "ben")
+	accounttest.Write(t, ben.Files, "/ben/busy/x", "/ben/busy/moved/x", "/ben/busy/swapped/x", "/ben/busy/removed/x",
+		"/ben/busy/kept/x")
+	parts, _ := ben.streamSearch(t.Context(), "/ben/busy/?search=x", sync.OnceFunc(func() {
+		must(t, ben.Files.Rename("/ben/busy/moved", "/ben/busy/kept/.dfs-1"))
+		must(t, ben.Files.Rename("/ben/busy/swapped", "/ben/busy/kept/.dfs-2"))
+		must(t, ben.Files.Mkdir("/ben/busy/swapped", 0o700))
+		must(t, ben.Files.RemoveAll("/ben/busy/removed"))
+	}))
+	if want := []string{"x", "kept/x", `{"more":false,"entries":[]}` + "\n"}; !slices.Equal(parts, want) {
+		t.Errorf("the reply has the parts %q", parts)
+	}
+}
+
+func (h *household) testASearchOfSnapshots(t *testing.T) {
+	ben := h.visit(t, "ben")
+	accounttest.Write(t, ben.Files, "/ben/past/needle")
+	_, err := h.Admin.CreateSnapshot(t.Context(), "searched")
+	must(t, err)
+	must(t, ben.Files.RemoveAll("/ben/past"))
+	parts, _ := ben.streamSearch(t.Context(), "/.dfs/snapshots/?search=needle", func() {})
+	if len(parts) != 2 || parts[0] != "searched/ben/past/needle" {
+		t.Errorf("the reply has the parts %q", parts)
+	}
+	must(t, h.Admin.RemoveSnapshot(t.Context(), "searched"))
+}
+
+func (h *household) testASearchFetchesOnlyNames(t *testing.T) {
+	ben := h.visit(t, "ben")
+	const files = 3 * (foldersAtOnce + 2)
+	for i := range files {
+		accounttest.Write(t, ben.Files, fmt.Sprintf("/ben/wide/%d/x%d", i/3, i))
+	}
+	cost := func(text string, want int) int64 {
+		before := h.SentBytes.Load()
+		parts, _ := ben.streamSearch(t.Context(), "/ben/wide/?search="+text, func() {})
+		if found := strings.Fields(strings.Join(parts[:len(parts)-1], " ")); len(found) != want {
+			t.Errorf("%q finds %q", text, found)
+		}
+		return h.SentBytes.Load() - before
+	}
+	if all, one := cost("x", files), cost("x17", 1); one > all*2/3 {
+		t.Errorf("the node sends %d bytes for one match, and %d for all", one, all)
+	}
+}

@@ -3,6 +3,7 @@ package davd
 import (
 	"slices"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -32,6 +33,9 @@ var plainLetters = strings.NewReplacer("æ", "ae", "œ", "oe", "ø", "o", "ł", 
 // withoutAccents is foldedName without the accents of Latin, Greek and Cyrillic letters. The marks of other scripts stay,
 // because they often make another letter.
 func withoutAccents(text string) string {
+	if isASCII := !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }); isASCII {
+		return strings.ToLower(text)
+	}
 	const firstAccent, lastAccent = '\u0300', '\u036f'
 	bare := strings.Map(func(r rune) rune {
 		if r >= firstAccent && r <= lastAccent {

@@ -189,7 +189,10 @@ func hasSameEntries(a, b os.FileInfo) bool {
 	return liveInode(a) == liveInode(b) && statA.Ctime.Equal(statB.Ctime)
 }
 
-// isFindable reports whether a search shows an entry. A share uses names with ".dfs-" during an upload or a move.
+// isTemporaryName reports whether a share uses such a name during an upload or a move.
+func isTemporaryName(name string) bool { return strings.HasPrefix(name, ".dfs-") }
+
+// isFindable reports whether a search shows an entry.
 func isFindable(stat os.FileInfo) bool {
-	return !strings.HasPrefix(stat.Name(), ".dfs-") && (stat.IsDir() || stat.Mode().IsRegular())
+	return !isTemporaryName(stat.Name()) && (stat.IsDir() || stat.Mode().IsRegular())
 }
