@@ -45,7 +45,7 @@ func (n *node) streams(q *direct.Queue, w mover.Write) bool {
 func streamStep(ctx context.Context, n *node, w mover.Write, off, end uint64) (direct.Write, error) {
 	p, err := n.data.Pointer(ctx, off/slot.PieceBytes)
 	w.Off, w.End = off, end
-	return direct.Write{Streams: true, Movable: w, Pointer: p}, err
+	return direct.Write{Streams: true, Movable: w, Pointer: p, NextBy: n.run.NextWriteBy()}, err
 }
 
 // submit commits the assembled operation, under commitMu. Its space is settled when it reaches the log.

@@ -23,6 +23,8 @@ type world struct {
 	locks *fstest.Locks
 	// walTarget is the size of records; 0: the default.
 	walTarget int
+	// idleFlush is that of the next sessions' logs.
+	idleFlush time.Duration
 	// onDurable, if set, runs after each record and before the next.
 	onDurable func(wal.Gen)
 	// onClerk, if set, gets each clerk before its session begins.
@@ -98,7 +100,8 @@ func (w *world) attach(m *mount) {
 	if w.sink != nil {
 		sink = w.sink(m.store)
 	}
-	log, err := wal.NewWriter(sink, wal.Options{RecordBytesTarget: w.walTarget, OnDurable: w.onDurable})
+	log, err := wal.NewWriter(sink, wal.Options{RecordBytesTarget: w.walTarget, IdleFlush: w.idleFlush,
+		OnDurable: w.onDurable})
 	if err != nil {
 		w.t.Fatal(err)
 	}

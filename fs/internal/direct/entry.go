@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
@@ -29,6 +30,7 @@ type Write struct {
 	Streams bool
 	Movable mover.Write     // the operation's part of the write
 	Pointer filemap.Pointer // the piece's, before the write
+	NextBy  time.Time       // see Run.NextWriteBy
 }
 
 // File is what an operation does to one file.

@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"cmp"
 	"context"
 
 	"dfs/wal"
@@ -29,6 +30,7 @@ func (q *Queue) Drain(ctx context.Context, gen wal.Gen) (wal.Gen, error) {
 func (q *Queue) awaitSent(ctx context.Context, gen wal.Gen, urge func([]*entry)) (wal.Gen, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.flushed = max(q.flushed, cmp.Or(gen, q.newest()))
 	if entries := q.upTo(gen); len(entries) > 0 {
 		last := entries[len(entries)-1]
 		gen = last.gen

@@ -16,7 +16,10 @@ const (
 	// retryAfter is how long writes go through the log after the pool has failed or was too slow.
 	retryAfter = 500 * time.Millisecond
 	// The first piece of the queue waits for more writes until it has had none for idleMax, and at most for fillMax.
-	idleMax, fillMax = 50 * time.Millisecond, 400 * time.Millisecond
+	// That leaves the rest of a second for its move and its record.
+	idleMax, fillMax = 50 * time.Millisecond, 700 * time.Millisecond
+	// pauseMax bounds the wait for a writer that is expected to go on: it is paced, or may be waiting for room.
+	pauseMax = 400 * time.Millisecond
 	// flushBytesMin is the size from which a flush is worth a sync of the pool before that of the log.
 	flushBytesMin = 512 << 10
 )
@@ -38,6 +41,16 @@ type pendingPiece struct {
 	state                 pieceState
 	bytes                 int64 // of its entries; constant once it is moving
 	firstWrite, lastWrite time.Time
+	nextBy                time.Time // of its last write
+}
+
+// untilIdle returns the time until the piece's writer counts as stopped, which is at least pause after its last write.
+func (p *pendingPiece) untilIdle(pause time.Duration, now time.Time) time.Duration {
+	left := pause - now.Sub(p.lastWrite)
+	if p.state == filling {
+		return max(left, p.nextBy.Sub(now))
+	}
+	return left
 }
 
 // pendingPieces is the state from which the queue decides when pieces move. Queue.mu guards it.
@@ -89,6 +102,7 @@ func (q *Queue) delay(e *entry) {
 	f := &e.Files[0]
 	e.pending = q.pending.join(slot.Owner{Ino: f.New.Ino, Piece: f.First}, time.Now())
 	e.pending.bytes += e.bytes
+	e.pending.nextBy = e.NextBy
 	if endsPiece := e.Movable.End%slot.PieceBytes == 0; endsPiece {
 		q.pending.advance(e.pending, ready)
 		q.startBatches()
@@ -161,10 +175,9 @@ func (q *Queue) checkFirstPiece(p *pendingPiece, now time.Time) time.Duration {
 		return min(untilGiveUp, q.limit.followLink(q.Bytes()))
 	}
 
-	idle := now.Sub(p.lastWrite)
-	untilDue := min(idleMax-idle, fillMax-age)
+	untilDue := min(p.untilIdle(idleMax, now), fillMax-age)
 	if untilDue > 0 && !q.limit.full() {
-		return untilDue
+		return min(untilDue, idleMax) // a write that completes the piece does not wake the pump
 	}
 	if p.state == filling && q.logIsQuicker() {
 		q.bypass(q.entries[:1])
@@ -193,10 +206,10 @@ func (q *Queue) patienceLeft(age time.Duration, now time.Time) time.Duration {
 func (q *Queue) urgeIdle(now time.Time) {
 	limit := idleMax
 	if q.limit.full() { // a writer may only be waiting for room
-		limit = fillMax
+		limit = pauseMax
 	}
 	for _, p := range q.pending.order {
-		if now.Sub(p.lastWrite) >= limit {
+		if p.untilIdle(limit, now) <= 0 {
 			q.pending.advance(p, urgent)
 		}
 	}

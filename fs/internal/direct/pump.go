@@ -72,6 +72,7 @@ func (q *Queue) sendFirst() (pooledBytes int64) {
 	q.pending.lastSent = time.Now()
 	queued := q.bytes.Add(-e.bytes)
 	q.limit.leave(queued, e.bytes)
+	q.sealPaced(e)
 	e.release()
 
 	if e.pooled {
@@ -104,6 +105,18 @@ func (q *Queue) commit(e *entry) {
 type seals struct {
 	bytes    int64
 	flushing wal.Gen // the log's generation of that flush
+	paced    bool    // a write of a paced run has left since
+}
+
+// sealPaced starts a flush when the queue has emptied after paced writes. They have waited for most of a second, and
+// the log of a busy mount would keep them for another. While the queue holds the later operations, the log is idle, and
+// flushes by itself.
+func (q *Queue) sealPaced(sent *entry) {
+	q.seals.paced = q.seals.paced || !sent.NextBy.IsZero()
+	if q.seals.paced && len(q.entries) == 0 {
+		q.seals.paced = false
+		q.startFlush(q.LastSent())
+	}
 }
 
 // seal starts a flush after each sealBytes, and first waits for the flush before. That bounds the data that is not
@@ -118,5 +131,9 @@ func (q *Queue) seal(pooledBytes int64) {
 	}
 	gen := q.LastSent()
 	q.seals = seals{flushing: gen}
+	q.startFlush(gen)
+}
+
+func (q *Queue) startFlush(gen wal.Gen) {
 	q.spawn(func(ctx context.Context) { _ = q.log.Flush(ctx, gen) })
 }

@@ -73,6 +73,7 @@ type Queue struct {
 	mu      sync.Mutex
 	err     error    // the log's final one
 	entries []*entry // of consecutive generations
+	flushed wal.Gen  // the newest generation for which Flush or Drain was called
 	pumping bool
 	pending pendingPieces
 	limit   sizeLimit
@@ -123,6 +124,9 @@ func (q *Queue) Log() wal.Log { return q.log }
 // LastSent returns the log's generation of the last operation that has left the queue or passed it.
 func (q *Queue) LastSent() wal.Gen { return q.gens.lastSent().log }
 
+// newest returns the generation of the last operation. The caller holds q.mu.
+func (q *Queue) newest() wal.Gen { return q.gens.lastSent().own + wal.Gen(len(q.entries)) }
+
 // Durable implements wal.Log.
 func (q *Queue) Durable() wal.Gen { return q.gens.durableAt(q.log.Durable()) }
 
@@ -166,7 +170,7 @@ func (q *Queue) Add(op Operation) (wal.Gen, error) {
 	if q.err != nil {
 		return 0, q.err
 	}
-	e.gen = q.gens.lastSent().own + wal.Gen(len(q.entries)) + 1
+	e.gen = q.newest() + 1
 	q.entries = append(q.entries, e)
 	q.bytes.Add(e.bytes)
 	q.limit.arrive(e.bytes)

@@ -2,6 +2,7 @@ package direct
 
 import (
 	"sync/atomic"
+	"time"
 
 	"dfs/fs/internal/mover"
 	"dfs/internal/pool/filemap"
@@ -13,6 +14,35 @@ import (
 type Run struct {
 	start   uint64
 	streams atomic.Bool // the last write did; AdmitWrite reads it without the lock
+
+	genBefore wal.Gen // the queue's newest generation before the last write
+	lastWrite time.Time
+	nextBy    time.Time // a later write is too slow to fill a piece within fillMax
+	paced     bool      // the writer has paused for idleMax, and gone on in time, as a camera does
+}
+
+// NextWriteBy returns until when the next write of a paced run is expected. It is zero for other runs.
+func (r *Run) NextWriteBy() time.Time {
+	if !r.paced {
+		return time.Time{}
+	}
+	return r.nextBy
+}
+
+func (r *Run) restart(off uint64) {
+	r.start = off
+	r.nextBy = time.Time{}
+}
+
+// add notes a write. Its share of a piece earns the writer that share of fillMax: 32 KiB allow a pause of 87 ms.
+// Unused time is saved up to pauseMax, because a camera's frames differ in size.
+func (r *Run) add(bytes uint64, now time.Time) {
+	saved := max(r.nextBy.Sub(now), 0)
+	earned := fillMax * time.Duration(min(bytes, slot.PieceBytes)) / slot.PieceBytes
+	hasPaused := r.paced || now.Sub(r.lastWrite) >= idleMax
+	r.paced = hasPaused && saved > 0
+	r.lastWrite = now
+	r.nextBy = now.Add(min(saved+earned, pauseMax))
 }
 
 // Previous describes a file before a write.
@@ -34,19 +64,21 @@ func (q *Queue) streams(run *Run, w mover.Write, previous Previous) bool {
 	if !w.Streams() || !q.mover.Writable() {
 		return false
 	}
-	continues := w.Off == previous.WriteEnd && previous.Gen > q.Durable()
-	if !continues {
-		run.start = w.Off
+	now := time.Now()
+	isDirty := previous.Gen > q.Durable()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	// The log flushes by itself in a writer's pauses. Unlike an fsync, that does not end a run.
+	keepsPace := q.flushed <= run.genBefore && now.Before(run.nextBy)
+	if continues := w.Off == previous.WriteEnd && (isDirty || keepsPace); !continues {
+		run.restart(w.Off)
 	}
+	run.genBefore = q.newest()
+	run.add(w.End-w.Off, now)
 	runBytes := w.End - min(w.Off, run.start)
 	runBytesMin := uint64(slot.PieceBytes)
 	if w.Fresh {
 		runBytesMin = filemap.FileBytesMin
 	}
-	if runBytes < runBytesMin {
-		return false
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.pending.accepts()
+	return runBytes >= runBytesMin && q.pending.accepts()
 }
