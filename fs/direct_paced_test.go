@@ -100,7 +100,10 @@ func TestPoolABusyMountSendsTheLastFramesInTime(t *testing.T) {
 func TestPoolOnlyAnOpenPacedFileIsWaitedFor(t *testing.T) {
 	for name, load := range map[string]func(*pooledFile){
 		"quick writer": func(f *pooledFile) { f.stream(0, 5*frameBytes, frameBytes) },
-		"closed":       func(f *pooledFile) { f.record(20, frameBytes); f.must(f.Release(ctx, f.h)) },
+		"a copy that once waited": func(f *pooledFile) {
+			f.record(2, 4*pieceBytes+pieceBytes/4)
+		},
+		"closed": func(f *pooledFile) { f.record(20, frameBytes); f.must(f.Release(ctx, f.h)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withIdleFlush(t, func(_ *testing.T, f *pooledFile) {

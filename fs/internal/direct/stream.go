@@ -19,7 +19,11 @@ type Run struct {
 	lastWrite time.Time
 	nextBy    time.Time // a later write is too slow to fill a piece within fillMax
 	paced     bool      // the writer has paused for idleMax, and gone on in time, as a camera does
+	burst     uint64    // bytes since the last pause
 }
+
+// burstBytesMax exceeds a camera's key frame. A writer that goes on for longer is a copy that once had to wait.
+const burstBytesMax = 1 << 20
 
 // NextWriteBy returns until when the next write of a paced run is expected. It is zero for other runs.
 func (r *Run) NextWriteBy() time.Time {
@@ -39,8 +43,12 @@ func (r *Run) restart(off uint64) {
 func (r *Run) add(bytes uint64, now time.Time) {
 	saved := max(r.nextBy.Sub(now), 0)
 	earned := fillMax * time.Duration(min(bytes, slot.PieceBytes)) / slot.PieceBytes
-	hasPaused := r.paced || now.Sub(r.lastWrite) >= idleMax
-	r.paced = hasPaused && saved > 0
+	if hasPaused := now.Sub(r.lastWrite) >= idleMax; hasPaused {
+		r.paced = true
+		r.burst = 0
+	}
+	r.burst += bytes
+	r.paced = r.paced && saved > 0 && r.burst <= burstBytesMax
 	r.lastWrite = now
 	r.nextBy = now.Add(min(saved+earned, pauseMax))
 }
@@ -68,7 +76,7 @@ func (q *Queue) streams(run *Run, w mover.Write, previous Previous) bool {
 	isDirty := previous.Gen > q.Durable()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// The log flushes by itself in a writer's pauses. Unlike an fsync, that does not end a run.
+	// The log flushes by itself in a writer's pauses. Unlike an fsync that has to wait, that does not end a run.
 	keepsPace := q.flushed <= run.genBefore && now.Before(run.nextBy)
 	if continues := w.Off == previous.WriteEnd && (isDirty || keepsPace); !continues {
 		run.restart(w.Off)
