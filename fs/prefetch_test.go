@@ -370,6 +370,7 @@ func TestListingAfterRemovalsLocksExclusively(t *testing.T) {
 		slices.SortFunc(dirs, func(a, b []smallFile) int { return slices.Index(order, a[0].dir) - slices.Index(order, b[0].dir) })
 		exclusive := func(files []smallFile) int {
 			m.listAll(files[0].dir)
+			synctest.Wait() // a listing of cached inodes does not wait for its batch
 			return m.countHeld(files, lockserver.Exclusive)
 		}
 		m.listAll(dirs[0][0].dir)
