@@ -13,7 +13,7 @@ import (
 
 // checkAtRest runs after the file servers have stopped. The pool must heal, keep every stream, and free all the rest.
 func (p *poolRun) checkAtRest() {
-	if !p.await("healing", p.idle) || !p.await("a scrub", p.scrub) || !p.verifyStreams() || !p.await("rest", p.idle) {
+	if !p.await("healing", p.healed) || !p.await("a scrub", p.scrub) || !p.verifyStreams() || !p.await("rest", p.idle) {
 		return
 	}
 	p.count(lossHealed, len(p.allDisks())-len(p.remainingDisks()))
@@ -25,6 +25,32 @@ func (p *poolRun) checkAtRest() {
 	if p.w.ok() && p.parity {
 		p.readWithoutSpareDisks()
 	}
+}
+
+// healed is idle with an operator who follows the status. Data that waits for a disk narrows by itself only if it has
+// no spare shard left.
+func (p *poolRun) healed(ctx context.Context, c *admin.Client) error {
+	status, err := c.PoolStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if needsCommand := status.Work.AwaitDiskBytes > 0 && status.Safety.Survives > 0; needsCommand && hasTooFewNodes(status) {
+		if _, err := c.NarrowPool(ctx, 0); err != nil {
+			return err
+		}
+	}
+	return p.idle(ctx, c)
+}
+
+// hasTooFewNodes reports whether some layout needs more nodes than may have a working disk.
+func hasTooFewNodes(status *admin.Pool) bool {
+	nodes := 0
+	for _, n := range status.Nodes {
+		if !n.Up || slices.ContainsFunc(n.Disks, func(d report.Disk) bool { return d.State == report.OK }) {
+			nodes++
+		}
+	}
+	return slices.ContainsFunc(status.Layouts, func(l report.Layout) bool { return l.Data+status.Parity > nodes })
 }
 
 // disksInUse checks that the table lists exactly the disks that are not lost.

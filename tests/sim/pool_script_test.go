@@ -90,6 +90,23 @@ func TestWidthFollowsTheNodes(t *testing.T) {
 	})
 }
 
+// With 3+2 on five nodes, a lost disk leaves a spare shard, so only a command narrows the data. Seed 1812147865 of
+// TestParitySimulation can end in that state.
+func TestDataWithASpareShardNarrowsOnCommand(t *testing.T) {
+	first := outset{layout: withParity(2), storage: 2, diskMiB: 24}
+	form{outsets: []outset{first}, parity: true}.script(t, func(w *world, m *mount) {
+		p := w.pool
+		time.Sleep(5 * time.Second)
+		p.writeSynced(t, m, "file")
+		p.await("width 3", p.settledAt(3, streamBytesMax))
+		m.crash()
+		lost := p.allDisks()[0]
+		lost.lost.Store(true)
+		lost.Cut()
+		p.checkAtRest()
+	})
+}
+
 // Five nodes go from 4+1 to 3+2, and repair a head. The audit must see each of rareParityEvents.
 func TestRareParityEvents(t *testing.T) {
 	first := outset{layout: withParity(1), storage: 2, diskMiB: 24}
