@@ -52,7 +52,7 @@ type Totals struct {
 // Scanner visits all files in its first scan. Later scans visit only the files that have changed, and the large ones
 // with data in the store, because time or a change of the inode can make those due. The zero Scanner is ready.
 type Scanner struct {
-	began touched.Moment // the last complete scan
+	began touched.Moment // when the last complete scan began
 	large touched.Set
 }
 

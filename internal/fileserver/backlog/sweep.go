@@ -68,7 +68,8 @@ func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]sl
 	return step.hollow, nil
 }
 
-// addFiles keeps the files of a pass whose first step has failed.
+// addFiles chooses the files of a pass: the changed ones, and those that had a hollow piece. It adds to w.files, because
+// a pass whose first step has failed begins again, and the device names each change only once.
 func (w *Sweep) addFiles(device Device) {
 	changed, now := device.Touched(w.asked)
 	w.asked = now
