@@ -98,11 +98,11 @@ type poolTrial struct {
 	script     func(*poolSite) poolScript
 	plant      plant
 	skips      int  // operations between two faulty ones
-	diskErrors bool // the operation fails with EIO, and the power stays on for errorOutlives
+	diskErrors bool // the operation fails with EIO, and the power stays on for twoReports
 }
 
-// errorOutlives lets the nodes report twice, so that the story can act on an error that a node has swallowed.
-const errorOutlives = 2500 * time.Millisecond
+// twoReports lets the nodes report twice, so that the story can act on an error that a node has swallowed.
+const twoReports = 2500 * time.Millisecond
 
 // poolScript is a story, and the checks of a restart after any part of it.
 type poolScript interface {
@@ -193,7 +193,7 @@ func (i poolImage) prepareFault(rng *rand.Rand) (_ *simdisk.Power, arm func(poin
 		return site, site.FailIn
 	}
 	drives := simdisk.NewPower(rng)
-	drives.Fault = func(simdisk.Kind, error) { time.AfterFunc(errorOutlives, site.Cut) }
+	drives.Fault = func(simdisk.Kind, error) { time.AfterFunc(twoReports, site.Cut) }
 	for _, d := range i.disks[:diskReplica] {
 		d.Power = drives
 	}

@@ -33,7 +33,20 @@ func (s paritySite) judge() error {
 	}
 	s.Silent.Store(false)
 	settle := func() error { return s.await("the healing", s.settled) }
-	return wrap(inOrder(s.scrub, settle, s.judgeReads, s.judgeLeaks), "after settling")
+	return wrap(inOrder(s.scrub, settle, s.declineOffer, s.judgeReads, s.judgeLeaks), "after settling")
+}
+
+// declineOffer decides on the shard that has moved away from diskA. If diskB leaves the pool before that shard is erased,
+// its node offers it to the leader as a stray.
+func (s paritySite) declineOffer() error {
+	if !s.facts.lost[diskB] {
+		return nil
+	}
+	time.Sleep(twoReports)
+	if err := s.DiscardStrays(poolNodes[diskA]); err != nil {
+		return err
+	}
+	return s.await("the end of the strays", s.settled)
 }
 
 // judgeSpare checks that only rot or a lost disk has cost the segment its redundancy. It counts by itself, because

@@ -127,18 +127,29 @@ func (c *Cluster) news(req *poolpb.ReportRequest) (changes []table.Change) {
 			changes = append(changes, table.SetNode{ID: req.Node, Address: req.Node}, table.SetDisk{ID: id, Node: req.Node})
 		}
 	}
-	name := func(n *poolpb.CopyName) table.CopyName {
-		shard, _ := slot.ShardFrom(uint64(n.Shard))
-		return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment), Shard: shard,
-			ID: slot.Stamp{Index: n.Id.Index}}
-	}
 	for _, r := range req.Copies {
-		changes = append(changes, table.SetMissing{Copy: name(r.Copy), Missing: slot.SetFrom(r.Missing)})
+		changes = append(changes, table.SetMissing{Copy: nameFromWire(r.Copy), Missing: slot.SetFrom(r.Missing)})
 	}
 	for _, n := range req.Discarded {
-		changes = append(changes, table.EndDiscard(name(n)))
+		changes = append(changes, table.EndDiscard(nameFromWire(n)))
 	}
 	return changes
+}
+
+func nameFromWire(n *poolpb.CopyName) table.CopyName {
+	shard, _ := slot.ShardFrom(uint64(n.Shard))
+	return table.CopyName{Disk: slot.DiskID(n.Disk), Segment: slot.SegmentID(n.Segment), Shard: shard,
+		ID: slot.Stamp{Index: n.Id.Index}}
+}
+
+// DiscardStrays orders a node to delete the strays of its last report.
+func (c *Cluster) DiscardStrays(node string) error {
+	for _, stray := range c.LastReport(node).GetStrays() {
+		if err := c.Change(table.DiscardStray(nameFromWire(stray.Copy))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
