@@ -92,7 +92,7 @@ func (t *clerkTable) wakeAll() {
 func (t *clerkTable) trim() {
 	for looks := 0; t.held.Len() > activeMax && !t.keepAwake && looks < idleLooks; looks++ {
 		l := t.nextIdle()
-		if l == nil || l.number == 0 || l.id.Fixed() || l.asked != None || l.claimed != None || l.untold || l.relIndex != 0 {
+		if l == nil || l.id.Fixed() || l.asked != None || l.claimed != None || l.untold || l.relIndex != 0 {
 			continue
 		}
 		t.held.Remove(l.age)

@@ -19,7 +19,7 @@ func (c *SessionClerk) excessLocked() int {
 	return t.held.Len() + len(t.dormant.locks) - t.evicts - c.o.LocksMax
 }
 
-// evictLocked keeps the table within its limits after a grant.
+// evictLocked keeps the table within its limits after a lock has entered it.
 func (c *SessionClerk) evictLocked() {
 	t := &c.table
 	t.trim()

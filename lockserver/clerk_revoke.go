@@ -214,6 +214,7 @@ func (c *SessionClerk) releasedLocked(l *clerkLock, to Mode, index uint64, open 
 		l.age = nil
 	case to != None && l.age == nil:
 		l.age = c.table.held.PushBack(l) // was held by its range
+		c.evictLocked()
 	}
 	if l.again && to > None {
 		l.again, l.to = false, None

@@ -109,7 +109,7 @@ type session struct {
 	over    bool      // its writer has ended in the log, at endIndex
 	end     uint64
 	locks   map[LockID]*lock // held, waited for or told open
-	age     list.List        // of *lock held by an explicit grant, oldest first
+	age     list.List        // of *lock held other than by a range, oldest first
 	fileCnt int
 
 	transferred time.Time // when it last reported that data was crossing its link

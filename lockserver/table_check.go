@@ -60,7 +60,7 @@ func (t *Table) checkLock(id LockID, l *lock) error {
 			return fmt.Errorf("lock %d is held in mode %d", id, h.mode)
 		case h.number > t.number:
 			return fmt.Errorf("lock %d has grant %d, above the newest %d", id, h.number, t.number)
-		case (h.age != nil) != (h.number != 0):
+		case (h.age != nil) != (h.number != 0 || h.mode == Shared):
 			return fmt.Errorf("lock %d: grant %d and the age list disagree", id, h.number)
 		case h.s.locks[id] != l:
 			return fmt.Errorf("lock %d is not among those of its holder %d", id, h.s.id)

@@ -169,6 +169,7 @@ func (t *Table) Release(now time.Time, id blockstore.WriterID, stream uint64, re
 		t.release(l, h, r.To, r.Open)
 		t.advance(now, l)
 	}
+	t.evictOldest(now, s, len(s.locks)-t.o.SessionLocksMax)
 }
 
 func (t *Table) release(l *lock, h *hold, to Mode, open bool) {
@@ -182,6 +183,7 @@ func (t *Table) release(l *lock, h *hold, to Mode, open bool) {
 	h.mode = to
 	if h.number == 0 {
 		t.setGiven(l.id)
+		h.age = h.s.age.PushBack(l)
 	}
 }
 
@@ -203,7 +205,11 @@ func (t *Table) evict(now time.Time, s *session) {
 	t.evictOldest(now, s, over)
 }
 
+// evictionsMax bounds the excess locks that one session is asked for at a time. Each message looks at all of those.
+const evictionsMax = 1024
+
 func (t *Table) evictOldest(now time.Time, s *session, over int) {
+	over = min(over, evictionsMax)
 	for e := s.age.Front(); e != nil && over > 0; over-- {
 		l := e.Value.(*lock)
 		e = e.Next()
