@@ -148,8 +148,10 @@ func (t *Table) settleClaims(now time.Time, s *session, c *Claims) (*Claimed, er
 		s.awaited = false
 		t.arrived(now)
 	}
-	for _, l := range s.locks {
-		t.advance(now, l)
+	for l := range t.waiting {
+		if s.locks[l.id] != nil {
+			t.advance(now, l)
+		}
 	}
 	return answer, err
 }
