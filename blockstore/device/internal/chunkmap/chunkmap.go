@@ -373,45 +373,6 @@ func (m *Map) Lookup(id blockstore.ChunkID) (Entry, bool, error) {
 	return m.Table.Get(id)
 }
 
-// merge is list at the cost of a copy of every uncommitted change in [lo, hi].
-// Several vdisks cost a look at every change that is not committed.
-func (m *Map) merge(lo, hi blockstore.ChunkID, max int) ([]Listed, error) {
-	fresh := map[blockstore.ChunkID]Entry{}
-	m.mapMu.Lock()
-	m.delta.collect(lo, hi, fresh)
-	if m.frozen != nil {
-		m.frozen.collect(lo, hi, fresh)
-	}
-	m.mapMu.Unlock()
-	// The committed map is read after the deltas: a commit in between moves entries
-	// from the frozen delta, which we have, into it.
-	var out []Listed
-	bound := hi
-	err := m.Table.Ascend(lo, func(id blockstore.ChunkID, e Entry) bool {
-		if geom.Less(hi, id) {
-			return false
-		}
-		if _, ok := fresh[id]; !ok {
-			out = append(out, Listed{id, e})
-		}
-		if len(out) >= max {
-			bound = id
-			return false
-		}
-		return true
-	})
-	if err != nil {
-		return nil, err
-	}
-	for id, e := range fresh {
-		if e.exists() && !geom.Less(bound, id) {
-			out = append(out, Listed{id, e})
-		}
-	}
-	slices.SortFunc(out, func(a, b Listed) int { return a.ID.Compare(b.ID) })
-	return out[:min(len(out), max)], nil
-}
-
 // Listed is a chunk with its stack.
 type Listed struct {
 	ID    blockstore.ChunkID

@@ -17,37 +17,13 @@ func Successor(after *blockstore.ChunkID) (id blockstore.ChunkID, ok bool) {
 	return id, *after != LastID
 }
 
-// list returns up to limit chunks of the map as it is now, in [lo, hi], in order. It first tries a range that the table
-// alone would fill, or each page of a walk would copy all the uncommitted changes after it.
-func (m *Map) list(lo, hi blockstore.ChunkID, limit int) ([]Listed, error) {
-	if lo.VDisk == hi.VDisk || m.uncommittedChunks() <= limit {
-		return m.merge(lo, hi, limit)
-	}
-	end, left := hi, limit+limit/8 // some of the table's chunks may have been removed
-	err := m.Table.Ascend(lo, func(id blockstore.ChunkID, _ Entry) bool {
-		left--
-		if left <= 0 && geom.Less(id, hi) {
-			end = id
-		}
-		return left > 0
-	})
+// list returns up to limit chunks of the map as it is now, in [lo, hi], in order.
+func (m *Map) list(lo, hi blockstore.ChunkID, limit int) (page []Listed, _ error) {
+	_, err := m.walk(lo, hi, limit, func(l *Listed) { page = append(page, *l) })
 	if err != nil {
 		return nil, err
 	}
-	page, err := m.merge(lo, end, limit)
-	if err != nil || len(page) == limit || end == hi {
-		return page, err
-	}
-	return m.merge(lo, hi, limit)
-}
-
-func (m *Map) uncommittedChunks() int {
-	m.mapMu.Lock()
-	defer m.mapMu.Unlock()
-	if m.frozen == nil {
-		return len(m.delta.entries)
-	}
-	return len(m.delta.entries) + len(m.frozen.entries)
+	return page, nil
 }
 
 // ListAfter returns up to limit stacks that follow after.
@@ -95,21 +71,16 @@ func (m *Map) Changes(from, to blockstore.View, after *blockstore.ChunkID,
 	if err := m.snapshots.Load().Check(from, to); err != nil {
 		return nil, nil, err
 	}
-	stacks, err := m.ListAfter(after, limit)
+	next, err = m.walkAfter(after, limit, func(l *Listed) {
+		if c, ok := l.change(from, to); ok {
+			page = append(page, c)
+		}
+	})
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := m.snapshots.Load().Check(from, to); err != nil { // the listing may lack what a deletion has freed
 		return nil, nil, err
-	}
-	for i := range stacks {
-		if c, ok := stacks[i].change(from, to); ok {
-			page = append(page, c)
-		}
-	}
-	if len(stacks) == limit {
-		last := stacks[limit-1].ID
-		next = &last
 	}
 	return page, next, nil
 }

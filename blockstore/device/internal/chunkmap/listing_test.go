@@ -56,6 +56,25 @@ func TestListFillsItsPage(t *testing.T) {
 	}
 }
 
+func TestChangesCopiesNoUnchangedChunks(t *testing.T) {
+	m := mapWithChanges(t)
+	if err := m.Table.Commit(m.frozen, State{}); err != nil {
+		t.Fatal(err)
+	}
+	m.frozen = nil
+	m.SetSnapshots(&SnapshotSet{Views: []blockstore.View{7}})
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	page, next, err := m.Changes(7, blockstore.Live, nil, 5000)
+	runtime.ReadMemStats(&after)
+	if err != nil || len(page) != 0 || next != nil {
+		t.Fatalf("%d changes, and more after %v: %v", len(page), next, err)
+	}
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 64<<10 {
+		t.Errorf("the search has allocated %d bytes", allocated)
+	}
+}
+
 func TestListCopiesNoChangesBeyondItsPage(t *testing.T) {
 	m := mapWithChanges(t)
 	var before, after runtime.MemStats

@@ -60,19 +60,23 @@ func (m *Map) Reclaim() (more bool, err error) {
 	if set == nil || m.ReclaimWaits() || !r.walking && !r.beginPass() {
 		return false, nil
 	}
-	page, err := m.ListAfter(r.after, ReclaimPage)
+	var foldable []blockstore.ChunkID
+	next, err := m.walkAfter(r.after, ReclaimPage, func(l *Listed) {
+		if Foldable(&l.Entry, set) {
+			foldable = append(foldable, l.ID)
+		}
+	})
 	if err != nil {
 		return false, err
 	}
-	done, err := r.foldSome(set, page)
+	done, err := r.foldSome(foldable)
 	if err != nil {
 		return false, err
 	}
-	if done > 0 {
-		last := page[done-1].ID
-		r.after = &last
+	if done < len(foldable) {
+		next = &foldable[done-1]
 	}
-	r.walking = done < len(page) || len(page) == ReclaimPage
+	r.after, r.walking = next, next != nil
 	if r.dirtyStacks > 0 && !r.walking || r.dirtyStacks >= reclaimDirtyStacks ||
 		r.dirtyBytes >= m.windows.ScratchLimit() {
 		r.awaitCheckpoint()
@@ -101,14 +105,11 @@ func (r *reclaimer) awaitCheckpoint() {
 	r.dirtyStacks, r.dirtyBytes = 0, 0
 }
 
-// foldSome folds the stacks of a page until the step's limits are reached, and returns how many it has passed.
-func (r *reclaimer) foldSome(set *SnapshotSet, page []Listed) (done int, err error) {
+// foldSome folds stacks until the step's limits are reached, and returns their number.
+func (r *reclaimer) foldSome(stacks []blockstore.ChunkID) (done int, err error) {
 	var copied int64
-	for changed := 0; done < len(page) && changed < reclaimStepStacks && copied < reclaimStepBytes; done++ {
-		if !Foldable(&page[done].Entry, set) {
-			continue
-		}
-		f, err := r.fold(page[done].ID)
+	for ; done < min(len(stacks), reclaimStepStacks) && copied < reclaimStepBytes; done++ {
+		f, err := r.fold(stacks[done])
 		if err != nil {
 			return done, err
 		}
@@ -119,7 +120,6 @@ func (r *reclaimer) foldSome(set *SnapshotSet, page []Listed) (done int, err err
 			r.dirtyStacks++
 			r.passChanged = true
 		}
-		changed++
 		copied += f.copiedBytes
 		r.passBlocks += f.prunedBlocks
 		r.pending.Add(f.prunedBlocks)

@@ -1,6 +1,7 @@
 package chunkmap
 
 import (
+	"math"
 	"slices"
 
 	"dfs/blockstore"
@@ -102,17 +103,6 @@ func (m *Map) SetSnapshots(set *SnapshotSet) {
 // Recount rebuilds the counts of hidden blocks. No other call runs.
 func (m *Map) Recount() error {
 	m.hidden.reset()
-	for after := (*blockstore.ChunkID)(nil); ; {
-		page, err := m.ListAfter(after, ReclaimPage)
-		if err != nil {
-			return err
-		}
-		for i := range page {
-			m.hidden.addStack(&page[i].Entry, 1)
-			after = &page[i].ID
-		}
-		if len(page) < ReclaimPage {
-			return nil
-		}
-	}
+	_, err := m.walkAfter(nil, math.MaxInt, func(l *Listed) { m.hidden.addStack(&l.Entry, 1) })
+	return err
 }
