@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -105,8 +106,7 @@ func (a *agedCluster) jobs() []agedJob {
 		{name: "election", title: "an election after another mount's find", growthMax: growthOfOneChange,
 			prepare: func() error { return execute("find", a.path(1, agedTree), "-size", "+1G") }, run: a.elect},
 		{name: "remove", title: "then removing some of those files", growthMax: growthOfOneChange, run: a.removeSome},
-		{name: "quota", title: "dfs quota set on all files", growthMax: growthOfAllFiles,
-			run: command("quota", "set", agedTree, "--size", "1T")},
+		{name: "quota", title: "dfs quota set on all files", growthMax: growthOfAllFiles, run: a.setQuota},
 	}
 }
 
@@ -161,6 +161,20 @@ func (a *agedCluster) elect() error {
 	}
 	_, err := os.ReadDir(a.path(0, "bystander"))
 	return err
+}
+
+// setQuota ends when the leader has counted the files.
+func (a *agedCluster) setQuota() error {
+	if err := a.run("quota", "set", agedTree, "--size", "1T"); err != nil {
+		return err
+	}
+	return awaitWithin(agedJobWait, 4*agedPoll, func() error {
+		list, err := a.farm.command(nodeID(0), "quota", "ls")
+		if bytes.Contains(list, []byte("counting")) {
+			return errors.New("the count has not ended")
+		}
+		return err
+	})
 }
 
 func (a *agedCluster) removeSome() error {
