@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
@@ -131,7 +132,7 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 	return nil
 }
 
-func (n *node) sizeInBlocks() uint64 { return (n.size + layout.BlockSize - 1) / layout.BlockSize }
+func (n *node) sizeInBlocks() uint64 { return blockcount.For(n.size) }
 
 // vanished returns how many blocks a file lacks by its count. A file without a hole has lost no data.
 func (n *node) vanished(r regions, stored uint64) uint64 {

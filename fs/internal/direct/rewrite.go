@@ -5,6 +5,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/internal/blockcount"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -123,7 +124,7 @@ type rewriter struct {
 // rewrite changes one operation on the file, so that its states before and after both account for the slot.
 func (r *rewriter) rewrite(e *entry, f *File) {
 	oldDelta := contents.StoreDelta(&f.Old, &f.New)
-	allNew := storedBlocks(&f.New)-storedBlocks(&f.Old) == uint64(f.Changed.Count())
+	allNew := blockcount.Stored(&f.New)-blockcount.Stored(&f.Old) == uint64(f.Changed.Count())
 
 	r.amend(&f.Old)
 	r.followPage(e, f)
@@ -135,9 +136,6 @@ func (r *rewriter) rewrite(e *entry, f *File) {
 	e.AllocDelta += contents.StoreDelta(&f.Old, &f.New) - oldDelta
 	f.amended = true
 }
-
-// storedBlocks returns the number of the file's data blocks in the store.
-func storedBlocks(in *layout.Inode) uint64 { return contents.DataBlocks(in) - in.Pooled }
 
 // amend adds the slot to the counts of an inode that lacks it.
 func (r *rewriter) amend(in *layout.Inode) {

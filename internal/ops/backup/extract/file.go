@@ -12,6 +12,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/blockcount"
 	"dfs/internal/ops/backup/archive"
 	"dfs/wal"
 )
@@ -42,7 +43,7 @@ func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode
 	if err := f.Truncate(int64(in.Size)); err != nil {
 		return err
 	}
-	span := wal.Span{VDisk: in.Ino, Count: (in.Size + wal.BlockSize - 1) / wal.BlockSize}
+	span := wal.Span{VDisk: in.Ino, Count: blockcount.For(in.Size)}
 	return x.image(ctx, span, func(e archive.Extent) error {
 		offset := e.Block * wal.BlockSize
 		length := min(e.Count*wal.BlockSize, in.Size-offset)
