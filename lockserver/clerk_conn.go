@@ -26,6 +26,7 @@ type connection struct {
 	heard    atomic.Int64 // when something came last, as time since begun
 	renewed  atomic.Int64 // when the lease was renewed on it, likewise
 	begun    time.Time
+	settling atomic.Bool
 
 	asking bool      // the sender's: whether the leader is another by now is being asked
 	moved  chan bool // the answer
@@ -91,20 +92,23 @@ func (c *SessionClerk) run() {
 func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	deadline, cancelDeadline := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), c.sendsSlowly)
+	k := &connection{moved: make(chan bool, 1)}
+	isExcused := func() bool { return k.settling.Load() || c.sendsSlowly() }
+	deadline, cancelDeadline := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), isExcused)
 	defer cancelDeadline()
 	disarmDeadline := context.AfterFunc(deadline, cancel)
 	stream, err := c.t.Dial(ctx)
 	if err != nil {
 		return false, err
 	}
-	k := &connection{stream: adaptStream(stream), begun: time.Now(), moved: make(chan bool, 1)}
+	k.stream, k.begun = adaptStream(stream), time.Now()
 	defer func() { stream.Close(err) }()
 	if err = c.attach(k); err != nil {
 		return false, err
 	}
 	defer c.detach(k)
 	if k.opening != nil || !c.hasLapsed() { // a lapsed session sends no more claims, and only ends
+		c.letSettle(ctx, k)
 		if err = c.claim(k); err != nil {
 			return false, err
 		}
@@ -385,7 +389,8 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 			k.renewed.Store(k.heard.Load())
 		}
 		awake = now
-		if silence := k.silence(); silence > c.o.SilenceMax && silence > c.o.SilenceMax+c.link.Slack() {
+		silence := k.silence()
+		if silence > c.o.SilenceMax && silence > c.o.SilenceMax+c.link.Slack() && !k.settling.Load() {
 			return errors.New(errors.KindUnavailable, "the lock service has not replied for %v", c.o.SilenceMax)
 		}
 		if err := c.stillLeads(ctx, k, patience); err != nil {
@@ -416,7 +421,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 // prove itself is kept: a new stream to it would have to wait for the same. But for so long only, then anything is worth a try.
 func (c *SessionClerk) stillLeads(ctx context.Context, k *connection, patience time.Duration) error {
 	since := k.unrenewed()
-	if since <= patience {
+	if since <= patience || k.settling.Load() {
 		return nil
 	}
 	if since <= k.stream.patienceFactor*patience {

@@ -15,9 +15,11 @@ const (
 
 // excessLocked is how many locks beyond the limit are held and not being evicted.
 func (c *SessionClerk) excessLocked() int {
-	t := &c.table
-	return t.held.Len() + len(t.dormant.locks) - t.evicts - c.o.LocksMax
+	return c.table.countHeld() - c.table.evicts - c.o.LocksMax
 }
+
+// countHeld leaves out the locks that are held by a range.
+func (t *clerkTable) countHeld() int { return t.held.Len() + len(t.dormant.locks) }
 
 // evictLocked keeps the table within its limits after a lock has entered it.
 func (c *SessionClerk) evictLocked() {

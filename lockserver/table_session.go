@@ -93,6 +93,9 @@ func (t *Table) Claims(now time.Time, id blockstore.WriterID, stream uint64, c *
 	if s == nil || s.claims == nil || s.absence.lapse != notLapsed {
 		return nil, errors.New(errors.KindInvalid, "claims of session %d outside an attach: the client is defective", id)
 	}
+	if !c.Done { // the client sends no keep-alive until its claims are accepted
+		t.Received(now, id, stream)
+	}
 	all := s.claims
 	all.Locks = append(all.Locks, c.Locks...)
 	all.Given = append(all.Given, c.Given...)
