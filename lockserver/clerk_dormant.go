@@ -10,6 +10,8 @@ type dormantLocks struct {
 	order    []LockID // oldest first; an element is stale unless its lock has the matching position
 	first    uint32   // the position of order[0]
 	minIndex uint64   // the greatest of all that were ever stored
+
+	areClaimed bool // all are in claims that are not accepted yet, so no other lock may become dormant
 }
 
 type dormantLock struct {
@@ -60,6 +62,23 @@ func (d *dormantLocks) oldest() (id LockID, ok bool) {
 	return 0, false
 }
 
+// claim yields each lock with its mode. Waking them all would take most of a mount's time after an election.
+func (d *dormantLocks) claim(yield func(LockID, Mode) bool) {
+	d.areClaimed = true
+	for id, l := range d.locks {
+		if !yield(id, l.mode) {
+			return
+		}
+	}
+}
+
+func (d *dormantLocks) renumber(id LockID, number uint64) {
+	if l, isDormant := d.locks[id]; isDormant {
+		l.number = number
+		d.locks[id] = l
+	}
+}
+
 // find returns the entry of id, or nil. It wakes a dormant lock, and may make other idle locks dormant.
 func (t *clerkTable) find(id LockID) *clerkLock {
 	if l := t.locks[id]; l != nil {
@@ -76,6 +95,9 @@ func (t *clerkTable) wake(id LockID) *clerkLock {
 	d := t.dormant.locks[id]
 	delete(t.dormant.locks, id)
 	l := &clerkLock{id: id, mode: d.mode, number: d.number, elsewhere: d.elsewhere, minIndex: t.dormant.minIndex}
+	if t.dormant.areClaimed {
+		l.claimed = l.mode
+	}
 	l.age = t.held.PushBack(l)
 	t.locks[id] = l
 	return l
@@ -90,9 +112,12 @@ func (t *clerkTable) wakeAll() {
 
 // trim makes a few idle locks dormant if too many are active.
 func (t *clerkTable) trim() {
-	for looks := 0; t.held.Len() > activeMax && !t.keepAwake && looks < idleLooks; looks++ {
+	if t.keepAwake || t.dormant.areClaimed {
+		return
+	}
+	for looks := 0; t.held.Len() > activeMax && looks < idleLooks; looks++ {
 		l := t.nextIdle()
-		if l == nil || l.id.Fixed() || l.asked != None || l.claimed != None || l.untold || l.relIndex != 0 {
+		if l == nil || l.id.Fixed() || l.asked != None || l.untold || l.relIndex != 0 {
 			continue
 		}
 		t.held.Remove(l.age)

@@ -52,6 +52,41 @@ func TestDormantLocksStayHeld(t *testing.T) {
 	})
 }
 
+func TestDormantLocksDuringClaims(t *testing.T) {
+	sim(t, 2, func(t *testing.T, c *fakeCluster) {
+		const released, woken, untouched = 1, 2, 3
+		a, b := c.client(ClerkOptions{}), c.client(ClerkOptions{})
+		holdMany(t, c, a, activeMax+500)
+		resume := make(chan struct{})
+		a.link.set(func(k *link) {
+			k.onUp = func(m *ClientMsg) bool {
+				if m.Claims != nil {
+					k.paused = resume
+				}
+				return true
+			}
+		})
+		c.down(c.nodes[0])
+		c.elect(c.nodes[1])
+		time.Sleep(time.Second)
+		if err := a.GiveBack(t.Context(), released); err != nil || a.Held(woken) != Exclusive {
+			t.Errorf("giving a lock back: %v; another one has mode %d", err, a.Held(woken))
+		}
+		a.mu.Lock()
+		if _, isDormant := a.table.dormant.locks[untouched]; !isDormant {
+			t.Error("the claims have woken a lock")
+		}
+		a.mu.Unlock()
+		close(resume)
+		for _, id := range []LockID{released, woken, untouched} {
+			if !b.lock(time.Second, Request{id, Exclusive}) || a.Held(id) != None {
+				t.Fatalf("lock %d has not passed to the other session", id)
+			}
+			b.Unpin(id)
+		}
+	})
+}
+
 func TestOldestDormantLocksAreEvicted(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
 		const limit, excess = activeMax + 200, 300

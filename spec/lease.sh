@@ -65,7 +65,7 @@ NO_RELEASE_EPOCH | -DNO_TIME -DHELD -DNR=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=3 
 NO_STREAM_SERVER | -DNO_TIME -DSTREAMS=2 -DFAULTS=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=3 | lockserver/table.go live | nothing of an older stream
 NO_STREAM_CLIENT | -DNO_TIME -DSTREAMS=2 -DFAULTS=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=2 | lockserver/clerk_conn.go take | late grants of an older stream refused
 NO_EPOCH_CLIENT  | -DNO_TIME -DNR=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=2 | lockserver/clerk_conn.go take | nothing of another epoch's leader
-NO_LEAVE         | -DNO_TIME -DNR=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=2 | lockserver/clerk_conn.go attach, claim | the old epoch is left when the claims are sent
+NO_LEAVE         | -DNO_TIME -DNR=2 -DOPS=1 -DMODES=1 -DCAP=2 -DGRANTS=2 | lockserver/clerk_conn.go attach, connect | the old epoch is left when the claims are sent
 NO_LEASE_LOOK    | -DOPS=1 -DMODES=1 -DCAP=1 | fs/server.go answer | the client looks at its lease
 LOOK_AT_BEGIN    | -DREADOP -DOPS=1 -DMODES=1 -DCAP=1 | fs/server.go answer | and does so at the answer
 FROM_ANSWER      | -DOPS=1 -DMODES=1 -DCAP=1 | lockserver/clerk.go renewedLocked | the lease counts from the sending
@@ -74,8 +74,8 @@ NO_FLUSH         | -DOPS=1 -DMODES=1 -DCAP=1 | fs/revoke.go Revoke | flush befor
 NO_MIN_INDEX     | -DOPS=1 -DMODES=1 -DCAP=1 | fs/node.go minIndex | index that came with the grant
 NO_OWN_INDEX     | -DOPS=1 -DMODES=1 -DCAP=1 | fs/node.go minIndex | own last index
 REPLAY           | -DSESSIONS=2 -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | fs/lifecycle.go SessionEnded | no dirty data under a new writer
-NO_CLAIM_REST    | -DNO_TIME -DANSWERED -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=2 | lockserver/clerk_conn.go claim | what comes beside Claimed is taken
-NO_UNTOLD        | -DNO_TIME -DANSWERED -DIMPLICIT -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | lockserver/clerk_conn.go claimed | an implicit lock given up while claiming is told
+NO_CLAIM_REST    | -DNO_TIME -DANSWERED -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=2 | lockserver/clerk_claims.go claim | what comes beside Claimed is taken
+NO_UNTOLD        | -DNO_TIME -DANSWERED -DIMPLICIT -DSTREAMS=2 -DOPS=1 -DMODES=1 -DCAP=1 | lockserver/clerk_claims.go claimed | an implicit lock given up while claiming is told
 END
 }
 

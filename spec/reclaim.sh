@@ -26,7 +26,7 @@ DELEGATE_KEPT   | -DBYTES=1 | lockserver/table_delegation.go delegate | no deleg
 KEEP_LATE       | -DBYTES=1 | lockserver/table_session.go free | locks are kept before waiting requests are served
 RECLAIM_UNKNOWN | -DBYTES=1 | lockserver/table_kept.go reclaim | a new leader gives no lock back
 OLD_KEPT        | -DBYTES=1 | lockserver/table.go NewTable | nor does a node that leads again
-CLAIM_WANTED    | -DBYTES=1 | lockserver/clerk_conn.go claims | a successor claims only what it has reclaimed
+CLAIM_WANTED    | -DBYTES=1 | lockserver/clerk_claims.go claims | a successor claims only what it has reclaimed
 SOME_RECLAIMED  | -DBYTES=2 | lockserver/clerk_reclaim.go Reclaim | an owner needs all of its locks
 RECLAIM_AGAIN   | -DBYTES=2 | fs/resume.go resume | an owner fails if the successor ends with only some of them
 END
