@@ -186,6 +186,10 @@ func (d *Disk) Status() Status {
 	return status
 }
 
+// Drives is Device.Drives. It sends the drives no command. The names compare only among the open disks of one machine,
+// because the kernel gives the name of a removed drive to the next one.
+func (d *Disk) Drives() []string { return d.dir.Drives() }
+
 // checkWrite fails the disk, unless the error says nothing about the disk's health.
 func (d *Disk) checkWrite(err error) error {
 	if isFull(err) {

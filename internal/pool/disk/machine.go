@@ -36,6 +36,9 @@ type Device interface {
 	// Probe reads one block from the device itself.
 	Probe() error
 	Hardware() Hardware
+	// Drives returns the kernel's names of the drives below partitions, LVM, dm-crypt, md and btrfs, such as "sda", in
+	// order. A loop device counts as a drive. The result is empty if the drives are unknown, as with ZFS.
+	Drives() []string
 	// Birth returns a text that an entry keeps for life, and that a copy of the entry does not have. It may be empty.
 	Birth(name string) string
 }

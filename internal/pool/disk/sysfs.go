@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,6 +69,31 @@ func (b blockDevices) drives() (dirs []string, err error) {
 		links = append(links, lower...)
 	}
 	return dirs, nil
+}
+
+// nvmeNamespace matches the name of a block device that is a part of an NVMe drive.
+var nvmeNamespace = regexp.MustCompile(`^(nvme\d+)n\d+$`)
+
+// driveNames implements Device.Drives.
+func (b blockDevices) driveNames() (names []string) {
+	if b.pattern == "" {
+		return nil
+	}
+	drives, _ := b.drives() // none after an error
+	for _, drive := range drives {
+		if hidesDrives(drive) {
+			return nil
+		}
+		names = append(names, nvmeNamespace.ReplaceAllString(filepath.Base(drive), "$1"))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// hidesDrives reports whether a device has no hardware of its own, like a ZFS volume or a network block device.
+func hidesDrives(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "device"))
+	return err != nil && attribute(dir, "loop/backing_file") == ""
 }
 
 // gone reports whether the kernel has given up all drives of the file system. It sends them no command.

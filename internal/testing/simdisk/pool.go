@@ -166,6 +166,8 @@ func (poolDir) Settle() {}
 
 func (poolDir) Hardware() disk.Hardware { return disk.Hardware{} }
 
+func (poolDir) Drives() []string { return nil }
+
 func (d poolDir) Birth(string) string { return d.birth }
 
 // SetBirth sets the reply of a pool disk's Birth. Clone keeps it, as a copy of the device does. The disk must not be in use.
