@@ -15,6 +15,8 @@
 // verifies the slots, cuts them into shards, and puts each other shard to its node (served_stripe.go). A reader gets
 // rows of the data shards in parallel, and decodes what it cannot get (gather.go).
 //
+// Several disks of a layout may be on one node. That node then puts to itself, on a connection for each disk.
+//
 // A node sends a heartbeat while it works on a request. So each party judges only its neighbour: a caller gives up on a
 // node that is silent on all connections, and a node gives up on a disk that completes nothing. A slow link is neither.
 //

@@ -54,10 +54,13 @@ func (c *Client) connectFor(sources []source) (width, reads int) {
 	if data := slices.DeleteFunc(slices.Clone(usable), source.isParity); len(data) >= l.width {
 		usable = data
 	}
-	idle := keptConns
+	disksAt := map[*peer]int{}
 	for _, from := range usable {
-		p := c.peers.at(from.Address)
-		idle = min(idle, c.peers.idleConns(p))
+		disksAt[c.peers.at(from.Address)]++
+	}
+	idle := keptConns // for each disk
+	for p, disks := range disksAt {
+		idle = min(idle, c.peers.idleConns(p)/disks)
 		c.peers.openAhead(c.ctx, p, keptConns)
 	}
 	return l.width, idle * (len(usable) / l.width)

@@ -31,7 +31,7 @@ type pipes struct {
 	peers *peers
 
 	mu      sync.Mutex
-	byRoute map[string]*pipe // the newest, until its call has returned
+	byRoute map[pipeKey]*pipe // the newest, until its call has returned
 }
 
 // route is the addresses of a chain's nodes, in order.
@@ -44,7 +44,21 @@ func routeAlong(copies []pool.Location) (r route) {
 	return r
 }
 
-func (r route) key() string { return strings.Join(r, " ") }
+// pipeKey is equal for the Puts that share a pipe.
+type pipeKey struct {
+	route string
+	disk  slot.DiskID // 0, except for a leg of a stripe
+}
+
+// keyFor gives the legs of a stripe a pipe for each disk. If two legs to one node had one pipe, the second would wait
+// for the whole Put of the first, and the first for slots that are not cut while the second's queue is full.
+func (r route) keyFor(q request) pipeKey {
+	key := pipeKey{route: strings.Join(r, " ")}
+	if isLeg := q.typ == framePut && q.shard != slot.Whole; isLeg {
+		key.disk = q.disk
+	}
+	return key
+}
 
 // pipe is one call that carries several Puts. It closes when no reply is owed, or with the first failure.
 type pipe struct {
@@ -72,7 +86,7 @@ type pipedPut struct {
 }
 
 func newPipes(ctx context.Context, ps *peers) *pipes {
-	return &pipes{ctx: ctx, peers: ps, byRoute: map[string]*pipe{}}
+	return &pipes{ctx: ctx, peers: ps, byRoute: map[pipeKey]*pipe{}}
 }
 
 // send sends q, and runs produce, which sends the slots. The caller then waits for the Put's verdict. Neither an error
@@ -129,27 +143,28 @@ func (ps *pipes) enter(ctx context.Context, to route, put *pipedPut) (isFirst bo
 func (ps *pipes) open(to route, put *pipedPut) (_ *pipe, isNew bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if p := ps.byRoute[to.key()]; p != nil && !p.isClosed() {
+	key := to.keyFor(put.request)
+	if p := ps.byRoute[key]; p != nil && !p.isClosed() {
 		return p, false
 	}
 	ctx, cancel := context.WithCancel(ps.ctx)
 	p := &pipe{cancel: cancel, begun: make(chan struct{}), ended: make(chan struct{}), sending: make(permits, 1)}
 	p.sending <- struct{}{}
 	p.add(put)
-	ps.byRoute[to.key()] = p
+	ps.byRoute[key] = p
 	go func() {
 		defer cancel()
 		p.end(ps.peers.exchange(ctx, ps.peers.at(to[0]), nil, put.request, p.readVerdicts))
-		ps.forget(to, p)
+		ps.forget(key, p)
 	}()
 	return p, true
 }
 
-func (ps *pipes) forget(to route, p *pipe) {
+func (ps *pipes) forget(key pipeKey, p *pipe) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if ps.byRoute[to.key()] == p {
-		delete(ps.byRoute, to.key())
+	if ps.byRoute[key] == p {
+		delete(ps.byRoute, key)
 	}
 }
 
@@ -280,10 +295,10 @@ func (p *pipe) errorFor(put *pipedPut) error {
 	switch {
 	case position < 0, concernsOneSegment(failure):
 		return errResend
+	case slices.Contains(put.disks(), failure.Disk): // at any position, if a node has several of the disks
+		return failure
 	case errors.Is(failure, errors.KindUnavailable): // the whole node, probably
 		return &CopyError{Disk: put.disks()[position], Err: failure.Err}
-	case put.disks()[position] == failure.Disk:
-		return failure
 	}
 	return errResend
 }

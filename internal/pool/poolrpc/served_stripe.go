@@ -2,16 +2,14 @@ package poolrpc
 
 import (
 	"context"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
-// queuedShardsMax bounds the slots that wait for one other node, so that a short pause there does not stop the rest.
+// queuedShardsMax bounds the slots that wait for one other disk, so that a short pause there does not stop the rest.
 const queuedShardsMax = 2
 
 // takeStripe receives whole slots, and cuts them into shards. It writes its own shard, and puts each other one.
@@ -27,9 +25,6 @@ func (c *served) takeStripe(ctx context.Context, q request) (written stored, onw
 	others, err := q.locate(copies)
 	if err != nil {
 		return stored{}, nil, err
-	}
-	if sharesNode(others) {
-		return stored{}, nil, errors.New(errors.KindStale, "a disk of segment %v has moved to the node of another shard", q.segment)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	legs := make([]leg, len(others))
@@ -56,14 +51,7 @@ func (c *served) takeStripe(ctx context.Context, q request) (written stored, onw
 	return written, onward, err
 }
 
-// sharesNode reports whether two legs would have one pipe. The second would wait for the whole Put of the first, and the
-// first for slots that are not cut while the second's queue is full.
-func sharesNode(others []pool.Location) bool {
-	addresses := slices.Sorted(slices.Values(routeAlong(others)))
-	return len(slices.Compact(addresses)) < len(others)
-}
-
-// leg is the way of one shard to its node.
+// leg is the way of one shard to its disk, which may be on this node too.
 type leg struct {
 	to    pool.Location
 	queue chan *Slot

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
 	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/link"
@@ -147,6 +148,10 @@ func (s *Server) onDisk(ctx context.Context, work diskWork, patience time.Durati
 	if err := op(ctx); err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		// Writers take KindUnavailable for the loss of the node, and would avoid its other disks too.
+		if work.writing && errors.Is(err, errors.KindUnavailable) {
+			return errors.New(errors.KindIO, "%v", err)
 		}
 		return err
 	}

@@ -129,15 +129,19 @@ func TestAStripeIsSentOnlyToListedShards(t *testing.T) {
 }
 
 // A disk may move to another node while a writer has a grant on it.
-func TestAStripeWithTwoShardsOnOneNodeEndsItsGrant(t *testing.T) {
+func TestAStripeWithTwoShardsOnOneNodeIsWritten(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		nodes := w.newLayout(2, 1)
 		c, g := w.writer("client")
 		c.(*writer).rotation = len(nodes) - 1
+		nodes[1].server.Handle(oneBox{nodes[1]})
 		w.locked(func() { w.copies[2].Node, w.copies[2].Address = nodes[1].Node, nodes[1].Address })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		wantKind(t, c.Put(ctx, g, pieces(0, 8, 0b11)), errors.KindStale)
+		must(t, c.Put(ctx, g, pieces(0, 8, 0b11)))
+		if synced := nodes[2].synced.Count(); synced != 8 {
+			t.Errorf("the moved disk has synced %d slots", synced)
+		}
 	})
 }
 
