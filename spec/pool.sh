@@ -26,6 +26,8 @@ narrow     | -DPARITY -DCONVERTS=1 -DPROPOSALS -DDAMAGE -DPOWER -DLOSS | 2+1 bec
 twice      | -DPARITY -DCONVERTS=2 -DPOWER | a conversion is repeated or reversed; late orders and reports
 heal-old   | -DPARITY -DDISKS=4 -DCONVERTS=1 -DHEALS=1 -DTARGETS=1 -DPOWER -DLOSS | healing beside a conversion
 no-spare   | -DPARITY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=1 -DPROPOSALS -DLOSS | one copy becomes 2+1, and a second disk is lost
+grow       | -DPARITY -DSWITCH -DDISKS=4 -DCONVERTS=1 -DPROPOSALS -DDAMAGE -DPOWER -DLOSS | 2+1 in one box becomes two copies on two boxes
+shrink     | -DPARITY -DSWITCH -DDISKS=4 -DK=1 -DCONVERTS=1 -DDAMAGE -DPOWER -DLOSS | two copies on two boxes become 2+1 in one
 unchecked  | -DPARITY -DCONVERTS=1 -DNO_CHECKSUM | without a defect, a pull is right even without the writer's checksums
 END
 }
@@ -90,6 +92,7 @@ NO_SEAL            | -DPARITY -DLOST_ONLY -DPUT -DCONVERTS=1 | changes | no pend
 NO_ORDER_ID        | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | an order spares a later file of the same shard
 NO_DONE_ID         | -DPARITY -DLOST_ONLY -DCONVERTS=2 | changes | a report completes only the id that it names
 COMPLETE_BEFORE    | -DPARITY -DLOST_ONLY -DCONVERTS=1 -DDAMAGE -DLOSS | rule 5 | a shard that lacks some slots still counted as spare
+NO_DISK_COUNT      | -DPARITY -DLOST_ONLY -DSWITCH -DDISKS=4 -DCONVERTS=1 -DLOSS | parity rule 6 | a removal also counts across disks
 END
 }
 
@@ -120,6 +123,8 @@ retried   | widen | a shard is complete after a failed pull
 narrowed  | narrow | only two copies are left, in the table and on the disks
 rescued   | narrow | 2+1 loses a disk, and becomes two copies on the other two
 refused   | narrow | the state machine refuses a removal that the leader has checked
+grown     | grow | only two copies on two boxes are left
+shrunk    | shrink | only 2+1 in one box is left
 outlived  | twice | a shard is complete while an order to discard its predecessor is in flight
 END
 }

@@ -2,9 +2,9 @@
  * The pool's layouts: Put with parity, rebuilding, and conversions between two copies and 2+1. pool.pml includes this
  * file with -DPARITY. pool.md states the protocol, and pool.sh lists the configurations and the guards' switches.
  *
- * There is one slot with one row of two blocks, and m is 1. Each disk is on a node of its own. A name is a pair of a
- * shard and a disk; it identifies a table entry and its file. There is no arithmetic: a file has the right bytes, wrong
- * bytes or none. Sets of names, disks, blocks and ids are bit masks.
+ * There is one slot with one row of two blocks, and m is 1. Without SWITCH, each disk is a failure domain. A name is a
+ * pair of a shard and a disk; it identifies a table entry and its file. There is no arithmetic: a file has the right
+ * bytes, wrong bytes or none. Sets of names, disks, blocks and ids are bit masks.
  */
 
 #ifndef DISKS
@@ -42,6 +42,7 @@
  * POWER, LOSS          nodes lose power; one disk is lost
  * PROPOSALS            the leader checks each removal, and two may be in flight. Otherwise any may arrive at any time
  * DAMAGE               the table may call a shard incomplete although it holds this slot
+ * SWITCH               disks 1 to 3 share a box, and the failure domains change between disks and boxes at any time
  * LOST_ONLY, GOAL      as in pool.pml
  */
 #if CONVERTS + HEALS > 2
@@ -49,7 +50,7 @@
 #endif
 
 #ifdef GOAL
-mtype = { adopted, rebuilt, moved, widened, narrowed, abandoned, rescued, retried, refused, outlived };
+mtype = { adopted, rebuilt, moved, widened, narrowed, abandoned, rescued, retried, refused, outlived, grown, shrunk };
 #endif
 
 /* ---- names ---- */
@@ -84,6 +85,7 @@ int pending, missing, complete;         /* names; a listed entry is in one of th
 byte entryID[Names];
 byte converts, heals;
 byte forgotten;                         /* disks */
+bit acrossBoxes;                        /* the settings name no home node */
 #define listed (pending | missing | complete)
 #define lastID (1 + converts + heals)
 
@@ -130,10 +132,14 @@ inline printShard(n) {
 #define hasThree (apart(a, b) && apart(a, c) && apart(b, c) && three(a | b | c))
 #endif
 
+/* Disk 1 stands for its box. */
+#define domains(disks, byBox) (byBox && (disks & 14) -> disks & 1 | 2 : disks)
+
 /* Rates the best layout in a set of names. */
-inline rate(set, rating) {
+inline rate(set, rating, byBox) {
 	names = set;
 	a = holders(names, Data0); b = holders(names, Data1); c = holders(names, Parity); i = holders(names, Copy);
+	a = domains(a, byBox); b = domains(b, byBox); c = domains(c, byBox); i = domains(i, byBox);
 	rating = (several(i) || hasThree -> Spare : (i || hasTwo -> NoSpare : TooFew));
 	names = 0; a = 0; b = 0; c = 0; i = 0
 }
@@ -191,7 +197,7 @@ proctype Writer() {
 	do
 #if PUT
 	:: d_step { slot == Unused ->
-		rate(complete, after);
+		rate(complete, after, acrossBoxes);
 		if
 		:: after >= Writable -> slot = Granted; awaited = listed; printf("writer 0 is granted the slot, and sends it\n")
 		:: else
@@ -330,20 +336,31 @@ inline unlist(set, discards) {
 }
 
 /* Sets after to whether the names may go, if only the usable ones count among those that stay. */
-inline judge(set, wholeLayout, usable) {
+inline judgeIn(set, wholeLayout, usable, byBox) {
 	if
 	:: wholeLayout ->
 #ifdef NO_SPARE_KEPT
 		before = NoSpare
 #elif defined(COMPLETE_BEFORE)
-		rate(counted, before)
+		rate(counted, before, byBox)
 #else
-		rate(counted | missing & (set), before)
+		rate(counted | missing & (set), before, byBox)
 #endif
 	:: else -> before = Spare
 	fi;
-	rate(counted & usable & ~(set), after);
+	rate(counted & usable & ~(set), after, byBox);
 	after = (after >= NoSpare && after >= before); before = 0
+}
+
+/* A layout that is worthless against the loss of a box may still be all that protects against a dead disk. */
+inline judge(set, wholeLayout, usable) {
+	judgeIn(set, wholeLayout, usable, acrossBoxes);
+#if defined(SWITCH) && !defined(NO_DISK_COUNT)
+	if
+	:: after && wholeLayout -> judgeIn(set, wholeLayout, usable, false)
+	:: else
+	fi
+#endif
 }
 
 inline applyRemoval(set, wholeLayout) {
@@ -463,8 +480,13 @@ init {
 		run Writer(); run Layout(1); run Layout(2)
 	}
 	do
+#ifdef SWITCH
+	:: d_step { acrossBoxes = !acrossBoxes; printf("the settings change; across boxes: %d\n", acrossBoxes) }
+#endif
 #ifdef GOAL
 	:: d_step {
+		reach(grown, acrossBoxes && settled(TwoCopies));
+		reach(shrunk, !acrossBoxes && settled(TwoPlusOne));
 		reach(rebuilt, forgotten && (TwoPlusOne & onDisks(forgotten)) && complete == written && heals &&
 			survives(0) && survives(1) && survives(2) && survives(3));
 		reach(moved, !lost && heals && listed == complete && written == complete && (TwoPlusOne & ~listed));
