@@ -22,9 +22,10 @@ const (
 	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
 	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
 	FeatureRevival                         // dropped slots can return; dfs upgrade finish --revival activates it
+	FeatureOneBox                          // a pool across the disks of one node; the first --across disks activates it
 
 	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |
-		FeatureEncryption | FeatureRevival
+		FeatureEncryption | FeatureRevival | FeatureOneBox
 )
 
 // SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
@@ -39,7 +40,8 @@ func (f Features) Has(want Features) bool { return f&want == want }
 
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
-	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption", "revival"}
+	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption", "revival",
+		"one-box"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

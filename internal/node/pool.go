@@ -6,6 +6,7 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
+	"dfs/internal/node/jobs"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/poolrpc"
 )
@@ -25,6 +26,7 @@ func (g *group) openPool(opt *Options, h *host) {
 		Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g}, Peers: g.peers, Failed: h.checks.Report,
+		HasBackupJob: func() bool { return len(jobs.In(g.replica)) > 0 },
 	})
 	g.pool.leader.Register(h)
 }

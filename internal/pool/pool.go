@@ -14,8 +14,9 @@
 //
 // # Parity
 //
-// A segment's layout has k data shards and m spare ones, each on a node of its own. Whole copies are the layout with
-// k = 1. A stripe never leaves its slot (slot.Shard), so parity is never updated, and pointers know nothing of it.
+// A segment's layout has k data shards and m spare ones, each in a failure domain of its own. That is a node, or a disk
+// if the pool has a home node. Whole copies are the layout with k = 1. A stripe never leaves its slot (slot.Shard), so
+// parity is never updated, and pointers know nothing of it.
 //
 //  1. A record may point to a slot only after every shard has synced it. A segment that takes writes has m ≥ 1.
 //  2. Each shard's head has the slot's owner, its mask and the writer's checksums of all its blocks. A decoded block is
@@ -24,9 +25,10 @@
 //  3. A block counts as zeros in its row only if the head's mask says that it is absent. A pointer's mask may be smaller.
 //  4. A shard's bytes depend only on k and its index. Every name of a shard has both. Shards of different k are never
 //     decoded together.
-//  5. Except by forgetting a disk, a shard goes only if one layout keeps at least k complete shards on different nodes,
+//  5. Except by forgetting a disk, a shard goes only if one layout keeps at least k complete shards in different domains,
 //     and as many spare ones as before or as the settings ask. The leader also requires that their disks work, and have
 //     been checked.
+//  6. Rule 5 also holds if each disk counts as a domain. So no removal exposes a segment to a dead disk.
 package pool
 
 import (

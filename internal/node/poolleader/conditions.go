@@ -15,12 +15,7 @@ type conditions = map[slot.DiskID]healing.Condition
 // conditions describes each disk of the table. It is the only source of a disk's room, for Space, grants, healing,
 // drains and status. Disks on one file system divide its free space.
 func (r *reportSet) conditions(tab *table.Table) conditions {
-	sharers := map[string]uint64{}
-	for _, d := range tab.Disks {
-		if report := r.disks[d.ID]; report.working() && report.FileSystem != "" && d.State != table.DiskDraining {
-			sharers[report.FileSystem]++
-		}
-	}
+	sharers := r.sharers(tab)
 	all := make(conditions, len(tab.Disks))
 	for _, d := range tab.Disks {
 		report := r.disks[d.ID]
@@ -39,6 +34,17 @@ func (r *reportSet) conditions(tab *table.Table) conditions {
 		all[d.ID] = c
 	}
 	return all
+}
+
+// sharers counts the disks that take room on each file system.
+func (r *reportSet) sharers(tab *table.Table) map[string]uint64 {
+	sharers := map[string]uint64{}
+	for _, d := range tab.Disks {
+		if report := r.disks[d.ID]; report.working() && report.FileSystem != "" && d.State != table.DiskDraining {
+			sharers[report.FileSystem]++
+		}
+	}
+	return sharers
 }
 
 // overhead returns the blocks that a disk's files take beyond the table's slots, and that will not go away by

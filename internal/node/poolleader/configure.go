@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"dfs/blockstore"
@@ -56,6 +57,11 @@ func (s adminService) Arrange(ctx context.Context, in *poolpb.ArrangeRequest) (*
 	return out, err
 }
 
+// ArrangeAcross implements poolpb.PoolAdminServer.
+func (s adminService) ArrangeAcross(ctx context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
+	return s.Arrange(ctx, in)
+}
+
 func checkSettings(in *poolpb.ArrangeRequest) error {
 	copies := in.Settings.GetCopies()
 	switch {
@@ -67,6 +73,10 @@ func checkSettings(in *poolpb.ArrangeRequest) error {
 	case in.Parity > slot.ParityMax:
 		return errors.New(errors.KindInvalid, "the pool's parity is 1 or %d, not %d: to survive more failures, use --copies",
 			slot.ParityMax, in.Parity)
+	case poolpb.Across_name[int32(in.Across)] == "":
+		return errors.New(errors.KindInvalid, "the pool lies across disks or across boxes")
+	case in.On != "" && in.Across != poolpb.Across_ACROSS_DISKS:
+		return errors.New(errors.KindInvalid, "--on needs --across disks")
 	case in.Settings.GetHealAfterSeconds() > healAfterDaysMax*24*3600:
 		return errors.New(errors.KindInvalid, "--heal-after is at most %d days", healAfterDaysMax)
 	}
@@ -76,6 +86,7 @@ func checkSettings(in *poolpb.ArrangeRequest) error {
 // nextSettings keeps what the request does not name.
 func nextSettings(old table.Settings, in *poolpb.ArrangeRequest) table.Settings {
 	next := table.Settings{Copies: cmp.Or(old.Copies, defaultCopies), Parity: old.Parity,
+		Home: old.Home, MirroredStore: old.MirroredStore,
 		HealAfterSeconds: cmp.Or(in.Settings.GetHealAfterSeconds(), old.HealAfterSeconds, defaultHealAfterSeconds)}
 	if copies := in.Settings.GetCopies(); copies != 0 {
 		next.Copies, next.Parity = int(copies), false
@@ -108,37 +119,56 @@ func needs(s table.Settings) string {
 	return redundancyOf(s) + " need"
 }
 
+// chooseSettings returns the settings that a request asks for, if they suit the cluster's members.
+func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
+	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
+	if !enabled(tab) && !enabling {
+		return next, errNotEnabled()
+	}
+	next, err := t.withHome(tab, next, in)
+	switch {
+	case err != nil:
+		return next, err
+	case enabled(tab) && enabling && next != tab.Settings:
+		return next, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
+			"run dfs pool set %s --heal-after %ds%s", flagFor(next), next.HealAfterSeconds, homeFlags(tab.Settings, next))
+	}
+	return next, t.checkLoneMember(tab, next, in)
+}
+
 func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *poolpb.ArrangeResponse) error {
 	tab, _ := t.survey()
-	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
-	switch {
-	case !enabled(tab) && !enabling:
-		return errNotEnabled()
-	case enabled(tab) && enabling && next != tab.Settings:
-		return errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
-			"run dfs pool set %s --heal-after %ds", flagFor(next), next.HealAfterSeconds)
+	next, err := t.chooseSettings(tab, in)
+	if err != nil {
+		return err
 	}
 	features := t.inactive(next)
 	if err := t.checkNodes(ctx, features); err != nil {
 		return err
 	}
-	tab, disks, err := t.awaitFit(ctx, next, in.Parity != 0)
+	widening := in.Parity != 0 || next.Parity && next.Home != tab.Home
+	tab, disks, err := t.awaitFit(ctx, next, widening)
 	if err != nil {
 		return err
 	}
-	forecast(tab, disks, next, out)
-	out.Notes = append(t.settingsNotes(next, enabling), layoutNotes(tab, disks, next)...)
+	after, reports := withSettings(tab, next), t.currentReports()
+	if next.Home != tab.Home {
+		if err := reports.checkDrives(after); err != nil {
+			return err
+		}
+		out.Notes = t.homeNotes(after, &reports)
+	}
+	forecast(after, disks, out)
+	out.Notes = slices.Concat(out.Notes, t.settingsNotes(next, in.Settings.GetEnable()), layoutNotes(tab, after, disks))
 	if in.DryRun {
+		out.Notes = append(reports.moveInNotes(after, disks), out.Notes...)
 		return t.checkSessions(ctx, features)
 	}
 	if err := t.activate(ctx, features); err != nil {
 		return err
 	}
-	if err := t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, in.Parity != 0)...); err != nil {
+	if err := t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, widening)...); err != nil || !widening {
 		return err
-	}
-	if in.Parity == 0 {
-		return nil
 	}
 	return t.narrowToListedNodes(ctx)
 }
@@ -178,7 +208,7 @@ func (t *term) settingsNotes(s table.Settings, enabling bool) (notes []string) {
 			voters++
 		}
 	}
-	if tolerated := (voters - 1) / 2; s.Copies-1 < tolerated {
+	if tolerated := (voters - 1) / 2; s.Copies-1 < tolerated && s.Home == "" {
 		notes = append(notes, fmt.Sprintf("the voters survive the loss of %d nodes, but large files with %s "+
 			"survive only the loss of %d", tolerated, redundancyOf(s), s.Spare()))
 	}

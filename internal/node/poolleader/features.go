@@ -13,8 +13,10 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-func (t *term) hasParity() (active bool) {
-	t.Replica.View(func(s *blockstore.State, _ uint64) { active = s.Features().Has(blockstore.FeatureParity) })
+func (t *term) hasParity() bool { return t.isActive(blockstore.FeatureParity) }
+
+func (t *term) isActive(feature blockstore.Features) (active bool) {
+	t.Replica.View(func(s *blockstore.State, _ uint64) { active = s.Features().Has(feature) })
 	return active
 }
 
@@ -28,6 +30,9 @@ func (t *term) inactive(s table.Settings) (features blockstore.Features) {
 	if s.Parity && !t.hasParity() {
 		features |= blockstore.FeatureParity
 	}
+	if s.Home != "" && !t.isActive(blockstore.FeatureOneBox) {
+		features |= blockstore.FeatureOneBox
+	}
 	return features
 }
 
@@ -36,17 +41,12 @@ func (t *term) checkNodes(ctx context.Context, features blockstore.Features) (er
 	if features == 0 {
 		return nil
 	}
-	members := t.Replica.MemberFeatures(ctx)
-	if len(members) == 1 && features.Has(blockstore.FeaturePool) {
-		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool, because all files depend on "+
-			"that node's store: add members first, or put --data on a mirror (see \"One box\" in docs/guides/pool.md)")
-	}
-	for _, m := range members {
+	for _, m := range t.Replica.MemberFeatures(ctx) {
 		if err := checkNode(string(m.ID), m.Version, m.Features, features); err != nil {
 			return err
 		}
 	}
-	if features.Has(blockstore.FeatureParity) {
+	if features.Has(blockstore.FeatureParity) || features.Has(blockstore.FeatureOneBox) {
 		t.view(func(tab *table.Table, _ uint64) { err = t.reports.checkStorageNodes(tab, features) })
 	}
 	if err == nil {
@@ -74,9 +74,12 @@ func (r *reportSet) checkStorageNodes(tab *table.Table, features blockstore.Feat
 // checkNode takes an empty version for a node that does not reply.
 func checkNode(id, version string, has, wanted blockstore.Features) error {
 	name := "parity"
-	if wanted.Has(blockstore.FeaturePool) {
+	switch {
+	case wanted.Has(blockstore.FeatureOneBox):
+		name = "a pool across disks"
+	case wanted.Has(blockstore.FeaturePool):
 		name = "the pool"
-	} else if wanted.Has(blockstore.FeatureEncryption) {
+	case wanted.Has(blockstore.FeatureEncryption):
 		name = "encryption"
 	}
 	return upgrade.CheckNode(id, version, has, wanted, name)

@@ -160,14 +160,14 @@ func (r *reportSet) request(tab *table.Table, in *poolpb.GrantRequest) (out plac
 		// After a failed Put, a late report suggests that the whole node is down.
 		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 &&
 			time.Since(report.at) > lateAfter
-		if c.Working && d.State != table.DiskDraining && !failed {
-			nodes[d.Domain()] = true
-			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Node: d.Domain(), Size: c.Size,
+		if c.Working && tab.Uses(d) && !failed {
+			nodes[tab.DomainOf(d)] = true
+			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Domain: tab.DomainOf(d), Size: c.Size,
 				Free: c.ForNewData(), Busy: report.BusyPercent >= busyPercent, Slow: report.lags()})
 		}
 	}
 	if len(nodes) < table.CopiesMin {
-		return out, errors.New(errors.KindBusy, "fewer than %d nodes have a working pool disk", table.CopiesMin)
+		return out, errors.New(errors.KindBusy, "the pool has fewer than %d %s", table.CopiesMin, workingDomains(tab.Settings))
 	}
 	out.Scheme = healing.SchemeOf(tab.Settings).On(len(nodes))
 	out.Slots = int(min(in.Slots, slot.PerSegment))

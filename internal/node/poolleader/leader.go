@@ -63,6 +63,8 @@ type Options struct {
 	Rewrite func(owners []slot.Owner)
 	// Repair is Rewrite for pieces that lack redundancy. It may be nil, and Rewrite then gets those too.
 	Repair func(owners []slot.Owner)
+	// HasBackupJob reports whether the cluster has a backup job.
+	HasBackupJob func() bool
 	// NarrowAfter replaces healing.NarrowAfter, unless it is 0. Simulations set it.
 	NarrowAfter time.Duration
 	Encryption  Encryption

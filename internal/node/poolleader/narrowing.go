@@ -84,13 +84,13 @@ func (t *term) narrowToListedNodes(ctx context.Context) error {
 	return t.setNarrowing(ctx, next)
 }
 
-// countListedNodes counts the failure domains with a disk that is neither draining nor leaving.
+// countListedNodes counts the failure domains with a disk that is in use and not leaving.
 func countListedNodes(tab *table.Table, leaving []slot.DiskID) int {
-	return countDomains(tab, func(d table.Disk) bool { return stays(d, leaving) })
+	return countDomains(tab, func(d table.Disk) bool { return stays(tab, d, leaving) })
 }
 
-func stays(d table.Disk, leaving []slot.DiskID) bool {
-	return d.State != table.DiskDraining && !slices.Contains(leaving, d.ID)
+func stays(tab *table.Table, d table.Disk, leaving []slot.DiskID) bool {
+	return tab.Uses(d) && !slices.Contains(leaving, d.ID)
 }
 
 func (t *term) currentNarrowing() healing.Narrowing {

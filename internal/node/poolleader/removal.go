@@ -62,8 +62,9 @@ func drainNotes(tab *table.Table, leaving []slot.DiskID) []string {
 	if blocks == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("too few nodes remain for the shards of %s, so all that data is rewritten in narrower "+
-		"layouts; if you are replacing the disk, add the new one now", parse.SizeText(blocks*slot.BlockSize))}
+	return []string{fmt.Sprintf("too few %s remain for the shards of %s, so all that data is rewritten in narrower "+
+		"layouts; if you are replacing the disk, add the new one now",
+		domainNoun(tab.Settings), parse.SizeText(blocks*slot.BlockSize))}
 }
 
 func errNoDisk(id slot.DiskID) error {
@@ -75,14 +76,17 @@ func checkRoom(tab *table.Table, disks conditions, leaving []slot.DiskID) error 
 	if len(leaving) == 0 {
 		return nil
 	}
-	nodes := countDomains(tab, func(d table.Disk) bool { return !disks[d.ID].Gone && stays(d, leaving) })
+	if tab.Home != "" && countListedNodes(tab, leaving) == 0 && countListedNodes(tab, nil) > 0 {
+		return errIsHome(tab)
+	}
+	nodes := countDomains(tab, func(d table.Disk) bool { return !disks[d.ID].Gone && stays(tab, d, leaving) })
 	advice := "run dfs disk add DIR first"
 	if fewer := min(nodes, tab.Copies-1); fewer >= table.CopiesMin {
 		advice += ", or dfs pool set " + flagFor(table.Settings{Copies: fewer, Parity: tab.Parity})
 	}
 	if nodes < tab.Copies {
-		return errors.New(errors.KindNoSpace, "the other disks have no room: %s %d nodes with disks, "+
-			"and %d would remain: %s", needs(tab.Settings), tab.Copies, nodes, advice)
+		return errors.New(errors.KindNoSpace, "the other disks have no room: %s %d %s, "+
+			"and %d would remain: %s", needs(tab.Settings), tab.Copies, listedDomains(tab.Settings), nodes, advice)
 	}
 	if blocks := healing.Shortfall(tab, disks, leaving); blocks > 0 {
 		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the data: %s",
@@ -112,6 +116,9 @@ func (s adminService) Forget(ctx context.Context, in *poolpb.ForgetRequest) (*po
 			if d.Node == in.Node {
 				change.Disks = append(change.Disks, d.ID)
 			}
+		}
+		if in.Node != "" && in.Node == tab.Home && len(change.Disks) > 0 {
+			return nil, errIsHome(tab)
 		}
 		notes, err := checkForget(tab, disks, change)
 		if err != nil || in.CheckOnly {

@@ -78,7 +78,7 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	malformed := func(d *poolpb.DiskReport) bool {
 		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage), len(d.EraseProblem)) > pathMax ||
 			max(len(d.Model), len(d.Serial), len(d.Recovery)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax ||
-			d.ErasableBytes > d.FreeBytes
+			d.ErasableBytes > d.FreeBytes || d.OtherBytes > diskBytesMax || len(d.Drives) > listMax
 	}
 	if in.Node == "" || in.Address == "" || max(len(in.Node), len(in.Address), len(in.Version)) > nameMax ||
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
@@ -90,6 +90,9 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	}
 	if t.hasParity() && !blockstore.Features(in.Features).Has(blockstore.FeatureParity) {
 		return errors.New(errors.KindTooNew, "node %q does not support the pool's parity: upgrade it", in.Node)
+	}
+	if t.isActive(blockstore.FeatureOneBox) && !blockstore.Features(in.Features).Has(blockstore.FeatureOneBox) {
+		return errors.New(errors.KindTooNew, "node %q does not support a pool across disks: upgrade it", in.Node)
 	}
 	if in.Storage && slices.ContainsFunc(t.Replica.Members(),
 		func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {
@@ -117,7 +120,11 @@ func (r *reportSet) admit(n *nodeReport) error {
 func (r *reportSet) diskChanges(tab *table.Table, n *nodeReport, cluster string) (changes []table.Change) {
 	for _, d := range n.Disks {
 		id := slot.DiskID(d.Id)
-		if reason, forgotten := r.refusal(tab, n.Node, d, cluster); reason != "" {
+		reason, forgotten := r.refusal(tab, n.Node, d, cluster)
+		if reason == "" {
+			reason = n.driveRefusal(tab, d)
+		}
+		if reason != "" {
 			n.refusals[id] = &poolpb.Refusal{Disk: d.Id, Reason: reason, Forgotten: forgotten}
 			continue
 		}

@@ -78,7 +78,7 @@ func TestSafetyJudgesEachSlot(t *testing.T) {
 		for i, missing := range test.missing {
 			tab.Segments[0].Copies[i].Missing = missing
 		}
-		if got := r.safety(tab, nil); got != test.want {
+		if got, _ := r.safety(tab, nil); got != test.want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -131,3 +131,10 @@ func (t *term) survey() (tab *table.Table, disks conditions) {
 	t.view(func(now *table.Table, _ uint64) { tab, disks = now.Clone(), t.reports.conditions(now) })
 	return tab, disks
 }
+
+// currentReports returns a clone of the term's reports.
+func (t *term) currentReports() reportSet {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.reports.clone()
+}

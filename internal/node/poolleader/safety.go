@@ -10,8 +10,12 @@ import (
 	"dfs/internal/pool/table"
 )
 
-func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.Damage) report.Safety {
-	out := report.Safety{Survives: tab.Spare(), Recovered: tab.Recovered}
+// safety also returns how many more disks may fail.
+func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.Damage) (out report.Safety, disks int) {
+	out, disks = report.Safety{Survives: tab.Spare(), Recovered: tab.Recovered}, tab.Spare()
+	if tab.Home != "" {
+		out.Survives = 0
+	}
 	isUp := map[slot.DiskID]bool{}
 	for _, d := range tab.Disks {
 		isUp[d.ID] = !r.down(d.ID)
@@ -22,12 +26,15 @@ func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.D
 		if blocks == 0 {
 			continue
 		}
-		spare := leastSpare(tab, s, works)
+		spare := leastSpare(tab.AcrossNodes(), s, works)
 		if spare >= tab.Spare() {
 			continue
 		}
-		out.DegradedSegments++
 		out.Survives = min(out.Survives, max(0, spare))
+		disks = min(disks, max(0, leastSpare(tab.AcrossDisks(), s, works)))
+		if spare = leastSpare(tab.DomainsOf(s), s, works); spare < tab.Spare() {
+			out.DegradedSegments++
+		}
 		if spare < 0 {
 			lost, slotBytes := s.Lacking(table.AnyCopy), blocks*slot.BlockSize/uint64(max(1, s.Held().Count()))
 			lacking, damaged := s.Lacking(works), damage[s.ID].Slots
@@ -40,17 +47,17 @@ func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.D
 			out.UnusedUnreachableBytes += uint64(unreachable.Intersect(s.Dropped).Count()) * slotBytes
 		}
 	}
-	return out
+	return out, disks
 }
 
 // leastSpare returns the fewest spare shards that any one slot of a segment with data has on the counted copies.
-func leastSpare(tab *table.Table, s *table.Segment, counts func(table.Copy) bool) int {
+func leastSpare(domains table.Domains, s *table.Segment, counts func(table.Copy) bool) int {
 	if !slices.ContainsFunc(s.Copies, func(c table.Copy) bool { return c.Missing != "" }) { // all slots are alike
-		return tab.SpareShards(s, func(c table.Copy) bool { return !c.Pending && counts(c) })
+		return domains.SpareShards(s, func(c table.Copy) bool { return !c.Pending && counts(c) })
 	}
 	least := table.CopiesMax
 	for n := range s.Classes() {
-		least = min(least, tab.SpareShards(s, func(c table.Copy) bool { return c.Holds(n) && counts(c) }))
+		least = min(least, domains.SpareShards(s, func(c table.Copy) bool { return c.Holds(n) && counts(c) }))
 	}
 	return least
 }
@@ -90,7 +97,7 @@ func describeLayouts(tab *table.Table, out *report.Pool) {
 func mainLayout(tab *table.Table, s *table.Segment) (width, shards int) {
 	isFilled := func(c table.Copy) bool { return !c.Pending }
 	for w := range s.Widths() {
-		if n := tab.CountSpread(s, w, isFilled); width == 0 || n-w > shards-width {
+		if n := tab.DomainsOf(s).CountSpread(s, w, isFilled); width == 0 || n-w > shards-width {
 			width, shards = w, n
 		}
 	}

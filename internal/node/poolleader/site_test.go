@@ -132,6 +132,10 @@ func (s *site) dialAsNode(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (s *site) start(id string, disk *simdisk.Disk) {
+	s.startWith(id, simdisk.Mounts{"/disk": disk})
+}
+
+func (s *site) startWith(id string, disks simdisk.Mounts) {
 	listener, store := bufconn.Listen(64<<10), s.stores[id]
 	s.listeners.Store(id+":1", listener)
 	s.drives[id] = new(pooltest.Drive)
@@ -142,10 +146,12 @@ func (s *site) start(id string, disk *simdisk.Disk) {
 			TrailingBytes: mib, ScrubPause: -1},
 		Fatal: func(err error) { s.t.Errorf("node %s: %v", id, err) },
 		Host: node.Host{Listen: func(string) (net.Listener, error) { return listener, nil }, Dial: s.dialAsNode,
-			Volume: simdisk.Volume{Disk: store}, Disks: s.drives[id].Under(simdisk.Mounts{"/disk": disk}),
+			Volume: simdisk.Volume{Disk: store}, Disks: s.drives[id].Under(disks),
 			Seg: seglog.Options{SegmentBytes: mib, SpareAfter: 32 << 10, FS: simdisk.Log{Disk: store}}}}
-	if disk != nil {
-		opt.Disks = []string{"/disk"}
+	for path, disk := range disks {
+		if disk != nil {
+			opt.Disks = append(opt.Disks, path)
+		}
 	}
 	var err error
 	s.nodes[id], err = node.Start(opt)

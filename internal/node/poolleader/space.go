@@ -73,32 +73,31 @@ func (t *term) clusterSpace() (out *poolpb.SpaceResponse) {
 
 // vacant returns the slots that the working disks can take beyond the granted ones.
 func vacant(tab *table.Table, disks conditions) (slots uint64, writable bool) {
-	return slotsIn(tab, tab.Settings, disks, healing.Condition.ForNewData)
+	return slotsIn(tab, disks, healing.Condition.ForNewData)
 }
 
 // slotsIn returns the slots that fit into the given blocks of each disk that takes new data.
-func slotsIn(tab *table.Table, settings table.Settings, disks conditions,
-	blocks func(healing.Condition) uint64) (slots uint64, writable bool) {
+func slotsIn(tab *table.Table, disks conditions, blocks func(healing.Condition) uint64) (slots uint64, writable bool) {
 	var rooms []placement.Disk
 	for _, d := range tab.Disks {
-		if takesData(d, disks) {
-			rooms = append(rooms, placement.Disk{Node: d.Domain(), Free: blocks(disks[d.ID])})
+		if takesData(tab, d, disks) {
+			rooms = append(rooms, placement.Disk{Domain: tab.DomainOf(d), Free: blocks(disks[d.ID])})
 		}
 	}
 	nodes := countNodes(tab, disks)
 	if nodes < table.CopiesMin {
 		return 0, false
 	}
-	return healing.SchemeOf(settings).On(nodes).Slots(rooms), true
+	return healing.SchemeOf(tab.Settings).On(nodes).Slots(rooms), true
 }
 
-func takesData(d table.Disk, disks conditions) bool {
-	return disks[d.ID].Working && d.State != table.DiskDraining
+func takesData(tab *table.Table, d table.Disk, disks conditions) bool {
+	return disks[d.ID].Working && tab.Uses(d)
 }
 
 // countNodes counts the failure domains that take new data.
 func countNodes(tab *table.Table, disks conditions) int {
-	return countDomains(tab, func(d table.Disk) bool { return takesData(d, disks) })
+	return countDomains(tab, func(d table.Disk) bool { return takesData(tab, d, disks) })
 }
 
 // countDomains counts the failure domains that have a matching disk.
@@ -106,7 +105,7 @@ func countDomains(tab *table.Table, matches func(table.Disk) bool) int {
 	domains := map[string]bool{}
 	for _, d := range tab.Disks {
 		if matches(d) {
-			domains[d.Domain()] = true
+			domains[tab.DomainOf(d)] = true
 		}
 	}
 	return len(domains)

@@ -122,11 +122,12 @@ func (o *observation) describe() report.Pool {
 		Settling: r.settling(tab, silentAfter), UsedBytes: o.space.Used * slot.BlockSize,
 		AvailableBytes: o.space.Available * slot.BlockSize, SnapshotBytes: held * slot.BlockSize,
 		ReleasedBytes: o.space.Released * slot.BlockSize, OwedBytes: o.space.Owed * slot.BlockSize,
-		Segments: len(tab.Segments)}
+		Segments: len(tab.Segments), Home: tab.Home, Switching: tab.Switching, MirroredStore: tab.MirroredStore}
 	var plan healing.Plan
 	var planning sync.WaitGroup // in a large pool, the plan takes longer than all the rest
 	planning.Go(func() { plan = healing.Next(tab, withoutSilentDisks(tab, disks), o.narrowing) })
-	out.Safety, out.Nodes = r.safety(tab, o.damage), r.describeNodes(tab, disks)
+	out.Safety, out.SurvivesDisks = r.safety(tab, o.damage)
+	out.Nodes = r.describeNodes(tab, disks)
 	out.Safety.Stopped = o.stopped
 	describeLayouts(tab, &out)
 	planning.Wait()
@@ -201,6 +202,8 @@ func blocked(tab *table.Table, plan healing.Plan, safety report.Safety) string {
 			"tenth of the pool free", size(plan.TooFullBlocks))
 	case plan.AwaitDiskBlocks > 0:
 		return "no disk can take the missing shards of " + size(plan.AwaitDiskBlocks)
+	case plan.BlockedBlocks > 0 && tab.Home != "":
+		return "no other working disk of node " + tab.Home + " has room for another copy of " + size(plan.BlockedBlocks)
 	case plan.BlockedBlocks > 0:
 		return "no other node has a working disk with room for another copy of " + size(plan.BlockedBlocks)
 	case safety.LostBytes > 0 && !plan.Pulling && slices.ContainsFunc(tab.Segments, keepsRemains):
@@ -224,6 +227,9 @@ func convertWaits(tab *table.Table, plan healing.Plan, awaitsSilentDisk bool) st
 			parse.SizeText(plan.SkippedBlocks*slot.BlockSize))
 	case plan.ConvertBlocks > 0 && awaitsSilentDisk:
 		return mayComeBack
+	case plan.PausedBlocks > 0:
+		return "the new layouts need more " + workingDomains(tab.Settings) + ": bring back or replace what dfs disk ls " +
+			"shows as out of use, or give that up with dfs disk forget"
 	case plan.ConvertBlocks > 0 && !plan.Converting && plan.HealBlocks > 0:
 		return "healing comes first"
 	}
@@ -320,6 +326,12 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 		out.ErasableBytes, out.EraseProblem = in.ErasableBytes, in.EraseProblem
 		out.Checking = !c.Checked || r.nodes[d.Node].mayHaveLostSlots(tab, d.ID)
 	}
+	if c.Working && d.Node == tab.Home {
+		out.DriveUnknown = len(in.Drives) == 0
+		if other, found := r.driveSharer(tab, d); found {
+			out.SharesDriveWith = other.ID.String()
+		}
+	}
 	if c.Slow {
 		out.Slow, out.WriteBytesPerSecond = true, in.WriteBytesPerSecond
 	}
@@ -340,8 +352,10 @@ func (r *reportSet) describeDisk(tab *table.Table, d table.Disk, c healing.Condi
 	case !c.Working:
 		out.State = report.Missing
 		out.UnknownToNode = !r.nodes[d.Node].lists(d.ID)
-	case draining:
+	case draining || tab.IsOutside(d) && segments > 0:
 		out.State = report.Draining
+	case tab.IsOutside(d):
+		out.Waiting = true
 	case c.Free < slot.Blocks:
 		out.State = report.Full
 		out.Problem = in.Shortage

@@ -239,6 +239,10 @@ func (d *drive) report() *poolpb.DiskReport {
 		if k.disk.Divided() {
 			r.FileSystem = "" // or the leader would divide the room again
 		}
+		r.Drives = k.driveNames
+		if !k.disk.SharesStore {
+			r.OtherBytes = k.disk.OtherBytes()
+		}
 		r.ScrubbedUnix = max(0, k.disk.Status().Scrub.Finished.Unix())
 		speed := k.currentSpeed()
 		r.Speed, r.WriteBytesPerSecond = speed.state, speed.bytesPerSecond

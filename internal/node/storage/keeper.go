@@ -21,6 +21,8 @@ type keeper struct {
 	log   *slog.Logger
 	pacer *pacer // of the work that only reads this disk
 
+	driveNames []string // see disk.Disk.Drives
+
 	wakeChecks, wakeErasures, wakePulls, wakeScrubs chan struct{}
 
 	mu    sync.Mutex
@@ -65,7 +67,7 @@ func newKeeper(d *drive, opened *disk.Disk) *keeper {
 	id := opened.Label().ID
 	k := &keeper{drive: d, disk: opened, id: id, log: d.service.opt.Log.With("disk", id),
 		pacer: d.service.traffic.newPacer(), wakeChecks: make(chan struct{}, 1), wakePulls: make(chan struct{}, 1),
-		wakeScrubs: make(chan struct{}, 1), wakeErasures: make(chan struct{}, 1)}
+		wakeScrubs: make(chan struct{}, 1), wakeErasures: make(chan struct{}, 1), driveNames: opened.Drives()}
 	k.suspend()
 	return k
 }

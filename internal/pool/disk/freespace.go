@@ -30,6 +30,7 @@ type roomState struct {
 	allocated    map[slot.Part]uint64 // to writes under way: no longer in Status.FreeBytes, and not yet in UsedBytes
 	recounts     map[slot.Part]recount
 	settledBytes uint64
+	otherBytes   uint64
 	noInodes     bool
 	limit        *limit
 }
@@ -70,6 +71,13 @@ func (d *Disk) Room() Room {
 	return r
 }
 
+// OtherBytes returns about what the file system holds beside this disk's copies.
+func (d *Disk) OtherBytes() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.room.otherBytes
+}
+
 // measure asks the file system for its free space. The reply may or may not count the changes that overlap the call, so
 // it gives only bounds. Within them, the previous figure stays.
 func (d *Disk) measure() error {
@@ -94,6 +102,7 @@ func (d *Disk) measure() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.room.noInodes = v.NoInodes
+	d.room.otherBytes = minus(v.SizeBytes, v.FreeBytes+v.ReservedBytes+d.status.UsedBytes)
 	taken := minus(d.status.UsedBytes, usedBefore) + d.room.allocatedBytes()
 	freed := minus(usedBefore, d.status.UsedBytes)
 	least, most := minus(free, taken), free+freed

@@ -52,6 +52,7 @@ type Hardware struct {
 // Volume describes a file system.
 type Volume struct {
 	SizeBytes, FreeBytes uint64
+	ReservedBytes        uint64 // for root: unused, but not free
 	ReadOnly, NoInodes   bool
 }
 

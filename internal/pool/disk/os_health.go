@@ -48,7 +48,8 @@ func (d *osDir) Stat(name string) (Volume, error) {
 		return Volume{}, errDeviceGone()
 	}
 	volume := Volume{SizeBytes: v.Blocks * uint64(v.Frsize), FreeBytes: v.Bavail * uint64(v.Frsize),
-		ReadOnly: v.Flags&unix.ST_RDONLY != 0, NoInodes: v.Files > 0 && v.Ffree == 0}
+		ReservedBytes: minus(v.Bfree, v.Bavail) * uint64(v.Frsize),
+		ReadOnly:      v.Flags&unix.ST_RDONLY != 0, NoInodes: v.Files > 0 && v.Ffree == 0}
 	// After a shutdown, ext4 and btrfs still serve stat and statfs from memory, but refuse an open. Nor does statfs
 	// always show that an error has made ext4 read-only. See ext4_file_open.
 	err = tryOpen(fd, name, unix.O_RDWR)

@@ -28,7 +28,7 @@ func (c *chooser) bestDisks() (disks []slot.DiskID) {
 	}
 	slices.SortFunc(candidates, candidate.compare)
 	for _, d := range candidates {
-		if len(disks) < c.shards && !c.hasNode(disks, d.Node) {
+		if len(disks) < c.shards && !c.hasDomain(disks, d.Domain) {
 			disks = append(disks, d.ID)
 		}
 	}

@@ -41,7 +41,7 @@ func (c *chooser) cost(disks ...slot.DiskID) (total cost) {
 	var met writerSet
 	for _, id := range disks {
 		d := c.disks[id]
-		writers := c.writers[d.Node]
+		writers := c.writers[d.Domain]
 		met |= writers
 		total.writersOnBusiestNode = max(total.writersOnBusiestNode, writers.count())
 		if slices.Contains(c.Previous, id) {

@@ -19,7 +19,7 @@ func (c *chooser) setSlots(slots uint64) {
 
 // loss returns how much of the slack the grant would use up on a disk's node. The disk must have room for the grant.
 func (c *chooser) loss(d *Disk) uint64 {
-	free := c.free[d.Node]
+	free := c.free[d.Domain]
 	usableAfter := c.usable - c.slots
 	return min(free, usableAfter) - min(free-c.slots, usableAfter)
 }
@@ -34,7 +34,7 @@ func (c *chooser) fits(disks []slot.DiskID) bool {
 	for i, id := range disks {
 		d := c.disks[id]
 		hasRoom := d != nil && d.Free >= c.slots
-		if !hasRoom || c.hasNode(disks[:i], d.Node) {
+		if !hasRoom || c.hasDomain(disks[:i], d.Domain) {
 			return false
 		}
 		loss += c.loss(d)
@@ -42,6 +42,6 @@ func (c *chooser) fits(disks []slot.DiskID) bool {
 	return loss <= c.slack
 }
 
-func (c *chooser) hasNode(disks []slot.DiskID, node string) bool {
-	return slices.ContainsFunc(disks, func(id slot.DiskID) bool { return c.disks[id].Node == node })
+func (c *chooser) hasDomain(disks []slot.DiskID, domain string) bool {
+	return slices.ContainsFunc(disks, func(id slot.DiskID) bool { return c.disks[id].Domain == domain })
 }

@@ -1,5 +1,8 @@
 // Package placement decides which disks get a grant. Its functions are pure.
 //
+// Placement knows only failure domains, and the text below calls them nodes. A domain is also what writers compete for.
+// Across boxes, that is a node's link. On a home node all grants share one link, so writers avoid each other's disks.
+//
 // # Space comes first
 //
 // The copies of a slot lie on different nodes. With c copies and free space f(i) on node i, the usable space is the
@@ -75,7 +78,7 @@ func Usable(free map[string]uint64, copies int) uint64 {
 // Disk is a disk that takes writes. Its sizes are in blocks.
 type Disk struct {
 	ID         slot.DiskID
-	Node       string // its failure domain
+	Domain     string // see table.Settings.DomainOf
 	Size, Free uint64
 	Busy, Slow bool
 }
@@ -157,12 +160,12 @@ func (c *chooser) survey() {
 	for _, d := range c.Disks {
 		d.Size, d.Free = d.Size/blocks, d.Free/blocks
 		c.disks[d.ID] = &d
-		c.free[d.Node] += d.Free
+		c.free[d.Domain] += d.Free
 	}
 	for writer, disks := range c.Others {
 		for _, id := range disks {
 			if d := c.disks[id]; d != nil {
-				c.writers[d.Node] |= 1 << writer
+				c.writers[d.Domain] |= 1 << writer
 			}
 		}
 	}

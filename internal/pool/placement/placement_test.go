@@ -20,7 +20,7 @@ func newPool(copies, nodes, disks int, size func() uint64) *pool {
 	p := &pool{Request: Request{Scheme: Scheme{Spare: copies - 1, WidthMax: 1}, Slots: 256}, left: []int{0}}
 	for i := range disks {
 		n := size() * slot.Blocks
-		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Node: fmt.Sprint(i % nodes), Size: n, Free: n})
+		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Domain: fmt.Sprint(i % nodes), Size: n, Free: n})
 	}
 	return p
 }
@@ -53,7 +53,7 @@ func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 		p := newPool(2+random.IntN(2), nodes, nodes+random.IntN(5), func() uint64 { return 120 + random.Uint64N(1900) })
 		free := map[string]uint64{}
 		for _, d := range p.Disks {
-			free[d.Node] += d.Free / slot.Blocks
+			free[d.Domain] += d.Free / slot.Blocks
 		}
 		var granted, sum uint64
 		for c, ok := p.grant(); ok; c, ok = p.grant() {
@@ -61,7 +61,7 @@ func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 			used := map[string]bool{}
 			for _, id := range c.Disks {
 				if d := p.Disks[id]; d.Free < d.Size {
-					used[d.Node] = true
+					used[d.Domain] = true
 				}
 			}
 			if len(used) != p.Spare+1 {
@@ -123,7 +123,7 @@ func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
 }
 
 func TestSegmentsGrowWithThePool(t *testing.T) {
-	disks := []Disk{{ID: 1, Node: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Node: "b", Size: 1 << 24, Free: 1 << 24}}
+	disks := []Disk{{ID: 1, Domain: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Domain: "b", Size: 1 << 24, Free: 1 << 24}}
 	for segments, want := range map[int]int{0: 96, 1000: slot.PerSegment, 100_000: slot.PerSegment} {
 		r := Request{Scheme: Scheme{Spare: 1, WidthMax: 1}, Slots: 16, Segments: segments, Disks: disks}
 		if c, _ := Choose(r); c.SegmentSlots != want {

@@ -44,12 +44,12 @@ func (s Scheme) Slots(disks []Disk) (slots uint64) {
 	for width := s.WidthMax; width >= 1; width-- {
 		blocks, free := uint64(slot.SlotBlocks(width)), map[string]uint64{}
 		for i, d := range disks {
-			free[d.Node] += left[i] / blocks
+			free[d.Domain] += left[i] / blocks
 		}
 		fit, taken := Usable(free, width+s.Spare), map[string]uint64{}
 		for i, d := range disks { // a node takes at most one shard of each slot
-			n := min(left[i]/blocks, fit-taken[d.Node])
-			taken[d.Node] += n
+			n := min(left[i]/blocks, fit-taken[d.Domain])
+			taken[d.Domain] += n
 			left[i] -= n * blocks
 		}
 		slots += fit

@@ -74,7 +74,7 @@ func TestAllPromisedSlotsAreGrantedWithParity(t *testing.T) {
 			used := map[string]bool{}
 			for _, id := range c.Disks {
 				if d := p.Disks[id]; d.Free < d.Size {
-					used[d.Node] = true
+					used[d.Domain] = true
 				}
 			}
 			if len(used) != c.Width+p.Spare || c.Width > width {

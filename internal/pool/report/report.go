@@ -13,6 +13,15 @@ type Pool struct {
 	Settling         bool   `json:"settling"` // the leader is new, and some nodes have not reported yet
 	Idle             bool   `json:"idle"`     // nothing is left to move, heal, convert, rebalance or free
 
+	// Home is the node across whose disks the pool lies. It is empty in a pool across boxes.
+	Home string `json:"home,omitempty"`
+	// Switching is set from a change of Home until all data is converted.
+	Switching bool `json:"switching,omitempty"`
+	// SurvivesDisks is how many more disks may fail without a loss. It is 0 from a leader that knows no Home.
+	SurvivesDisks int `json:"survives_disks"`
+	// MirroredStore is the member whose store lies on a mirror, by its owner's word.
+	MirroredStore string `json:"mirrored_store,omitempty"`
+
 	UsedBytes      uint64 `json:"used_bytes"`
 	AvailableBytes uint64 `json:"available_bytes"`
 	SnapshotBytes  uint64 `json:"snapshot_bytes"` // the part of UsedBytes that only snapshots hold
@@ -147,6 +156,12 @@ type Disk struct {
 	// Slow is no State, because an older client takes a disk in an unknown state for missing.
 	Slow                bool   `json:"slow,omitempty"`
 	WriteBytesPerSecond uint64 `json:"write_bytes_per_second,omitempty"` // only of a slow disk
+
+	// Waiting is set for an empty disk outside the pool's Home. It takes no data.
+	Waiting bool `json:"waiting,omitempty"`
+	// Of a working disk of the pool's Home: the id of another disk on the same drive, or that dfs cannot tell.
+	SharesDriveWith string `json:"shares_drive_with,omitempty"`
+	DriveUnknown    bool   `json:"drive_unknown,omitempty"`
 
 	// Checking is set while the leader may not know all that a working disk holds, as after the disk was added or opened.
 	Checking bool `json:"checking,omitempty"`

@@ -2,21 +2,55 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // Readable reports whether a disk in this state serves its copies.
 func (s DiskState) Readable() bool { return s == OK || s == Full || s == Draining || s == Drained }
 
-// StateText returns the disk's state for people, which includes whether the disk is slow.
+// StateText returns the disk's state for people, which includes whether the disk is slow or waiting.
 func (d Disk) StateText() string {
 	switch {
+	case d.Waiting:
+		return "waiting"
 	case !d.Slow:
 		return string(d.State)
 	case d.State == OK:
 		return "slow"
 	}
 	return string(d.State) + ",slow"
+}
+
+// ReliesOnDisks reports whether some data is meant to survive only dead disks, and not the loss of a node.
+func ReliesOnDisks(p *Pool) bool { return p != nil && (p.Home != "" || p.Switching) }
+
+// GrowCommand returns the arguments of dfs that spread a pool with a Home across all nodes that have disks.
+func GrowCommand(p *Pool) string {
+	const command = "pool set --across boxes"
+	nodes := 0
+	for _, n := range p.Nodes {
+		if slices.ContainsFunc(n.Disks, func(d Disk) bool { return d.State == OK || d.State == Full }) {
+			nodes++
+		}
+	}
+	switch {
+	case nodes >= p.Copies || nodes < 2:
+		return command
+	case p.Parity > 0:
+		return fmt.Sprintf("%s --parity %d", command, nodes-1)
+	}
+	return fmt.Sprintf("%s --copies %d", command, nodes)
+}
+
+// WaitingNodes returns the ids of the nodes with a Waiting disk.
+func WaitingNodes(p *Pool) (ids []string) {
+	for _, n := range p.Nodes {
+		if slices.ContainsFunc(n.Disks, func(d Disk) bool { return d.Waiting }) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
 }
 
 // Hardware returns what is known of the drive's model and serial number, or "".

@@ -50,6 +50,7 @@ const (
 	changeRemoveLayout
 	changeWidening
 	changeFreeRevived
+	changeEndSwitch
 )
 
 // Encode returns the form of changes in a log entry. A CRC32C follows them; the command has the magic and the version.
@@ -132,6 +133,8 @@ func readChange(r *fields.Reader) Change {
 		return SetCluster{r.String(textMax), readTimeline(r)}
 	case changeResume:
 		return Resume{}
+	case changeEndSwitch:
+		return EndSwitch{}
 	}
 	r.Bad = true
 	return nil
@@ -147,7 +150,7 @@ func (t *Table) Apply(e Entry, changes ...Change) (first error) {
 	return first
 }
 
-// SetSettings replaces the settings.
+// SetSettings replaces the settings. A change of the home node begins a switch.
 type SetSettings Settings
 
 func (c SetSettings) appendTo(b []byte) []byte {
@@ -160,6 +163,10 @@ func (c SetSettings) apply(t *Table, _ Entry) error {
 	}
 	if c.Parity && Settings(c).Spare() > slot.ParityMax {
 		return errors.New(errors.KindInvalid, "the pool's parity is at most %d", slot.ParityMax)
+	}
+	if c.Home != t.Home {
+		t.HadHome = true
+		t.Switching = len(t.Segments) > 0
 	}
 	t.Settings = Settings(c)
 	t.Widening = t.Widening && c.Parity
@@ -234,7 +241,7 @@ func (c CreateSegment) apply(t *Table, e Entry) error {
 	width := max(1, c.Width)
 	s := Segment{ID: t.NextSegment(), Slots: c.Slots, Copies: t.newLayout(e, width, c.Disks)}
 	if !t.Writable(&s) {
-		return errors.New(errors.KindAgain, "a segment needs slots, and %d active disks of different nodes", width+1)
+		return errors.New(errors.KindAgain, "a segment needs slots, and %d active disks that fail apart", width+1)
 	}
 	t.Created++
 	t.put(e.Index, s)
@@ -248,7 +255,7 @@ func (t *Table) Writable(s *Segment) bool {
 	}
 	takesWrites := func(c Copy) bool {
 		d, known := t.Disk(c.Disk)
-		return known && d.State != DiskDraining && c.Complete()
+		return known && t.Uses(d) && c.Complete()
 	}
 	width := s.Copies[0].Shard.Width()
 	return len(s.Copies) > width && len(t.Spread(s, width, takesWrites)) == len(s.Copies)

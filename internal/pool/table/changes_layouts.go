@@ -52,6 +52,10 @@ func (c AddLayout) apply(t *Table, e Entry) error {
 
 // RemoveLayout ends or cancels a conversion. It replaces the copies of one layout with orders to discard them. Another
 // layout must be complete, with as many spare shards as the segment has had, or as the settings ask for.
+//
+// That must hold across disks too. After a switch to boxes, 3+1 in one box counts as one shard, so a single whole copy
+// could otherwise replace it. Only a table that has had a home node checks this, because older releases apply the same
+// log until then.
 type RemoveLayout struct {
 	Segment slot.SegmentID
 	Width   int
@@ -67,13 +71,18 @@ func (c RemoveLayout) Check(t *Table) error {
 	if err != nil {
 		return err
 	}
-	// A shard that lacks one slot is still a spare for all others.
-	before := t.SpareShards(s, func(old Copy) bool { return old.Complete() || c.removes(old) && !old.Pending })
-	after := t.SpareShards(s, func(other Copy) bool { return other.Complete() && !c.removes(other) })
-	if after < 0 || after < min(before, t.Spare()) {
+	exposesToDisks := t.HadHome && !c.keepsSpare(s, t.AcrossDisks())
+	if exposesToDisks || !c.keepsSpare(s, t.Domains()) {
 		return errors.New(errors.KindAgain, "segment %v needs its layout of width %d", c.Segment, c.Width)
 	}
 	return t.mayDelete(len(s.Copies))
+}
+
+func (c RemoveLayout) keepsSpare(s *Segment, domains Domains) bool {
+	// A shard that lacks one slot is still a spare for all others.
+	before := domains.SpareShards(s, func(old Copy) bool { return old.Complete() || c.removes(old) && !old.Pending })
+	after := domains.SpareShards(s, func(other Copy) bool { return other.Complete() && !c.removes(other) })
+	return after >= 0 && after >= min(before, domains.table.Spare())
 }
 
 func (c RemoveLayout) removes(listed Copy) bool { return listed.Shard.Width() == c.Width }

@@ -12,9 +12,11 @@ import (
 // Values of the encoding.
 const (
 	flagRecovered, flagWidening, flagRevivals = 1, 2, 4
+	flagHadHome, flagSwitching                = 8, 16
 
 	segmentFormat = 1
 	withParity    = 16
+	withNames     = 32
 	shardShift    = 32
 
 	copyPending, copyEmpty = 1, 2
@@ -43,12 +45,18 @@ const (
 //
 //	flags       plus 4 if a segment has had a revival
 //	revivals    after the grants, and only with that flag: segment, log index
+//
+// So does a home node:
+//
+//	copies      plus 32 if two names follow heal-after: the home node, and the member with a mirrored store
+//	flags       plus 8 if the pool has had a home node, and 16 during a switch
 func (t *Table) AppendTo(b []byte) []byte {
 	revivals := t.revivals()
 	b = slices.Grow(b, t.sizeHint())
 	b = fields.Append(t.appendFields(b), uint64(t.Timeline), uint64(t.Created), t.Zeros,
 		fields.Bit(t.Recovered)*flagRecovered|fields.Bit(t.Widening)*flagWidening|
-			fields.Bit(len(revivals) > 0)*flagRevivals)
+			fields.Bit(len(revivals) > 0)*flagRevivals|
+			fields.Bit(t.HadHome)*flagHadHome|fields.Bit(t.Switching)*flagSwitching)
 	b = appendList(b, t.Clusters, func(id string, b []byte) []byte { return fields.AppendString(b, id) })
 	b = appendList(b, t.Forgotten, appendDiskID)
 	b = appendList(b, t.Discards, CopyName.appendFields)
@@ -105,8 +113,9 @@ func (t *Table) sizeHint() int {
 func Read(r *fields.Reader) *Table {
 	t := &Table{Settings: readSettings(r), Timeline: readTimeline(r), Created: uint32(r.UpTo(math.MaxUint32))}
 	t.Zeros = r.UpTo(zerosMax)
-	flags := r.UpTo(flagRecovered | flagWidening | flagRevivals)
+	flags := r.UpTo(flagRecovered | flagWidening | flagRevivals | flagHadHome | flagSwitching)
 	t.Recovered, t.Widening = flags&flagRecovered != 0, flags&flagWidening != 0
+	t.HadHome, t.Switching = flags&flagHadHome != 0, flags&flagSwitching != 0
 	t.Clusters = fields.List(r, clustersMax, func(r *fields.Reader) string { return r.String(textMax) })
 	t.Forgotten = fields.List(r, DisksMax, readDiskID)
 	t.Discards = fields.List(r, discardsMax, readCopyName)
@@ -169,14 +178,26 @@ func readSet(r *fields.Reader) slot.Set {
 	return slot.Set(s)
 }
 
+func (s Settings) hasNames() bool { return s.Home != "" || s.MirroredStore != "" }
+
 func (s Settings) appendFields(b []byte) []byte {
-	return fields.Append(b, uint64(s.Copies)+fields.Bit(s.Parity)*withParity, s.HealAfterSeconds)
+	code := uint64(s.Copies) + fields.Bit(s.Parity)*withParity + fields.Bit(s.hasNames())*withNames
+	b = fields.Append(b, code, s.HealAfterSeconds)
+	if s.hasNames() {
+		b = fields.AppendString(fields.AppendString(b, s.Home), s.MirroredStore)
+	}
+	return b
 }
 
 func readSettings(r *fields.Reader) Settings {
-	copies := r.UpTo(withParity + 1 + slot.ParityMax)
-	s := Settings{Copies: int(copies % withParity), Parity: copies >= withParity, HealAfterSeconds: r.Uint()}
-	r.Bad = r.Bad || s.Copies > CopiesMax
+	code := r.UpTo(withNames + withParity + CopiesMax)
+	s := Settings{Copies: int(code % withParity), Parity: code&withParity != 0, HealAfterSeconds: r.Uint()}
+	if code&withNames != 0 {
+		s.Home, s.MirroredStore = r.String(textMax), r.String(textMax)
+		r.Bad = r.Bad || !s.hasNames()
+	}
+	hasTooMuchParity := s.Parity && s.Spare() > slot.ParityMax
+	r.Bad = r.Bad || s.Copies > CopiesMax || hasTooMuchParity
 	return s
 }
 

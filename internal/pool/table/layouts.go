@@ -27,14 +27,14 @@ func (s *Segment) Widths() iter.Seq[int] {
 // Spread returns as many of a layout's counted copies as possible that have different shards, and lie in different
 // failure domains. One failure costs at most one of them. All whole copies count as different shards.
 func (t *Table) Spread(s *Segment, width int, counts func(Copy) bool) []Copy {
-	return t.AppendSpread(make([]Copy, 0, len(s.Copies)), s, width, counts)
+	return t.Domains().AppendSpread(make([]Copy, 0, len(s.Copies)), s, width, counts)
 }
 
-// AppendSpread appends the result of Spread.
-func (t *Table) AppendSpread(spread []Copy, s *Segment, width int, counts func(Copy) bool) []Copy {
-	positions, areApart := t.counted(s, width, counts)
+// AppendSpread appends the result of Table.Spread.
+func (d Domains) AppendSpread(spread []Copy, s *Segment, width int, counts func(Copy) bool) []Copy {
+	positions, areApart := d.counted(s, width, counts)
 	if !areApart {
-		return append(spread, t.match(s, width, counts)...)
+		return append(spread, d.match(s, width, counts)...)
 	}
 	for ; positions != 0; positions &= positions - 1 {
 		spread = append(spread, s.Copies[bits.TrailingZeros64(positions)])
@@ -42,24 +42,24 @@ func (t *Table) AppendSpread(spread []Copy, s *Segment, width int, counts func(C
 	return spread
 }
 
-// CountSpread returns the length of Spread. It usually takes no memory.
-func (t *Table) CountSpread(s *Segment, width int, counts func(Copy) bool) int {
-	if positions, areApart := t.counted(s, width, counts); areApart {
+// CountSpread returns the length of Table.Spread. It usually takes no memory.
+func (d Domains) CountSpread(s *Segment, width int, counts func(Copy) bool) int {
+	if positions, areApart := d.counted(s, width, counts); areApart {
 		return bits.OnesCount64(positions)
 	}
-	return len(t.match(s, width, counts))
+	return len(d.match(s, width, counts))
 }
 
 // counted returns the positions in s.Copies of a layout's counted copies, as bits. It gives up if two of them share a
 // shard or a domain.
-func (t *Table) counted(s *Segment, width int, counts func(Copy) bool) (positions uint64, areApart bool) {
+func (d Domains) counted(s *Segment, width int, counts func(Copy) bool) (positions uint64, areApart bool) {
 	var indexes uint
-	domains := make([]string, 0, CopiesMax)
+	domains := make([]domain, 0, CopiesMax)
 	for i, c := range s.Copies {
 		if c.Shard.Width() != width || !counts(c) {
 			continue
 		}
-		domain := t.domainOf(c.Disk)
+		domain := d.of(c.Disk)
 		isTwin := c.Shard != slot.Whole && indexes>>c.Shard.Index()&1 != 0
 		if isTwin || slices.Contains(domains, domain) {
 			return 0, false
@@ -72,11 +72,11 @@ func (t *Table) counted(s *Segment, width int, counts func(Copy) bool) (position
 }
 
 // match is Spread for any copies.
-func (t *Table) match(s *Segment, width int, counts func(Copy) bool) []Copy {
+func (d Domains) match(s *Segment, width int, counts func(Copy) bool) []Copy {
 	m := matching{candidates: make([]placed, 0, CopiesMax), chosen: make([]placed, 0, CopiesMax)}
 	for _, c := range s.Copies {
 		if c.Shard.Width() == width && counts(c) {
-			m.candidates = append(m.candidates, placed{c, t.domainOf(c.Disk)})
+			m.candidates = append(m.candidates, placed{c, d.of(c.Disk)})
 		}
 	}
 	for _, c := range m.candidates {
@@ -93,16 +93,9 @@ func (t *Table) match(s *Segment, width int, counts func(Copy) bool) []Copy {
 	return spread
 }
 
-func (t *Table) domainOf(id slot.DiskID) string {
-	if i, found := t.findDisk(id); found {
-		return t.Disks[i].Domain()
-	}
-	return ""
-}
-
 type placed struct {
 	Copy
-	domain string
+	domain domain
 }
 
 // matching pairs shards with domains, by augmenting paths.
@@ -139,9 +132,14 @@ func (m *matching) add(shard slot.Shard) bool {
 // SpareShards returns how many failures the best layout survives, if only the counted copies exist. It is negative if
 // their Spread is too small in every layout.
 func (t *Table) SpareShards(s *Segment, counts func(Copy) bool) int {
+	return t.Domains().SpareShards(s, counts)
+}
+
+// SpareShards is Table.SpareShards in these domains.
+func (d Domains) SpareShards(s *Segment, counts func(Copy) bool) int {
 	spare := NoLayout
 	for width := range s.Widths() {
-		spare = max(spare, t.CountSpread(s, width, counts)-width)
+		spare = max(spare, d.CountSpread(s, width, counts)-width)
 	}
 	return spare
 }

@@ -42,6 +42,11 @@ type Settings struct {
 	Copies           int // one more than the failures that the data survives; 0 until the pool is enabled
 	HealAfterSeconds uint64
 	Parity           bool // segments may be wider than one data shard
+
+	// Home is the only node whose disks take new shards, or "". With a home node, each disk is a failure domain.
+	Home string
+	// MirroredStore is the member whose store lies on a mirror, by its owner's word, or "".
+	MirroredStore string
 }
 
 // Spare returns the number of shards that a layout should have beyond its data shards.
@@ -80,9 +85,6 @@ type Disk struct {
 	Blocks uint64 // the size that the pool may use
 	State  DiskState
 }
-
-// Domain returns the disk's failure domain. Shards in one domain count as one.
-func (d Disk) Domain() string { return d.Node }
 
 // Copy is one file of a segment: a copy of one of its shards.
 type Copy struct {
@@ -179,6 +181,8 @@ type Table struct {
 	Zeros     uint64   // blocks that fallocate has allocated
 	Recovered bool     // nothing is freed or discarded until Resume
 	Widening  bool     // segments are converted to wider layouts, until none is left that fits one
+	Switching bool     // the home node has changed, and some segments may be misplaced
+	HadHome   bool     // now or earlier; see RemoveLayout
 	Clusters  []string // the ids that the cluster has had, oldest first
 
 	Nodes    []Node     // by ID

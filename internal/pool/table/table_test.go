@@ -208,6 +208,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add(Encode(everyParityChange()...), []byte(sampleEvents()))
 	f.Add(Encode(slices.Concat([]Change{SetCluster{"second", 7}, Resume{}}, everyParityChange())...), []byte{})
 	f.Add(Encode(revivedFree), []byte(revivalEvents()))
+	f.Add(Encode(SetSettings(atHome), EndSwitch{}), []byte{})
 	f.Fuzz(func(t *testing.T, encoded, events []byte) {
 		s := newScript(t)
 		changes, _ := Decode(seal(bytes.Clone(encoded[:max(0, len(encoded)-sumBytes)])))

@@ -995,12 +995,14 @@ type DiskReport struct {
 	WriteBytesPerSecond uint64 `protobuf:"varint,20,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3" json:"write_bytes_per_second,omitempty"` // of a slow disk
 	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
 	// if the node has not seen the disk since it started.
-	Encryption    string `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Recovery      string `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
-	Remembered    bool   `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
-	RecoveryDate  int64  `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
-	ErasableBytes uint64 `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
-	EraseProblem  string `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
+	Encryption    string   `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Recovery      string   `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Remembered    bool     `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
+	RecoveryDate  int64    `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
+	ErasableBytes uint64   `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
+	EraseProblem  string   `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
+	Drives        []string `protobuf:"bytes,27,rep,name=drives,proto3" json:"drives,omitempty"`                                     // below the disk; they compare only within one report. None if the node cannot tell
+	OtherBytes    uint64   `protobuf:"varint,28,opt,name=other_bytes,json=otherBytes,proto3" json:"other_bytes,omitempty"`          // that other programs' files take of its file system; 0 if it has the node's store
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1215,6 +1217,20 @@ func (x *DiskReport) GetEraseProblem() string {
 		return x.EraseProblem
 	}
 	return ""
+}
+
+func (x *DiskReport) GetDrives() []string {
+	if x != nil {
+		return x.Drives
+	}
+	return nil
+}
+
+func (x *DiskReport) GetOtherBytes() uint64 {
+	if x != nil {
+		return x.OtherBytes
+	}
+	return 0
 }
 
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
@@ -1724,7 +1740,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xd5\x06\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x8e\a\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1762,7 +1778,10 @@ const file_pool_proto_rawDesc = "" +
 	"remembered\x12#\n" +
 	"\rrecovery_date\x18\x18 \x01(\x03R\frecoveryDate\x12%\n" +
 	"\x0eerasable_bytes\x18\x19 \x01(\x04R\rerasableBytes\x12#\n" +
-	"\rerase_problem\x18\x1a \x01(\tR\feraseProblem\"Q\n" +
+	"\rerase_problem\x18\x1a \x01(\tR\feraseProblem\x12\x16\n" +
+	"\x06drives\x18\x1b \x03(\tR\x06drives\x12\x1f\n" +
+	"\vother_bytes\x18\x1c \x01(\x04R\n" +
+	"otherBytes\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Across says what the failure domains are.
+type Across int32
+
+const (
+	Across_ACROSS_UNCHANGED Across = 0 // boxes in a new pool
+	Across_ACROSS_BOXES     Across = 1
+	Across_ACROSS_DISKS     Across = 2
+)
+
+// Enum value maps for Across.
+var (
+	Across_name = map[int32]string{
+		0: "ACROSS_UNCHANGED",
+		1: "ACROSS_BOXES",
+		2: "ACROSS_DISKS",
+	}
+	Across_value = map[string]int32{
+		"ACROSS_UNCHANGED": 0,
+		"ACROSS_BOXES":     1,
+		"ACROSS_DISKS":     2,
+	}
+)
+
+func (x Across) Enum() *Across {
+	p := new(Across)
+	*p = x
+	return p
+}
+
+func (x Across) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Across) Descriptor() protoreflect.EnumDescriptor {
+	return file_pool_admin_proto_enumTypes[0].Descriptor()
+}
+
+func (Across) Type() protoreflect.EnumType {
+	return &file_pool_admin_proto_enumTypes[0]
+}
+
+func (x Across) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Across.Descriptor instead.
+func (Across) EnumDescriptor() ([]byte, []int) {
+	return file_pool_admin_proto_rawDescGZIP(), []int{0}
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Flush         bool                   `protobuf:"varint,1,opt,name=flush,proto3" json:"flush,omitempty"` // before the leader reports an idle pool, it has all sessions flush
@@ -172,12 +222,15 @@ func (x *ConfigureRequest) GetHealAfterSeconds() uint64 {
 }
 
 type ArrangeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Settings      *ConfigureRequest      `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
-	Parity        uint32                 `protobuf:"varint,2,opt,name=parity,proto3" json:"parity,omitempty"` // 0: unchanged, or none if the settings have copies
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Settings        *ConfigureRequest      `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
+	Parity          uint32                 `protobuf:"varint,2,opt,name=parity,proto3" json:"parity,omitempty"` // 0: unchanged, or none if the settings have copies
+	DryRun          bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Across          Across                 `protobuf:"varint,4,opt,name=across,proto3,enum=dfs.pool.v1.Across" json:"across,omitempty"`
+	On              string                 `protobuf:"bytes,5,opt,name=on,proto3" json:"on,omitempty"`                                                           // the home node, with ACROSS_DISKS; empty: the present one, or the only node with disks
+	StoreIsMirrored *bool                  `protobuf:"varint,6,opt,name=store_is_mirrored,json=storeIsMirrored,proto3,oneof" json:"store_is_mirrored,omitempty"` // unset: unchanged
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ArrangeRequest) Reset() {
@@ -227,6 +280,27 @@ func (x *ArrangeRequest) GetParity() uint32 {
 func (x *ArrangeRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *ArrangeRequest) GetAcross() Across {
+	if x != nil {
+		return x.Across
+	}
+	return Across_ACROSS_UNCHANGED
+}
+
+func (x *ArrangeRequest) GetOn() string {
+	if x != nil {
+		return x.On
+	}
+	return ""
+}
+
+func (x *ArrangeRequest) GetStoreIsMirrored() bool {
+	if x != nil && x.StoreIsMirrored != nil {
+		return *x.StoreIsMirrored
 	}
 	return false
 }
@@ -564,11 +638,15 @@ const file_pool_admin_proto_rawDesc = "" +
 	"\x10ConfigureRequest\x12\x16\n" +
 	"\x06enable\x18\x01 \x01(\bR\x06enable\x12\x16\n" +
 	"\x06copies\x18\x02 \x01(\rR\x06copies\x12,\n" +
-	"\x12heal_after_seconds\x18\x03 \x01(\x04R\x10healAfterSeconds\"|\n" +
+	"\x12heal_after_seconds\x18\x03 \x01(\x04R\x10healAfterSeconds\"\x80\x02\n" +
 	"\x0eArrangeRequest\x129\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1d.dfs.pool.v1.ConfigureRequestR\bsettings\x12\x16\n" +
 	"\x06parity\x18\x02 \x01(\rR\x06parity\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x8a\x01\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12+\n" +
+	"\x06across\x18\x04 \x01(\x0e2\x13.dfs.pool.v1.AcrossR\x06across\x12\x0e\n" +
+	"\x02on\x18\x05 \x01(\tR\x02on\x12/\n" +
+	"\x11store_is_mirrored\x18\x06 \x01(\bH\x00R\x0fstoreIsMirrored\x88\x01\x01B\x14\n" +
+	"\x12_store_is_mirrored\"\x8a\x01\n" +
 	"\x0fArrangeResponse\x12\x14\n" +
 	"\x05notes\x18\x01 \x03(\tR\x05notes\x12\x1d\n" +
 	"\n" +
@@ -593,11 +671,16 @@ const file_pool_admin_proto_rawDesc = "" +
 	"in_seconds\x18\x01 \x01(\x04R\tinSeconds\"\x0f\n" +
 	"\rResumeRequest\"&\n" +
 	"\x0eChangeResponse\x12\x14\n" +
-	"\x05notes\x18\x01 \x03(\tR\x05notes2\xe7\x03\n" +
+	"\x05notes\x18\x01 \x03(\tR\x05notes*B\n" +
+	"\x06Across\x12\x14\n" +
+	"\x10ACROSS_UNCHANGED\x10\x00\x12\x10\n" +
+	"\fACROSS_BOXES\x10\x01\x12\x10\n" +
+	"\fACROSS_DISKS\x10\x022\xb3\x04\n" +
 	"\tPoolAdmin\x12A\n" +
 	"\x06Status\x12\x1a.dfs.pool.v1.StatusRequest\x1a\x1b.dfs.pool.v1.StatusResponse\x12G\n" +
 	"\tConfigure\x12\x1d.dfs.pool.v1.ConfigureRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12D\n" +
-	"\aArrange\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12?\n" +
+	"\aArrange\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12J\n" +
+	"\rArrangeAcross\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12?\n" +
 	"\x05Drain\x12\x19.dfs.pool.v1.DrainRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Forget\x12\x1a.dfs.pool.v1.ForgetRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Narrow\x12\x1a.dfs.pool.v1.NarrowRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
@@ -615,40 +698,45 @@ func file_pool_admin_proto_rawDescGZIP() []byte {
 	return file_pool_admin_proto_rawDescData
 }
 
+var file_pool_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_pool_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_pool_admin_proto_goTypes = []any{
-	(*StatusRequest)(nil),    // 0: dfs.pool.v1.StatusRequest
-	(*StatusResponse)(nil),   // 1: dfs.pool.v1.StatusResponse
-	(*ConfigureRequest)(nil), // 2: dfs.pool.v1.ConfigureRequest
-	(*ArrangeRequest)(nil),   // 3: dfs.pool.v1.ArrangeRequest
-	(*ArrangeResponse)(nil),  // 4: dfs.pool.v1.ArrangeResponse
-	(*DrainRequest)(nil),     // 5: dfs.pool.v1.DrainRequest
-	(*ForgetRequest)(nil),    // 6: dfs.pool.v1.ForgetRequest
-	(*NarrowRequest)(nil),    // 7: dfs.pool.v1.NarrowRequest
-	(*ResumeRequest)(nil),    // 8: dfs.pool.v1.ResumeRequest
-	(*ChangeResponse)(nil),   // 9: dfs.pool.v1.ChangeResponse
+	(Across)(0),              // 0: dfs.pool.v1.Across
+	(*StatusRequest)(nil),    // 1: dfs.pool.v1.StatusRequest
+	(*StatusResponse)(nil),   // 2: dfs.pool.v1.StatusResponse
+	(*ConfigureRequest)(nil), // 3: dfs.pool.v1.ConfigureRequest
+	(*ArrangeRequest)(nil),   // 4: dfs.pool.v1.ArrangeRequest
+	(*ArrangeResponse)(nil),  // 5: dfs.pool.v1.ArrangeResponse
+	(*DrainRequest)(nil),     // 6: dfs.pool.v1.DrainRequest
+	(*ForgetRequest)(nil),    // 7: dfs.pool.v1.ForgetRequest
+	(*NarrowRequest)(nil),    // 8: dfs.pool.v1.NarrowRequest
+	(*ResumeRequest)(nil),    // 9: dfs.pool.v1.ResumeRequest
+	(*ChangeResponse)(nil),   // 10: dfs.pool.v1.ChangeResponse
 }
 var file_pool_admin_proto_depIdxs = []int32{
-	2, // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
-	0, // 1: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
-	2, // 2: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
-	3, // 3: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
-	5, // 4: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
-	6, // 5: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
-	7, // 6: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
-	8, // 7: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
-	1, // 8: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
-	9, // 9: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
-	4, // 10: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
-	9, // 11: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
-	9, // 12: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
-	9, // 13: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
-	9, // 14: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
-	8, // [8:15] is the sub-list for method output_type
-	1, // [1:8] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3,  // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
+	0,  // 1: dfs.pool.v1.ArrangeRequest.across:type_name -> dfs.pool.v1.Across
+	1,  // 2: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
+	3,  // 3: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
+	4,  // 4: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
+	4,  // 5: dfs.pool.v1.PoolAdmin.ArrangeAcross:input_type -> dfs.pool.v1.ArrangeRequest
+	6,  // 6: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
+	7,  // 7: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
+	8,  // 8: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
+	9,  // 9: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
+	2,  // 10: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
+	10, // 11: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
+	5,  // 12: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
+	5,  // 13: dfs.pool.v1.PoolAdmin.ArrangeAcross:output_type -> dfs.pool.v1.ArrangeResponse
+	10, // 14: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
+	10, // 15: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
+	10, // 16: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
+	10, // 17: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
+	10, // [10:18] is the sub-list for method output_type
+	2,  // [2:10] is the sub-list for method input_type
+	2,  // [2:2] is the sub-list for extension type_name
+	2,  // [2:2] is the sub-list for extension extendee
+	0,  // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_pool_admin_proto_init() }
@@ -656,18 +744,20 @@ func file_pool_admin_proto_init() {
 	if File_pool_admin_proto != nil {
 		return
 	}
+	file_pool_admin_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_admin_proto_rawDesc), len(file_pool_admin_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_pool_admin_proto_goTypes,
 		DependencyIndexes: file_pool_admin_proto_depIdxs,
+		EnumInfos:         file_pool_admin_proto_enumTypes,
 		MessageInfos:      file_pool_admin_proto_msgTypes,
 	}.Build()
 	File_pool_admin_proto = out.File

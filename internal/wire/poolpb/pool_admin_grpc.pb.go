@@ -21,13 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PoolAdmin_Status_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Status"
-	PoolAdmin_Configure_FullMethodName = "/dfs.pool.v1.PoolAdmin/Configure"
-	PoolAdmin_Arrange_FullMethodName   = "/dfs.pool.v1.PoolAdmin/Arrange"
-	PoolAdmin_Drain_FullMethodName     = "/dfs.pool.v1.PoolAdmin/Drain"
-	PoolAdmin_Forget_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Forget"
-	PoolAdmin_Narrow_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Narrow"
-	PoolAdmin_Resume_FullMethodName    = "/dfs.pool.v1.PoolAdmin/Resume"
+	PoolAdmin_Status_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Status"
+	PoolAdmin_Configure_FullMethodName     = "/dfs.pool.v1.PoolAdmin/Configure"
+	PoolAdmin_Arrange_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Arrange"
+	PoolAdmin_ArrangeAcross_FullMethodName = "/dfs.pool.v1.PoolAdmin/ArrangeAcross"
+	PoolAdmin_Drain_FullMethodName         = "/dfs.pool.v1.PoolAdmin/Drain"
+	PoolAdmin_Forget_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Forget"
+	PoolAdmin_Narrow_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Narrow"
+	PoolAdmin_Resume_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Resume"
 )
 
 // PoolAdminClient is the client API for PoolAdmin service.
@@ -42,6 +43,8 @@ type PoolAdminClient interface {
 	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
 	Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
+	// ArrangeAcross is Arrange for requests with across or store_is_mirrored, which an older leader would ignore.
+	ArrangeAcross(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -84,6 +87,16 @@ func (c *poolAdminClient) Arrange(ctx context.Context, in *ArrangeRequest, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ArrangeResponse)
 	err := c.cc.Invoke(ctx, PoolAdmin_Arrange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *poolAdminClient) ArrangeAcross(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ArrangeResponse)
+	err := c.cc.Invoke(ctx, PoolAdmin_ArrangeAcross_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -142,6 +155,8 @@ type PoolAdminServer interface {
 	Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error)
 	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
 	Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
+	// ArrangeAcross is Arrange for requests with across or store_is_mirrored, which an older leader would ignore.
+	ArrangeAcross(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(context.Context, *DrainRequest) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -168,6 +183,9 @@ func (UnimplementedPoolAdminServer) Configure(context.Context, *ConfigureRequest
 }
 func (UnimplementedPoolAdminServer) Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Arrange not implemented")
+}
+func (UnimplementedPoolAdminServer) ArrangeAcross(context.Context, *ArrangeRequest) (*ArrangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ArrangeAcross not implemented")
 }
 func (UnimplementedPoolAdminServer) Drain(context.Context, *DrainRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
@@ -252,6 +270,24 @@ func _PoolAdmin_Arrange_Handler(srv interface{}, ctx context.Context, dec func(i
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PoolAdminServer).Arrange(ctx, req.(*ArrangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _PoolAdmin_ArrangeAcross_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ArrangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolAdminServer).ArrangeAcross(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PoolAdmin_ArrangeAcross_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolAdminServer).ArrangeAcross(ctx, req.(*ArrangeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -346,6 +382,10 @@ var PoolAdmin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Arrange",
 			Handler:    _PoolAdmin_Arrange_Handler,
+		},
+		{
+			MethodName: "ArrangeAcross",
+			Handler:    _PoolAdmin_ArrangeAcross_Handler,
 		},
 		{
 			MethodName: "Drain",

@@ -71,10 +71,15 @@ func (p *planner) countNoRoom(l layout) {
 	p.NoRoomBlocks += dataBlocks(l.Segment)
 }
 
-// begin adds the new layout if its site is ready. Otherwise a later plan does.
+// begin counts a conversion, and adds its layout.
 func (p *planner) begin(s site) {
 	p.Converting = true
 	p.ConvertBlocks += dataBlocks(s.to.Segment)
+	p.addLayout(s)
+}
+
+// addLayout adds the new layout if its site is ready. Otherwise a later plan does.
+func (p *planner) addLayout(s site) {
 	if s.fit != fitsNow {
 		return
 	}
@@ -106,15 +111,17 @@ func (p *planner) retire(goal layout) (short []layout) {
 		p.ConvertBlocks += dataBlocks(goal.Segment)
 	}
 	isPulling := slices.ContainsFunc(goal.Copies, func(c table.Copy) bool { return goal.has(c) && !c.Complete() })
+	hasRemoval := false // the table may accept each of two removals, but not both
 	for width := range goal.Widths() {
 		other, change := layout{goal.Segment, width}, table.RemoveLayout{Segment: goal.ID, Width: width}
 		if other == goal {
 			continue
 		}
 		isRemovable := p.replaces(goal, other) && change.Check(p.table) == nil
-		if isRemovable {
+		if isRemovable && !hasRemoval {
 			p.propose(goal.Segment, change)
-		} else if p.healsMeanwhile(goal, other) {
+			hasRemoval = true
+		} else if !isRemovable && p.healsMeanwhile(goal, other) {
 			short = append(short, other)
 		}
 		if isRemovable || isPulling && !isStuck {
@@ -128,16 +135,20 @@ func (p *planner) retire(goal layout) (short []layout) {
 // healsMeanwhile reports whether other needs another copy until it is removed. It does if it is at least as safe as goal,
 // and has lost a copy. It also does if both layouts are short, because no disk may have room for goal's next copy.
 func (p *planner) healsMeanwhile(goal, other layout) bool {
+	if p.table.IsMisplaced(goal.Segment) { // relocate looks at all layouts
+		return false
+	}
 	areBothShort := max(p.spare(goal, p.stays), p.spare(other, p.stays)) < p.Spare
 	return (p.hasLoss(other) || areBothShort) && p.spare(other, p.isGood) >= p.spare(goal, p.isGood)
 }
 
 // replaces reports whether the data is as safe with the reliable copies of goal alone as the settings ask, or safer than
-// with other.
+// with other. Other counts across disks, where it is at its best: shards in one box still protect against a dead disk.
 func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
 	mayHelp := func(c table.Copy) bool { return p.diskOf(c).Working } // a pending copy may be a stray with data
-	return spare >= p.Spare || spare >= 0 && spare > p.spare(other, mayHelp)
+	otherSpare := p.table.AcrossDisks().CountSpread(other.Segment, other.width, mayHelp) - other.width
+	return spare >= p.Spare || spare >= 0 && spare > otherSpare
 }
 
 // steerWidening keeps the table's flag set from the first step of a widening to its end.

@@ -29,16 +29,19 @@ type Condition struct {
 // ForNewData returns the blocks that may be granted.
 func (c Condition) ForNewData() uint64 { return c.Free - min(c.Free, c.Owed) }
 
-// disk is a disk as it will be after the steps that are planned so far. Its sizes are in blocks.
+// disk is a disk as it will be after the steps that are planned so far. Its sizes are in blocks. A disk outside
+// the home node counts as draining.
 type disk struct {
 	table.Disk
 	Condition
-	domain  int    // the position in the planner's list of its domain's first disk
-	used    int64  // by data, with the pending copies and without the surplus ones
-	ideal   int64  // what used would be in an even pool
-	pulls   int    // pending copies
-	pulling uint64 // their data
-	owes    uint64 // to copies that later plans will add
+	domainName string
+	domain     int    // the position in the planner's list of its domain's first disk
+	used       int64  // by data, with the pending copies and without the surplus ones
+	ideal      int64  // what used would be in an even pool
+	isInstant  bool   // its pulls take no time, as in a rehearsal
+	pulls      int    // pending copies
+	pulling    uint64 // their data
+	owes       uint64 // to copies that later plans will add
 
 	relief      uint64 // that the conversions under way will free
 	repaid      uint64 // that the conversions in owes will free
@@ -58,7 +61,7 @@ func (d *disk) usedOfIdeal() float64 { return float64(d.used) / float64(d.ideal+
 
 // saturated reports whether the disk has enough pending copies to keep it busy.
 func (d *disk) saturated() bool {
-	if d.pulls < pullsMin {
+	if d.pulls < pullsMin || d.isInstant {
 		return false
 	}
 	return d.pulls >= pullsMax || d.pulling >= pullBlocks

@@ -52,6 +52,13 @@
 //
 // Conversions that heal nothing wait for healing, and rebalancing waits for conversions.
 //
+// # Switches
+//
+// With a home node, each of its disks is a failure domain, and stands for a node in this text. The disks of other nodes
+// count as draining. A change of the home node is a switch (switch.go), which leaves segments misplaced. Such a segment
+// is short, but it counts as a conversion while it has its spare shards across disks. It goes straight to the widest
+// layout that has room. If it loses a disk, it comes first. If no layout has room then, it heals across disks.
+//
 // # Narrowing
 //
 // Narrowing (narrowing.go) is the last resort, because a returning node or a new disk heals the same data for a small

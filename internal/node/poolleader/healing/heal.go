@@ -16,6 +16,10 @@ func (p *planner) heal(l layout) {
 	if l.Granted == "" && !l.Decodes(p.isReadable) {
 		return
 	}
+	if p.table.IsMisplaced(l.Segment) {
+		p.relocate(l)
+		return
+	}
 	if p.isDue(l) && l.isOnly() && !p.isUrgent(l) && p.convert(l) {
 		return
 	}
@@ -35,7 +39,7 @@ func (p *planner) isUrgent(l layout) bool { return l.width <= p.WidthMax && p.ha
 // addAbsent plans a copy of a shard that the layout lacks, unless its target is busy. It returns the staying copies,
 // which are valid until its next call.
 func (p *planner) addAbsent(l layout) (staying []table.Copy, hasTarget bool) {
-	p.staying = p.table.AppendSpread(p.staying[:0], l.Segment, l.width, p.stays)
+	p.staying = p.table.Domains().AppendSpread(p.staying[:0], l.Segment, l.width, p.stays)
 	staying = p.staying
 	target := p.target(l, staying)
 	if target != nil && !target.saturated() {

@@ -104,9 +104,9 @@ func (w *world) writable() (placement.Scheme, []placement.Disk) {
 	var disks []placement.Disk
 	conditions, nodes := w.conditions(), map[string]bool{}
 	for _, d := range w.Disks {
-		if c := conditions[d.ID]; c.Working {
-			nodes[d.Node] = true
-			disks = append(disks, placement.Disk{ID: d.ID, Node: d.Node, Size: d.Blocks, Free: c.Free})
+		if c := conditions[d.ID]; c.Working && !w.IsOutside(d) {
+			nodes[w.DomainOf(d)] = true
+			disks = append(disks, placement.Disk{ID: d.ID, Domain: w.DomainOf(d), Size: d.Blocks, Free: c.Free})
 		}
 	}
 	return SchemeOf(w.Settings).On(len(nodes)), disks
@@ -145,8 +145,11 @@ func (w *world) carryOut(plan Plan) {
 		}
 	}
 	for _, s := range w.Segments {
-		if spare := before.SpareShards(before.Segment(s.ID), w.isGood); w.SpareShards(s, w.isGood) < min(spare, w.Spare()) {
-			w.t.Fatalf("a plan has made %+v of %+v", s, before.Segment(s.ID))
+		for _, domains := range []table.Domains{w.Domains(), w.AcrossDisks()} {
+			spare := domains.SpareShards(before.Segment(s.ID), w.isGood)
+			if domains.SpareShards(s, w.isGood) < min(spare, w.Spare()) {
+				w.t.Fatalf("a plan has made %+v of %+v", s, before.Segment(s.ID))
+			}
 		}
 		for _, c := range s.Copies {
 			if c.Pending && w.isGood(table.Copy{Disk: c.Disk}) && w.random.IntN(2) == 0 {

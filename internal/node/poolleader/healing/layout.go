@@ -64,7 +64,7 @@ func (p *planner) spread(l layout, counts func(table.Copy) bool) []table.Copy {
 
 // spare returns the failures that the layout survives with the counted copies. It is negative if they are too few.
 func (p *planner) spare(l layout, counts func(table.Copy) bool) int {
-	return p.table.CountSpread(l.Segment, l.width, counts) - l.width
+	return p.table.Domains().CountSpread(l.Segment, l.width, counts) - l.width
 }
 
 // isSettled reports whether the segment has exactly the layout's shards, each good, staying and in a domain of its own.

@@ -133,7 +133,7 @@ func (p *planner) keepsRoom(s site) bool {
 		if slices.Contains(s.disks, d) {
 			free = min(free, s.freeAfter(d))
 		}
-		rooms = append(rooms, placement.Disk{Node: d.Domain(), Free: free})
+		rooms = append(rooms, placement.Disk{Domain: d.domainName, Free: free})
 	}
 	room := p.On(p.WorkingNodes).Slots(rooms) * slot.PieceBlocks
 	usable := p.table.LiveBlocks + p.table.DroppedBlocks + room

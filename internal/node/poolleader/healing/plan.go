@@ -20,7 +20,7 @@ type Plan struct {
 	LostBlocks      uint64 // the part of HealBlocks with slots that no healing can restore
 	Unfinished      int    // segments that have data or grants, and are not settled
 	Pulling         bool   // some copy is pending
-	WorkingNodes    int    // with a disk that takes copies
+	WorkingNodes    int    // failure domains with a disk that takes copies
 	Conversions
 
 	awaitsSilentDisk, hasUnreachableData bool
@@ -31,6 +31,7 @@ type Conversions struct {
 	Converting    bool   // a conversion is under way, or will begin without a change of the disks
 	ConvertBlocks uint64 // that are left to convert
 	NoRoomBlocks  uint64 // the part of ConvertBlocks for which the disks have no room
+	PausedBlocks  uint64 // the part of ConvertBlocks for which a switch awaits a node or a disk that is gone
 	SkippedBlocks uint64 // that are not converted, because some of their slots are unreadable
 
 	// The parts of BlockedBlocks that a narrower layout could heal:
@@ -48,6 +49,12 @@ func (p Plan) HealableBlocks() uint64 {
 func Next(t *table.Table, conditions map[slot.DiskID]Condition, narrowing Narrowing) Plan {
 	p := newPlanner(t, conditions)
 	p.narrowing = narrowing
+	return p.plan()
+}
+
+func (p *planner) plan() Plan {
+	t := p.table
+	p.endSwitch()
 	var work backlog
 	for _, s := range t.Segments {
 		p.classify(s, &work)
@@ -101,7 +108,7 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 		work.settled = append(work.settled, l)
 		return
 	}
-	good, staying := p.table.SpareShards(s, p.isGood), p.spare(l, p.stays)
+	good, staying := p.table.DomainsOf(s).SpareShards(s, p.isGood), p.spare(l, p.stays)
 	p.countUnfinished(l, good)
 	if s.Granted != "" && (staying < p.Spare || slices.ContainsFunc(s.Copies, p.leaves)) {
 		p.Urgent[s.ID] = true
@@ -114,9 +121,13 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 	} else if good < 0 {
 		p.hasUnreachableData = true
 	}
-	if !l.isOnly() {
+	switch {
+	case !l.isOnly():
 		work.retiring = append(work.retiring, p.retire(l)...)
-	} else if staying >= p.Spare && p.isDue(l) {
+	case p.table.IsMisplaced(s):
+		p.ConvertBlocks += dataBlocks(s)
+		p.Converting = p.Converting || staying >= p.Spare
+	case staying >= p.Spare && p.isDue(l):
 		p.postpone(l)
 	}
 	if staying < p.Spare {
@@ -146,7 +157,7 @@ func (p *planner) countUnfinished(l layout, goodSpare int) {
 	p.Unfinished++
 	if goodSpare < p.Spare {
 		p.HealBlocks += dataBlocks(l.Segment)
-	} else if l.isOnly() {
+	} else if l.isOnly() && !p.table.IsMisplaced(l.Segment) {
 		p.RebalanceBlocks += dataBlocks(l.Segment)
 	}
 }

@@ -41,10 +41,14 @@ func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
 		disks: map[slot.DiskID]*disk{}, staying: make([]table.Copy, 0, 2*table.CopiesMax)}
 	firstDisks := map[string]int{} // by domain
 	for i, listed := range t.Disks {
-		if _, found := firstDisks[listed.Domain()]; !found {
-			firstDisks[listed.Domain()] = i
+		if t.IsOutside(listed) {
+			listed.State = table.DiskDraining
 		}
-		d := &disk{Disk: listed, Condition: conditions[listed.ID], domain: firstDisks[listed.Domain()]}
+		name := t.DomainOf(listed)
+		if _, found := firstDisks[name]; !found {
+			firstDisks[name] = i
+		}
+		d := &disk{Disk: listed, Condition: conditions[listed.ID], domainName: name, domain: firstDisks[name]}
 		p.disks[d.ID] = d
 		p.list = append(p.list, d)
 		p.awaitsSilentDisk = p.awaitsSilentDisk || d.stays() && !d.Working
@@ -69,7 +73,7 @@ func (p *planner) countDomains(counts func(*disk) bool) int {
 	domains := map[string]bool{}
 	for _, d := range p.list {
 		if counts(d) {
-			domains[d.Domain()] = true
+			domains[d.domainName] = true
 		}
 	}
 	return len(domains)

@@ -19,8 +19,8 @@ func (p *planner) setIdealUse(stored uint64) {
 	sizes, free := map[string]uint64{}, map[string]uint64{} // by domain
 	for _, d := range p.list {
 		if d.stays() {
-			sizes[d.Domain()] += d.Size
-			free[d.Domain()] += d.Size - min(d.Size, uint64(d.used))
+			sizes[d.domainName] += d.Size
+			free[d.domainName] += d.Size - min(d.Size, uint64(d.used))
 		}
 	}
 	usable, mostPerDomain := p.Fill(sizes)
@@ -33,7 +33,7 @@ func (p *planner) setIdealUse(stored uint64) {
 	for _, d := range p.list {
 		if d.stays() && usable > 0 && d.Size > 0 {
 			// A very large domain has one shard of everything, which its disks divide.
-			whenFull := float64(d.Size) * min(1, float64(mostPerDomain)/float64(sizes[d.Domain()]))
+			whenFull := float64(d.Size) * min(1, float64(mostPerDomain)/float64(sizes[d.domainName]))
 			d.ideal = int64(float64(stored) * whenFull / float64(storedWhenFull))
 		}
 	}
@@ -100,7 +100,7 @@ func (p *planner) relievedBy(l layout, to *disk) table.Copy {
 	from := l.Copies[0]
 	for _, c := range l.Copies {
 		d := p.diskOf(c)
-		if d.Domain() == to.Domain() {
+		if d.domain == to.domain {
 			return c
 		}
 		if d.excess() > p.diskOf(from).excess() {

@@ -8,13 +8,16 @@ import (
 )
 
 // Shortfall returns the blocks for which the other disks have no room, if the given disks leave. It places the copies
-// of all draining disks as heal would.
+// of all draining disks as heal would. During a switch, it places the misplaced segments too.
 func Shortfall(t *table.Table, conditions map[slot.DiskID]Condition, leaving []slot.DiskID) (blocks uint64) {
 	t = t.Clone()
 	for i, d := range t.Disks {
 		if slices.Contains(leaving, d.ID) {
 			t.Disks[i].State = table.DiskDraining
 		}
+	}
+	if t.Switching {
+		return rehearse(t, conditions)
 	}
 	p := newPlanner(t, conditions)
 	p.awaitsSilentDisk = false // a silent disk takes nothing

@@ -66,8 +66,8 @@ func (p *planner) offers(s site, shards int) (offers []offer) {
 			continue
 		}
 		room := d.spare() + int64(d.relief+d.repaid+s.freedOn(d))
-		o := offer{disk: d, fit: s.fitOn(d, gains), diskRoom: room, room: room}
-		i := slices.IndexFunc(offers, func(other offer) bool { return other.disk.Domain() == d.Domain() })
+		o := offer{disk: d, fit: s.fitOn(d, gains || p.relievesDomain(s, d)), diskRoom: room, room: room}
+		i := slices.IndexFunc(offers, func(other offer) bool { return other.disk.domain == d.domain })
 		if i < 0 {
 			offers = append(offers, o)
 			continue
@@ -79,6 +79,21 @@ func (p *planner) offers(s site, shards int) (offers []offer) {
 		}
 	}
 	return offers
+}
+
+// relievesDomain reports whether a switch frees more in a disk's domain than the new layout takes there. Such a
+// conversion counts as gaining space, or a full box could not begin to share its data with a second one.
+func (p *planner) relievesDomain(s site, d *disk) bool {
+	if !p.table.Switching {
+		return false
+	}
+	var freed uint64
+	for _, c := range s.from.Copies {
+		if s.from.has(c) && p.diskOf(c).domain == d.domain {
+			freed += s.from.diskBlocks()
+		}
+	}
+	return freed > s.to.diskBlocks()
 }
 
 // compare puts the better offer first. It is better to wait for a roomy domain than to strand its room.

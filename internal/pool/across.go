@@ -1,0 +1,17 @@
+package pool
+
+// Across names the pool's failure domains.
+type Across string
+
+// The values of --across.
+const (
+	AcrossBoxes Across = "boxes"
+	AcrossDisks Across = "disks"
+)
+
+// Spread is the operator's choice of failure domains. A zero field changes nothing.
+type Spread struct {
+	Across          Across
+	On              string // the home node, with AcrossDisks
+	StoreIsMirrored *bool
+}
