@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/poolpb"
 )
@@ -104,13 +105,28 @@ func (c *Client) configureRequest(ctx context.Context, s PoolSettings, enable bo
 // the first parity, the cluster refuses nodes, full mounts and backup commands of releases without it. A leader of such
 // a release causes KindNotSupported.
 func (c *Client) SetPoolLayout(ctx context.Context, l PoolLayout) (PoolForecast, error) {
+	return c.SetPoolLayoutAcross(ctx, l, pool.Spread{})
+}
+
+// For dfs's own packages: SetPoolLayoutAcross is SetPoolLayout that also chooses the failure domains.
+func (c *Client) SetPoolLayoutAcross(ctx context.Context, l PoolLayout, spread pool.Spread) (PoolForecast, error) {
 	settings, err := c.configureRequest(ctx, l.PoolSettings, l.Enable)
 	if err != nil {
 		return PoolForecast{}, err
 	}
-	pool := c.poolService(changeTimeout, "the leader's release has neither parity nor dry runs")
-	reply, err := ask(ctx, pool, poolpb.PoolAdminClient.Arrange,
-		&poolpb.ArrangeRequest{Settings: settings, Parity: l.Parity, DryRun: l.DryRun})
+	request := &poolpb.ArrangeRequest{Settings: settings, Parity: l.Parity, DryRun: l.DryRun, On: spread.On,
+		StoreIsMirrored: spread.StoreIsMirrored}
+	switch spread.Across {
+	case pool.AcrossBoxes:
+		request.Across = poolpb.Across_ACROSS_BOXES
+	case pool.AcrossDisks:
+		request.Across = poolpb.Across_ACROSS_DISKS
+	}
+	rpc, lack := poolpb.PoolAdminClient.Arrange, "the leader's release has neither parity nor dry runs"
+	if spread != (pool.Spread{}) {
+		rpc, lack = poolpb.PoolAdminClient.ArrangeAcross, "the leader's release has no pool across disks"
+	}
+	reply, err := ask(ctx, c.poolService(changeTimeout, lack), rpc, request)
 	return PoolForecast{SizeBytes: reply.GetSizeBytes(), UsedBytes: reply.GetUsedBytes(),
 		ConvertBytes: reply.GetConvertBytes(), Notes: reply.GetNotes()}, err
 }

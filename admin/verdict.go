@@ -88,6 +88,10 @@ const (
 	WarnOutage       = verdict.WarnOutage
 	WarnZeroed       = verdict.WarnZeroed
 	WarnNarrowing    = verdict.WarnNarrowing
+	WarnWaitingDisks = verdict.WarnWaitingDisks
+	WarnSharedDrive  = verdict.WarnSharedDrive
+	WarnSwitch       = verdict.WarnSwitch
+	WarnLoneStore    = verdict.WarnLoneStore
 	WarnAccount      = verdict.WarnAccount      // its Subject is the name, or "" for the record of the uids
 	WarnQuotaFilling = verdict.WarnQuotaFilling // its Subject is the inode number and the limit concerned
 	WarnQuotaFull    = verdict.WarnQuotaFull    // likewise

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,17 +35,24 @@ func encryptionNote(e report.Encryption) string {
 	return ""
 }
 
-// adviseOnPool prints the step that follows dfs disk add in a cluster without a pool.
+// adviseOnPool prints the step that follows dfs disk add, if the pool does not use the disk yet.
 func (o *operator) adviseOnPool(ctx context.Context, c *cobra.Command, diskID string) {
 	ctx, cancel := context.WithTimeout(ctx, adviceWait)
 	defer cancel()
-	if pool, err := o.client.PoolStatus(ctx); err != nil || pool.Enabled {
+	pool, err := o.client.PoolStatus(ctx)
+	if err != nil {
+		return
+	}
+	if pool.Enabled {
+		if slices.ContainsFunc(diskRows(pool), func(d diskRow) bool { return d.ID == diskID && d.DriveUnknown }) {
+			o.printf("dfs cannot tell which drive holds this disk: make sure that no other pool disk shares that drive\n")
+		}
+		o.adviseOnWaitingDisks(pool)
 		return
 	}
 	if status, err := o.client.Status(ctx); err == nil && len(status.Nodes) == 1 {
-		o.printf("the disk stays unused while the cluster has one member, because the pool keeps copies on different boxes\n"+
-			"to protect one box against a dead disk, put --data on a mirror instead (see \"One box\" in docs/guides/pool.md)\n"+
-			"to free this disk for the mirror, run: dfs disk forget %s\n", diskID+configArgument(c))
+		o.printf("if this box stays alone for now, add its other disks, and then run: "+
+			"dfs pool enable --parity 1 --across disks%s\n", configArgument(c))
 		return
 	}
 	o.printf("when each box has its disks, run: dfs pool enable --parity 1%s\n", configArgument(c))

@@ -10,19 +10,38 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/parse"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
-// addPoolSettings defines the flags of dfs pool enable and dfs pool set.
-func addPoolSettings(c *cobra.Command) *admin.PoolLayout {
-	s := new(admin.PoolLayout)
-	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of nodes that store each piece (at first 3)")
-	c.Flags().Uint32Var(&s.Parity, "parity", 0, "instead of copies: survive the loss of `M` nodes, 1 or 2, on less space")
+// poolFlags are the flags of dfs pool enable and dfs pool set.
+type poolFlags struct {
+	admin.PoolLayout
+	pool.Spread
+}
+
+// addPoolSettings defines the poolFlags.
+func addPoolSettings(c *cobra.Command) *poolFlags {
+	s := new(poolFlags)
+	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of boxes or disks that store each piece (at first 3)")
+	c.Flags().Uint32Var(&s.Parity, "parity", 0,
+		"instead of copies: survive the loss of `M` boxes or disks, 1 or 2, on less space")
 	durationVar(c.Flags(), &s.HealAfter, "heal-after", 0,
 		"how long a node may be silent before its data is copied again (at first 10m)")
 	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing; show the space afterwards, and how much data would move")
+	c.Flags().StringVar((*string)(&s.Across), "across", "", "`WHAT` may fail: boxes, or the disks of one box (at first boxes)")
+	c.Flags().StringVar(&s.On, "on", "", "with --across disks: the `NODE` that keeps the data, if several have disks")
+	isMirrored := c.Flags().Bool("store-is-mirrored", false,
+		"with --across disks: the node's --data lies on a mirror, so the pool needs no backup job")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed("store-is-mirrored") {
+			s.StoreIsMirrored = isMirrored
+		}
 		switch {
+		case c.Flags().Changed("across") && s.Across != pool.AcrossBoxes && s.Across != pool.AcrossDisks:
+			return usage(c, fmt.Errorf("--across %q: give disks or boxes", s.Across))
+		case c.Flags().Changed("on") && (s.On == "" || s.Across != pool.AcrossDisks):
+			return usage(c, errors.New("--on names the box of a pool across disks: give --across disks --on NODE"))
 		case c.Flags().Changed("copies") && s.Copies < 2:
 			return usage(c, fmt.Errorf("--copies %d would lose data with the first disk: give 2 or more", s.Copies))
 		case c.Flags().Changed("parity") && (s.Parity < 1 || s.Parity > slot.ParityMax):
@@ -38,9 +57,13 @@ func addPoolSettings(c *cobra.Command) *admin.PoolLayout {
 func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "enable [CLUSTER]", Short: "start keeping large files on the pool's disks",
 		Long: `Keep the contents of large files on the disks from dfs disk add. Existing files move in the background.
-Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.`,
+Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.
+
+On one box, add --across disks. The pool does not protect the store, which has the names of all files. So the store must
+lie on a mirror, or the cluster needs a backup job. --dry-run also says whether the other files on the disks would fit.`,
 		Example: "  dfs pool enable --parity 1    # three boxes: any one may fail\n" +
-			"  dfs pool enable --parity 2    # six boxes: any two may fail"}
+			"  dfs pool enable --parity 2    # six boxes: any two may fail\n" +
+			"  dfs pool enable --parity 1 --across disks --store-is-mirrored    # one box: any one disk may fail"}
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		s.Enable = true
@@ -49,29 +72,31 @@ Enabling cannot be undone, so upgrade every node and every full mount first. For
 }
 
 func newPoolSetCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the copies or the parity, or the wait before healing",
+	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the redundancy, or the wait before healing",
 		Long: `Existing data is converted in the background, while it is in use. Before the first --parity, upgrade every node,
-every full mount and every machine that runs dfs backup.`,
+every full mount and every machine that runs dfs backup. A change of --across is refused unless all data fits afterwards.`,
 		Example: "  dfs pool set --parity 1 --dry-run\n  dfs pool set --parity 1\n" +
+			"  dfs pool set --across boxes    # once a second box has disks\n" +
+			"  dfs pool set --across disks --on box1    # back to one box\n" +
 			"  dfs pool set --heal-after 1d    # before a box goes away for repair"}
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		if s.PoolSettings == (admin.PoolSettings{}) && s.Parity == 0 {
-			return usage(c, errors.New("nothing to set: give --copies, --parity or --heal-after"))
+		if s.PoolSettings == (admin.PoolSettings{}) && s.Parity == 0 && s.Spread == (pool.Spread{}) {
+			return usage(c, errors.New("nothing to set: give --copies, --parity, --across or --heal-after"))
 		}
 		return o.setPool(ctx, *s, "the settings are in effect (see: dfs pool status)")
 	})
 }
 
 // setPool uses the older calls where they suffice, because every leader serves those.
-func (o *operator) setPool(ctx context.Context, l admin.PoolLayout, result string) error {
-	switch isPlain := l.Parity == 0 && !l.DryRun; {
+func (o *operator) setPool(ctx context.Context, l poolFlags, result string) error {
+	switch isPlain := l.Parity == 0 && !l.DryRun && l.Spread == (pool.Spread{}); {
 	case isPlain && l.Enable:
 		return o.changed(result)(o.client.EnablePool(ctx, l.PoolSettings))
 	case isPlain:
 		return o.changed(result)(o.client.SetPool(ctx, l.PoolSettings))
 	}
-	f, err := o.client.SetPoolLayout(ctx, l)
+	f, err := o.client.SetPoolLayoutAcross(ctx, l.PoolLayout, l.Spread)
 	if l.DryRun {
 		result = fmt.Sprintf("nothing was changed; the pool's size would be %s, with %s used; up to %s would be converted",
 			parse.SizeText(f.SizeBytes), parse.SizeText(f.UsedBytes), parse.SizeText(f.ConvertBytes))

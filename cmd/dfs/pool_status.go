@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,6 +81,9 @@ func (o *operator) showPool(p *admin.Pool) {
 		if p.Parity > 0 {
 			redundancy = fmt.Sprintf("parity  %d", p.Parity)
 		}
+		if p.Home != "" {
+			redundancy += " across the disks of node " + p.Home
+		}
 		o.printf("%s, healed after %v of silence\nspace   %s\n",
 			redundancy, time.Duration(p.HealAfterSeconds)*time.Second, o.plain.Complete(space))
 		if len(p.Layouts) > 0 {
@@ -92,6 +96,29 @@ func (o *operator) showPool(p *admin.Pool) {
 		o.printf("\n")
 		showDisks(o, disks)
 	}
+	o.adviseOnWaitingDisks(p)
+}
+
+func (o *operator) adviseOnWaitingDisks(p *admin.Pool) {
+	if nodes := report.WaitingNodes(p); len(nodes) > 0 && !p.Switching {
+		o.printLines(o.plain.Complete(fmt.Sprintf("the disks of %s take no data while the pool lies on node %s alone; "+
+			"to use them, run: dfs %s\n", strings.Join(nodes, ", "), p.Home, report.GrowCommand(p))))
+	}
+}
+
+// diskSafetyText is for a pool with data that survives dead disks, but not the loss of its box.
+func diskSafetyText(p *admin.Pool) string {
+	if p.SurvivesDisks <= 0 {
+		return "one more failed disk may lose data"
+	}
+	text := fmt.Sprintf("the data survives the loss of %d more of its disks", p.SurvivesDisks)
+	switch {
+	case p.Home != "":
+		return text + ", but not the loss of node " + p.Home
+	case p.Safety.Survives > 0:
+		return text + fmt.Sprintf(", or of %d of its nodes", p.Safety.Survives)
+	}
+	return text + ", and the loss of a node only once it is converted"
 }
 
 func poolLayoutText(p *admin.Pool) string {
@@ -113,6 +140,8 @@ func poolSafetyText(p *admin.Pool) string {
 	case s.LostBytes > 0 || s.UnreachableBytes > 0:
 		parts = append(parts, fmt.Sprintf("%s lost, %s only on disks that do not work (see: dfs pool status --lost)",
 			parse.SizeText(s.LostBytes), parse.SizeText(s.UnreachableBytes)))
+	case report.ReliesOnDisks(p):
+		parts = append(parts, diskSafetyText(p))
 	case s.Survives <= 0:
 		parts = append(parts, "one more failed node or disk may lose data")
 	default:
@@ -124,6 +153,9 @@ func poolSafetyText(p *admin.Pool) string {
 			lacking = "a shard"
 		}
 		parts = append(parts, fmt.Sprintf("%d of %d segments lack %s", n, p.Segments, lacking))
+	}
+	if slices.ContainsFunc(diskRows(p), func(d diskRow) bool { return d.DriveUnknown }) {
+		parts = append(parts, "dfs cannot tell whether each disk has a drive of its own")
 	}
 	if n := p.ZeroedFiles; n > 0 {
 		parts = append(parts, fmt.Sprintf("zeroed files: %d (see: dfs pool status --lost)", n))

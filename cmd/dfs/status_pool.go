@@ -17,14 +17,20 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 	}
 	p, disks := s.Pool, 0
 	for _, n := range p.Nodes {
-		disks += len(n.Disks)
+		if p.Home == "" || n.ID == p.Home {
+			disks += len(n.Disks)
+		}
 	}
 	redundancy := fmt.Sprintf("in %d copies", p.Copies)
 	if p.Parity > 0 {
 		redundancy = fmt.Sprintf("with parity %d", p.Parity)
 	}
-	o.printf("pool: %s of %s used, %s on %d disks\n",
-		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), redundancy, disks)
+	place := fmt.Sprintf("%d disks", disks)
+	if p.Home != "" {
+		place += " of node " + p.Home
+	}
+	o.printf("pool: %s of %s used, %s on %s\n",
+		parse.SizeText(p.UsedBytes), parse.SizeText(p.UsedBytes+p.AvailableBytes), redundancy, place)
 	if p.Work.ConvertBytes > 0 {
 		o.printf("%s are left to convert (see: dfs pool status)\n", parse.SizeText(p.Work.ConvertBytes))
 	}

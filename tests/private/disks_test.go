@@ -29,9 +29,9 @@ func TestDiskAddOnOneBox(t *testing.T) {
 	m.Await(t, "dfs disk add /var/lib/bare2 | tee out", systemDisk)
 	m.Must(t, paste, "is forgotten")
 
-	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep -e warning -e 'pool enable' out && cat out", "--data on a mirror")
-	m.fails(t, "dfs pool enable", "--data on a mirror")
-	m.Must(t, paste, "is forgotten")
+	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "--parity 1 --across disks")
+	m.fails(t, "dfs pool enable", "--parity 1 --across disks")
+	m.fails(t, "grep -o 'dfs pool enable.*' out | sh", "--data on a mirror")
 }
 
 func TestJoinReplaceReturnsPoolDisks(t *testing.T) {

@@ -153,6 +153,8 @@ func healingText(w report.Work) string {
 // healingRoomRemedy is the next step if no disk can take a missing copy.
 func (p pool) healingRoomRemedy() string {
 	switch {
+	case p.Home != "":
+		return p.addDiskRemedy() + "; each shard or copy needs a disk of its own in node " + p.Home
 	case p.lacksNodes():
 		return "each shard needs a node of its own: add a node with a disk, or run " + p.dfs.addDisk("NODE", "DIR") +
 			" on one that has none"
@@ -162,7 +164,13 @@ func (p pool) healingRoomRemedy() string {
 	return p.addDiskRemedy() + "; each copy needs a node of its own"
 }
 
-func (p pool) addDiskRemedy() string { return "add a disk with " + p.dfs.addDisk("NODE", "DIR") }
+func (p pool) addDiskRemedy() string {
+	node := "NODE"
+	if p.Pool != nil && p.Home != "" {
+		node = p.Home
+	}
+	return "add a disk with " + p.dfs.addDisk(node, "DIR")
+}
 
 // hasShards reports whether some data has parity. That may differ from the settings during a conversion.
 func (p pool) hasShards() bool { return len(p.Layouts) > 0 && p.Layouts[0].Data > 1 }
@@ -171,7 +179,7 @@ func (p pool) hasShards() bool { return len(p.Layouts) > 0 && p.Layouts[0].Data 
 // in one of those nodes does not complete that layout.
 func (p pool) lacksNodes() bool {
 	nodes := p.countNodes(func(n report.Node) bool { return n.Up && takesData(n) })
-	return p.hasShards() && nodes < p.Layouts[0].Data+p.Copies-1
+	return !report.ReliesOnDisks(p.Pool) && p.hasShards() && nodes < p.Layouts[0].Data+p.Copies-1
 }
 
 func takesData(n report.Node) bool {
@@ -212,7 +220,11 @@ func (p pool) narrowing() []Warning {
 	if p.hasLocked() {
 		next = "unlock the node or the disk that has them"
 	}
-	next += "; to rewrite that data for fewer nodes now, run: " + p.dfs.Line("pool narrow")
+	domains := "nodes"
+	if p.Home != "" {
+		domains = "disks"
+	}
+	next += "; to rewrite that data for fewer " + domains + " now, run: " + p.dfs.Line("pool narrow")
 	if p.Work.NarrowStartsInSeconds > 0 {
 		cause += ", so narrowing starts to rewrite that data in " + spanText(p.Work.NarrowStartsInSeconds)
 		next += "; to wait longer, run: " + p.dfs.Line("pool narrow --in 14d")

@@ -74,7 +74,11 @@ func (s spaceView) fullStore() (disks []Warning) {
 // poolRefusal explains a pool that takes no more data.
 func (s spaceView) poolRefusal() Warning {
 	if !s.pool.Writable {
-		return Warning{Kind: ShortNodes, Cause: "too few nodes have a working pool disk", Next: s.disksBackRemedy()}
+		cause := "too few nodes have a working pool disk"
+		if s.pool.Home != "" {
+			cause = "node " + s.pool.Home + " has too few working pool disks"
+		}
+		return Warning{Kind: ShortNodes, Cause: cause, Next: s.disksBackRemedy()}
 	}
 	full := Warning{Kind: ShortPool, Cause: "the pool is full", Next: s.poolRemedy()}
 	if s.pool.Safety.DegradedSegments > 0 {
@@ -89,7 +93,7 @@ func (s spaceView) storeRemedy() string {
 
 func (s spaceView) poolRemedy() string {
 	p := s.pool
-	isConverting := p.Parity > 0 && p.Work.ConvertBytes > 0 && p.Work.ConvertWaits == ""
+	isConverting := p.Parity > 0 && p.Work.ConvertBytes > 0 && p.Work.ConvertWaits == "" && !p.Switching
 	isWidening := isConverting && p.Safety.DegradedSegments == 0 && !p.lacksNodes() // a loss or a drain narrows
 	switch {
 	case p.lacksDisks():

@@ -92,7 +92,8 @@ func Judge(f *Figures, now time.Time) Judgement {
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f), autoCheckWarnings(f),
-		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings)
+		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings,
+		homeWarnings(f))
 	return j
 }
 
@@ -106,6 +107,8 @@ func (j *Judgement) conclude(f *Figures, space spaceView) {
 	switch {
 	case len(j.Faults) > 0:
 		j.Verdict = Degraded
+	case len(f.Members) == 1 && report.ReliesOnDisks(f.Pool):
+		causes = []string{"the only node is up", diskTolerance(f), storeExposure(f)}
 	case len(f.Members) == 1:
 		causes = []string{"the only node is up; there is no second copy"}
 	case len(f.Members) == 2:
@@ -143,6 +146,8 @@ func (j *Judgement) tolerance(f *Figures, space spaceView) string {
 	switch spare := spareVoters(f); {
 	case spare < 0:
 		return "fewer than a majority of the voters are up, so the file system may stall"
+	case lastCopy && report.ReliesOnDisks(f.Pool):
+		return diskTolerance(f)
 	case spare == 0 && lastCopy:
 		return "one more failure can stop the file system or lose data"
 	case lastCopy:

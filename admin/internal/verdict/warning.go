@@ -73,6 +73,10 @@ const (
 	WarnRescued      WarningKind = "rescued_files"
 	WarnUnrescued    WarningKind = "unrescued_files"
 	WarnFailedCheck  WarningKind = "failed_check"
+	WarnWaitingDisks WarningKind = "disks_waiting"
+	WarnSharedDrive  WarningKind = "shared_drive"
+	WarnSwitch       WarningKind = "switch_waits"
+	WarnLoneStore    WarningKind = "store_unprotected"
 
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"

@@ -16,6 +16,7 @@ export type Status = {
 export type Warning = { cause: string; next: string };
 export type Pool = {
   copies: number; parity?: number; survives: number; saved_bytes?: number; used_bytes: number; available_bytes: number;
+  survives_disks?: number;
   work: {
     heal_bytes: number; convert_bytes?: number; move_bytes: number; rebalance_bytes: number; free_bytes: number;
     heal_waits?: string; convert_waits?: string; move_waits?: string; free_waits?: string;
@@ -27,6 +28,7 @@ export type Node = {
 };
 export type Disk = {
   id: string; path: string; state: string; slow?: boolean; problem?: string; used_bytes: number; size_bytes: number;
+  waiting?: boolean;
 };
 export type Encryption = {
   mode: string; recovery: string; directories: Directory[] | null; notes: Warning[] | null; unlocks: Unlock[] | null;

@@ -15,6 +15,7 @@ type poolView struct {
 	Copies         int         `json:"copies"`
 	Parity         int         `json:"parity,omitempty"`
 	Survives       int         `json:"survives"`
+	SurvivesDisks  int         `json:"survives_disks,omitempty"` // only if the data survives no loss of a node
 	SavedBytes     uint64      `json:"saved_bytes,omitempty"`
 	UsedBytes      uint64      `json:"used_bytes"`
 	AvailableBytes uint64      `json:"available_bytes"`
@@ -28,6 +29,9 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 	}
 	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work,
 		Parity: p.Parity, Survives: p.Safety.Survives, SavedBytes: p.SavedBytes}
+	if report.ReliesOnDisks(p) && p.Safety.Survives == 0 {
+		view.Pool.SurvivesDisks = p.SurvivesDisks
+	}
 	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
 	view.Pool.Work.MoveWaits = v.text(p.Work.MoveWaits)
 	for _, n := range p.Nodes {

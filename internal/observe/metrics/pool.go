@@ -17,6 +17,7 @@ func exportPool(out sink, p *report.Pool) {
 	out.gauge("pool_saved_bytes", "Disk space that parity saves against whole copies.", float64(p.SavedBytes))
 	safety, work := p.Safety, p.Work
 	out.gauge("pool_survivable_failures", "Further failures that the pool's data survives.", float64(safety.Survives))
+	out.gauge("pool_survivable_disk_failures", "Further dead disks that the pool's data survives.", float64(p.SurvivesDisks))
 	out.gauge("pool_degraded_segments", "Segments with too few copies.", float64(safety.DegradedSegments))
 	out.gauge("pool_unreachable_bytes", "File data only on disks that do not work.", float64(safety.UnreachableBytes))
 	out.gauge("pool_lost_bytes", "File data on no disk.", float64(safety.LostBytes))

@@ -80,8 +80,10 @@ function drawVerdict(part) {
 }
 
 /** @param {api.Pool} pool */
-function redundancy({ copies, parity, survives, saved_bytes = 0 }) {
-  const failures = survives === 1 ? "1 more failure" : `${survives || "no"} more failures`;
+function redundancy({ copies, parity, survives, survives_disks = 0, saved_bytes = 0 }) {
+  const count = survives_disks || survives;
+  const failure = survives_disks ? "dead disk" : "failure";
+  const failures = count === 1 ? `1 more ${failure}` : `${count || "no"} more ${failure}s`;
   return [parity ? `Parity ${parity}` : `${copies} copies`, ` · survives ${failures}`,
     saved_bytes > 0 && ` · saves ${bytes(saved_bytes)} on the disks`];
 }
@@ -110,8 +112,9 @@ function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
     part("Store", used_bytes, capacity_bytes)];
 }
 
-const diskTone = (/** @type {api.Disk} */ d) => d.slow ? "warn" : diskTones[d.state] ?? "bad";
-const diskState = (/** @type {api.Disk} */ d) => !d.slow ? d.state : d.state === "ok" ? "slow" : `${d.state}, slow`;
+const diskTone = (/** @type {api.Disk} */ d) => d.slow || d.waiting ? "warn" : diskTones[d.state] ?? "bad";
+const slowState = (/** @type {api.Disk} */ d) => d.state === "ok" ? "slow" : `${d.state}, slow`;
+const diskState = (/** @type {api.Disk} */ d) => d.waiting ? "waiting" : d.slow ? slowState(d) : d.state;
 
 /** @param {api.Disk} d */
 function drawDisk(d) {
