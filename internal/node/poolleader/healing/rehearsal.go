@@ -7,8 +7,13 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// rehearsalPlansMax bounds a rehearsal. One that is still making progress by then counts as a success.
-const rehearsalPlansMax = 256
+const (
+	// rehearsedMax bounds the segments that the plans of a rehearsal examine together, to a few seconds of work. A switch
+	// that is still making progress by then counts as fitting.
+	rehearsedMax = 1 << 20
+	// unrehearsedFraction of the free space is left out, because the real pulls end in another order.
+	unrehearsedFraction = 32
+)
 
 // rehearse carries out a switch in t, as if pulls took no time. It returns the blocks that find no room. The sum of the
 // free space would not tell: a segment needs both layouts for a moment, and its shards cannot be divided.
@@ -18,7 +23,7 @@ func rehearse(t *table.Table, conditions map[slot.DiskID]Condition) (blocks uint
 	for _, g := range before.Grants {
 		t.EndWriter(0, g.Writer)
 	}
-	for range rehearsalPlansMax {
+	for range rehearsedMax / max(len(t.Segments), changesMax) {
 		finishPulls(t)
 		p := newPlanner(t, conditionsAfter(before, t, conditions))
 		p.narrowing.Nodes = p.WorkingNodes
@@ -60,7 +65,7 @@ func finishPulls(t *table.Table) {
 func conditionsAfter(before, after *table.Table, conditions map[slot.DiskID]Condition) map[slot.DiskID]Condition {
 	later := make(map[slot.DiskID]Condition, len(conditions))
 	for id, c := range conditions {
-		room := c.Free + c.Margin + before.DiskBlocks[id]
+		room := c.Free - c.Free/unrehearsedFraction + c.Margin + before.DiskBlocks[id]
 		room -= min(room, after.DiskBlocks[id])
 		c.Margin = min(c.Margin, room)
 		c.Free = room - c.Margin

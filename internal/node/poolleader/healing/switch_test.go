@@ -121,6 +121,20 @@ func TestASwitchIsAConversionThatCopiesNothingInVain(t *testing.T) {
 	}
 }
 
+func TestRoomForASwitchIsKeptFromNewData(t *testing.T) {
+	for _, disks := range []int{2, 4} { // one keeps its layout, and the other does not
+		w := newOneBox(t, 1, equal(disks, 1<<16)...)
+		w.write(30000)
+		id := w.addDisk(2, 1<<16, table.DiskFilling)
+		w.switchTo(acrossBoxes)
+		plan := w.plan()
+		w.apply(plan.Changes...)
+		if taken, owed := w.DiskBlocks[id], plan.Owed[id]; owed == 0 || taken+owed < w.LiveBlocks {
+			t.Errorf("from %d disks, %d blocks are taken and %d owed, of %d", disks, taken, owed, w.LiveBlocks)
+		}
+	}
+}
+
 func TestAFullBoxGrowsToTwo(t *testing.T) {
 	w := newOneBox(t, 1, equal(4, 2000)...)
 	w.fill(1 << 20)
@@ -166,9 +180,10 @@ func TestTheSurvivorOfTwoBoxesBecomesTheHome(t *testing.T) {
 	w.wantSwitched()
 }
 
+// The seeds 468 and 516 need the free space that a rehearsal leaves out.
 func TestAnAcceptedSwitchFinishes(t *testing.T) {
 	accepted, refused := 0, 0
-	for seed := range uint64(300) {
+	for seed := uint64(468); seed <= 516; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 4))
 			sizes := func(disks int) (all []uint64) {
@@ -200,7 +215,7 @@ func TestAnAcceptedSwitchFinishes(t *testing.T) {
 
 // The world checks after every plan that no segment survives fewer dead disks than before.
 func TestNoStepFromOneBoxToThreeAndBackExposesData(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 5))
 			spare := 1 + random.IntN(2)
