@@ -17,6 +17,8 @@ func diskTolerance(f *Figures) string {
 	switch {
 	case p.SurvivesDisks <= 0:
 		return "one more failed disk can lose data"
+	case len(f.Members) > 1 && spareVoters(f) == 0:
+		return text + ", but no node"
 	case p.Home == "":
 		return text + ", but no node until the pool is converted"
 	case len(f.Members) > 1 || f.Members.WithID(p.Home) == nil:
