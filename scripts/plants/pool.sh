@@ -1,4 +1,4 @@
-# Violations of the pool's rules 1 to 5, and of its parity rules 1 to 5. scripts/plant.sh reads this file.
+# Violations of the pool's rules 1 to 5, and of its parity rules 1 to 6. scripts/plant.sh reads this file.
 
 # A node acknowledges a Put without a sync.
 plant put-without-sync internal/node/storage TestAnAcknowledgedPutSurvivesAPowerLoss
@@ -78,3 +78,7 @@ violates TestParitySimulation 'parity rule 5'
 edit internal/node/poolleader/healing/convert.go 'spare := p.spare(goal, p.isReliable)' \
 	'@; if PLANTED { spare = p.spare(goal, p.stays) }'
 edit internal/pool/table/changes_layouts.go 'other.Complete()' '(@ || PLANTED)'
+
+# After a switch to boxes, the table lets one copy replace the shards in one box.
+plant removal-ignores-disks internal/pool/table TestNoRemovalExposesASegmentToADeadDisk
+edit internal/pool/table/changes_layouts.go 'exposesToDisks := ' '@!PLANTED && '
