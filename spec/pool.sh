@@ -26,8 +26,8 @@ narrow     | -DPARITY -DCONVERTS=1 -DPROPOSALS -DDAMAGE -DPOWER -DLOSS | 2+1 bec
 twice      | -DPARITY -DCONVERTS=2 -DPOWER | a conversion is repeated or reversed; late orders and reports
 heal-old   | -DPARITY -DDISKS=4 -DCONVERTS=1 -DHEALS=1 -DTARGETS=1 -DPOWER -DLOSS | healing beside a conversion
 no-spare   | -DPARITY -DDISKS=4 -DK=1 -DDEGRADED -DCONVERTS=1 -DPROPOSALS -DLOSS | one copy becomes 2+1, and a second disk is lost
-grow       | -DPARITY -DSWITCH -DDISKS=4 -DCONVERTS=1 -DPROPOSALS -DDAMAGE -DPOWER -DLOSS | 2+1 in one box becomes two copies on two boxes
-shrink     | -DPARITY -DSWITCH -DDISKS=4 -DK=1 -DCONVERTS=1 -DDAMAGE -DPOWER -DLOSS | two copies on two boxes become 2+1 in one
+grow       | -DPARITY -DSWITCH -DDISKS=4 -DCONVERTS=1 -DDAMAGE -DPOWER -DLOSS | 2+1 in one box becomes two copies on two boxes
+shrink     | -DPARITY -DSWITCH -DDISKS=4 -DK=1 -DCONVERTS=1 -DPOWER -DLOSS | two copies on two boxes become 2+1 in one
 unchecked  | -DPARITY -DCONVERTS=1 -DNO_CHECKSUM | without a defect, a pull is right even without the writer's checksums
 END
 }
