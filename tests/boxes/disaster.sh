@@ -64,8 +64,18 @@ step_mirror() {
 
 	say "one box starts on a mirror"
 	pool_disk box1 /srv/mirror
+	local disk
+	for disk in 1 2 3; do pool_disk box1 "/srv/disk$disk"; done
 	follow docs/guides/pool.md 'One box'
 	on box1 'dfs status --wait-healthy && test -d /srv/mirror/node/blocks'
+
+	say "its pool spreads to a second box, and returns"
+	pool_disk box2 /srv/disk1
+	follow docs/guides/pool.md 'Grow from one box'
+	follow docs/guides/pool.md 'Shrink to one box'
+	on box1 'dfs status --wait-healthy'
+	pull_plug box2
+	new_box box2
 
 	say "one box moves to a mirror, and grows"
 	pull_plug box1
@@ -77,7 +87,7 @@ step_mirror() {
 	on desk 'cp large /mnt/dfs && sync /mnt/dfs'
 	follow docs/guides/pool.md 'Move an existing node to the mirror'
 	on box1 'test /srv/mirror/node/blocks -ef /var/lib/dfs/node/blocks'
-	follow docs/guides/pool.md 'Grow from one box'
+	follow docs/guides/pool.md 'Grow without a pool'
 	on box1 'systemctl stop dfs'
 	on tiny 'dfs read /large' | on desk 'cmp - large'
 	on box1 'systemctl start dfs'
