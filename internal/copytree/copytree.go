@@ -26,6 +26,9 @@ type Options struct {
 	Recursive bool // copy directories; copy symlinks and special files as what they are
 	Preserve  bool // keep mode, ACLs, times and, where permitted, the owner
 	Archive   bool // Recursive and Preserve, and keep hard links and extended attributes
+	Update    bool // keep a target that is not older than its source, unless it is an unfinished copy
+	// NoTargetDirectory makes the target name the copy of the only source, even if the target is a directory.
+	NoTargetDirectory bool
 	// StopAtError ends the copy with the error of the first file that fails.
 	StopAtError bool
 	// Messages receives one line for each file that is skipped, and progress bars if it is a terminal.
@@ -68,7 +71,7 @@ func Copy(ctx context.Context, sources []Path, target Path, opt Options) error {
 	c := &copier{Options: opt, ctx: ctx, buf: make([]byte, 1<<20), targets: map[string]bool{}, firstCopy: map[fileID]Path{}}
 	defer c.pipeline.workers.Wait()
 	info, err := target.stat()
-	into := err == nil && info.IsDir()
+	into := err == nil && info.IsDir() && !opt.NoTargetDirectory
 	if len(sources) > 1 && !into {
 		if err != nil && !errors.Is(err, errors.KindNotExist) {
 			return err
@@ -170,8 +173,12 @@ func (c *copier) copy(from, to Path, info os.FileInfo) (err error) {
 	if info.IsDir() {
 		return c.copyDir(from, to, info)
 	}
-	id := idOf(from, info)
-	if first, ok := c.firstCopy[id]; ok {
+	if c.Update && !c.expectsNew {
+		if done, err := c.updateExisting(from, to, info); done || err != nil {
+			return err
+		}
+	}
+	if first, ok := c.firstCopy[idOf(from, info)]; ok {
 		return link(from, first, to, info)
 	}
 	switch {
@@ -185,10 +192,15 @@ func (c *copier) copy(from, to Path, info os.FileInfo) (err error) {
 	if err != nil || !c.Preserve {
 		return err
 	}
-	if c.Archive && statOf(info).Nlink > 1 {
-		c.firstCopy[id] = to
-	}
+	c.noteCopy(from, to, info)
 	return c.preserve(from, to, info)
+}
+
+// noteCopy makes the source's further names hard links of to.
+func (c *copier) noteCopy(from, to Path, info os.FileInfo) {
+	if c.Archive && statOf(info).Nlink > 1 {
+		c.firstCopy[idOf(from, info)] = to
+	}
 }
 
 // creationMode is the mode of a new file before the umask. A file whose owner and ACL are yet to be set is private.

@@ -14,7 +14,8 @@ import (
 const aclPrefix = "system.posix_acl_"
 
 // preserve gives the copy the attributes of its source. The owner comes first, because chown clears set-id bits and
-// file capabilities. The mode comes last, because it may take away the permission to set extended attributes.
+// file capabilities. The mode follows the extended attributes, because it may take away the permission to set them.
+// The times come last, because Options.Update takes them as the sign of a finished copy.
 func (c *copier) preserve(from, to Path, info os.FileInfo) error {
 	isLink, stat := info.Mode().Type() == os.ModeSymlink, to.stat
 	if isLink {
@@ -43,13 +44,15 @@ func (c *copier) preserve(from, to Path, info os.FileInfo) error {
 			return err
 		}
 	}
-	if err := to.FS.Lchtimes(to.Name, time.Unix(st.Atim.Unix()), info.ModTime()); err != nil {
+	if err := c.copyXattrs(from, to); err != nil {
 		return err
 	}
-	if err := c.copyXattrs(from, to); err != nil || isLink {
-		return err
+	if !isLink {
+		if err := to.FS.Chmod(to.Name, mode); err != nil {
+			return err
+		}
 	}
-	return to.FS.Chmod(to.Name, mode)
+	return to.FS.Lchtimes(to.Name, time.Unix(st.Atim.Unix()), info.ModTime())
 }
 
 // symlinksMax is the length of the longest chain of symlinks that Linux follows.

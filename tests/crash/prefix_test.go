@@ -108,6 +108,10 @@ func TestInterruptedCpLeavesAPrefix(t *testing.T) {
 			t.Fatalf("dfs cp outlives %v", signal)
 		}
 		wantPrefix(t, m.Path(name), data)
+		c.Run("cp", "--update", source, "dfs:/"+name)
+		if size := wantPrefix(t, m.Path(name), data); size != len(data) {
+			t.Errorf("after %v, --update leaves %d bytes", signal, size)
+		}
 	}
 	c.Run("cp", source, "dfs:/whole")
 	if size := wantPrefix(t, m.Path("whole"), data); size != len(data) {

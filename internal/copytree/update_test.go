@@ -1,0 +1,94 @@
+package copytree
+
+import (
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"dfs/internal/testing/expect"
+)
+
+var sourceTime = time.Unix(1e9, 0)
+
+func writeDated(t *testing.T, path, content string, modified time.Time) {
+	t.Helper()
+	must(t, os.WriteFile(path, []byte(content), 0o644))
+	must(t, os.Chtimes(path, modified, modified))
+}
+
+// update runs cp -auT.
+func update(t *testing.T, source string, target Path) error {
+	options := Options{Archive: true, Update: true, NoTargetDirectory: true, Messages: io.Discard}
+	return Copy(t.Context(), []Path{{Local(), source}}, target, options)
+}
+
+func TestWhatUpdateKeeps(t *testing.T) {
+	start := strings.Repeat("longer than the buffer", 50_000)
+	source, target := t.TempDir()+"/f", t.TempDir()+"/f"
+	writeDated(t, source, start+"end", sourceTime)
+	for name, c := range map[string]struct {
+		content        string
+		newerBy        time.Duration
+		kept, reported bool
+	}{
+		"older":                 {content: start + "old", newerBy: -time.Second},
+		"as old":                {content: start + "new", kept: true},
+		"edited":                {content: start + "new", newerBy: time.Second, kept: true},
+		"extended":              {content: start + "ending", newerBy: time.Second, kept: true},
+		"edited and shorter":    {content: start + "ex", newerBy: time.Second, kept: true, reported: true},
+		"cut short":             {content: start + "en", newerBy: time.Second},
+		"cut short in one tick": {content: start},
+		"only created":          {newerBy: time.Second},
+	} {
+		for _, preserve := range []bool{false, true} {
+			modified := sourceTime.Add(c.newerBy)
+			writeDated(t, target, c.content, modified)
+			var messages strings.Builder
+			options := Options{Update: true, Preserve: preserve, Messages: &messages}
+			must(t, Copy(t.Context(), []Path{{Local(), source}}, Path{Local(), target}, options))
+			got := expect.ReadFile(t, target)
+			kept := got == c.content && expect.Value(os.Stat(target)).ModTime().Equal(modified)
+			copied := got == start+"end"
+			if kept != c.kept || copied == c.kept || (messages.Len() > 0) != c.reported {
+				t.Errorf("%s, with Preserve %v: kept %v, copied %v, messages %q", name, preserve, kept, copied, &messages)
+			}
+		}
+	}
+}
+
+func TestUpdateOpensNoFinishedFileAndLinksToIt(t *testing.T) {
+	source, target := numberedTree(t, 7), t.TempDir()
+	must(t, os.Link(source+"/d00/000", source+"/link"))
+	must(t, update(t, source, Path{Local(), target}))
+	must(t, os.Remove(target+"/link"))
+	must(t, update(t, source, Path{&hookedFS{beforeOpen: func(string) error { return syscall.EIO }}, target}))
+	expect.Names(t, target, "d00", "d01", "link")
+	if !os.SameFile(expect.Value(os.Stat(target+"/link")), expect.Value(os.Stat(target+"/d00/000"))) {
+		t.Error("the hard link is a file of its own")
+	}
+}
+
+// withoutChmod ends each copy in the middle of its attributes.
+type withoutChmod struct{ localFS }
+
+func (withoutChmod) Chmod(string, os.FileMode) error { return syscall.EIO }
+
+func TestUpdateFinishesTheAttributes(t *testing.T) {
+	source, target := t.TempDir(), t.TempDir()
+	writeDated(t, source+"/file", "whole", sourceTime)
+	must(t, syscall.Mkfifo(source+"/fifo", 0o644))
+	must(t, os.Chtimes(source+"/fifo", sourceTime, sourceTime))
+	for _, name := range []string{"/file", "/fifo"} {
+		if update(t, source+name, Path{withoutChmod{}, target + name}) == nil {
+			t.Fatal("the first copy has succeeded")
+		}
+		must(t, update(t, source+name, Path{Local(), target + name}))
+		got, want := expect.Value(os.Stat(target+name)), expect.Value(os.Stat(source+name))
+		if got.Mode() != want.Mode() || !got.ModTime().Equal(sourceTime) {
+			t.Errorf("%s has the mode %v and the time %v", name, got.Mode(), got.ModTime())
+		}
+	}
+}
