@@ -26,6 +26,7 @@ var reasonsToDelete = map[string]string{
 	"docs/guides/cluster.md: wipe the":                         "the CA's key must go, once the cluster is healthy",
 	"docs/guides/encryption.md: wipe each":                     "old plaintext must go",
 	"docs/guides/installing.md: erase a":                       "the reader wants that, and is told what to check first",
+	"docs/guides/moving-in.md: rm -r":                          "it follows a synced copy, and the next portion needs the space",
 	"docs/guides/pool.md: wipe it":                             "old plaintext must go",
 	"docs/guides/snapshots.md: rm -r":                          "the mistake that the example undoes",
 	"fs/internal/rescue/interlock_sources.go: remove the file": "the user has asked for that; the text says what is lost",
