@@ -11,6 +11,7 @@ import (
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
+	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -52,4 +53,36 @@ func TestSalvage(t *testing.T) {
 	expect.Contains(t, strings.Join(r.Warnings, "\n"), "may have what is missing: "+c.Nodes[0].Disks[0].Dir)
 	must(t, os.Rename(local+"/"+film, local+"/"+hostile))
 	harness.SameTree(t, "the live files", harness.Hashes(t, local), harness.Hashes(t, dest+"/live/files/home"))
+}
+
+func TestSalvageOfOneBox(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
+	box, local := c.Nodes[0], t.TempDir()
+	for range 4 {
+		box.AddDisk(c.NewDisk(256 << 20))
+	}
+	c.Do(t, "pool", "enable", "--parity", "1", "--across", "disks", "--store-is-mirrored")
+	harness.WriteRandom(t, local+"/film", "film", 1, 5<<20)
+	expect.WriteFile(t, local+"/letter", "words")
+	c.Do(t, "cp", "-r", local, "dfs:/home")
+	c.WaitPooled(5 << 20)
+	c.CheckNoErrorLogged()
+	box.Kill()
+
+	command := func(disks []*harness.Disk, dest string) []string {
+		args := []string{"salvage", "--store", box.Data, dest}
+		for _, d := range disks {
+			args = append(args, "--disk", d.Dir)
+		}
+		return args
+	}
+	for _, dead := range append([]*harness.Disk{nil}, box.Disks...) {
+		others := slices.DeleteFunc(slices.Clone(box.Disks), func(d *harness.Disk) bool { return d == dead })
+		dest := t.TempDir()
+		c.Do(t, command(others, dest)...)
+		harness.SameTree(t, "the salvaged files", harness.Hashes(t, local), harness.Hashes(t, dest+"/files/home"))
+	}
+	c.Refuses(t, "/home/film: lacks", command(box.Disks[:2], t.TempDir())...)
 }
