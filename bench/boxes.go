@@ -20,7 +20,9 @@ import (
 // "encrypted" and "unencrypted" are "pool" on an ext4 that can encrypt.
 // With -hdd, the disks do 150 operations a second, and the store and MooseFS's master lie on the machine's own disk.
 // With -bbr, TCP uses BBR instead of CUBIC.
-var layoutName = regexp.MustCompile(`^(pool|store|moosefs|parity[12]|encrypted|unencrypted)-([3-9])(-hdd)?(-bbr)?$`)
+// A single box has four disks, which have 4, 4, 8 and 8 parts with -unequal.
+var layoutName = regexp.MustCompile(
+	`^(pool|store|moosefs|parity[12]|encrypted|unencrypted)-([13-9])(-hdd|-unequal)?(-bbr)?$`)
 
 const boxDiskBytesPerSecond = 36e6
 
@@ -29,6 +31,7 @@ var boxLayouts = []string{
 	"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd",
 	"pool-3-bbr", "pool-6-bbr",
 	"parity1-3", "parity2-6", "parity1-3-hdd",
+	"parity1-1", "parity1-1-unequal",
 }
 
 // boxLoad measures some rows on a site.
@@ -40,8 +43,8 @@ type boxLoad struct {
 }
 
 var boxLoads = []boxLoad{
-	{"one", (*site).oneClient, ``, false},
-	{"three", (*site).threeClients, ``, false},
+	{"one", (*site).oneClient, `-[3-9]`, false},
+	{"three", (*site).threeClients, `-[3-9]`, false},
 	{"small", (*site).copySmallFiles, `^(pool|parity1|moosefs)-3(-hdd.*)?$`, false},
 	{"sixteen", (*site).sixteenWriters, `^(pool|moosefs)-3(-hdd.*)?$`, false},
 	{"photos", (*site).copyPhotos, `^(pool|moosefs)-3$`, false},
@@ -61,6 +64,9 @@ var boxLoads = []boxLoad{
 	{"rebuild", (*site).rebuildDisk, `^parity2-6$`, true},
 	{"convertread", (*site).convertBesideReader, `^parity1-3$`, true},
 	{"powercut", (*site).readAfterPowerCut, `encrypted-3$`, true},
+	{"local", (*site).useLocalMount, `^parity1-1`, true},
+	{"movein", (*site).moveIn, `^parity1-1-unequal$`, true},
+	{"grow", (*site).growAndShrink, `^parity1-1$`, true},
 }
 
 func boxLoadNames() (names []string) {
@@ -83,7 +89,9 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 	selected := strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
 	for _, layout := range layouts {
 		strayEncryption := strings.Contains(layout, "encrypted") && !slices.Contains(encryptionLayouts, layout)
-		if !layoutName.MatchString(layout) || strayEncryption {
+		isOfOneBox := strings.Contains(layout, "-1") || strings.Contains(layout, "-unequal")
+		strayOneBox := isOfOneBox && !strings.HasPrefix(layout, "parity1-1")
+		if !layoutName.MatchString(layout) || strayEncryption || strayOneBox {
 			return fmt.Errorf("-boxes: there is no layout %q; choose all, encryption, or from %s", layout, boxLayouts)
 		}
 	}
@@ -117,13 +125,16 @@ func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 	parts := layoutName.FindStringSubmatch(layout)
 	boxes, _ := strconv.Atoi(parts[2]) // it is a digit
 	limits := lab.Limits{BytesPerSecond: boxDiskBytesPerSecond}
-	hardDisks, storeSize := parts[3] != "", ""
+	hardDisks, storeSize := parts[3] == "-hdd", ""
 	if hardDisks {
 		limits.OperationsPerSecond = 150
 		storeSize = "4G"
 	}
 	if parts[4] != "" {
 		c.congestion = lab.BBR
+	}
+	if boxes == 1 {
+		return startOneBox(ctx, c, parts[3] == "-unequal", limits)
 	}
 	parity, _ := strconv.Atoi(strings.TrimPrefix(parts[1], "parity")) // 0 for the others
 	var sw software = siteDFS{pool: parts[1] != "store", parity: parity, storeSize: storeSize, encrypt: parts[1] == "encrypted"}

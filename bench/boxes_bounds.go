@@ -14,6 +14,7 @@ import (
 type boxBound struct {
 	row, layouts string
 	least, most  float64 // in the row's unit
+	never        bool    // the figure must be 0
 	links        float64 // the least, as a multiple of the link
 	ofPeer       float64 // the least, as a multiple of MooseFS on the same boxes
 	ofCopies     float64 // the least, as a multiple of dfs with three copies on the same boxes
@@ -67,6 +68,15 @@ var boxBounds = []boxBound{
 	{row: "pausebox", layouts: `^parity`, most: 3},
 	{row: "nodememory", layouts: `^parity`, most: 256},
 
+	{row: "localwrite", layouts: `^parity1-1$`, least: 2},
+	{row: "localread", layouts: `^parity1-1$`, least: 2.4},
+	{row: "poolsize", layouts: `^parity1-1`, least: 0.9},
+	{row: "forecast", layouts: `^parity1-1`, least: 0.95},
+	{row: "forecast", layouts: `^parity1-1`, most: 1.05},
+	{row: "steadyfiles", layouts: `^parity1-1`, least: 1},
+	{row: "failedcalls", layouts: `^parity1-1`, never: true},
+	{row: "unsafesteps", layouts: `^parity1-1`, never: true},
+
 	{row: "write1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
 	{row: "read1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
 	{row: "powercut", layouts: `^encrypted-`, overUnencrypted: 5},
@@ -95,7 +105,7 @@ func (r results) checkBoxBound(b boxBound, layout string) error {
 	if b.overUnencrypted > 0 && unencrypted > 0 {
 		b.most = unencrypted + b.overUnencrypted
 	}
-	if b.most > 0 {
+	if b.most > 0 || b.never {
 		bound = b.most
 		met = f.Median <= bound
 	}

@@ -54,6 +54,13 @@ var boxRowSpecs = []boxRow{
 	{"rebuild", "a box receives while its replaced disk is rebuilt", workload.MBPerSecond},
 	{"convertread", "a reader during a conversion from two copies", workload.MBPerSecond},
 	{"powercut", "from the start of the second box after a power cut to the first read", workload.Seconds},
+	{"localwrite", "a local mount writes, against one disk", unitTimes},
+	{"localread", "a local mount reads, cold, against one disk", unitTimes},
+	{"poolsize", "what fits after moving in, against the best layouts", unitTimes},
+	{"forecast", "the forecast before moving in, against what fits", unitTimes},
+	{"steadyfiles", "a file was written through a dead disk, growth to three boxes and back", unitTimes},
+	{"failedcalls", "such a write failed", unitTimes},
+	{"unsafesteps", "a step left a segment that could not survive a dead disk", unitTimes},
 	{"memory", "a mount's peak memory", unitMiB},
 	{"nodememory", "a storage node's peak memory", unitMiB},
 }
@@ -147,8 +154,12 @@ func layoutTitle(layout string) string {
 		"pool": "3 copies", "store": "no pool", "moosefs": "MooseFS", "parity1": "parity 1", "parity2": "parity 2",
 		"encrypted": "encrypted", "unencrypted": "unencrypted",
 	}
-	variant := strings.NewReplacer("-hdd", ", 150 IOPS", "-bbr", ", BBR").Replace(parts[3] + parts[4])
-	return fmt.Sprintf("%s, %s boxes%s", software[parts[1]], parts[2], variant)
+	variant := strings.NewReplacer("-hdd", ", 150 IOPS", "-bbr", ", BBR", "-unequal", ", unequal disks")
+	boxes := parts[2] + " boxes"
+	if parts[2] == "1" {
+		boxes = "1 box"
+	}
+	return fmt.Sprintf("%s, %s%s", software[parts[1]], boxes, variant.Replace(parts[3]+parts[4]))
 }
 
 // boxesPlot draws the speed of three clients against the number of boxes.

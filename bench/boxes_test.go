@@ -20,6 +20,15 @@ func TestBoxBounds(t *testing.T) {
 	}
 }
 
+func TestOneFailedCallMissesItsBound(t *testing.T) {
+	var r results
+	r.addBoxRound("parity1-1", 1, figures{"failedcalls": 1, "unsafesteps": 0})
+	want := "failedcalls on parity1-1: 1.00 times misses 0.000 times"
+	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
+		t.Errorf("missed: %v", err)
+	}
+}
+
 func TestEncryptedBoxesAreBoundByUnencryptedOnes(t *testing.T) {
 	var r results
 	r.addBoxRound("unencrypted-3", 1, figures{"write1": 20, "read1": 20, "powercut": 2})

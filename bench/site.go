@@ -43,6 +43,7 @@ type box struct {
 
 	link       *harness.Host // nil without config.network
 	mountFlags []string
+	isGuest    bool // it runs on the host of another box
 }
 
 // software is the file system that a site runs.

@@ -13,6 +13,13 @@ import (
 // siteDebugAddr serves each process's profiles, on the loopback of its own host.
 const siteDebugAddr = "127.0.0.1:6060"
 
+func (b *box) debugAddr() string {
+	if b.isGuest {
+		return "127.0.0.1:6061"
+	}
+	return siteDebugAddr
+}
+
 // siteDFS is dfs with TLS, set up as the README says. The first three boxes vote, and the others are storage nodes.
 type siteDFS struct {
 	pool   bool
@@ -34,7 +41,7 @@ func (s *site) administer(args ...string) error {
 }
 
 func (s *site) spawnDFS(b *box, args ...string) error {
-	return s.spawn(b, slices.Concat([]string{s.c.dfs}, args, []string{"--config", s.path(b, "config"), debugFlag, siteDebugAddr})...)
+	return s.spawn(b, slices.Concat([]string{s.c.dfs}, args, []string{"--config", s.path(b, "config"), debugFlag, b.debugAddr()})...)
 }
 
 func (s *site) poolStatus() (status report.Pool, _ error) {

@@ -34,7 +34,7 @@ func (s *site) profile(row string) (end func()) {
 	for _, b := range s.hosts() {
 		before[b] = b.usage()
 		_ = b.Do(func() error {
-			profiles[b] = startProfile(siteDebugAddr, filepath.Join(s.c.profiles, s.layout+"-"+row+"-"+b.name+".pprof"))
+			profiles[b] = startProfile(b.debugAddr(), filepath.Join(s.c.profiles, s.layout+"-"+row+"-"+b.name+".pprof"))
 			return nil
 		})
 	}
