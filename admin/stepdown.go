@@ -44,6 +44,8 @@ func leads(s *Status) func(verdict.Node) bool {
 	return func(n verdict.Node) bool { return s.Leader != nil && n.ID == string(s.Leader.Node) }
 }
 
+func keepsLeading(n verdict.Node) bool { return n.Replies() && !n.Details.AvoidsLeading }
+
 func checkSuccessor(s *Status, to string) error {
 	voters := s.members.Voters()
 	switch member := s.members.WithID(to); {
@@ -55,6 +57,9 @@ func checkSuccessor(s *Status, to string) error {
 		return refused(errors.KindNotExist, fmt.Sprintf("there is no voter %q", to), "the voters are "+voters.Names())
 	case !member.Replies():
 		return refused(errors.KindUnavailable, fmt.Sprintf("node %s does not answer", to), "start it, or leave --to out")
+	case !keepsLeading(*member) && voters.Find(keepsLeading) != nil:
+		return refused(errors.KindInvalid, fmt.Sprintf("node %s avoids leading, so it would hand the leadership on", to),
+			"remove avoid-leading from its settings, and restart it")
 	}
 	return nil
 }

@@ -215,7 +215,8 @@ func (ms *membership) bearsLossOf(ctx context.Context, id blockstore.NodeID) err
 	return nil
 }
 
-// TransferLeadership hands leadership to another voter ("": to the most up to date).
+// TransferLeadership hands leadership to another voter ("": to the most up to date, if possible of those that do not
+// avoid leading).
 func (ms *membership) TransferLeadership(ctx context.Context, to blockstore.NodeID) error {
 	r, err := ms.view.leaderNow()
 	if err != nil {
@@ -272,27 +273,6 @@ func (ms *membership) takesLog(ctx context.Context, r *raft.Raft, id raft.Server
 		}
 	}
 	return true
-}
-
-// successor names the voter that has applied the most of those that answer and can be read; "": none does within a heartbeat timeout. Raft itself takes the
-// first whose log is as long as any, though it may be dead, or copy from others, and so lead nobody.
-func (ms *membership) successor(ctx context.Context) (id blockstore.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, ms.heartbeat)
-	defer cancel()
-	hasSoundPath := func(ctx context.Context, m *Member) bool { return ms.checkPath(ctx, m.ID) == nil }
-	for applied := uint64(0); ; {
-		for _, m := range ms.askMembers(ctx, hasSoundPath) {
-			if m.Voter && !m.Self && !m.LastContact.IsZero() && m.Applied >= applied {
-				id, applied = m.ID, m.Applied
-			}
-		}
-		if id != "" {
-			return id
-		}
-		if retry.Sleep(ctx, 50*time.Millisecond) != nil {
-			return ""
-		}
-	}
 }
 
 // holdsAll refuses a node whose disk cannot hold the stored data (KindNoSpace), because the smallest member sets the

@@ -155,6 +155,8 @@ func (n *Node) run() {
 	spawn(func() { n.capacityLoop(ctx) })
 	spawn(func() { n.reclaimLoop(ctx) })
 	spawn(func() { leading.Run(ctx, n, n.settleLoop) })
+	succession := &succession{membership: n.membership, log: n.log, last: map[blockstore.NodeID]transfer{}}
+	spawn(func() { leading.Run(ctx, n, succession.lead) })
 	spawn(func() { n.replica.Run(ctx) })
 }
 

@@ -85,7 +85,7 @@ func (n *Node) openIdentity() error {
 			record.Cluster)
 	}
 	n.discovery = &identity.Discovery{Self: identity.NewSelf(o.Dir, record, n.commitFile), Advertise: o.Advertise,
-		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log,
+		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log, AvoidsLeading: o.preference.Avoid,
 		Founding: o.FoundingFeatures & blockstore.SupportedFeatures}
 	return nil
 }

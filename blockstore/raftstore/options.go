@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/leading"
 	"dfs/internal/net/mux"
 	"dfs/internal/space/diskspace"
 	"dfs/wal/seglog"
@@ -54,7 +55,12 @@ type Options struct {
 
 	// Power is that of files which stay on the host where Device and Seg.FS do not (tests).
 	Power Power
+
+	preference leading.Preference
 }
+
+// For dfs's own packages: SetPreference says whether the node keeps a leadership that another voter can take.
+func (o *Options) SetPreference(p leading.Preference) { o.preference = p }
 
 type diskOption = diskspace.Option //nolint:unused // embedded in Options
 

@@ -61,6 +61,7 @@ type Status struct {
 	CertificateExpires time.Time   `json:",omitzero"`  // set by the host of a node that uses TLS
 	Clock              time.Time   `json:",omitzero"`  // the node's time when it began this report
 	Shutdown           string      `json:",omitempty"` // of the machine: "begun", then "waiting" for mounts; set by the host
+	AvoidsLeading      bool        `json:",omitempty"` // the node hands the leadership on when another can take it
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
@@ -102,6 +103,7 @@ func (n *Node) Status() Status {
 	})
 	s.Version, s.SupportedFeatures = version.Current(), blockstore.AnnouncedFeatures()
 	s.Stats, s.Clock = new(n.Stats()), now
+	s.AvoidsLeading = n.opts.preference.Avoid
 	s.Disk = n.disk.status()
 	s.Repairs = n.replica.Scrubber.Counts()
 	if err := a.Failure(); err != nil {

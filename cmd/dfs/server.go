@@ -41,7 +41,7 @@ type serverFlags struct {
 	log, logLevel, allowIDs, debug               string
 	capacity, logFormat, http                    string
 	limits                                       raftstore.Limits
-	insecure, storage                            bool
+	insecure, storage, avoidLeading              bool
 	disks                                        []string
 	eraseAfter                                   time.Duration
 }
@@ -101,6 +101,7 @@ func (f *serverFlags) register(c *cobra.Command) {
 	sizeVar(c.Flags(), &f.limits.TrailingBytes, "keep-log", "128M", "amount of older log to keep, so that nodes can catch up after downtime")
 	durationVar(c.Flags(), &f.limits.HeartbeatTimeout, "heartbeat-timeout", 800*time.Millisecond,
 		"how long the leader may be silent before an election; raise it on every node if disks or network are slow")
+	addAvoidLeadingFlag(c, &f.avoidLeading)
 	c.Flags().StringVar(&f.allowIDs, "allow-ids", "", "user and group ids that thin clients may claim: all, or a list such as 0,1000-2000 (default: none, they act as nobody)")
 	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated")
 	addDebugFlag(c, &f.debug)
@@ -209,6 +210,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 // options parses the flags. It asks neither the network nor the disk.
 func (f *serverFlags) options() (opt node.Options, err error) {
 	opt = node.Options{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
+	opt.Leading.Avoid = f.avoidLeading
 	switch heartbeat := f.limits.HeartbeatTimeout; {
 	case f.id == "" || f.data == "":
 		return opt, errors.New("--id and --data are needed, or a configuration from dfs init or dfs join")

@@ -55,6 +55,7 @@ func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
 	addDiskFlag(c, &opt.Disks)
 	addAdmitFlag(c, &opt.AllowUnencrypted)
+	addAvoidLeadingFlag(c, &opt.AvoidLeading)
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {

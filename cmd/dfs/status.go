@@ -229,6 +229,7 @@ func statusNote(n admin.Node) string {
 	note(n.State == admin.StateClone, "runs on a copy of the member's data directory")
 	note(d.Cluster == "", "belongs to no cluster yet: waits for the nodes that its log names")
 	note(n.IsMember() && !n.Voter, "does not vote")
+	note(d.AvoidsLeading, "avoids leading")
 	note(d.CatchUp.Active, "catching up")
 	note(d.Held, "held for a consistent read")
 	note(!d.Ready && d.Failure == "", "not ready")

@@ -87,6 +87,7 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 		FoundingFeatures: blockstore.SupportedFeatures, Recall: g.Recall,
 	}
 	diskspace.SetOwner(&opts, opt.disk)
+	opts.SetPreference(opt.Leading)
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/leading"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
@@ -43,6 +44,8 @@ type Options struct {
 	CapacityBlocks uint64
 	// Limits bounds what the replica uses; zero fields stand for their defaults.
 	Limits raftstore.Limits
+	// Leading says whether the node keeps a leadership that another can take.
+	Leading leading.Preference
 	// Locks configures the lock service. The node sets its Logger and Read.
 	Locks lockserver.Options
 	// Identity says which claimed ids of thin clients are believed; nil: none.

@@ -21,17 +21,20 @@ type serverKey struct {
 	list  bool // the value may be a YAML sequence
 }
 
+var trueOrFalse = oneOf("true", "false", "True", "False", "TRUE", "FALSE")
+
 var serverKeys = []serverKey{
 	{name: "id", check: anyText},
 	{name: "listen", check: parsedBy(parse.ListenAddress)},
 	{name: "advertise", check: parsedBy(parse.Address)},
 	{name: "data", check: notHomeRelative},
 	{name: "disk", check: notHomeRelative},
-	{name: "storage", check: oneOf("true", "false", "True", "False", "TRUE", "FALSE")},
+	{name: "storage", check: trueOrFalse},
 	{name: "capacity", check: parsedBy(parse.Size)},
 	{name: "checkpoint", check: parsedBy(parse.Size)},
 	{name: "keep-log", check: parsedBy(parse.Size)},
 	{name: "heartbeat-timeout", check: parsedBy(parse.Duration)},
+	{name: "avoid-leading", check: trueOrFalse},
 	{name: "erase-after", check: parsedBy(parse.Duration)},
 	{name: "raft-log", check: oneOf("seglog", "boltdb")},
 	{name: "allow-ids", check: parsedBy(parse.IDs), list: true},

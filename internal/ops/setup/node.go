@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
@@ -26,6 +27,8 @@ type NodeOptions struct {
 	Disks []string
 	// CapacityDrop, if set, is called by Join before it starts a node that lowers the capacity.
 	CapacityDrop func(CapacityDrop)
+	// AvoidLeading is the setting avoid-leading.
+	AvoidLeading bool
 	// NoStart leaves the service stopped.
 	NoStart bool
 	// Replace lets a joining node succeed the lost member that has its id or its address.
@@ -90,6 +93,8 @@ type plan struct {
 	id, data string
 	disks    []string
 	storage  bool
+	// extra has the settings that most nodes leave at their defaults.
+	extra []config.Setting
 	// isConfigured is set for a node that keeps its configuration, and so takes no --data.
 	isConfigured bool
 }
@@ -97,6 +102,9 @@ type plan struct {
 // makePlan fills in the defaults of opt, and checks what it can without the data directory's content.
 func makePlan(ctx context.Context, opt NodeOptions, configDir string, members []string) (p plan, err error) {
 	p.id, p.disks = cmp.Or(opt.ID, enrol.HostName()), opt.Disks
+	if opt.AvoidLeading {
+		p.extra = append(p.extra, config.Setting{Key: "avoid-leading", Value: "true"})
+	}
 	if p.addresses, err = chooseAddresses(ctx, opt.Listen, opt.Advertise, members); err != nil {
 		return p, err
 	}
@@ -142,7 +150,7 @@ func (p plan) settings() []config.Setting {
 	for _, dir := range p.disks {
 		settings = append(settings, config.Setting{Key: "disk", Value: dir})
 	}
-	return settings
+	return append(settings, p.extra...)
 }
 
 // matches reports whether opt asks for nothing other than what the node has.
@@ -151,6 +159,7 @@ func (n *Node) matches(opt NodeOptions) bool {
 	listen, _ := parse.ListenAddress(opt.Listen)
 	advertise, _ := parse.Address(opt.Advertise)
 	return cmp.Or(opt.ID, n.ID) == n.ID && data == n.Data &&
+		(!opt.AvoidLeading || strings.EqualFold(n.Config.ServerValue("avoid-leading"), "true")) &&
 		!slices.ContainsFunc(opt.Disks, func(dir string) bool { return !slices.Contains(n.Config.Disks(), dir) }) &&
 		(opt.Listen == "" || parse.SameAddress(listen, n.Config.ServerValue("listen"))) &&
 		(opt.Advertise == "" || parse.SameAddress(advertise, n.Address))

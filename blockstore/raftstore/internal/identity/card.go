@@ -3,6 +3,7 @@ package identity
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -25,7 +26,17 @@ type Card struct {
 	Features blockstore.Features `json:"features,omitempty"`
 	// Founding is Discovery.Founding while the node waits to found a cluster, and Record.Features afterwards.
 	Founding blockstore.Features `json:"founding,omitempty"`
+	// AvoidsLeading is the owner's setting avoid-leading.
+	AvoidsLeading bool `json:"avoids_leading,omitempty"`
+	// LedRecently says that the node has lost the leadership within recentLead, and has not restarted since. The cause,
+	// such as a bad link or dfs node stepdown, may still hold.
+	LedRecently bool `json:"led_recently,omitempty"`
 }
+
+const recentLead = 5 * time.Minute
+
+// NoteLed records that this node's leadership has just ended.
+func (d *Discovery) NoteLed() { d.ledUntil.Store(new(time.Now())) }
 
 // Card returns this node's encoded card, for mux.Mux.SetCard.
 func (d *Discovery) Card() []byte {
@@ -34,6 +45,10 @@ func (d *Discovery) Card() []byte {
 		Version: version.Current(), Features: blockstore.AnnouncedFeatures(), Founding: r.Features}
 	if c.Cluster == "" && len(d.Bootstrap) > 0 {
 		c.List, c.Founding = listSum(d.Bootstrap), d.Founding
+	}
+	c.AvoidsLeading = d.AvoidsLeading
+	if until := d.ledUntil.Load(); until != nil {
+		c.LedRecently = time.Since(*until) < recentLead
 	}
 	b, err := json.Marshal(c)
 	if len(b) > mux.CardBytesMax {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore"
@@ -23,6 +24,9 @@ type Discovery struct {
 	Founding  blockstore.Features          // what this node offers to start a new cluster with
 	Dial      mux.Dialer
 	Log       *slog.Logger
+
+	AvoidsLeading bool // for the card
+	ledUntil      atomic.Pointer[time.Time]
 }
 
 // Find returns once the data directory belongs to a cluster. It waits for the other founders, or for a member to join.
