@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 )
 
 // Recovery of a cluster whose majority is lost for good, from the data directory of one node that is left:
@@ -44,6 +45,7 @@ type Survivor struct {
 	lock   *os.File
 	record *identity.Record
 	stores *raftlog.Stores
+	state  *blockstore.State // after the newest entry
 }
 
 // Identity tells whose data directory dir is. KindNotExist: nobody's.
@@ -59,7 +61,7 @@ func Identity(dir string) (node blockstore.NodeID, incarnation string, err error
 // runs. KindInvalid: there is nothing to recover here. KindCorrupt: it does not hold everything up to its newest entry.
 func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivor, error) {
 	s := &Survivor{dir: dir, dev: completeDevice(dev), log: log}
-	if err := s.open(); err != nil {
+	if err := s.openToRecover(); err != nil {
 		s.Close()
 		if errors.Is(err, errors.KindCorrupt) { // its advice is for a node whose cluster runs
 			err = errors.New(errors.KindCorrupt, "%w; but do not empty %s before a cluster runs again: it may hold the last copy", err, dir)
@@ -92,10 +94,22 @@ func (s *Survivor) open() (err error) {
 		return err
 	}
 	s.Node, s.Cluster = s.record.Node, s.record.Cluster
-	if err := s.readLog(); err != nil {
+	return s.readLog()
+}
+
+// openToRecover is open, and refuses what cannot, or need not, be recovered.
+func (s *Survivor) openToRecover() error {
+	if err := s.open(); err != nil {
 		return err
 	}
-	return s.checkWhole()
+	if err := s.checkWhole(); err != nil {
+		return err
+	}
+	if s.self().Voter && s.voters() == 1 {
+		return errors.New(errors.KindInvalid, "node %s is the only voter of its cluster already: start it; "+
+			"if its configuration is lost, run: dfs node adopt --data %s", s.Node, escape.ShellWord(s.dir))
+	}
+	return nil
 }
 
 // recoverableIdentity reads the identity of a locked data directory, and refuses one that needs no recovery.
@@ -154,6 +168,7 @@ func (s *Survivor) readLog() error {
 			s.LastIndex, s.LastTerm, s.LastTime = l.Index, l.Term, l.AppendedAt
 		}
 	}
+	s.state = replay.State()
 	for _, server := range conf.Servers {
 		m := memberOf(server)
 		m.Self = server.ID == s.record.ServerID()
@@ -162,7 +177,7 @@ func (s *Survivor) readLog() error {
 	return nil
 }
 
-// checkWhole refuses what cannot, or need not, be recovered.
+// checkWhole refuses a node that could not go on alone.
 func (s *Survivor) checkWhole() error {
 	dev, dir := s.dev, s.dir
 	s.Checkpoint, _ = dev.Meta()
@@ -175,8 +190,6 @@ func (s *Survivor) checkWhole() error {
 		return errors.New(errors.KindCorrupt, "node %s was copying from another node and does not hold everything: recover from another node's data directory", s.Node)
 	case s.self() == nil:
 		return errors.New(errors.KindInvalid, "node %s is no member of the cluster by the newest configuration that %s holds: recover from a member's data directory", s.Node, dir)
-	case s.self().Voter && s.voters() == 1:
-		return errors.New(errors.KindInvalid, "node %s is the only voter of its cluster already: start it", s.Node)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func newNodeCommand() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "list, add, replace, move, remove and recover nodes",
+	c := &cobra.Command{Use: "node", Short: "list, add, replace, move, remove, recover and adopt nodes",
 		Example: "  dfs node ls 127.0.0.1:7470\n  dfs node replace c d 127.0.0.1:7480"}
 	wait := leaderGroup(c)
 	c.AddCommand(
@@ -42,7 +42,7 @@ that node. Then give this command the new addresses.
 One node may have moved, or all at once. A majority must run. Every node keeps its data.`,
 			Example: "  dfs node move 10.1.0.1,10.1.0.2,10.1.0.3",
 		}, 0, wait, moveNodes),
-		newRemoveCommand(wait), newStepDownCommand(wait), newRecoverCommand())
+		newRemoveCommand(wait), newStepDownCommand(wait), newRecoverCommand(), newAdoptCommand())
 	return c
 }
 

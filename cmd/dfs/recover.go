@@ -53,7 +53,8 @@ Give it the other members' logs with --fill-from: if they have the missing entri
 				}
 			}
 			if data == "" {
-				return usageError{fmt.Errorf("--data is needed: the data directory of the stopped node")}
+				return usageError{fmt.Errorf("--data is needed: the data directory of the stopped node\n%s",
+					setup.AdoptAdvice("DIR"))}
 			}
 			data, err := vault.At(data).Data()
 			if err != nil {
@@ -130,7 +131,8 @@ func (r *recovery) confirm(ctx context.Context, id, consequences string) error {
 func recoveredText(id, cluster string) string {
 	return fmt.Sprintf(`
 Node %s is the one member of the new cluster %s.
-  1. start it as before; what the mounts of before had open is free when their lease is over (10 s)
+  1. start it as before; what the mounts of before had open is free when their lease is over (10 s);
+     if its configuration is lost, dfs node adopt --data DIR starts it
   2. dfs fsck; mount again (the mounts of before belong to the old cluster)
   3. add two nodes, with empty data directories: dfs join TOKEN (from dfs token create --role node);
      in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT;

@@ -27,8 +27,8 @@ func openStore(ctx context.Context, opt *node.Options, configured *config.Config
 	if configured == nil {
 		if state, err := store.State(); err == nil && state.IsEncrypted() {
 			return usageError{errors.New(errors.KindInvalid, "the store in %s is encrypted, so its node needs its "+
-				"configuration: give --config DIR instead of --id and --data; if that is lost, see \"Repair\" in "+
-				"docs/guides/encryption.md", escape.ShellWord(opt.Data))}
+				"configuration: give --config DIR instead of --id and --data; if that is lost, run: "+
+				"dfs node adopt --data %[1]s", escape.ShellWord(opt.Data))}
 		}
 		return nil
 	}

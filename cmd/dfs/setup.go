@@ -48,14 +48,19 @@ func addDirToWriteFlag(c *cobra.Command) {
 // addNodeFlags defines the flags of init and join. They fill in opt before the command runs.
 func addNodeFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	opt.CapacityDrop = warnOfCapacityDrop(c)
-	addDirToWriteFlag(c)
 	c.Flags().StringVar(&opt.ID, "id", "", "this node's name in the cluster (default: the host name)")
+	addAdmitFlag(c, &opt.AllowUnencrypted)
+	addAvoidLeadingFlag(c, &opt.AvoidLeading)
+	addPlaceFlags(c, opt)
+}
+
+// addPlaceFlags defines those of addNodeFlags that also suit an existing store.
+func addPlaceFlags(c *cobra.Command, opt *setup.NodeOptions) {
+	addDirToWriteFlag(c)
 	c.Flags().StringVar(&opt.Data, "data", "", "the data `DIR` (default: /var/lib/dfs/node, ~/.local/share/dfs/node, or data below --config)")
 	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
 	addDiskFlag(c, &opt.Disks)
-	addAdmitFlag(c, &opt.AllowUnencrypted)
-	addAvoidLeadingFlag(c, &opt.AvoidLeading)
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {
@@ -77,6 +82,8 @@ service. The output ends with the line to run on two more machines.
 
 With --encrypt, the stores and pool disks of all nodes are encrypted. That needs ext4. The command prints the recovery key.
 
+To keep the data of a lone box that was reinstalled, use dfs node adopt instead.
+
 Without systemd, or with a --config other than /etc/dfs, the output says how to start the node.`,
 		Example: "  dfs init\n  dfs init --data /srv/dfs --listen 10.0.0.1\n  dfs init --config ./a --listen 127.0.0.1:7471 --no-start",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -90,6 +97,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 			case encrypt:
 				opt.ShowRecoveryKey = func(key string) error { return showRecoveryKey(c, key) }
 			}
+			warning := usedDisksWarning(opt.Disks)
 			node, line, err := setup.Init(c.Context(), opt)
 			if err != nil {
 				return err
@@ -102,7 +110,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 				next = loneMemberNote + next
 			}
 			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+next+
-				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n")
+				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n"+warning)
 		},
 	}
 	addNodeFlags(c, &opt)
@@ -150,7 +158,7 @@ A token of the role storage makes a storage node, which has pool disks but neith
 
 With --replace, the node takes the place of the lost member that has its id or its address. A reinstalled machine
 needs a token for that. A machine that has a new data disk and its old configuration needs none. The node takes back
-the pool disks that are mounted at their old paths.
+the pool disks that are mounted at their old paths. For a cluster's only member, see dfs node adopt.
 
 With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
 		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --disk /srv/disk1 TOKEN\n  dfs join --replace TOKEN\n" +
@@ -182,7 +190,9 @@ func join(c *cobra.Command, args []string, opt setup.NodeOptions, force bool) (*
 		return setup.Rejoin(c.Context(), opt)
 	}
 	t, err := takeToken(c, args)
-	if err != nil {
+	if err != nil && len(args) == 0 {
+		return nil, fmt.Errorf("%w\n%s", err, setup.AdoptAdvice(cmp.Or(opt.Data, "DIR")))
+	} else if err != nil {
 		return nil, err
 	}
 	return setup.Join(c.Context(), t, opt, force)

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"log/slog"
 	"path/filepath"
 
+	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/base/membership"
 )
 
 // Survivor is a stopped node's data directory, opened for a recovery.
@@ -26,6 +29,18 @@ func OpenSurvivor(data string, log *slog.Logger) (*Survivor, error) {
 		return nil, err
 	}
 	return &Survivor{Survivor: s, device: dev}, nil
+}
+
+// Inspect reads the data directory of a stopped node; see raftstore.Options.Inspect.
+func Inspect(data string) (*blockstore.State, membership.Stored, error) {
+	log := slog.New(slog.DiscardHandler) // each failure also reaches its caller
+	dev, err := openStoppedDevice(data, log)
+	if err != nil {
+		return nil, membership.Stored{}, err
+	}
+	replica := raftstore.Options{Dir: data, Device: dev, Logger: log}
+	state, stored, err := replica.Inspect()
+	return state, stored, cmp.Or(err, dev.Close())
 }
 
 func openStoppedDevice(data string, log *slog.Logger) (*device.Device, error) {

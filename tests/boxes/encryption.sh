@@ -146,12 +146,9 @@ reinstall_lone_box() {
 	power_on box4
 	on box4 'useradd --system early && useradd --system second && apt install ./dfs_*.deb'
 	mount_pool_disk box4 /srv/dfs
-	stands_for=([OLD_ID]=box4)
 	on_lone_box 'dfs unlock /srv/dfs' "$recovery_key"
-	on_lone_box OLD_ID
-	read_recovery_key
-	stands_for=()
-	enter box4 'sed -i s,/srv/empty,/srv/dfs, /etc/dfs/dfs.yaml && dfs join --replace && dfs read /notes | grep kept'
+	on_lone_box 'dfs node adopt'
+	enter box4 'dfs read /notes | grep kept'
 	eventually enter box4 'dfs unlock --check' "$recovery_key"
 	power_off box4
 }

@@ -228,7 +228,7 @@ func (s *site) restore() {
 	fresh.checkFiles(fresh.a)
 }
 
-// TestAllConfigurationsLost follows docs/guides/encryption.md after the loss of every system disk.
+// TestAllConfigurationsLost gives old stores and disks a new configuration with a new recovery key.
 func TestAllConfigurationsLost(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

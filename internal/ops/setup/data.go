@@ -71,19 +71,21 @@ func checkUnused(data string, resumed bool) error {
 	}
 	if isVault(data) {
 		return errors.New(errors.KindExist, "the data directory %s has an encrypted store, and nothing was changed: give "+
-			"another with --data. %s", data, reuseAdvice(data))
+			"another with --data.\n%s", data, reuseAdvice(data))
 	}
 	if node, _, err := raftstore.Identity(data); err == nil {
 		return errors.New(errors.KindExist, "the data directory %s is in use by node %s, and nothing was changed: give another "+
-			"with --data; to move a plain cluster to TLS, see dfs secure --help. %s", data, node, reuseAdvice(data))
+			"with --data; to move a plain cluster to TLS, see dfs secure --help.\n%s", data, node, reuseAdvice(data))
 	}
 	return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q, and nothing was changed: "+
 		"give the node a directory of its own, such as --data %s", data, entries[i].Name(), filepath.Join(data, "dfs"))
 }
 
-// reuseAdvice says how to free a data directory for a new node. The old node's cluster may not be the one that is joined.
+// reuseAdvice says how to take a data directory back, or free it for a new node.
+// The old node's cluster may not be the one that is joined.
 func reuseAdvice(data string) string {
-	return "This may be the last copy of the data. A new node can replace it only if dfs status shows that another node " +
+	return AdoptAdvice(data) + "\n" +
+		"This may be the last copy of the data. A new node can replace it only if dfs status shows that another node " +
 		"leads. To use the directory anyway, stop its node, and move the contents aside, where they still take their " +
 		"space: " + advice.MoveContentsAside(data)
 }

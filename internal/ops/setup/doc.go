@@ -1,4 +1,4 @@
-// Package setup makes a machine part of a cluster: it does the work of dfs init, join, login and secure.
+// Package setup makes a machine part of a cluster: it does the work of dfs init, join, login, secure and node adopt.
 //
 // # Contract
 //

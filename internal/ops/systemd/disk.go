@@ -66,7 +66,7 @@ func CheckDiskPath(dir string) error {
 	return nil
 }
 
-// HasDisk reports whether AdoptDisk has been called for dir.
+// HasDisk reports whether AdoptDisk or ExpectDisk has been called for dir.
 func HasDisk(dir string) bool {
 	_, err := os.Stat(diskDropIn(dir))
 	return err == nil
@@ -93,6 +93,15 @@ func AdoptDisk(ctx context.Context, dir, mountPoint string) (undo func() error, 
 		return nil, errors.New(errors.KindOf(err), "cannot give %s to the user %s: %w", dir, User, err)
 	}
 	return addDropIn(ctx, diskDropIn(dir), diskDropInText(opened), func() error { return giveBack(dir, &before) })
+}
+
+// ExpectDisk lets a disk that is not mounted through the sandbox. Its empty mount point stays closed to the node.
+func ExpectDisk(ctx context.Context, dir string) error {
+	if HasDisk(dir) {
+		return nil
+	}
+	_, err := addDropIn(ctx, diskDropIn(dir), diskDropInText(dir), func() error { return nil })
+	return err
 }
 
 func giveBack(dir string, before *unix.Stat_t) error {

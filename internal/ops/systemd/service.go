@@ -116,6 +116,9 @@ func StartNode(ctx context.Context) error {
 	return startFailure(ctx, Unit)
 }
 
+// StopNode returns when the node's unit has stopped.
+func StopNode(ctx context.Context) error { return run(ctx, "systemctl", "stop", Unit) }
+
 func startFailure(ctx context.Context, unit string) error {
 	// Without a journal the advice below still stands.
 	tail, _ := exec.CommandContext(ctx, "journalctl", "--unit", unit, "--lines", "8", "--output", "cat").Output()

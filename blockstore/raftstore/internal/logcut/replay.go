@@ -31,6 +31,9 @@ func NewReplay(dev blockstore.Device) (*Replay, error) {
 	return &Replay{checkpoint: index, state: state}, nil
 }
 
+// State returns the state after the entries so far.
+func (r *Replay) State() *blockstore.State { return r.state }
+
 // Apply takes the next entry. It fails with KindTooNew if a newer dfs has written it, and else with a cutplan.Damage.
 func (r *Replay) Apply(l *raft.Log) error {
 	if l.Index <= r.checkpoint {

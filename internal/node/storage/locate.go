@@ -1,0 +1,83 @@
+package storage
+
+import (
+	"os"
+	"slices"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
+)
+
+// Location says where one of a node's disks is.
+type Location struct {
+	ID    slot.DiskID
+	Path  string // the remembered one, unless the disk was found
+	Found bool
+}
+
+// Locate looks for the disks of the node in data: at their remembered paths, and in dirs. Each of dirs must hold one of
+// them. Locate only reads.
+func Locate(data string, dirs []string) (disks []Location, _ error) {
+	m, err := loadMemory(data)
+	if err != nil {
+		return nil, err
+	}
+	paths := slices.Clone(dirs)
+	for _, r := range m.records() {
+		if r.ID != 0 {
+			disks = append(disks, Location{ID: r.ID, Path: r.Path})
+			paths = append(paths, r.Path)
+		}
+	}
+	for _, path := range paths {
+		label, err := disk.PeekLabel(path)
+		i := slices.IndexFunc(disks, func(d Location) bool { return d.ID == label.ID })
+		switch {
+		case err != nil || i < 0:
+			if slices.Contains(dirs, path) {
+				return nil, errNotOwnDisk(path, err)
+			}
+		case !disks[i].Found:
+			disks[i] = Location{ID: label.ID, Path: path, Found: true}
+		case !isSameDir(disks[i].Path, path):
+			return nil, errors.New(errors.KindExist, "%s and %s both hold disk %v, so one is a clone: unmount the clone",
+				escape.ShellWord(disks[i].Path), escape.ShellWord(path), label.ID)
+		}
+	}
+	return disks, nil
+}
+
+func errNotOwnDisk(path string, labelErr error) error {
+	cause := "its label is that of another disk"
+	if os.IsNotExist(labelErr) {
+		cause = "it has no label.json"
+	} else if labelErr != nil {
+		cause = labelErr.Error()
+	}
+	return errors.New(errors.KindForeign, "%s is none of this store's pool disks (%s): mount the right disk there; "+
+		"or leave it out, and later run: dfs disk add %[1]s", escape.ShellWord(path), cause)
+}
+
+func isSameDir(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
+}
+
+// Relocate makes a stopped node remember the result of Locate.
+func Relocate(data string, disks []Location) error {
+	m, err := loadMemory(data)
+	if err != nil {
+		return err
+	}
+	var records []record
+	for _, r := range m.records() {
+		if i := slices.IndexFunc(disks, func(d Location) bool { return d.ID == r.ID }); i >= 0 {
+			r.Path = disks[i].Path
+			records = append(records, r)
+		}
+	}
+	return m.remember(records...)
+}

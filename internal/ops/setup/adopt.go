@@ -1,0 +1,230 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"dfs/admin"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/roster"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/advice"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/client/enrol"
+	"dfs/internal/net/transport"
+	"dfs/internal/node/storage"
+	"dfs/internal/ops/systemd"
+)
+
+// Adoption is the result of Adopt.
+type Adoption struct {
+	*Node
+	Disks []storage.Location
+
+	// The other fields are empty if the Node is Resumed.
+
+	Written time.Time // of the newest log entry, if that is known
+	// LostKeys are those of the other machines and of shares. They were valid under the lost CA.
+	LostKeys []roster.Entry
+	// NeedsUpgrade says that the store's formats have no place for enrolled keys yet.
+	NeedsUpgrade bool
+}
+
+// Adopt gives a new configuration, with a new CA, to the store of a cluster's only voter, and starts the service. It takes
+// opt.Disks as further places of the store's pool disks, and formats none. It calls unlock if the store is locked.
+//
+// If the configuration is in place, Adopt keeps it, looks for the disks again, and restarts the service.
+func Adopt(ctx context.Context, opt NodeOptions, unlock func(vault.Dir) error) (*Adoption, error) {
+	s, err := openStaging(opt.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
+	defer s.close()
+	current, err := s.current()
+	if err != nil {
+		return nil, err
+	}
+	dirs := opt.Disks
+	opt.Disks = nil // the store has the list, not the settings
+	if opt.Data, err = dataToAdopt(opt, current); err != nil {
+		return nil, err
+	}
+	store, err := openStore(opt.Data, unlock)
+	if err != nil {
+		return nil, err
+	}
+	a := new(Adoption)
+	if a.Disks, err = locateDisks(store, dirs, s.Dir); err != nil {
+		return nil, errors.New(errors.KindOf(err), "nothing was changed: %w", err)
+	}
+	if current == nil {
+		err = a.configure(ctx, s, opt, store)
+	} else {
+		a.Node = nodeOf(current)
+		a.Resumed = true
+	}
+	if err == nil {
+		err = a.takeDisks(ctx, store)
+	}
+	if err := cmp.Or(err, ReturnToOwner(store)); err != nil {
+		return nil, err
+	}
+	return a, a.handOver(ctx, opt.NoStart)
+}
+
+// dataToAdopt returns the absolute path of the data directory. current may be nil.
+func dataToAdopt(opt NodeOptions, current *config.Config) (string, error) {
+	if current == nil {
+		return filepath.Abs(cmp.Or(opt.Data, defaultDataDir(opt.ConfigDir)))
+	}
+	node := nodeOf(current)
+	if current.IsNode() && node.matches(opt) {
+		return node.Data, nil
+	}
+	next := advice.MoveAside(current.Dir)
+	if node.Service {
+		next = "systemctl stop dfs && " + next
+	}
+	return "", errors.New(errors.KindExist, "%s already holds a configuration with other settings, and nothing was changed; "+
+		"if you no longer need it or its node, repeat this command after: %s", current.Dir, next)
+}
+
+func locateDisks(store string, dirs []string, configDir string) ([]storage.Location, error) {
+	disks, err := storage.Locate(store, dirs)
+	if isService(configDir) {
+		for _, d := range disks {
+			err = cmp.Or(err, systemd.CheckDiskPath(d.Path))
+		}
+	}
+	return disks, err
+}
+
+// configure writes the configuration. The node's first term as leader puts the new roster into the store.
+func (a *Adoption) configure(ctx context.Context, s *staging, opt NodeOptions, store string) error {
+	old, err := inspectLoneStore(opt.Data, store)
+	if err != nil {
+		return err
+	}
+	opt.ID = string(old.Node)
+	keepAddress(&opt, old.Address)
+	p, err := makePlan(ctx, opt, s.Dir, nil)
+	if err != nil {
+		return err
+	}
+	if old.LogKind != string(raftstore.LogSeg) {
+		p.extra = append(p.extra, config.Setting{Key: "raft-log", Value: old.LogKind})
+	}
+	if err := p.prepare(s.Dir); err != nil {
+		return err
+	}
+	if err := s.refound(p.id, old.roster.Encryption); err != nil {
+		return err
+	}
+	s.Cluster, s.Server = []string{p.advertise}, p.settings()
+	a.Node = nodeOf(&s.Config)
+	a.Written = old.Written
+	a.NeedsUpgrade = !old.hasCatalog
+	for _, e := range old.roster.Entries {
+		if e.Node != p.id {
+			a.LostKeys = append(a.LostKeys, e)
+		}
+	}
+	return s.commit()
+}
+
+// keepAddress chooses the node's old address if that still leads to this machine, and else its old port.
+func keepAddress(opt *NodeOptions, old string) {
+	if opt.Listen != "" || opt.Advertise != "" {
+		return
+	}
+	host, port := parse.HostPort(old)
+	l, err := transport.Listen(net.JoinHostPort(host, "0"))
+	if err != nil {
+		opt.Listen = ":" + port
+		return
+	}
+	_ = l.Close() // it has accepted nothing
+	opt.Advertise = old
+}
+
+// refound stages a new CA. The settings of encryption stay, so no wrap changes. They may be nil.
+func (s *staging) refound(id string, encryption *roster.Encryption) error {
+	if err := s.makeKeysDir(true); err != nil {
+		return err
+	}
+	if _, err := enrol.Found(map[string]string{id: s.keysDir()}, nil); err != nil {
+		return err
+	}
+	r, err := roster.Load(s.keysDir())
+	if err != nil {
+		return err
+	}
+	r.Encryption = encryption
+	return r.Save(s.keysDir())
+}
+
+// takeDisks records where the disks are, and gives them to the service, whose user may have a new id.
+func (a *Adoption) takeDisks(ctx context.Context, store string) error {
+	if a.Service {
+		if err := systemd.StopNode(ctx); err != nil {
+			return err
+		}
+	}
+	if err := checkStopped(store, a.ID); err != nil {
+		return err
+	}
+	if err := storage.Relocate(store, a.Disks); err != nil || !a.Service {
+		return err
+	}
+	expected := a.Config.Disks() // restored settings may name a path that its disk has left
+	for _, d := range a.Disks {
+		if !d.Found {
+			expected = append(expected, d.Path)
+		} else if _, err := systemd.AdoptDisk(ctx, d.Path, fstab.MountPointOf(d.Path)); err != nil {
+			return errors.New(errors.KindOf(err), "%w; the node is stopped: repair or unmount %s, and repeat this command",
+				err, escape.ShellWord(d.Path))
+		}
+	}
+	for _, dir := range expected {
+		if err := systemd.ExpectDisk(ctx, dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Await returns when the node, which must be running, leads at its present address, and has reported its disks.
+func (a *Adoption) Await(ctx context.Context, progress func(admin.Event)) error {
+	client, err := dialAdmin(ctx, a.Config)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	status, err := client.StatusWithLeader(ctx)
+	if err != nil {
+		return err
+	}
+	if isOnlyVoterMoved(status) {
+		if _, err := client.MoveNodes(ctx, progress); err != nil {
+			return err
+		}
+	}
+	if len(a.Disks) == 0 {
+		return nil
+	}
+	return a.AwaitDisks(ctx)
+}
+
+// isOnlyVoterMoved is false beside other voters, where a node at a new address may be a clone of the member.
+func isOnlyVoterMoved(s *admin.Status) bool {
+	voters := slices.DeleteFunc(slices.Clone(s.Nodes), func(n admin.Node) bool { return !n.Voter })
+	return len(voters) == 1 && voters[0].State == admin.StateMoved
+}
