@@ -116,6 +116,14 @@ func (m *Machine) Plug(t *testing.T, image Image, dir string) {
 	m.Must(t, fmt.Sprintf("mkdir -p %s && mount -o loop,noinit_itable '%s' %[1]s", dir, image), "")
 }
 
+// Break makes the disk at dir fail all I/O.
+func (m *Machine) Break(t *testing.T, dir string) {
+	t.Helper()
+	if err := shutDownExt4(m.Path(dir)); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Unplug unmounts the disk at dir, so that the kernel forgets its keys.
 func (m *Machine) Unplug(t *testing.T, dir string) Image {
 	t.Helper()

@@ -19,7 +19,7 @@ type site struct {
 	joinLine                         string // used up
 }
 
-// TestThreeBoxes types the README's four lines, and then tries the cluster that they have made.
+// TestThreeBoxes joins three boxes and a desktop, and then tries the cluster that they have made.
 func TestThreeBoxes(t *testing.T) {
 	t.Parallel()
 	network := harness.NewNetwork(t, 1)

@@ -21,6 +21,7 @@ var fixedStories = map[string]string{
 	suitePrefix + "browser":    "TestAFamilysEvening",
 	suitePrefix + "console":    "TestInBrowser",
 	suitePrefix + "diagnose":   "TestDoctorAndDebug",
+	suitePrefix + "encryption": "TestFromOneBoxToThree",
 	suitePrefix + "hostile":    "TestDeadAndSharing",
 	suitePrefix + "monitoring": "TestLostPoolDiskIsSeenEverywhere",
 	suitePrefix + "partition":  "TestWeather",
