@@ -15,7 +15,7 @@ const (
 
 // letSettle suspends the time-outs of a new stream for as long as slow machines may need for its claims. Another stream
 // would only repeat that work, and keep the leader from replying to other mounts. The wait ends early if another node
-// leads.
+// leads, or if renewals have come and then stopped.
 func (c *SessionClerk) letSettle(ctx context.Context, k *connection) {
 	c.mu.Lock()
 	wait := time.Duration(c.table.countHeld()) * settlingPerClaim
@@ -29,7 +29,8 @@ func (c *SessionClerk) letSettle(ctx context.Context, k *connection) {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		for retry.Sleep(ctx, settlingStep) == nil {
-			if k.unrenewed() > settlingStep && k.stream.Moved(ctx) {
+			hasStalled := k.renewed.Load() != 0 && k.unrenewed() > c.leaseTTL()/2
+			if hasStalled || k.unrenewed() > settlingStep && k.stream.Moved(ctx) {
 				return
 			}
 		}

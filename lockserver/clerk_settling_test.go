@@ -71,3 +71,24 @@ func TestSettlingEndsWithItsLeader(t *testing.T) {
 		}
 	})
 }
+
+func TestSettlingDoesNotCostTheLease(t *testing.T) {
+	sim(t, 2, func(t *testing.T, c *fakeCluster) {
+		a := c.client(ClerkOptions{})
+		pretendManyLocks(c, a)
+		c.down(c.nodes[0])
+		c.elect(c.nodes[1])
+		time.Sleep(time.Second)
+		isNewStream := false
+		a.link.set(func(k *link) {
+			k.onDown = func(m *ServerMsg) bool {
+				isNewStream = isNewStream || m.Welcome != nil
+				return isNewStream
+			}
+		})
+		time.Sleep(a.LeaseLeft())
+		if a.LeaseLeft() <= 0 {
+			t.Error("the clerk has stayed on a stalled stream")
+		}
+	})
+}
