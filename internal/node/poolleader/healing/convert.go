@@ -146,7 +146,10 @@ func (p *planner) healsMeanwhile(goal, other layout) bool {
 // with other. Other counts across disks, where it is at its best: shards in one box still protect against a dead disk.
 func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
-	mayHelp := func(c table.Copy) bool { return p.diskOf(c).Working } // a pending copy may be a stray with data
+	mayReturn := p.table.IsMisplaced(other.Segment) // one box that is off can then hide a whole layout
+	mayHelp := func(c table.Copy) bool {
+		return p.diskOf(c).Working || mayReturn && c.Complete() // a pending copy may be a stray with data
+	}
 	otherSpare := p.table.AcrossDisks().CountSpread(other.Segment, other.width, mayHelp) - other.width
 	return spare >= p.Spare || spare >= 0 && spare > otherSpare
 }

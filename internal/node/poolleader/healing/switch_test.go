@@ -286,3 +286,23 @@ func (w *world) cutPower() {
 		delete(w.broken, id)
 	}
 }
+
+// The new layout has lost a disk, so only the old home's shards protect against the next loss.
+func TestASilentHomeKeepsItsLayoutUntilTheNewOneIsSafe(t *testing.T) {
+	w := newOneBox(t, 1, equal(4, 1000)...)
+	w.write(10)
+	w.addBox(2, equal(3, 1000)...)
+	w.switchTo("2")
+	for len(w.Segments[0].Copies) == 4 {
+		w.apply(w.plan().Changes...)
+	}
+	finishPulls(&w.Table)
+	for id := slot.DiskID(1); id <= 5; id++ {
+		w.broken[id] = dead
+	}
+	for _, change := range w.plan().Changes {
+		if _, removes := change.(table.RemoveLayout); removes {
+			t.Errorf("the plan has %#v", change)
+		}
+	}
+}
