@@ -16,6 +16,7 @@
 // rows of the data shards in parallel, and decodes what it cannot get (gather.go).
 //
 // Several disks of a layout may be on one node. That node then puts to itself, on a connection for each disk.
+// If it has them all, the writer does not divide a Put.
 //
 // A node sends a heartbeat while it works on a request. So each party judges only its neighbour: a caller gives up on a
 // node that is silent on all connections, and a node gives up on a disk that completes nothing. A slow link is neither.

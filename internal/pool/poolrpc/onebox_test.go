@@ -72,8 +72,8 @@ func TestTheDisksOfOneBoxWorkInParallel(t *testing.T) {
 		c, g := w.writer("client")
 		must(t, c.Put(ctx, g, slots))
 		for _, d := range disks {
-			if d.synced.Count() != count {
-				t.Errorf("disk %v has synced %d slots", d.Disk, d.synced.Count())
+			if d.synced.Count() != count || d.syncs != 1 {
+				t.Errorf("disk %v has synced %d slots in %d calls", d.Disk, d.synced.Count(), d.syncs)
 			}
 			d.delay("Read", slotTakes, nil)
 		}

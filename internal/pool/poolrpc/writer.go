@@ -118,8 +118,12 @@ func (w *writer) chain(copies []pool.Location) []pool.Location {
 // With long turns, writers would meet on one node's link while other links are idle. A far writer stays with one
 // node, because each change of the connection would cost it a round trip, and often TCP's slow start.
 func (w *writer) putStripes(ctx context.Context, g pool.Grant, copies []pool.Location, slots []slot.Data) error {
+	length := turnSlots
+	if onOneNode := len(slices.Compact(routeAlong(copies))) == 1; onOneNode {
+		length = len(slots) // turns would spare no link, and each costs every disk a sync
+	}
 	var puts errgroup.Group
-	for turn := range slices.Chunk(slots, turnSlots) {
+	for turn := range slices.Chunk(slots, length) {
 		first := w.rotation % len(copies)
 		if !progress.IsFar(w.peers.way) || w.peers.losses.up.Load() {
 			first = (first + int(w.turn.Add(1)%turns)) % len(copies)
