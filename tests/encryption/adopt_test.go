@@ -41,6 +41,7 @@ func TestReinstalledLoneBox(t *testing.T) {
 	fresh := newBox(t, s.network, "fresh")
 	s.nodes = []*box{fresh}
 	fresh.run("sed -i '/^dfs:/d' /etc/passwd && echo dfs:x:64200:64200::/:/bin/false >>/etc/passwd", "")
+	fresh.run("sync -f /var/lib", "") // the user must outlast the power cut
 	fresh.fails(adopt, "holds no store.*mount")
 	fresh.Plug(t, s.a.Disks[store], store)
 	fresh.Plug(t, s.a.Disks[poolDisk], poolDisk)
