@@ -14,6 +14,7 @@ const saltBytes = 16
 
 // Blocks holds the copier's blocks of one chunk in memory, because storing the first layer drops them from the device.
 type Blocks struct {
+	hasher  hasher
 	digests Digests
 	blocks  [][]byte // in the order of digests.List
 	known   map[digest]bool
@@ -22,13 +23,14 @@ type Blocks struct {
 // NewBlocks returns an empty set with a new salt.
 func NewBlocks() *Blocks {
 	salt := make([]byte, saltBytes)
-	_, _ = rand.Read(salt) // it never returns an error
-	return &Blocks{digests: Digests{Salt: salt}, known: map[digest]bool{}}
+	_, _ = rand.Read(salt)  // it never returns an error
+	h, _ := newHasher(salt) // the size is valid
+	return &Blocks{hasher: h, digests: Digests{Salt: salt}, known: map[digest]bool{}}
 }
 
 // Add copies a block into the set, unless the set has an equal one.
 func (b *Blocks) Add(block []byte) {
-	d := b.digests.of(block)
+	d := b.hasher.of(block)
 	if b.known[d] {
 		return
 	}

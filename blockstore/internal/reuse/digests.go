@@ -1,7 +1,8 @@
 package reuse
 
 import (
-	"crypto/sha256"
+	"crypto/aes"
+	"crypto/cipher"
 	"math"
 
 	"dfs/internal/base/errors"
@@ -16,17 +17,30 @@ type digest [DigestBytes]byte
 type Digests struct {
 	// Salt is drawn anew for each chunk, so that no user can prepare two blocks with one digest.
 	Salt []byte
-	// List has the first DigestBytes of SHA-256(Salt, block) for each block.
+	// List has the AES-GMAC of each block, with Salt as the key and a nonce of zeros.
 	List []byte
 }
 
-func (d Digests) of(block []byte) digest {
-	var sum [sha256.Size]byte
-	h := sha256.New()
-	h.Write(d.Salt)
-	h.Write(block)
-	return digest(h.Sum(sum[:0]))
+// hasher computes the digests for one salt. GMAC is a universal hash: with a random key, two different blocks collide
+// with a probability below 2^-119. It authenticates nothing here, so the nonce is constant.
+type hasher struct {
+	gcm   cipher.AEAD
+	nonce []byte
 }
+
+func newHasher(salt []byte) (hasher, error) {
+	key, err := aes.NewCipher(salt)
+	if err != nil {
+		return hasher{}, errors.New(errors.KindInvalid, "the salt of the digests: %w", err)
+	}
+	gcm, err := cipher.NewGCM(key)
+	if err != nil {
+		return hasher{}, err
+	}
+	return hasher{gcm: gcm, nonce: make([]byte, gcm.NonceSize())}, nil
+}
+
+func (h hasher) of(block []byte) digest { return digest(h.gcm.Seal(nil, h.nonce, nil, block)) }
 
 // refs returns the reference for each digest; see Layer.Refs.
 func (d Digests) refs() (map[digest]uint16, error) {

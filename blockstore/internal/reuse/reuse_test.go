@@ -55,8 +55,8 @@ func TestOnlyMissingBlocksTravel(t *testing.T) {
 
 // TestGoldenReply pins the digest, the references and the checksum, on which all releases must agree.
 func TestGoldenReply(t *testing.T) {
-	digestOfA := expect.Value(hex.DecodeString("8219e9efe4371f14a60c529089413499"))
-	l := serveOne(Digests{Salt: []byte("salt"), List: digestOfA}, layerOf("xa", 0))
+	digestOfA := expect.Value(hex.DecodeString("98eba7fca92ff31a31a193f433230760")) // by openssl mac
+	l := serveOne(Digests{Salt: []byte("a salt of 16 B.."), List: digestOfA}, layerOf("xa", 0))
 	if !bytes.Equal(l.Refs, []byte{0, 0, 1, 0}) || l.Checksum != 0x30e37999 {
 		t.Errorf("references %v, checksum %#x", l.Refs, l.Checksum)
 	}
@@ -82,9 +82,11 @@ func TestRebuildRefusesWhatDoesNotAddUp(t *testing.T) {
 
 func TestServeRefusesBadDigests(t *testing.T) {
 	for _, size := range []int{DigestBytes + 1, DigestBytes << 16} {
-		_, err := Serve(Digests{List: make([]byte, size)}, 0, nil)
+		_, err := Serve(Digests{Salt: make([]byte, saltBytes), List: make([]byte, size)}, 0, nil)
 		expect.Error(t, err, errors.KindInvalid, "digests")
 	}
+	_, err := Serve(Digests{List: make([]byte, DigestBytes)}, 0, nil)
+	expect.Error(t, err, errors.KindInvalid, "salt")
 }
 
 // TestReplyEnds serves a stack without a last layer.

@@ -45,7 +45,18 @@ const (
 // Serve returns one or more consecutive layers of a chunk, from snapshot from on. Without digests it returns exactly
 // one, which is complete.
 func Serve(have Digests, from blockstore.View, read func(from blockstore.View) (PeerLayer, error)) ([]Layer, error) {
+	if len(have.List) == 0 {
+		whole, err := read(from)
+		if err != nil {
+			return nil, err
+		}
+		return []Layer{{PeerLayer: whole}}, nil
+	}
 	refs, err := have.refs()
+	if err != nil {
+		return nil, err
+	}
+	h, err := newHasher(have.Salt)
 	if err != nil {
 		return nil, err
 	}
@@ -57,10 +68,8 @@ func Serve(have Digests, from blockstore.View, read func(from blockstore.View) (
 			return reply, nil
 		case err != nil:
 			return nil, err
-		case len(refs) == 0:
-			return []Layer{{PeerLayer: whole}}, nil
 		}
-		l := reduce(whole, have, refs)
+		l := reduce(whole, h, refs)
 		reply = append(reply, l)
 		size += len(l.Data)
 		isFull := size >= replyBytes || len(reply) == replyLayers || time.Since(start) >= replyTime
@@ -72,11 +81,11 @@ func Serve(have Digests, from blockstore.View, read func(from blockstore.View) (
 }
 
 // reduce leaves out the blocks that have a reference.
-func reduce(whole PeerLayer, have Digests, refs map[digest]uint16) Layer {
+func reduce(whole PeerLayer, h hasher, refs map[digest]uint16) Layer {
 	l := Layer{PeerLayer: whole, Checksum: crc.Checksum(whole.Data)}
 	var missing [][]byte
 	for block := range slices.Chunk(whole.Data, wal.BlockSize) {
-		ref := refs[have.of(block)]
+		ref := refs[h.of(block)]
 		l.Refs = binary.LittleEndian.AppendUint16(l.Refs, ref)
 		if ref == inData {
 			missing = append(missing, block)
