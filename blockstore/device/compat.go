@@ -49,6 +49,7 @@ type givenFile struct{ File }
 func (g givenFile) ReadMedium(p []byte, off int64) error { return g.ReadAt(p, off) }
 func (g givenFile) WriteLong(p []byte, off int64) error  { return g.WriteAt(p, off) }
 func (givenFile) BypassesCache([]byte, int64) bool       { return false }
+func (givenFile) StartWriteback(int64, int64)            {}
 func (givenFile) Prefetch(int64, int)                    {}
 func (givenFile) ReadOrPrefetch([]byte, int64) bool      { return false }
 

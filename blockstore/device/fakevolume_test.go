@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"dfs/blockstore"
@@ -36,6 +37,8 @@ type fakeVolume struct {
 
 	during func() // runs within the operation that fails, with mu held
 	opened int    // files that are open
+
+	prefetchedBytes, writebackBytes atomic.Int64
 }
 
 var (
@@ -242,7 +245,8 @@ func (f *fakeFile) WriteBuffers(bufs [][]byte, off int64) error {
 func (f *fakeFile) WriteLong(p []byte, off int64) error { return f.WriteBuffers([][]byte{p}, off) }
 
 func (*fakeFile) BypassesCache([]byte, int64) bool  { return false }
-func (*fakeFile) Prefetch(int64, int)               {}
+func (f *fakeFile) Prefetch(_ int64, n int)         { f.v.prefetchedBytes.Add(int64(n)) }
+func (f *fakeFile) StartWriteback(_, n int64)       { f.v.writebackBytes.Add(n) }
 func (*fakeFile) ReadOrPrefetch([]byte, int64) bool { return false }
 
 func (f *fakeFile) Punch(off, n int64) error {

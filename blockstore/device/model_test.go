@@ -197,8 +197,7 @@ func (d *Device) checkInvariants() error {
 			return fmt.Errorf("window %x of %v is owned twice or free", l.Entry.Win, l.ID)
 		}
 		owned[l.Entry.Win] = true
-		first := wal.Span{VDisk: l.ID.VDisk, Block: geom.ChunkFirst(l.ID.Chunk), Count: 1}
-		if err := d.chunks.Presence(blockstore.Live, first, []byte{0}); err != nil { // loads the chunk
+		if _, err := d.chunks.PeekLayer(l.ID, l.Entry.Depth(), nil); err != nil { // loads the chunk, and reads no layer
 			return err
 		}
 		c := d.cached()[l.ID]

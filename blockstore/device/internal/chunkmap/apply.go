@@ -163,9 +163,13 @@ func (m *Map) group(rs []wal.Range) []wal.Range {
 func (m *Map) write(index uint64, id blockstore.ChunkID, rs []wal.Range) error {
 	first := geom.ChunkFirst(id.Chunk)
 	lo, hi := geom.LargeBlocks, 0
+	var partial geom.SlotSet
 	for i := range rs {
 		slot := int(rs[i].Block - first)
 		lo, hi = min(lo, slot), max(hi, slot+1)
+		if len(rs[i].Data) < blockSize {
+			partial.Add(slot)
+		}
 	}
 	c, err := m.lockAhead(id, lo, hi)
 	if err != nil {
@@ -177,6 +181,9 @@ func (m *Map) write(index uint64, id blockstore.ChunkID, rs []wal.Range) error {
 	}
 	if _, err := m.windowForApply(c); err != nil {
 		return err
+	}
+	if inherited := partial.Without(c.entry.cover()); inherited.Count() > 1 {
+		m.prefetch(c, inherited) // lower layers have no read-ahead, so each block would wait for the disk in turn
 	}
 	base := func(slot int, buf []byte) (window.Fit, error) { return c.readBase(m, slot, buf) }
 	written, err := c.Write(rs, lo, hi, base)

@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
+	"dfs/wal"
 )
 
 func setVDisks(d *Delta, first, end uint64, e Entry) *Delta {
@@ -83,5 +84,18 @@ func TestListCopiesNoChangesBeyondItsPage(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || len(page) != 16 || allocated > 64<<10 {
 		t.Errorf("a page of %d chunks has allocated %d bytes: %v", len(page), allocated, err)
+	}
+}
+
+// The mover asks for every small file. This map has neither a cache nor windows, so it cannot load a chunk.
+func TestPresenceLoadsNoChunk(t *testing.T) {
+	m := mapWithChanges(t)
+	m.SetSnapshots(&SnapshotSet{})
+	for vdisk, want := range map[uint64]byte{10: 1, 30: 0, 200: 1} {
+		present := []byte{0}
+		err := m.Presence(blockstore.Live, wal.Span{VDisk: vdisk, Count: 8}, present)
+		if err != nil || present[0] != want {
+			t.Errorf("vdisk %d: got %b, %v; want %b", vdisk, present[0], err, want)
+		}
 	}
 }

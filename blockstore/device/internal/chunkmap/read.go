@@ -112,12 +112,7 @@ func (m *Map) Presence(at blockstore.View, span wal.Span, present []byte) error 
 	}
 	for _, l := range there {
 		p := geom.PieceIn(span, l.ID.Chunk)
-		c, err := m.lockShared(l.ID)
-		if err != nil {
-			return err
-		}
-		slots := c.entry.visible(c.entry.seenBy(at)).And(geom.SlotRange(p.Lo, p.Hi))
-		m.unlockShared(c)
+		slots := l.Entry.visible(l.Entry.seenBy(at)).And(geom.SlotRange(p.Lo, p.Hi))
 		for slot := range slots.All {
 			i := geom.ChunkFirst(l.ID.Chunk) + uint64(slot) - span.Block
 			present[i/8] |= 1 << (i % 8)
@@ -147,7 +142,11 @@ func (m *Map) PrefetchPiece(p geom.Piece) {
 		return
 	}
 	defer m.unlockShared(c)
-	missing := geom.SlotRange(p.Lo, p.Hi)
+	m.prefetch(c, geom.SlotRange(p.Lo, p.Hi))
+}
+
+// prefetch starts the disk's reads of some live blocks of a locked chunk.
+func (m *Map) prefetch(c *chunk, missing geom.SlotSet) {
 	for i := len(c.entry.below); i >= 0 && !missing.Empty(); i-- {
 		l := c.entry.Layer(i)
 		for lo, hi := range l.Present.And(missing).Runs {

@@ -25,6 +25,8 @@ type File interface {
 	// Size and Grow: the size in bytes, and raising it.
 	Size() (int64, error)
 	Grow(size int64) error
+	// StartWriteback asks the host to write a range from its cache. It may do nothing, and leaves all errors to Sync.
+	StartWriteback(off, n int64)
 	// Sync makes everything written so far durable. After an error the content is unknown.
 	Sync() error
 	// Used is the space taken on the host, in bytes.

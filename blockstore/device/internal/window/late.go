@@ -167,8 +167,19 @@ func (w *Window) WriteLate() error {
 			return err
 		}
 	}
+	if len(w.late.data) > lateRun {
+		w.startWriteback(lo, hi)
+	}
 	w.ForgetLate()
 	return nil
+}
+
+// startWriteback keeps slots [lo, hi) out of a later burst of the host's writeback, which would delay the log's syncs.
+// A change of many inodes can dirty gigabytes with too little log for a checkpoint.
+func (w *Window) startWriteback(lo, hi int) {
+	if f, at, err := w.Store.files.data(w.win); err == nil {
+		f.StartWriteback(at+int64(lo)*blockSize, int64(hi-lo)*blockSize)
+	}
 }
 
 // locked runs do with the top layer of a chunk locked, once nothing is behind in its first n slots.

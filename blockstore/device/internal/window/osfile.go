@@ -183,6 +183,10 @@ func (o *osFile) Size() (int64, error) {
 
 func (o *osFile) Grow(size int64) error { return o.f.Truncate(size) }
 
+func (o *osFile) StartWriteback(off, n int64) {
+	_ = unix.SyncFileRange(int(o.f.Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE) // without a wait, it consumes no error
+}
+
 func (o *osFile) Sync() error {
 	if err := unix.Fdatasync(int(o.f.Fd())); err != nil {
 		return &os.PathError{Op: "fdatasync", Path: o.f.Name(), Err: err}
