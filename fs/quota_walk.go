@@ -9,8 +9,13 @@ import (
 	"dfs/internal/base/quota"
 )
 
-// walkPage is how many entries a walk lists at a time.
-const walkPage = 256
+const (
+	// walkPage is how many entries a walk lists at a time.
+	walkPage = 256
+	// walkFlushEntries bounds the pending labels, behind which other mounts' writes wait. The log's bound in bytes does
+	// not: a label has a few bytes, but each replica must read and write a whole block for it.
+	walkFlushEntries = 512
+)
 
 // QuotaDepth counts the quotas from dir up to the root, as if planned had one too.
 //
@@ -111,6 +116,7 @@ type labelWalk struct {
 	dir    quotaDir
 	top    bool   // the walk began here
 	cookie uint64 // of the last entry that it has seen
+	seen   int    // entries so far, in all directories
 }
 
 // run ends by clearing the directory's mark. If the directory gets another tree meanwhile, the mark changes and stays
@@ -153,8 +159,9 @@ func (w *labelWalk) labelPage(ctx context.Context) (more bool, err error) {
 		}
 		err := w.labelEntry(ctx, e)
 		if err == nil && isDirType(e.Type) {
-			below := labelWalk{dir: quotaDir{w.dir.ss, e.Ino}}
+			below := labelWalk{dir: quotaDir{w.dir.ss, e.Ino}, seen: w.seen}
 			err = below.run(ctx)
+			w.seen = below.seen
 		}
 		if unlessGone(err) != nil {
 			return false, err
@@ -165,6 +172,12 @@ func (w *labelWalk) labelPage(ctx context.Context) (more bool, err error) {
 
 func (w *labelWalk) labelEntry(ctx context.Context, e layout.Entry) error {
 	ss, dir := w.dir.ss, w.dir.ino
+	w.seen++
+	if w.seen%walkFlushEntries == 0 {
+		if err := ss.flush(ctx, 0); err != nil {
+			return err
+		}
+	}
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
