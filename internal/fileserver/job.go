@@ -21,8 +21,8 @@ import (
 	"dfs/internal/pool/poolrpc"
 )
 
-// jobCacheBytes bounds the cache of a job that reads each block once.
-const jobCacheBytes = 16 << 20
+// A job visits each block and each inode once, so it caches few of them. Its locks must exceed what a walk prefetches.
+const jobCacheBytes, jobLocksMax = 16 << 20, 8192
 
 // dialPool connects the file server of opt to the pool. The caller closes the client after that server.
 func dialPool(cl *cluster.Cluster, opt *Options) *poolrpc.Client {
@@ -46,6 +46,7 @@ func RunJob(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Log
 func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
 	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true, Quotas: quotaLeader(cl),
 		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())}
+	opt.LocksMax = jobLocksMax
 	defer dialPool(cl, &opt).Close()
 	_, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error {
 		if err := s.Attach(ctx, be); err != nil {
