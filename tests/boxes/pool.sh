@@ -26,6 +26,7 @@ step_pool() {
 
 	say "a disk is replaced, and a tree is kept in the store"
 	pool_disk box2 /srv/disk2
+	on box2 'mkdir /backup && dfs backup init /backup/dfs && dfs backup /backup/dfs'
 	follow docs/guides/pool.md 'Replace a disk'
 	on desk 'mkdir /mnt/dfs/vm && cp large /mnt/dfs/vm'
 	follow docs/guides/pool.md 'Keep a tree in the store' box1

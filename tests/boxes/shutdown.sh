@@ -28,7 +28,7 @@ unit_of() {
 add_mount() {
 	local line
 	if [ "$1" = hand ]; then
-		line=$(find_line README.md 'dfs mount /mnt/dfs')
+		line=$(find_line README.md 'desk# mkdir -p /mnt/dfs')
 		line=${line#desk# }
 		on "$2" "${line//\/mnt\/dfs/$3}"
 	else

@@ -4,7 +4,7 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-for part in machines manual notify backup shares household recipes pool disaster shutdown mountpoint encryption; do
+for part in machines manual notify backup shares household recipes pool disaster readme shutdown mountpoint encryption; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
@@ -45,13 +45,16 @@ install_boxes() {
 }
 
 join_boxes() {
+	local name
 	install_boxes
-	follow README.md 'Join the boxes'
+	type_line README.md 'dfs init' box1
+	type_line README.md '--role node' box1
+	for name in box2 box3; do enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs TOKEN'; done
 }
 
 mount_and_back_up() {
 	on box1 'mount --mkdir -t tmpfs usb /media/usb'
-	follow README.md 'Mount it'
+	follow README.md 'Mount it elsewhere'
 	follow README.md 'Take a snapshot and a backup'
 	on desk 'grep hello /mnt/dfs/notes && head -c 16M /dev/urandom >large && cp large /mnt/dfs && sync /mnt/dfs'
 	on box1 'dfs backup verify /media/usb/dfs && test -d /media/usb/dfs/roots'
@@ -64,22 +67,6 @@ first_steps() {
 	make_login_key
 	join_boxes
 	mount_and_back_up
-}
-
-step_readme() {
-	say "all of the README's lines, on new machines"
-	local name
-	power_off desk
-	pull_plug "${!nspawn[@]}"
-	voters="box1 box2 box3"
-	join_boxes
-	for name in $voters; do disk_in_fstab "$name" /srv/disk1; done
-	follow README.md 'Add the disks'
-	mount_and_back_up
-	on box1 'dfs pool status --wait-idle --wait 2m'
-	# With parity 1, each of the three boxes holds half of the file of 16 MiB.
-	on box1 'dfs pool status | grep "2 data + 1 parity"'
-	[ "$(for name in $voters; do on "$name" 'du -sm /srv/disk1'; done | awk '{ sum += $1 } END { print sum }')" -ge 24 ]
 }
 
 # in_order NAME BOOT TEXT… checks that the texts first appear in this order in systemd's messages of a boot.
