@@ -7,6 +7,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -65,8 +66,7 @@ func (n *nodeReport) driveRefusal(tab *table.Table, d *poolpb.DiskReport) string
 		id := slot.DiskID(other.Id)
 		isAccepted := n.owns(tab, id) || i < position && n.refusals[id] == nil
 		if isAccepted && shareDrive(d, other) {
-			return fmt.Sprintf("it is on the same drive as the disk %s, so both would fail together; use another drive, "+
-				"or give its space to the file system of %[1]s", escape.ShellWord(other.Path))
+			return report.SameDriveAs(other.Path)
 		}
 	}
 	return ""

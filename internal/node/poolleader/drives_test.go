@@ -55,6 +55,7 @@ func TestAHomeGetsNoSecondDiskOnADrive(t *testing.T) {
 	refusals := r.nodes["box"].refusals
 	expect.Match(t, "same drive as the disk /1", refusals[3].GetReason())
 	expect.Match(t, "same drive as the disk /4", refusals[5].GetReason())
+	expect.Match(t, "^box$", r.reply(tab, r.nodes["box"], 0).Home)
 	if len(tab.Disks) != 4 {
 		t.Errorf("the table has %+v", tab.Disks)
 	}

@@ -287,7 +287,7 @@ func (n *nodeReport) has(tab *table.Table, index uint64) bool {
 }
 
 func (r *reportSet) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.ReportResponse {
-	out := &poolpb.ReportResponse{Enabled: enabled(tab), UnixNanos: time.Now().UnixNano(),
+	out := &poolpb.ReportResponse{Enabled: enabled(tab), Home: tab.Home, UnixNanos: time.Now().UnixNano(),
 		Stamp:    &poolpb.Stamp{Generation: uint32(tab.Timeline), Index: index},
 		Clusters: slices.Clone(tab.Clusters), Refusals: slices.Collect(maps.Values(n.refusals))}
 	for _, d := range tab.Disks {

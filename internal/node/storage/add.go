@@ -276,7 +276,10 @@ func (s *Service) add(ctx context.Context, path string, mayAdmit bool) (*poolpb.
 	defer cancelWait()
 	known := c.Label().ID != 0
 	if !known {
-		if err := s.format(ctx, c, mayAdmit); err != nil {
+		if err = s.checkOwnDrive(ctx, c); err == nil {
+			err = s.format(ctx, c, mayAdmit)
+		}
+		if err != nil {
 			c.Close()
 			return nil, err
 		}
@@ -372,7 +375,7 @@ func (s *Service) offer(ctx context.Context, c candidate) error {
 		err = errors.New(errors.KindUnavailable, "%s was not added: %w; see dfs status, and then run: dfs disk add %[1]s",
 			path, err)
 	case refusal != "":
-		err = errors.New(errors.KindInvalid, "%s cannot be used as a pool disk: %s", path, refusal)
+		err = refusalError(c.path, refusal)
 	default:
 		return nil
 	}
@@ -381,4 +384,8 @@ func (s *Service) offer(ctx context.Context, c candidate) error {
 		s.insert(old, nil)
 	}
 	return err
+}
+
+func refusalError(path, reason string) error {
+	return errors.New(errors.KindInvalid, "%s cannot be used as a pool disk: %s", escape.ShellWord(path), reason)
 }

@@ -43,6 +43,7 @@ type reporter struct {
 	replied   chan struct{}
 	locations map[slot.DiskID]pool.Location
 	leader    leaderState
+	home      string // of the pool, or ""
 	contact   time.Time
 	err       error
 }
@@ -156,6 +157,7 @@ func (r *reporter) round(ctx context.Context) error {
 	stamp := stampFromWire(reply.Stamp)
 	r.service.mu.Lock()
 	r.leader = leaderState{recovery: recoveryOf(reply), term: term, timeline: stamp.Timeline}
+	r.home = reply.Home
 	r.service.mu.Unlock()
 	whole := req.Since == nil || stamp.Timeline != r.stamp.Timeline
 	for {

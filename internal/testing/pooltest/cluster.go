@@ -154,7 +154,8 @@ func (c *Cluster) DiscardStrays(node string) error {
 
 func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
 	t, index := c.Table()
-	reply := &poolpb.ReportResponse{Enabled: true, Stamp: &poolpb.Stamp{Index: index}, Clusters: []string{c.Name}}
+	reply := &poolpb.ReportResponse{Enabled: true, Stamp: &poolpb.Stamp{Index: index}, Clusters: []string{c.Name},
+		Home: t.Home}
 	for _, s := range t.SegmentsAfter(slot.SegmentID(req.After)) {
 		holds := func(d *poolpb.DiskReport) bool { return s.CopyOn(slot.DiskID(d.Id)) >= 0 }
 		if s.Changed > req.Since.GetIndex() && slices.ContainsFunc(req.Disks, holds) {

@@ -1550,6 +1550,7 @@ type ReportResponse struct {
 	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the recovery key; empty in a cluster without encryption
 	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key; 0 from an older leader
 	Draining      []uint64    `protobuf:"fixed64,12,rep,packed,name=draining,proto3" json:"draining,omitempty"`                     // of the reported disks; they erase without a wait
+	Home          string      `protobuf:"bytes,13,opt,name=home,proto3" json:"home,omitempty"`                                      // the node across whose disks the pool is spread, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1666,6 +1667,13 @@ func (x *ReportResponse) GetDraining() []uint64 {
 		return x.Draining
 	}
 	return nil
+}
+
+func (x *ReportResponse) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 var File_pool_proto protoreflect.FileDescriptor
@@ -1806,7 +1814,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xae\x03\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xc2\x03\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1821,7 +1829,8 @@ const file_pool_proto_rawDesc = "" +
 	"\brecovery\x18\n" +
 	" \x01(\tR\brecovery\x12#\n" +
 	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade\x12\x1a\n" +
-	"\bdraining\x18\f \x03(\x06R\bdraining*e\n" +
+	"\bdraining\x18\f \x03(\x06R\bdraining\x12\x12\n" +
+	"\x04home\x18\r \x01(\tR\x04home*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
