@@ -115,7 +115,8 @@ var boxParts = []struct {
 	format        func(rows []rowResult, layouts ...string) string
 	layouts, rows []string
 }{
-	{"one box", table, []string{"parity1-1", "parity1-1-unequal"}, []string{"localwrite", "localread", "poolsize", "forecast"}},
+	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal"},
+		[]string{"localwrite", "localread", "poolsize", "forecast"}},
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},
 		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst"}},
 	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"}, []string{"lsbeside", "savebeside"}},
