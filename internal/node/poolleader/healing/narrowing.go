@@ -29,7 +29,8 @@ type Narrowing struct {
 
 // After returns what n becomes once a plan has held for the elapsed time. A new countdown has the length wait.
 func (n Narrowing) After(plan Plan, elapsed, wait time.Duration) Narrowing {
-	isHealed := plan.HealBlocks == plan.LostBlocks
+	// A segment with grants may have no data yet. It leaves its dead disk only while narrowing recalls those grants.
+	isHealed := plan.HealBlocks == plan.LostBlocks && len(plan.Urgent) == 0
 	if isHealed || plan.WorkingNodes > n.Nodes {
 		n.Nodes = 0
 	}

@@ -226,3 +226,25 @@ func TestASecondOutageDoesNotRestartTheCountdown(t *testing.T) {
 	}
 	w.wantAll(2, 1)
 }
+
+// A mount that sleeps ends its grants only when it is fenced, and that may take longer than narrowing all the data.
+func TestNarrowingLastsUntilAnEmptySegmentLosesItsGrants(t *testing.T) {
+	w := newParityWorld(t, 2, equal(5, 1000)...)
+	w.write(100)
+	empty := w.NextSegment()
+	w.apply(table.CreateSegment{Slots: 16, Width: 3, Disks: []slot.DiskID{1, 2, 3, 4, 5}},
+		table.GrantSlots{Segment: empty, Count: 16})
+	w.broken[1] = dead
+	w.narrowing = Narrowing{Nodes: 4}
+	w.pass(time.Second)
+	if plan := w.plan(); plan.HealBlocks > 0 || !plan.Recall[empty] || !plan.Urgent[empty] {
+		t.Fatalf("want all data narrowed, and the grant still recalled: %+v", plan)
+	}
+
+	w.EndWriter(w.index, 1)
+	w.pass(time.Second)
+	if plan := w.plan(); plan.Unfinished > 0 || w.Segment(empty) != nil || w.narrowing != (Narrowing{}) {
+		t.Errorf("after the grant's end, narrowing is %+v, and the plan %+v", w.narrowing, plan)
+	}
+	w.wantRedundant()
+}
