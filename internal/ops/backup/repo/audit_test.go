@@ -151,3 +151,40 @@ func TestAFindingThatOutlastsItsObjectIsNoDamage(t *testing.T) {
 		t.Errorf("%+v", outcome)
 	}
 }
+
+// wantDamageFound requires a job that reads everything back to report damage within the 30 days of its cycle.
+func (n *nightly) wantDamageFound() {
+	n.Helper()
+	n.task.ReadBack = backupjob.ReadBackAll
+	for range 30 {
+		if outcome, _ := n.night(); outcome.Damage != "" { // the night's prune may refuse to work
+			return
+		}
+	}
+	n.Fatal("no night has found the damage")
+}
+
+func TestAnOldPackThatNoListingShowsIsReadBack(t *testing.T) {
+	n, first := audited(t)
+	pack := first.Packs[0].Stored().Name.String()
+	n.rot(pack)
+	n.meter.Target = &unreliable{Target: n.stored, omits: below(pack)}
+	n.wantDamageFound()
+}
+
+func TestAnOldPackWithoutAFindingIsReadBackBesideKnownDamage(t *testing.T) {
+	n, first := audited(t)
+	lost, other := first.Packs[0].Stored(), first.Packs[1].Stored()
+	must(t, n.repo.Delete(ctx, n.stored.Names(lost.Name.String())))
+	n.wantDamageFound()
+	if outcome := expect.Value(n.night()); outcome.Damage != "" {
+		t.Fatalf("the known damage is reported again: %s", outcome.Damage)
+	}
+	v := expect.Value(n.repo.Inventory(ctx))
+	for _, name := range other.Copies() {
+		v.Forget(name) // as after a repair by hand
+	}
+	must(t, v.SaveChecks(ctx))
+	n.rot(other.Name.String())
+	n.wantDamageFound()
+}

@@ -55,6 +55,10 @@ func Run(ctx context.Context, r *repo.Repository, o Options) (result Result, _ e
 		return result, err
 	}
 	c, err := readContents(ctx, v, o.Since)
+	if err == nil && c.partial && !c.isIntact(v) {
+		// Only the roots name an object that is unlisted or has no finding, and such an object needs its turn too.
+		c, err = readContents(ctx, v, format.Name{})
+	}
 	if err != nil {
 		return result, err
 	}
