@@ -104,21 +104,20 @@ func (p *planner) expectRemoval(l layout) {
 }
 
 // retire removes a segment's other layouts as soon as that is safe. That finishes or cancels a conversion. It returns
-// those of them that need healing meanwhile.
-func (p *planner) retire(goal layout) (short []layout) {
+// those of them that need healing meanwhile, and whether it has planned a removal.
+func (p *planner) retire(goal layout) (short []layout, hasRemoval bool) {
 	isStuck := goal.Lacking(table.AnyCopy) != ""
 	if !isStuck {
 		p.ConvertBlocks += dataBlocks(goal.Segment)
 	}
 	isPulling := slices.ContainsFunc(goal.Copies, func(c table.Copy) bool { return goal.has(c) && !c.Complete() })
-	hasRemoval := false // the table may accept each of two removals, but not both
 	for width := range goal.Widths() {
 		other, change := layout{goal.Segment, width}, table.RemoveLayout{Segment: goal.ID, Width: width}
 		if other == goal {
 			continue
 		}
 		isRemovable := p.replaces(goal, other) && change.Check(p.table) == nil
-		if isRemovable && !hasRemoval {
+		if isRemovable && !hasRemoval { // the table may accept each of two removals, but not both
 			p.propose(goal.Segment, change)
 			hasRemoval = true
 		} else if !isRemovable && p.healsMeanwhile(goal, other) {
@@ -129,7 +128,7 @@ func (p *planner) retire(goal layout) (short []layout) {
 			p.expectRemoval(other)
 		}
 	}
-	return short
+	return short, hasRemoval
 }
 
 // healsMeanwhile reports whether other needs another copy until it is removed. It does if it is at least as safe as goal,
@@ -148,7 +147,7 @@ func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
 	mayReturn := p.table.IsMisplaced(other.Segment) // one box that is off can then hide a whole layout
 	mayHelp := func(c table.Copy) bool {
-		return p.diskOf(c).Working || mayReturn && c.Complete() // a pending copy may be a stray with data
+		return p.diskOf(c).Working || mayReturn && !c.Pending // a pending copy may be a stray with data
 	}
 	otherSpare := p.table.AcrossDisks().CountSpread(other.Segment, other.width, mayHelp) - other.width
 	return spare >= p.Spare || spare >= 0 && spare > otherSpare

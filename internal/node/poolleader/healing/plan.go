@@ -123,7 +123,11 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 	}
 	switch {
 	case !l.isOnly():
-		work.retiring = append(work.retiring, p.retire(l)...)
+		short, hasRemoval := p.retire(l)
+		work.retiring = append(work.retiring, short...)
+		if hasRemoval { // this plan still sees the removed layout, and might add shards to it
+			return
+		}
 	case p.table.IsMisplaced(s):
 		p.ConvertBlocks += dataBlocks(s)
 		p.Converting = p.Converting || staying >= p.Spare

@@ -287,22 +287,49 @@ func (w *world) cutPower() {
 	}
 }
 
-// The new layout has lost a disk, so only the old home's shards protect against the next loss.
-func TestASilentHomeKeepsItsLayoutUntilTheNewOneIsSafe(t *testing.T) {
-	w := newOneBox(t, 1, equal(4, 1000)...)
-	w.write(10)
-	w.addBox(2, equal(3, 1000)...)
-	w.switchTo("2")
-	for len(w.Segments[0].Copies) == 4 {
+// addNewLayout applies plans until the first segment has a second layout. No pull finishes meanwhile.
+func (w *world) addNewLayout() {
+	for old := len(w.Segments[0].Copies); len(w.Segments[0].Copies) == old; {
 		w.apply(w.plan().Changes...)
 	}
-	finishPulls(&w.Table)
-	for id := slot.DiskID(1); id <= 5; id++ {
-		w.broken[id] = dead
-	}
-	for _, change := range w.plan().Changes {
-		if _, removes := change.(table.RemoveLayout); removes {
-			t.Errorf("the plan has %#v", change)
+}
+
+// The new layout has lost a disk, so only the old home's shards protect against the next loss. They do so also if two
+// of them each lack a different slot.
+func TestASilentHomeKeepsItsLayoutUntilTheNewOneIsSafe(t *testing.T) {
+	for _, damagedShards := range []int{0, 2} {
+		w := newOneBox(t, 1, equal(4, 1000)...)
+		w.write(10)
+		w.addBox(2, equal(3, 1000)...)
+		w.switchTo("2")
+		w.addNewLayout()
+		finishPulls(&w.Table)
+		for i := range damagedShards {
+			s := w.Segments[0]
+			w.apply(table.SetMissing{Copy: s.NameOf(s.Copies[i]), Missing: slot.SetOf(i)})
+		}
+		for id := slot.DiskID(1); id <= 5; id++ {
+			w.broken[id] = dead
+		}
+		for _, change := range w.plan().Changes {
+			if _, removes := change.(table.RemoveLayout); removes {
+				t.Errorf("with %d damaged shards, the plan has %#v", damagedShards, change)
+			}
 		}
 	}
+}
+
+// A plan that removes the pending layout must not also add the shards that this layout lacks.
+func TestASwitchEndsAfterItsNewLayoutLosesTwoDisks(t *testing.T) {
+	w := newParityWorld(t, 1, 4000, 4000)
+	w.write(10)
+	w.addBox(1, equal(6, 4000)...)
+	w.switchTo(home)
+	w.addNewLayout()
+	for _, c := range w.Segments[0].Copies {
+		if hasOldCopy := c.Disk == 1; c.Pending && !hasOldCopy && len(w.broken) < 2 {
+			w.broken[c.Disk] = dead
+		}
+	}
+	w.wantSwitched()
 }
