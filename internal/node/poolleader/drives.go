@@ -58,7 +58,7 @@ func (r *reportSet) checkDrives(tab *table.Table) error {
 // driveRefusal says why a home node cannot get a new disk, or returns "". Of two new disks on one drive, it accepts the
 // first in the report. It never refuses a listed disk, which may hold data.
 func (n *nodeReport) driveRefusal(tab *table.Table, d *poolpb.DiskReport) string {
-	if n.Node != tab.Home || n.owns(tab, slot.DiskID(d.Id)) {
+	if _, isListed := tab.Disk(slot.DiskID(d.Id)); isListed || n.Node != tab.Home {
 		return ""
 	}
 	position := slices.Index(n.Disks, d)

@@ -61,6 +61,17 @@ func TestAHomeGetsNoSecondDiskOnADrive(t *testing.T) {
 	}
 }
 
+// The two partitions may hold shards that no other disk has.
+func TestAHomeTakesBothPartitionsOfADeadBox(t *testing.T) {
+	tab := &table.Table{Settings: onBox}
+	expect.NoError(t, tab.Apply(table.Entry{},
+		table.SetNode{ID: "dead"}, table.SetDisk{ID: 1, Node: "dead"}, table.SetDisk{ID: 2, Node: "dead"}))
+	first, second := onDrives("sda"), onDrives("sda")
+	first.Id, second.Id = 1, 2
+	n := &nodeReport{ReportRequest: &poolpb.ReportRequest{Node: "box", Disks: []*poolpb.DiskReport{first, second}}}
+	expect.Match(t, "^$", n.driveRefusal(tab, second))
+}
+
 func TestTheForecastOfMovingIn(t *testing.T) {
 	for percentFull, want := range map[uint64]string{
 		2:  "^$",

@@ -189,27 +189,58 @@ func TestOneBoxHoldsWhatWasForecast(t *testing.T) {
 	})
 }
 
+// reportBox plays the storage node "box", which has a disk on each of the drives.
+func (s *site) reportBox(features blockstore.Features, drives ...string) error {
+	leader, err := s.client.Conn(s.leader() + ":1")
+	s.must(err)
+	in := &poolpb.ReportRequest{Node: "box", Address: "box:1", Storage: true, Version: "0.6", Features: uint64(features)}
+	for i, drive := range drives {
+		in.Disks = append(in.Disks, &poolpb.DiskReport{Id: uint64(1 + i), Cluster: s.nodes["a"].Replica().ClusterID(),
+			FreeBytes: 30 * mib, Drives: []string{drive}})
+	}
+	_, err = poolpb.NewPoolClient(leader).Report(s.t.Context(), in)
+	return err
+}
+
 func TestAHomeNodeAndOlderStorageNodesExcludeEachOther(t *testing.T) {
 	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
 		s.idle()
-		leader, err := s.client.Conn(s.leader() + ":1")
-		s.must(err)
-		reportWith := func(features blockstore.Features) error {
-			in := &poolpb.ReportRequest{Node: "box", Address: "box:1", Storage: true, Version: "0.6", Features: uint64(features)}
-			for id := range uint64(2) {
-				in.Disks = append(in.Disks,
-					&poolpb.DiskReport{Id: 1 + id, Cluster: s.nodes["a"].Replica().ClusterID(), FreeBytes: 30 * mib})
-			}
-			_, err := poolpb.NewPoolClient(leader).Report(s.t.Context(), in)
-			return err
-		}
+		reportWith := func(features blockstore.Features) error { return s.reportBox(features, "sda", "sdb") }
 		older := blockstore.AnnouncedFeatures() &^ blockstore.FeatureOneBox
 		s.must(reportWith(older))
-		_, err = s.arrange(toDisksOf("box"))
+		_, err := s.arrange(toDisksOf("box"))
 		s.fails(err, errors.KindBusy, "node box runs dfs 0.6, which has no one-box: upgrade it")
 		s.must(reportWith(blockstore.AnnouncedFeatures()))
 		_, err = s.arrange(toDisksOf("box"))
 		s.must(err)
 		s.fails(reportWith(older), errors.KindTooNew, "across disks: upgrade it")
+	})
+}
+
+func TestANodeWithTwoDisksOnOneDriveCannotBecomeTheHome(t *testing.T) {
+	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
+		s.idle()
+		s.must(s.reportBox(blockstore.AnnouncedFeatures(), "sda", "sda"))
+		_, err := s.arrange(toDisksOf("box"))
+		s.fails(err, errors.KindInvalid, "are on one drive")
+		s.must(s.reportBox(blockstore.AnnouncedFeatures(), "sda", "sdb"))
+		_, err = s.arrange(toDisksOf("box"))
+		s.must(err)
+	})
+}
+
+// The data would get a narrow layout now, and be rewritten when the box returns.
+func TestNoSwitchBeginsWhileABoxIsDown(t *testing.T) {
+	runOnOneBox(t, []int{20, 20, 20}, func(s *boxes) {
+		s.addDisks("b", 20)
+		s.addDisks("c", 20)
+		s.stop("c")
+		s.await("the silence of c", func(p report.Pool) bool {
+			return !p.Settling && slices.ContainsFunc(p.Nodes, func(n report.Node) bool { return n.ID == "c" && !n.Up })
+		})
+		_, err := s.arrange(toBoxes())
+		s.fails(err, errors.KindBusy, "only 2 of the 3 nodes with disks work now")
+		s.addDisks("c")
+		s.set(toBoxes())
 	})
 }
