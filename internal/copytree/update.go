@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"dfs/internal/base/escape"
 )
 
 // updateExisting handles a target that is not older than its source. Unless it is done, the source must be copied.
@@ -52,17 +50,15 @@ func recentTarget(from, to Path, info os.FileInfo) (_ os.FileInfo, found bool) {
 	return existing, !existing.ModTime().Before(info.ModTime())
 }
 
-// updateShorter reports a file that it keeps, because that may also be the unfinished copy of another source.
+// updateShorter fails for a file that it keeps, because that may also be the unfinished copy of a source that has changed.
 func (c *copier) updateShorter(from, to Path, existing os.FileInfo) (done bool, _ error) {
 	isCutShort, err := c.startsWith(from, to)
 	if err != nil {
 		return false, err
 	}
 	if !isCutShort {
-		note := fmt.Sprintf("%s is kept: it is shorter than %s, but has other contents and is not older; "+
+		return false, fmt.Errorf("%s is kept: it is shorter than %s, but has other contents and is not older; "+
 			"to replace it, copy it without -u", to, from)
-		_, err := fmt.Fprintf(c.Messages, "dfs: %s\n", escape.Line(note))
-		return true, err
 	}
 	if isWritable := existing.Mode()&0o200 != 0; isWritable {
 		return false, nil

@@ -30,15 +30,15 @@ func TestWhatUpdateKeeps(t *testing.T) {
 	source, target := t.TempDir()+"/f", t.TempDir()+"/f"
 	writeDated(t, source, start+"end", sourceTime)
 	for name, c := range map[string]struct {
-		content        string
-		newerBy        time.Duration
-		kept, reported bool
+		content     string
+		newerBy     time.Duration
+		kept, fails bool
 	}{
 		"older":                 {content: start + "old", newerBy: -time.Second},
 		"as old":                {content: start + "new", kept: true},
 		"edited":                {content: start + "new", newerBy: time.Second, kept: true},
 		"extended":              {content: start + "ending", newerBy: time.Second, kept: true},
-		"edited and shorter":    {content: start + "ex", newerBy: time.Second, kept: true, reported: true},
+		"edited and shorter":    {content: start + "ex", newerBy: time.Second, kept: true, fails: true},
 		"cut short":             {content: start + "en", newerBy: time.Second},
 		"cut short in one tick": {content: start},
 		"only created":          {newerBy: time.Second},
@@ -46,14 +46,13 @@ func TestWhatUpdateKeeps(t *testing.T) {
 		for _, preserve := range []bool{false, true} {
 			modified := sourceTime.Add(c.newerBy)
 			writeDated(t, target, c.content, modified)
-			var messages strings.Builder
-			options := Options{Update: true, Preserve: preserve, Messages: &messages}
-			must(t, Copy(t.Context(), []Path{{Local(), source}}, Path{Local(), target}, options))
+			options := Options{Update: true, Preserve: preserve, Messages: io.Discard}
+			err := Copy(t.Context(), []Path{{Local(), source}}, Path{Local(), target}, options)
 			got := expect.ReadFile(t, target)
 			kept := got == c.content && expect.Value(os.Stat(target)).ModTime().Equal(modified)
 			copied := got == start+"end"
-			if kept != c.kept || copied == c.kept || (messages.Len() > 0) != c.reported {
-				t.Errorf("%s, with Preserve %v: kept %v, copied %v, messages %q", name, preserve, kept, copied, &messages)
+			if kept != c.kept || copied == c.kept || (err != nil) != c.fails {
+				t.Errorf("%s, with Preserve %v: kept %v, copied %v, error %v", name, preserve, kept, copied, err)
 			}
 		}
 	}

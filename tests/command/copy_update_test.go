@@ -25,6 +25,8 @@ func TestCopyContinuesInEachDirection(t *testing.T) {
 		c.holds(step.target+"/a", "first")
 		expect.Names(t, step.target, "a", "dangling", "fifo", "nothing", "null", "sub")
 	}
+	expect.WriteFile(t, c.mnt+"/in/a", "x")
+	c.cp("-auT LOCAL/tree dfs:/in", 1, "(?s)/in/a is kept: .*without -u.*1 files or directories")
 	c.cp("-T LOCAL/tree/a LOCAL/tree/nothing dfs:/in", 2, "-T takes one FROM")
 	c.cp("-uT LOCAL/tree/a dfs:/in", 1, "is a directory")
 	c.cp("-u MNT/in/a dfs:/in/a", 1, "are the same file")
