@@ -53,6 +53,22 @@ func (c *Client) retireDisks(ctx context.Context, id string, progress func(Event
 	return err
 }
 
+// checkNotRunningHome refuses to replace a node whose disks retireDisks could not drain, because no other node takes shards.
+func (c *Client) checkNotRunningHome(ctx context.Context, id string, successor candidate) error {
+	pool, err := c.settledPool(ctx)
+	if errors.Is(err, errors.KindNotSupported) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if n := nodeInPool(pool, id); pool.Home != id || n == nil || !n.Up {
+		return nil
+	}
+	return refused(errors.KindBusy, "the pool lies on the disks of node "+id+" alone",
+		fmt.Sprintf("run %s, give node %s its disks, and move the pool with dfs pool set --across disks --on %[2]s; "+
+			"then run dfs node remove --force %s", c.addCommand(successor), successor.id, id))
+}
+
 // leavePoolForSuccessor waits a little for room, because a new member can vote before it has reported its disks.
 func (c *Client) leavePoolForSuccessor(ctx context.Context, n *PoolNode, progress func(Event)) error {
 	const reportWait, pause = 10 * time.Second, 500 * time.Millisecond

@@ -47,6 +47,9 @@ func (c *Client) ReplaceNode(ctx context.Context, old, id, addr string, progress
 		return refused(errors.KindInvalid, fmt.Sprintf("node %s votes already, so only the removal of %s would be left", id, old),
 			"name a new node, or use dfs node remove")
 	}
+	if err := c.checkNotRunningHome(ctx, old, node); err != nil {
+		return err
+	}
 	if err := c.record(ctx, id, addr); err != nil {
 		return err
 	}

@@ -145,3 +145,40 @@ func TestAReleasedLeaderCannotIgnoreAcross(t *testing.T) {
 	c.UseBinary(harness.Binary(t))
 	c.Refuses(t, "no pool across disks: upgrade every node first", strings.Fields(enableOnOneBox)...)
 }
+
+func TestAReleasedMemberKeepsThePoolFromAHomeNode(t *testing.T) {
+	tier.Long(t)
+	s, _ := newLoneBox(t, 2)
+	release, current := harness.Release06.Binary(t), harness.Binary(t)
+	s.UseBinary(release)
+	b := s.Add("b")
+	s.WaitVoter(b)
+	s.UseBinary(current)
+	s.lineFails(enableOnOneBox, "node b runs dfs dfe29e1.*upgrade it")
+	s.lineSays("pool status", "not enabled")
+	b.Kill()
+	b.Start()
+	s.WaitVoter(b)
+	s.lineSays(enableOnOneBox, "the pool is enabled")
+}
+
+func TestARunningHomeNodeIsNotReplaced(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{Nodes: 1, NoPool: true, Plain: true})
+	for range 2 {
+		s.Nodes[0].AddDisk(s.NewDisk(64 * mib))
+	}
+	s.lineSays(enableOnOneBox+" --store-is-mirrored", "the pool is enabled")
+	b := s.Add("b")
+	s.lineFails("node replace a b "+b.Address, "nothing was changed: run dfs node add .*--across disks --on b.* --force a")
+	if members := s.Run("node", "ls"); strings.Contains(members, b.Address) {
+		t.Fatalf("the new node has become a member:\n%s", members)
+	}
+
+	s.Run("node", "add", b.ID, b.Address)
+	for range 2 {
+		b.AddDisk(s.NewDisk(64 * mib))
+	}
+	s.lineSays("pool set --across disks --on b", "disks of node b")
+	s.lineSays("node remove --force a", "node a is removed")
+}
