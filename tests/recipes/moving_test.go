@@ -88,7 +88,13 @@ func TestMovingInAndOut(t *testing.T) {
 	tier.Long(t)
 	m := startMoving(t)
 	expect.Match(t, `so they fit`, m.paste(m.commands("See whether it fits")...))
-	m.paste(m.commands("Move")...)
+	move := m.commands("Move")
+	mkdir(t, "/mnt/move")
+	if out, err := m.Paste(move[len(move)-1]); err == nil {
+		t.Fatalf("the files move without a mount: %s", out)
+	}
+	expect.Names(t, "/mnt/move")
+	m.paste(move...)
 	expect.Match(t, `/mnt/move .*dirsync`, read(t, "/proc/self/mountinfo"))
 	expect.Match(t, `^$`, m.paste(m.commands("Verify")...))
 	m.WaitPooled(180 << 20)
