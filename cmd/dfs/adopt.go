@@ -27,7 +27,9 @@ The node keeps its name and all data. An encrypted store asks for its passphrase
 The certificate authority is new, so other machines must log in again. The output lists what else to set up.
 
 Repeat the command if it was interrupted, or a disk was missing. That keeps the keys, and restarts the service.
-If the cluster has other members, use dfs join --replace instead.`,
+If the cluster has other members, use dfs join --replace instead.
+
+Never adopt an old copy of the store, such as a mirror's stale half. The newer files on the pool disks could be lost.`,
 		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/new1 --disk /mnt/new2",
 		RunE:    func(c *cobra.Command, _ []string) error { return runAdopt(c, opt) },
 	}
