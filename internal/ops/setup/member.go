@@ -22,8 +22,11 @@ import (
 )
 
 const (
-	// membersPoll is how often a node compares the member list with the addresses in its configuration.
+	// membersPoll is how often a node asks again while it waits for the cluster.
 	membersPoll = 250 * time.Millisecond
+	// addressesPoll is how often a running node compares the member list with the addresses in its configuration.
+	// Each comparison wakes an idle node.
+	addressesPoll = time.Second
 	// joinAttempts bounds the attempts of dfs join that fail for a cause that may pass.
 	joinAttempts = 3
 )
@@ -65,7 +68,7 @@ func Attend(ctx context.Context, replica *raftstore.Node, c *config.Config, log 
 	var joining sync.WaitGroup
 	joining.Go(func() { joinInBackground(ctx, replica, c, log) })
 	warn := once(log, "cannot store the members' addresses")
-	for stored := []string(nil); retry.Sleep(ctx, membersPoll) == nil; {
+	for stored := []string(nil); retry.Sleep(ctx, addressesPoll) == nil; {
 		var addrs []string
 		for _, m := range replica.Members() {
 			addrs = append(addrs, m.Address)
