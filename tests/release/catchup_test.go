@@ -19,8 +19,8 @@ func TestCatchUpWithSnapshots(t *testing.T) {
 	bothWays(t, []harness.Release{harness.Release06}, func(t *testing.T, b builds) { missANight(t, b) })
 	t.Run("this build alone", func(t *testing.T) {
 		current := harness.Binary(t)
-		if bytes := missANight(t, builds{current, current, current}); bytes > uint64(len(filler))+editedBytes/8 {
-			t.Errorf("%d bytes were fetched for the filler and a few edits", bytes)
+		if bytes := missANight(t, builds{current, current, current}); bytes > editedBytes/32 {
+			t.Errorf("%d bytes were fetched for a few edits", bytes)
 		}
 	})
 }
@@ -31,6 +31,15 @@ func missANight(t *testing.T, b builds) uint64 {
 	c := b.start(t, 3, smallLog...)
 	m := c.Mount()
 	must(t, os.WriteFile(m.Path("edited"), pattern("edited", editedBytes), 0o644))
+	must(t, os.WriteFile(m.Path("filler"), filler, 0o644))
+	// The filler is not truncated, so each checkpoint has all its blocks.
+	rewriteFiller := func() {
+		f, err := os.OpenFile(m.Path("filler"), os.O_WRONLY, 0)
+		must(t, err)
+		_, err = f.Write(filler)
+		must(t, err)
+		must(t, f.Close())
+	}
 	night := func(n int64) {
 		f, err := os.OpenFile(m.Path("edited"), os.O_WRONLY, 0)
 		must(t, err)
@@ -45,12 +54,12 @@ func missANight(t *testing.T, b builds) uint64 {
 	for n := range int64(3) {
 		night(n)
 	}
-	outrunLog(t, c, m) // a node returns with the blocks of its last checkpoint
+	repeatBeyondLog(t, c, m, rewriteFiller) // a node returns with the blocks of its last checkpoint
 	away := c.Followers()[0]
 	stopCleanly(t, away)
 	night(3)
 	c.Run("snapshot", "rm", "night1")
-	outrunLog(t, c, m)
+	repeatBeyondLog(t, c, m, rewriteFiller)
 	c.UseBinary(b.second)
 	away.Start()
 	harness.Eventually(t, time.Minute, "the node to copy blocks", func() bool {

@@ -188,9 +188,15 @@ var filler = pattern("filler", 2<<20)
 // outrunLog writes until no running node has the log entries that follow what is applied now.
 func outrunLog(t *testing.T, c *harness.Cluster, m *harness.Mount) {
 	t.Helper()
+	repeatBeyondLog(t, c, m, func() { must(t, os.WriteFile(m.Path("filler"), filler, 0o644)) })
+}
+
+// repeatBeyondLog repeats a write until the running nodes' logs lack all earlier entries.
+func repeatBeyondLog(t *testing.T, c *harness.Cluster, m *harness.Mount, write func()) {
+	t.Helper()
 	applied := c.StatusOf(c.WaitLeader()).Applied
 	harness.Eventually(t, time.Minute, "the log to be truncated", func() bool {
-		must(t, os.WriteFile(m.Path("filler"), filler, 0o644))
+		write()
 		m.Sync()
 		return everyNode(c, func(s harness.Status) bool { return s.Error != "" || s.Details.FirstLogIndex > applied+1 })
 	})
