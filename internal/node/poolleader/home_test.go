@@ -176,6 +176,24 @@ func TestARefusedSwitchChangesNothing(t *testing.T) {
 	})
 }
 
+// The pool's new size would just hold the film, so only the rehearsal can tell.
+func TestASwitchThatWouldStallIsRefused(t *testing.T) {
+	runOnOneBox(t, []int{12, 12, 12}, func(s *boxes) {
+		s.must(s.write("film", 16*mib))
+		s.addDisks("b", 17)
+		s.idle()
+		_, err := s.arrange(toBoxes())
+		s.fails(err, errors.KindNoSpace, "too full to convert")
+		if p := s.hasLayout("2 data + 1 parity"); p.Home != "a" || p.Switching {
+			s.t.Fatalf("the refusal has left %+v", p)
+		}
+		s.addDisks("b", 12)
+		s.set(toBoxes())
+		s.convertsSoundly("2 copies")
+		s.verify()
+	})
+}
+
 func TestOneBoxHoldsWhatWasForecast(t *testing.T) {
 	runOnOneBox(t, []int{24, 24, 48, 48}, func(s *boxes) {
 		const best = 96 * mib // all disks but the largest
