@@ -59,9 +59,11 @@ func outvotedBlock(t *testing.T, n *testNode, view blockstore.View) []byte {
 
 // repairFrom takes the state of source now, and returns the function that repairs n with it.
 func repairFrom(t *testing.T, n, source *testNode) func() error {
+	releaseLog := n.Auditor().KeepLog()
 	index, state, err := source.Auditor().State(t.Context())
 	expect.NoError(t, err)
 	return func() error {
+		defer releaseLog()
 		return n.Auditor().Repair(t.Context(), index, state, []blockstore.ChunkID{{VDisk: outvotedVDisk}}, []string{addrOf(source.id)})
 	}
 }
