@@ -32,22 +32,12 @@ func missANight(t *testing.T, b builds) uint64 {
 	m := c.Mount()
 	must(t, os.WriteFile(m.Path("edited"), pattern("edited", editedBytes), 0o644))
 	must(t, os.WriteFile(m.Path("filler"), filler, 0o644))
-	// The filler is not truncated, so each checkpoint has all its blocks.
-	rewriteFiller := func() {
-		f, err := os.OpenFile(m.Path("filler"), os.O_WRONLY, 0)
-		must(t, err)
-		_, err = f.Write(filler)
-		must(t, err)
-		must(t, f.Close())
-	}
+	// The filler is rewritten in place. So each checkpoint has all of the filler, and the returning node fetches none.
+	rewriteFiller := func() { writeAt(t, m.Path("filler"), filler, 0) }
 	night := func(n int64) {
-		f, err := os.OpenFile(m.Path("edited"), os.O_WRONLY, 0)
-		must(t, err)
 		for at := n * 3000; at < editedBytes; at += 1 << 20 {
-			_, err := f.WriteAt([]byte("an edit"), at)
-			must(t, err)
+			writeAt(t, m.Path("edited"), []byte("an edit"), at)
 		}
-		must(t, f.Close())
 		m.Sync()
 		c.Run("snapshot", "create", fmt.Sprint("night", n))
 	}

@@ -27,6 +27,16 @@ func pattern(name string, size int) []byte {
 	return b[:size]
 }
 
+// writeAt creates the file if it is missing, and never truncates it.
+func writeAt(t *testing.T, path string, data []byte, offset int64) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
+	must(t, err)
+	_, err = f.WriteAt(data, offset)
+	must(t, err)
+	must(t, f.Close())
+}
+
 // largeFiles has the size of each file of writeLargeFiles.
 var largeFiles = map[string]int{"large": 3<<20 + 17, "truncated": 300_000, "removed": 200_000}
 
@@ -42,13 +52,6 @@ func writeLargeFiles(t *testing.T, dir string) {
 func writeSmallChanges(t *testing.T, dir string) {
 	t.Helper()
 	at := func(name string) string { return filepath.Join(dir, name) }
-	writeAt := func(name string, offset int64) {
-		f, err := os.OpenFile(at(name), os.O_WRONLY|os.O_CREATE, 0o644)
-		must(t, err)
-		_, err = f.WriteAt(pattern("later "+name, 5000), offset)
-		must(t, err)
-		must(t, f.Close())
-	}
 	must(t, os.MkdirAll(at("dir/sub"), 0o755))
 	for _, size := range []int{0, 1, 100, 4096, 4097, 70_000} {
 		name := fmt.Sprint("dir/size-", size)
@@ -57,8 +60,8 @@ func writeSmallChanges(t *testing.T, dir string) {
 	for i := range 40 { // more than one page of entries
 		must(t, os.WriteFile(at(fmt.Sprintf("dir/sub/%02d-%s", i, strings.Repeat("n", 120))), nil, 0o644))
 	}
-	writeAt("large", 1<<20-100)
-	writeAt("sparse", 9<<20)
+	writeAt(t, at("large"), pattern("later large", 5000), 1<<20-100)
+	writeAt(t, at("sparse"), pattern("later sparse", 5000), 9<<20)
 	must(t, os.Truncate(at("truncated"), 12_345))
 	must(t, os.Remove(at("removed")))
 	must(t, os.Rename(at("dir/size-100"), at("renamed ü")))
