@@ -176,7 +176,7 @@ func TestARefusedSwitchChangesNothing(t *testing.T) {
 	})
 }
 
-// The pool's new size would just hold the film, so only the rehearsal can tell.
+// The film just fits into the pool's new size. So the size check passes, and only the rehearsal refuses the switch.
 func TestASwitchThatWouldStallIsRefused(t *testing.T) {
 	runOnOneBox(t, []int{12, 12, 12}, func(s *boxes) {
 		s.must(s.write("film", 16*mib))
