@@ -154,7 +154,8 @@ func newBackupExtractCommand() *cobra.Command {
 		Use: "extract TARGET PATH DEST", Short: "copy a file or tree out of a backup, without a cluster",
 		Long: `Copy PATH, which starts at the root of the file system, from a backup to the local path DEST, or
 into DEST if that is a directory. Modes, times, links, holes and extended attributes are kept, and
-owners if root runs the command. Nothing is overwritten. TARGET may be the file of a full backup.`,
+owners if root runs the command. Nothing is overwritten. TARGET may be the file of a full backup.
+A name that DEST does not take, such as why?.txt on exFAT, is changed and listed.`,
 		Example: "  dfs backup extract /backup/dfs /papers/thesis.tex .\n" +
 			"  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
 	}

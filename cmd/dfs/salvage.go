@@ -24,6 +24,7 @@ recovery key. Without a terminal, it reads that from standard input.
 
 The tree goes to DEST/files. A file that lacks data gets the suffix .dfs-partial. Without --store, the command
 puts what the pool disks have into DEST/by-inode; those files lack their exact size, and may mix versions.
+A name that DEST does not take, such as why?.txt on exFAT, is changed and listed.
 
 Run the command again to continue it. The exit code is 1 if anything is not whole.`,
 		Example: "  dfs salvage --store /mnt/ssd1/dfs --disk /mnt/disk1 --disk /mnt/disk2 /mnt/usb/rescued\n" +
@@ -70,6 +71,9 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 }
 
 func (o *operator) printSalvaged(r *salvage.Report) {
+	for _, change := range r.Renamed {
+		o.printf("%-9s %s: it is saved as %s\n", "renamed", escape.Name(change.Path), escape.Name(change.SavedAs))
+	}
 	for _, l := range r.NotWhole {
 		details := ""
 		if l.LostBytes > 0 {
@@ -93,6 +97,9 @@ func (o *operator) printSalvaged(r *salvage.Report) {
 		o.printf(", of which %d files are from an earlier run", r.Earlier)
 	}
 	o.printf("; not whole: %d\n", len(r.NotWhole))
+	if len(r.Renamed) > 0 {
+		o.printf("renamed, because DEST does not take their names: %d\n", len(r.Renamed))
+	}
 	if !r.Finished {
 		o.printf("the run has stopped early, so the other files are not counted\n")
 	}

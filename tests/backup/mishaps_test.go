@@ -192,11 +192,12 @@ func destinationRefusesFiles(d desk) {
 	d.wantNames(ext4+"/folder", "at 12:30.txt last link")
 
 	exfat := d.newDisk("mkfs.exfat", "exfat-fuse")
-	out := d.dfs(1, "refused 3 of the paths", "backup", "extract", ".", "/folder", exfat)
-	for _, name := range []string{"at 12:30.txt", "huge", "link"} {
+	out := d.dfs(1, "refused 2 of the paths", "backup", "extract", ".", "/folder", exfat)
+	for _, name := range []string{"huge", "link"} {
 		wantText(d.T, out, `"folder/`+name+`" is left out`)
 	}
-	d.wantNames(exfat+"/folder", "last")
+	wantText(d.T, out, `"folder/at 12:30.txt" is saved as "at 12_30.txt"`)
+	d.wantNames(exfat+"/folder", "at 12_30.txt last")
 	if data, err := os.ReadFile(exfat + "/folder/last"); string(data) != "last" {
 		d.Errorf("the last file has %q: %v", data, err)
 	}

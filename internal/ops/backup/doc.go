@@ -8,6 +8,7 @@
 //	online             connects to a running cluster
 //	logical, fstree    read a snapshot as blocks, and as files
 //	restore, extract   load a backup into a cluster; copy files out of a backup
+//	destname           chooses the names of such copies on a disk that refuses some
 //	lost               puts the lost data of a cluster's files back
 //	snapdiff           lists the files that differ between two snapshots
 //	flow               pipelines, caches and progress reports

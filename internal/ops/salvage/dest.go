@@ -16,6 +16,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/ops/backup/destname"
 )
 
 // The directories in DEST.
@@ -30,6 +31,7 @@ type dest struct {
 	origin
 	dryRun          bool
 	top, unfinished *directory
+	rules           destname.Rules
 	drafts          atomic.Uint64 // counts the names in unfinished
 
 	mu   sync.Mutex
@@ -42,6 +44,9 @@ type directory struct {
 	self  *os.File
 	path  string // from DEST
 	isNew bool   // this run has made it, so it has no names of an earlier one
+
+	originalPath string // path, with the names that the cluster has
+	names        destname.Names
 }
 
 // place is a name in DEST.
@@ -53,12 +58,18 @@ type place struct {
 // path is not cleaned, so that a report shows an invalid name as it is stored.
 func (p place) path() string { return strings.TrimPrefix(p.dir.path+"/"+p.name, "/") }
 
+func (p place) originalName() string { return p.dir.names.Original(p.name) }
+
+func (p place) originalPath() string {
+	return strings.TrimPrefix(p.dir.originalPath+"/"+p.originalName(), "/")
+}
+
 // shown returns the path for a Loss.
 func (p place) shown() string {
-	if rest, inTree := strings.CutPrefix(p.path(), treeName); inTree {
+	if rest, inTree := strings.CutPrefix(p.originalPath(), treeName); inTree {
 		return cmp.Or(rest, "/")
 	}
-	return p.path()
+	return p.originalPath()
 }
 
 // existing returns what an earlier run has left under the name, or nil.
@@ -109,6 +120,9 @@ func (d *dest) begin(dir string, from origin) (err error) {
 	if err == nil {
 		d.unfinished, err = d.enter(place{d.top, unfinishedName})
 	}
+	if err == nil {
+		d.rules, err = destname.Probe(d.unfinished.root)
+	}
 	return err
 }
 
@@ -143,7 +157,7 @@ func (d *dest) sync() error {
 
 // enter makes a directory, or opens that of an earlier run. It is private and writable until it gets its attributes.
 func (d *dest) enter(p place) (_ *directory, err error) {
-	dir := &directory{path: p.path(), isNew: true}
+	dir := &directory{path: p.path(), originalPath: p.originalPath(), isNew: true}
 	if d.dryRun {
 		return dir, nil
 	}

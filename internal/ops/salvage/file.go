@@ -174,10 +174,11 @@ func (f *file) lose(r Range, cause string) {
 
 // partialPlace returns the name that the file gets if it lacks data. It is the same in every run.
 func (f *file) partialPlace() place {
+	rules := f.dest.rules
 	for round := 0; ; round++ {
 		base := f.at.name
-		if round > 0 || len(base)+len(PartialSuffix) > layout.NameMax {
-			base = fmt.Sprintf("%s~%08x", escape.Shorten(base, layout.NameMax-2*len(PartialSuffix)),
+		if round > 0 || len(base)+len(PartialSuffix) > rules.BytesMax() {
+			base = fmt.Sprintf("%s~%08x", rules.Nearest(escape.Shorten(base, rules.BytesMax()-2*len(PartialSuffix))),
 				crc.Checksum([]byte(base))+uint32(round))
 		}
 		if f.isTaken == nil || !f.isTaken(base+PartialSuffix) {
@@ -261,6 +262,9 @@ func (f *file) publish() error {
 
 // count adds the file to the report, with so many bytes if it is whole.
 func (f *file) count(bytes uint64) {
+	if f.loss.State != Missing {
+		f.tally.noteRename(f.at, cmp.Or(f.loss.SavedAs, f.at.name))
+	}
 	if f.loss.State != "" {
 		f.loss.Path, f.loss.Inode = f.at.shown(), f.inode.Ino
 		f.tally.lose(f.loss)

@@ -58,7 +58,9 @@ func readOrigin(dest string) (*origin, error) {
 		return nil, err
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-		return e.Name() == "lost+found" || e.Name() == originName+".tmp"
+		// FUSE and NFS show a file that is removed but open, such as this run's scratch file.
+		isRemoved := strings.HasPrefix(e.Name(), ".fuse_hidden") || strings.HasPrefix(e.Name(), ".nfs")
+		return isRemoved || e.Name() == "lost+found" || e.Name() == originName+".tmp"
 	})
 	if len(entries) == 0 {
 		return nil, nil

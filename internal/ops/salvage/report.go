@@ -28,7 +28,15 @@ type Report struct {
 	Directories uint64 `json:"directories"`
 
 	NotWhole []Loss   `json:"not_whole"` // by path
+	Renamed  []Rename `json:"renamed"`   // by path; a dry run finds none
 	Warnings []string `json:"warnings"`
+}
+
+// Rename is a file or directory whose name DEST does not take. That is no loss.
+type Rename struct {
+	Path       string `json:"path"` // as in Loss
+	PathBase64 []byte `json:"path_base64,omitempty"`
+	SavedAs    string `json:"saved_as"` // its name in DEST, in its directory
 }
 
 // State says what has become of something that is not whole.
@@ -92,7 +100,7 @@ type tally struct {
 
 func newTally(opt Options) *tally {
 	return &tally{reporter: opt.Reporter, report: Report{DryRun: opt.DryRun, ByInode: opt.Store == "",
-		Snapshots: []string{}, NotWhole: []Loss{}, Warnings: []string{}}}
+		Snapshots: []string{}, NotWhole: []Loss{}, Renamed: []Rename{}, Warnings: []string{}}}
 }
 
 func (t *tally) update(change func(*Report)) {
@@ -124,8 +132,18 @@ func (t *tally) lose(l Loss) {
 	t.update(func(r *Report) { r.NotWhole = append(r.NotWhole, l) })
 }
 
+// noteRename lists a place if its name is not the original one.
+func (t *tally) noteRename(at place, savedAs string) {
+	if at.originalName() == at.name {
+		return
+	}
+	change := Rename{Path: at.shown(), PathBase64: escape.BytesUnlessUTF8(at.shown()), SavedAs: savedAs}
+	t.update(func(r *Report) { r.Renamed = append(r.Renamed, change) })
+}
+
 func (t *tally) finish(finished bool) *Report {
 	t.report.Finished = finished
 	slices.SortStableFunc(t.report.NotWhole, func(a, b Loss) int { return cmp.Compare(a.Path, b.Path) })
+	slices.SortFunc(t.report.Renamed, func(a, b Rename) int { return cmp.Compare(a.Path, b.Path) })
 	return &t.report
 }

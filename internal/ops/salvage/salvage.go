@@ -9,7 +9,8 @@
 //
 // A file gets its name only when it is whole and durable. So a later run skips the names that exist, whatever ended the
 // run before. A file that lacks data gets PartialSuffix. Each run tries such a file again, and adds to what it has.
-// Nothing else in DEST is replaced, and nothing outside DEST is written.
+// Nothing else in DEST is replaced, and nothing outside DEST is written. Package destname changes the names that DEST
+// does not take, in the same way in every run.
 //
 // One goroutine walks and makes directories, and several write files. Their names follow in batches, in the order of the
 // walk, after one sync of DEST's file system. A directory gets its attributes after its last name.

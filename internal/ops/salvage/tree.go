@@ -87,6 +87,9 @@ func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only
 	if err != nil {
 		return w.skipName(at, in.Ino, err)
 	}
+	dir.names = w.dest.rules.Assign(func(add func(layout.Entry)) {
+		_ = layout.OpenDir(in, w.view.Blocks(ctx, in)).Check(func(string) {}, add) // copyEntries reports the damage
+	})
 	if len(only) > 0 {
 		err = w.copyEntry(ctx, dir, in, only[0], only[1:])
 	} else {
@@ -98,6 +101,7 @@ func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only
 	attributes, loss := w.readableAttributes(ctx, in)
 	return w.emit(step{endsDir: true, afterSync: func(ctx context.Context) error {
 		w.tally.update(func(r *Report) { r.Directories++ })
+		w.tally.noteRename(at, at.name)
 		if loss.State != "" {
 			loss.Path, loss.Inode = at.shown(), in.Ino
 			w.tally.lose(loss)
@@ -145,7 +149,7 @@ func (w *treeWalk) copyEntry(ctx context.Context, dir *directory, parent *layout
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	at := place{dir, e.Name}
+	at := place{dir, dir.names.OfCopy(e.Name)}
 	inodes, err := w.view.Children(ctx, parent, []layout.Entry{e}) // it refuses a name such as ../x
 	switch {
 	case err != nil:
@@ -157,7 +161,7 @@ func (w *treeWalk) copyEntry(ctx context.Context, dir *directory, parent *layout
 	}
 	isTaken := func(name string) bool {
 		_, err := layout.OpenDir(parent, w.view.Blocks(ctx, parent)).Lookup(name)
-		return err == nil
+		return err == nil || dir.names.Has(name)
 	}
 	return w.copyFile(ctx, at, inodes[0], isTaken)
 }

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
+	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/tier"
 	"dfs/wal"
 )
 
@@ -29,4 +33,32 @@ func TestExtractGoesOnAfterNUL(t *testing.T) {
 			t.Errorf("the last file has %q: %v", data, err)
 		}
 	}
+}
+
+func TestExtractChangesNamesThatExFATRefuses(t *testing.T) {
+	tier.Long(t)
+	w, dir, out := newWorld(t, roomy), t.TempDir(), smalldisk.ExFAT(t, "16M")
+	m := w.mount()
+	m.mkdir("2019: Rome")
+	m.mkdir("2019: Rome/day?")
+	files := [][2]string{{"day?/why?.txt", "day_/why_.txt"}, {"README", "README"}, {"readme", "readme (2)"}, {"caf\xe9", "caf_"}}
+	for _, names := range files {
+		m.write("2019: Rome/"+names[0], 0, []byte(names[0]))
+	}
+	w.backup(dir, Options{})
+	extract := func(dest string) error {
+		_, err := Extract(ctx, chainAt(t, dir, ""), newDecoder(t), "/2019: Rome", dest, w.reporter())
+		return err
+	}
+	must(t, extract(out))
+	for _, names := range files {
+		expect.Content(t, out+"/2019_ Rome/"+names[1], names[0])
+	}
+	expect.Contains(t, strings.Join(w.notices, "\n"), `"2019: Rome" is saved as "2019_ Rome"`,
+		`"2019: Rome/day?/why?.txt" is saved as "why_.txt"`)
+	wantError(t, extract(out), errors.KindExist, "2019_ Rome exists and is not overwritten")
+	if extract(out+"/typed?") == nil {
+		t.Error("a name that the user has typed is changed")
+	}
+	expect.Names(t, out, "2019_ Rome")
 }

@@ -14,6 +14,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/destname"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/fstree"
 )
@@ -33,6 +34,7 @@ type extraction struct {
 	image   Image
 	tree    fstree.Tree
 	top     *os.Root // holds the path that is created
+	rules   destname.Rules
 	report  flow.Reporter
 	result  Result
 	linked  map[uint64]string // the first path below top of each file with several names
@@ -47,7 +49,7 @@ type extraction struct {
 //
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
 // backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
-// once the rest is done.
+// once the rest is done. A name of the backup that the destination does not take is changed and reported.
 func Run(ctx context.Context, im Image, source, dest string, report flow.Reporter) (Result, error) {
 	x := &extraction{image: im, tree: im.Tree(), report: report,
 		linked: map[uint64]string{}, unkept: map[string]bool{}}
@@ -56,24 +58,44 @@ func Run(ctx context.Context, im Image, source, dest string, report flow.Reporte
 	if err != nil {
 		return Result{}, err
 	}
-	if info, err := os.Stat(dest); err == nil && info.IsDir() && source != "/" {
+	info, err := os.Stat(dest)
+	keepsName := err == nil && info.IsDir() && source != "/"
+	if keepsName {
 		dest = filepath.Join(dest, path.Base(source))
 	}
-	if _, err := os.Lstat(dest); err == nil {
-		return Result{}, errors.New(errors.KindExist, "%s exists and is not overwritten; give a new path", dest)
+	if err := checkAbsent(dest); err != nil {
+		return Result{}, err
 	}
 	dest = filepath.Clean(dest)
 	if x.top, err = os.OpenRoot(filepath.Dir(dest)); err != nil {
 		return Result{}, err
 	}
-	defer func() { _ = x.top.Close() }() // a directory has nothing to flush
+	defer func() { _ = x.top.Close() }()                 // a directory has nothing to flush
+	if rules, err := destname.Probe(x.top); err == nil { // otherwise the first file reports what is wrong
+		x.rules = rules
+	}
+	top := place{dir: x.top, path: filepath.Base(dest), original: filepath.Base(dest)}
+	if keepsName {
+		top.path = x.rules.Nearest(top.original)
+		dest = filepath.Join(filepath.Dir(dest), top.path)
+		if err := checkAbsent(dest); err != nil {
+			return Result{}, err
+		}
+	}
 	x.result.Path = dest
-	err = x.create(ctx, place{x.top, filepath.Base(dest)}, in)
+	err = x.create(ctx, top, in)
 	err = cmp.Or(err, x.failures())
 	if err != nil && x.result.Files > 0 {
 		err = errors.New(errors.KindOf(err), "%w; %s is incomplete", err, dest)
 	}
 	return x.result, err
+}
+
+func checkAbsent(dest string) error {
+	if _, err := os.Lstat(dest); err == nil {
+		return errors.New(errors.KindExist, "%s exists and is not overwritten; give a new path", dest)
+	}
+	return nil
 }
 
 // resolve follows no symbolic links.
@@ -98,13 +120,22 @@ func (x *extraction) resolve(ctx context.Context, source string) (*layout.Inode,
 
 // place is a name to create.
 type place struct {
-	dir  *os.Root
-	path string // relative to extraction.top; its last element is the name in dir
+	dir      *os.Root
+	path     string // relative to extraction.top; its last element is the name in dir
+	original string // path, with the names that the backup has
 }
 
 func (p place) name() string { return filepath.Base(p.path) }
 
-func (x *extraction) create(ctx context.Context, p place, in *layout.Inode) (err error) {
+func (x *extraction) create(ctx context.Context, p place, in *layout.Inode) error {
+	err := x.createInode(ctx, p, in)
+	if err == nil && p.name() != path.Base(p.original) {
+		x.report.Noticef("%q is saved as %q, because the destination does not take its name", p.original, p.name())
+	}
+	return err
+}
+
+func (x *extraction) createInode(ctx context.Context, p place, in *layout.Inode) (err error) {
 	if first, ok := x.linked[in.Ino]; ok {
 		if err := x.top.Link(first, p.path); err == nil {
 			x.result.Files++
@@ -138,6 +169,12 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		return err
 	}
 	defer func() { _ = dir.Close() }()
+	names := x.rules.Assign(func(add func(layout.Entry)) {
+		_ = x.tree.Each(ctx, in, func(e layout.Entry) error { // the listing below reports the damage
+			add(e)
+			return nil
+		})
+	})
 	for cookie := uint64(0); ; {
 		entries, listErr := x.tree.Entries(ctx, in, cookie, entriesAtOnce)
 		if len(entries) > 0 {
@@ -146,7 +183,7 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		// The blocks of a backup are in the order of inode numbers.
 		slices.SortFunc(entries, func(a, b layout.Entry) int { return cmp.Compare(a.Ino, b.Ino) })
 		for _, e := range entries {
-			child := place{dir, p.path + "/" + e.Name}
+			child := place{dir: dir, path: p.path + "/" + names.OfCopy(e.Name), original: p.original + "/" + e.Name}
 			if err := x.skipFailed(child, x.createChild(ctx, child, in, e)); err != nil {
 				return err
 			}
@@ -184,7 +221,7 @@ func (x *extraction) skipFailed(p place, err error) error {
 	case fromSystem:
 		x.refused++
 		x.refusal = cmp.Or(x.refusal, err)
-		x.report.Noticef("%q is left out: the destination refuses it (%v)", p.path, errno)
+		x.report.Noticef("%q is left out: the destination refuses it (%v)", p.original, errno)
 	default:
 		return err
 	}
@@ -193,14 +230,14 @@ func (x *extraction) skipFailed(p place, err error) error {
 
 func (x *extraction) noteDamaged(p place, err error) {
 	x.damaged++
-	x.report.Noticef("%q: %v", p.path, err)
+	x.report.Noticef("%q: %v", p.original, err)
 }
 
 // failures sums up the paths that were reported.
 func (x *extraction) failures() error {
 	const (
 		damaged = "the backup is damaged in %d of its paths"
-		refused = "the destination refused %d of the paths; extract these under other names, or to another file system"
+		refused = "the destination refused %d of the paths; extract these to another file system"
 	)
 	switch {
 	case x.damaged > 0 && x.refused > 0:

@@ -23,12 +23,12 @@ func (s Single) extraction(contents Image) *extraction {
 // Create makes a new name in dir with the attributes of in, which is no directory. contents has a regular file's blocks.
 func (s Single) Create(ctx context.Context, dir *os.Root, name string, in *layout.Inode, contents Image) error {
 	if in.IsRegular() {
-		return s.extraction(contents).createFile(ctx, place{dir, name}, in)
+		return s.extraction(contents).createFile(ctx, place{dir, name, name}, in)
 	}
-	return s.extraction(nil).createSpecial(ctx, place{dir, name}, in)
+	return s.extraction(nil).createSpecial(ctx, place{dir, name, name}, in)
 }
 
 // FinishDir gives the attributes of in to the open directory self, which has that name in parent.
 func (s Single) FinishDir(ctx context.Context, parent *os.Root, name string, self *os.File, in *layout.Inode) error {
-	return s.extraction(nil).setAttributes(ctx, place{parent, name}, self, in)
+	return s.extraction(nil).setAttributes(ctx, place{parent, name, name}, self, in)
 }
