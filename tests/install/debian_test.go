@@ -1,9 +1,11 @@
 package install
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
+	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
 )
 
@@ -65,4 +67,35 @@ host:/ /mnt/other nfs _netdev 0 0
 		want["/"+name+".mount.wants/dfs-restart@"+name+".service"] = link + "dfs-restart@.service"
 	}
 	compareTrees(t, listTree(t, units), want)
+}
+
+// TestFstabGeneratorResolvesLinks compares the units with those of systemd's own generator.
+func TestFstabGeneratorResolvesLinks(t *testing.T) {
+	tier.Long(t)
+	const ofSystemd = "/lib/systemd/system-generators/systemd-fstab-generator"
+	machine.Need(t, machine.Program(ofSystemd))
+	generator, err := filepath.Abs(checkout + "/packaging/systemd/dfs-fstab-generator")
+	check(t, err)
+	dir, ours, theirs := t.TempDir(), t.TempDir(), t.TempDir()
+	check(t, os.MkdirAll(dir+"/var/my home/ann", 0o755))
+	for link, target := range map[string]string{"home": "var/my home", "dangling": dir + "/var/later", "loop": "loop"} {
+		check(t, os.Symlink(target, dir+"/"+link))
+	}
+	var lines string
+	points := []string{"home/ann", "home/absent/dfs/", "dangling", "loop/dfs"}
+	for _, point := range points {
+		lines += "none " + dir + "/" + point + " dfs _netdev,nofail 0 0\n"
+	}
+	write(t, dir+"/fstab", lines)
+	run(t, "/", "env", "SYSTEMD_FSTAB="+dir+"/fstab", generator, ours)
+	run(t, "/", "env", "SYSTEMD_FSTAB="+dir+"/fstab", "SYSTEMD_PROC_CMDLINE=", ofSystemd, theirs, theirs, theirs)
+	units, err := filepath.Glob(theirs + "/*.mount")
+	if err != nil || len(units) != len(points) {
+		t.Fatalf("systemd has made %q: %v", units, err)
+	}
+	for _, unit := range units {
+		if _, err := os.Stat(ours + "/" + filepath.Base(unit) + ".d/dfs.conf"); err != nil {
+			t.Error(err)
+		}
+	}
 }

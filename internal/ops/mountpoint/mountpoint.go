@@ -6,6 +6,7 @@
 package mountpoint
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -26,24 +27,30 @@ type Point struct {
 // Listed returns the mount points of fstab and of the units.
 func Listed(ctx context.Context) []Point { return listed(fstab.SystemFile, systemd.MountUnitDirs(ctx)) }
 
-func listed(fstabFile string, unitDirs []string) (points []Point) {
+func listed(fstabFile string, unitDirs []string) []Point {
 	var all []Point
 	for _, line := range dfsLines(fstabFile) {
-		all = append(all, Point{Dir: line.Point, Unit: systemd.FstabUnit(line.Point),
+		all = append(all, Point{Dir: line.Point,
 			OnDemand: line.HasAny("noauto", "x-systemd.automount"), ByUsers: line.HasAny("user", "users", "owner", "group")})
 	}
 	for _, dir := range unitDirs {
 		all = append(all, Point{Dir: dir, Unit: systemd.MountUnit(dir)})
 	}
-	for _, p := range all {
-		// A directory inside another mount belongs to the cluster, and a look at it may wait for the cluster.
-		if slices.ContainsFunc(all, func(outer Point) bool { return strings.HasPrefix(p.Dir, outer.Dir+"/") }) {
-			continue
-		}
+	points := outermost(all)
+	for i := range points {
+		p := &points[i]
 		p.Dir, _ = mounting.ResolvePoint(p.Dir) // it fails only for a relative path
-		points = append(points, p)
+		p.Unit = cmp.Or(p.Unit, systemd.FstabUnit(p.Dir))
 	}
-	return points
+	return outermost(points) // a link may have hidden that one lies in another
+}
+
+// outermost leaves out each directory inside another mount. It belongs to the cluster, and a look at it may wait for
+// the cluster.
+func outermost(all []Point) []Point {
+	return slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
+		return slices.ContainsFunc(all, func(outer Point) bool { return strings.HasPrefix(p.Dir, outer.Dir+"/") })
+	})
 }
 
 func dfsLines(file string) []fstab.Line { return fstab.OfTypes(file, "dfs", "fuse.dfs", "fuseblk.dfs") }

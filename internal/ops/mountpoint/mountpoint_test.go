@@ -33,6 +33,16 @@ host:/ /no/other nfs _netdev
 	}
 }
 
+func TestListedResolvesLinks(t *testing.T) {
+	dir := t.TempDir()
+	expect.NoError(t, os.Symlink("/no/var/home", dir+"/home"))
+	expect.WriteFile(t, dir+"/fstab", "none "+dir+"/home/dfs dfs _netdev\nnone /no/var/home/dfs/inner dfs _netdev\n")
+	want := []Point{{Dir: "/no/var/home/dfs", Unit: "no-var-home-dfs.mount"}}
+	if got := listed(dir+"/fstab", nil); !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 // disk is a file system of a test's own, so that a failure leaves no immutable directory behind.
 type disk string
 

@@ -17,7 +17,7 @@ func MountUnit(dir string) string {
 	return mountUnitPrefix + unit.UnitNamePathEscape(dir) + mountUnitSuffix
 }
 
-// FstabUnit returns the unit of the line in fstab for dir.
+// FstabUnit returns the unit of the line in fstab for dir. As in systemd, dir has its symbolic links resolved.
 func FstabUnit(dir string) string { return unit.UnitNamePathEscape(dir) + ".mount" }
 
 // MountUnitDirs returns the mount points of the instances of dfs-mount@.service that are enabled, starting or running.
