@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -56,8 +57,9 @@ type copier struct {
 	Options
 	ctx        context.Context
 	buf        []byte
-	targets    map[string]bool // where the sources so far went
-	firstCopy  map[fileID]Path // of each file that has several hard links
+	targets    map[string]bool          // where the sources so far went
+	firstCopy  map[fileID]Path          // of each file that has several hard links
+	ticks      map[device]time.Duration // the resolution of times, where it was measured
 	skipped    int
 	denied     bool // a file was skipped for lack of permission
 	pipeline   pipeline
@@ -68,7 +70,8 @@ type copier struct {
 // The error matches os.ErrPermission if a file was skipped for that reason.
 func Copy(ctx context.Context, sources []Path, target Path, opt Options) error {
 	opt.Recursive, opt.Preserve = opt.Recursive || opt.Archive, opt.Preserve || opt.Archive
-	c := &copier{Options: opt, ctx: ctx, buf: make([]byte, 1<<20), targets: map[string]bool{}, firstCopy: map[fileID]Path{}}
+	c := &copier{Options: opt, ctx: ctx, buf: make([]byte, 1<<20), targets: map[string]bool{}, firstCopy: map[fileID]Path{},
+		ticks: map[device]time.Duration{}}
 	defer c.pipeline.workers.Wait()
 	info, err := target.stat()
 	into := err == nil && info.IsDir() && !opt.NoTargetDirectory

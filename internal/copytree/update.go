@@ -14,9 +14,13 @@ import (
 // cp -u keeps every such target, although an interrupted copy is one of them. Whatever ends a copy, it leaves a prefix
 // of the source. That tells it from a file that somebody has edited since.
 func (c *copier) updateExisting(from, to Path, info os.FileInfo) (done bool, _ error) {
-	existing, found := recentTarget(from, to, info)
+	existing, found := existingTarget(from, to, info)
+	if !found {
+		return false, nil
+	}
+	hasSourceTime := c.hasTimeOf(to, existing, info)
 	switch {
-	case !found:
+	case existing.ModTime().Before(info.ModTime()) && !hasSourceTime:
 		return false, nil
 	case existing.Mode().Type() != info.Mode().Type(), existing.Size() > info.Size():
 		return true, nil
@@ -24,7 +28,7 @@ func (c *copier) updateExisting(from, to Path, info os.FileInfo) (done bool, _ e
 		return c.updateShorter(from, to, existing)
 	case !c.Preserve:
 		return true, nil
-	case existing.ModTime().Equal(info.ModTime()):
+	case hasSourceTime:
 		c.noteCopy(from, to, info)
 		return true, nil
 	}
@@ -36,9 +40,8 @@ func (c *copier) updateExisting(from, to Path, info os.FileInfo) (done bool, _ e
 	return true, c.preserve(from, to, info)
 }
 
-// recentTarget finds the file that a copy would replace, if that is not older than the source. It leaves all errors and
-// refusals to the copy.
-func recentTarget(from, to Path, info os.FileInfo) (_ os.FileInfo, found bool) {
+// existingTarget finds the file that a copy would replace. It leaves all errors and refusals to the copy.
+func existingTarget(from, to Path, info os.FileInfo) (_ os.FileInfo, found bool) {
 	stat := to.lstat
 	if info.Mode().IsRegular() {
 		stat = to.stat // data is written through symlinks
@@ -47,7 +50,7 @@ func recentTarget(from, to Path, info os.FileInfo) (_ os.FileInfo, found bool) {
 	if err != nil || existing.IsDir() || idOf(from, info).same(idOf(to, existing)) {
 		return nil, false
 	}
-	return existing, !existing.ModTime().Before(info.ModTime())
+	return existing, true
 }
 
 // updateShorter fails for a file that it keeps, because that may also be the unfinished copy of a source that has changed.

@@ -3,7 +3,9 @@ package copytree
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -88,6 +90,48 @@ func TestUpdateFinishesTheAttributes(t *testing.T) {
 		got, want := expect.Value(os.Stat(target+name)), expect.Value(os.Stat(source+name))
 		if got.Mode() != want.Mode() || !got.ModTime().Equal(sourceTime) {
 			t.Errorf("%s has the mode %v and the time %v", name, got.Mode(), got.ModTime())
+		}
+	}
+}
+
+// coarseFS rounds times down to a multiple of tick, as FAT does.
+type coarseFS struct {
+	hookedFS
+	tick time.Duration
+}
+
+func (c *coarseFS) withDir(string) FS { return c }
+
+func (c *coarseFS) Lchtimes(name string, atime, mtime time.Time) error {
+	return c.localFS.Lchtimes(name, atime, mtime.Truncate(c.tick))
+}
+
+func TestUpdateWithCoarseTimes(t *testing.T) {
+	for _, tick := range []time.Duration{time.Nanosecond, 100, 10 * time.Millisecond, time.Second, 2 * time.Second} {
+		source, target := t.TempDir(), t.TempDir()
+		var copied sync.Map
+		disk := &coarseFS{tick: tick, hookedFS: hookedFS{beforeOpen: func(name string) error {
+			copied.Store(filepath.Base(name), true)
+			return nil
+		}}}
+		late := sourceTime.Add(2*time.Second - 1)
+		writeDated(t, source+"/a-same", "old", late)
+		writeDated(t, source+"/b-newer", "old", sourceTime)
+		writeDated(t, source+"/c-shorter", "old", sourceTime)
+		writeDated(t, source+"/d-same", "old", late)
+		must(t, update(t, source, Path{disk, target}))
+
+		copied.Clear()
+		writeDated(t, source+"/b-newer", "new", sourceTime.Add(tick))
+		writeDated(t, source+"/c-shorter", "n", sourceTime.Add(1))
+		must(t, update(t, source, Path{disk, target}))
+		expect.Content(t, target+"/b-newer", "new")
+		expect.Content(t, target+"/c-shorter", "n")
+		for _, name := range []string{"a-same", "d-same"} {
+			_, isCopied := copied.Load(name)
+			if modified := expect.Value(os.Stat(target + "/" + name)).ModTime(); isCopied || !modified.Equal(late.Truncate(tick)) {
+				t.Errorf("with a tick of %v, %s has the time %v; copied again: %v", tick, name, modified, isCopied)
+			}
 		}
 	}
 }
