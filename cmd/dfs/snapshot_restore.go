@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -24,32 +25,40 @@ import (
 // snapshotRestore is one run of dfs snapshot restore.
 type snapshotRestore struct {
 	*operator
-	name, path             string
-	delete, dryRun, asJSON bool
-	result                 restoreResult
+	name, path          string
+	delete, onlyMissing bool
+	dryRun, asJSON      bool
+	result              restoreResult
 }
 
 func newSnapshotRestoreCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore [CLUSTER] NAME PATH", Short: "return a file or a tree to its state in a snapshot",
 		Long: `Return PATH, which starts at the root of dfs, to its state in the snapshot NAME. Mounts keep running.
-The command first takes a snapshot, from which it can be undone. Newer files stay, unless --delete is given.
+Files that have changed since then are replaced by their old versions. To undelete only, give --only-missing.
+Files that the snapshot lacks stay, unless --delete is given. The folder of a database or an app needs --delete.
+The command first takes a snapshot, from which it can be undone. A version with lost data replaces no file.
 
 Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH,
 or that a program has open. --dry-run shows what such copies take.
 
 After an interruption, run the command again. It exits with 1 if a path could not be restored.`,
-		Example: "  dfs snapshot restore --dry-run auto-daily-2026-03-02 /photos\n" +
+		Example: "  dfs snapshot restore --only-missing auto-daily-2026-03-02 /photos\n" +
+			"  dfs snapshot restore --dry-run auto-daily-2026-03-02 /photos\n" +
 			"  dfs snapshot restore --delete before-upgrade /apps/wiki",
 	}
 	var r snapshotRestore
 	c.Flags().BoolVar(&r.delete, "delete", false, "also remove what the snapshot lacks")
+	c.Flags().BoolVar(&r.onlyMissing, "only-missing", false, "bring back what is missing, and change nothing that exists")
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the changes, and make none")
 	c.Flags().BoolVar(&r.asJSON, "json", false, "print the result as JSON")
 	return operate(c, 2, wait, func(ctx context.Context, o *operator) (err error) {
 		r.operator, r.name = o, o.operands[0]
 		if r.name == "" {
 			return usage(c, stderrors.New("the snapshot's name is empty"))
+		}
+		if r.delete && r.onlyMissing {
+			return usage(c, stderrors.New("--delete and --only-missing exclude each other"))
 		}
 		if r.path, err = rootedPath(c, o.operands[1]); err != nil {
 			return err
@@ -91,14 +100,12 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 	if mayHaveChanged {
 		r.result.Undo = present
 	}
-	if err == nil && !r.dryRun && opt.Store.Pool != nil {
-		report.Failures, err = r.addLostFiles(ctx, report.Failures)
-	}
 	return r.finish(report, err)
 }
 
 func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
-	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, Change: r.noteChange,
+	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, OnlyMissing: r.onlyMissing,
+		Change:   r.noteChange,
 		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
 		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
 	var err error
@@ -110,8 +117,19 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 		return opt, err
 	}
 	opt.Revives = slices.Contains(features.Active, blockstore.FeatureRevival.String())
-	if !opt.Revives && opt.Store.Pool != nil {
+	if source.Pool == nil {
+		return opt, nil
+	}
+	if !opt.Revives {
 		r.notice("pooled data is copied and takes new space; to restore it without a copy, first run: dfs upgrade finish --revival")
+	}
+	pool, err := r.client.PoolStatus(ctx)
+	if err != nil {
+		return opt, err
+	}
+	opt.Gaps = snaprestore.GapsOf(pool, source.PoolClient.Locate)
+	if pool.Safety.FilesLackData() || pool.ZeroedFiles > 0 {
+		opt.Losses = r.findLosses(ctx)
 	}
 	return opt, nil
 }
@@ -167,19 +185,19 @@ func (r *snapshotRestore) isRemoved(ctx context.Context, name string) bool {
 	return err == nil && !slices.ContainsFunc(list, func(s admin.Snapshot) bool { return s.Name == name })
 }
 
-// addLostFiles adds the files below the path that lack data. A restore reads no pooled data, so it cannot see a loss.
-func (r *snapshotRestore) addLostFiles(ctx context.Context, failures []snaprestore.Failure) ([]snaprestore.Failure, error) {
-	pool, err := r.client.PoolStatus(ctx)
-	if err != nil || pool.Safety.LostBytes == 0 && pool.ZeroedFiles == 0 {
-		return failures, err
-	}
+// findLosses returns the present files below the path that lack data. The restore does not look at unchanged files.
+func (r *snapshotRestore) findLosses(ctx context.Context) map[string]string {
 	files, _, err := r.client.LostFiles(ctx, func(p admin.FsckProgress) {
 		r.progress.show("looking for lost data: %d %s so far", p.Done, p.Step)
 	})
+	if err != nil { // that must not block the way back
+		r.notice(fmt.Sprintf("warning: the report will not name the unchanged files that have lost data: %v", err))
+	}
+	losses, top := map[string]string{}, path.Clean(r.path)
 	for _, f := range files {
-		if f.Path == r.path || strings.HasPrefix(f.Path, strings.TrimSuffix(r.path, "/")+"/") {
-			failures = append(failures, snaprestore.Failure{Path: f.Path, Reason: cmp.Or(f.Text, "it has lost data")})
+		if f.Path == top || strings.HasPrefix(f.Path, strings.TrimSuffix(top, "/")+"/") {
+			losses[f.Path] = cmp.Or(f.Text, "it has lost data")
 		}
 	}
-	return failures, err
+	return losses
 }

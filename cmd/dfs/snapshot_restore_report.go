@@ -1,19 +1,28 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/base/quota"
 	"dfs/internal/ops/snaprestore"
 )
+
+// keptShownMax is how many kept paths the text of a report names.
+const keptShownMax = 10
 
 // restoreResult is the output of dfs snapshot restore --json.
 type restoreResult struct {
 	Undo         string `json:"undo_snapshot,omitempty"`
 	Finished     bool   `json:"finished"`
 	Restored     int    `json:"restored"`
+	BroughtBack  int    `json:"brought_back"` // the part of Restored that was missing
+	Replaced     int    `json:"replaced"`     // the rest of it
+	Skipped      int    `json:"skipped"`      // the failures that are as they were
 	Removed      int    `json:"removed"`
 	Kept         int    `json:"kept"`
 	Copied       int    `json:"copied"`
@@ -22,6 +31,17 @@ type restoreResult struct {
 
 	Changes  []restoredPath `json:"changes,omitempty"` // of a dry run
 	Failures []restoredPath `json:"failures"`
+
+	ReplacedPaths []restoredPath `json:"replaced_paths,omitempty"`
+	KeptPaths     []restoredPath `json:"kept_paths,omitempty"`
+	MissingQuotas []missingQuota `json:"missing_quotas,omitempty"`
+}
+
+// missingQuota is a quota that has ended with its directory. A limit of 0 is none.
+type missingQuota struct {
+	restoredPath
+	LimitBytes int64 `json:"limit_bytes"`
+	LimitFiles int64 `json:"limit_files"`
 }
 
 // restoredPath is a change or a failure in a restoreResult.
@@ -33,6 +53,10 @@ type restoredPath struct {
 	Bytes      uint64 `json:"bytes,omitempty"`
 	Reason     string `json:"reason,omitempty"`
 	Mixed      bool   `json:"mixed,omitempty"`
+	LacksData  bool   `json:"lacks_data,omitempty"`
+
+	Replaces       bool `json:"replaces,omitempty"`
+	OnlyAttributes bool `json:"only_attributes,omitempty"`
 }
 
 func (p restoredPath) at(path string) restoredPath {
@@ -41,24 +65,45 @@ func (p restoredPath) at(path string) restoredPath {
 	return p
 }
 
-// noteChange lists the changes of a dry run.
+// text returns the path for people.
+func (p restoredPath) text() string {
+	switch {
+	case p.Action == snaprestore.Copy:
+		return fmt.Sprintf("%s (%s; %s)", escape.Name(p.Path), parse.SizeText(p.Bytes), p.Reason)
+	case p.OnlyAttributes:
+		return escape.Name(p.Path) + " (only its attributes)"
+	}
+	return escape.Name(p.Path)
+}
+
+// noteChange remembers the replaced and the kept paths, and lists the changes of a dry run.
 func (r *snapshotRestore) noteChange(c snaprestore.Change) {
 	if c.IsDir && c.Path != "/" {
 		c.Path += "/"
 	}
+	change := restoredPath{Action: c.Action, Bytes: c.Bytes, Reason: c.Reason, Replaces: c.Replaces,
+		OnlyAttributes: c.OnlyAttributes}.at(c.Path)
+	verb := string(c.Action)
+	if c.Replaces {
+		verb = "replace"
+		r.result.ReplacedPaths = append(r.result.ReplacedPaths, change)
+	} else if c.Action == snaprestore.Keep {
+		r.result.KeptPaths = append(r.result.KeptPaths, change)
+	}
 	switch {
 	case !r.dryRun:
 	case r.asJSON:
-		r.result.Changes = append(r.result.Changes, restoredPath{Action: c.Action, Bytes: c.Bytes, Reason: c.Reason}.at(c.Path))
-	case c.Action == snaprestore.Copy:
-		r.printf("%-7s  %s (%s; %s)\n", c.Action, escape.Name(c.Path), parse.SizeText(c.Bytes), c.Reason)
+		r.result.Changes = append(r.result.Changes, change)
 	default:
-		r.printf("%-7s  %s\n", c.Action, escape.Name(c.Path))
+		r.printf("%-7s  %s\n", verb, change.text())
 	}
 }
 
 // finish prints the report of a restore that has ended with err, which may be nil.
 func (r *snapshotRestore) finish(report snaprestore.Report, err error) error {
+	byPath := func(a, b restoredPath) int { return cmp.Compare(a.Path, b.Path) }
+	slices.SortFunc(r.result.ReplacedPaths, byPath)
+	slices.SortFunc(r.result.KeptPaths, byPath)
 	if !r.asJSON {
 		r.printReport(report, err == nil)
 	} else if printErr := r.printJSON(r.resultOf(report, err == nil)); err == nil {
@@ -68,7 +113,7 @@ func (r *snapshotRestore) finish(report snaprestore.Report, err error) error {
 	case err != nil && !r.dryRun:
 		return fmt.Errorf("the restore is not finished, and its last changes may be missing: %w", err)
 	case err == nil && failed > 0:
-		return errors.New(errors.KindIO, "some paths, %d in all, are not as in the snapshot", failed)
+		return errors.New(errors.KindIO, "some paths, %d in all, are not as in the snapshot, or not whole", failed)
 	}
 	return err
 }
@@ -78,35 +123,92 @@ func (r *snapshotRestore) resultOf(report snaprestore.Report, isFinished bool) r
 	result.Finished = isFinished
 	result.Restored, result.Removed, result.Kept, result.Copied = report.Restored, report.Removed, report.Kept, report.Copied
 	result.WrittenBytes, result.CopiedBytes = report.WrittenBytes, report.CopiedBytes
+	result.BroughtBack, result.Replaced, result.Skipped = report.BroughtBack(), report.Replaced, report.Skipped
+	for _, q := range report.MissingQuotas {
+		result.MissingQuotas = append(result.MissingQuotas, missingQuota{restoredPath: restoredPath{}.at(q.Path),
+			LimitBytes: q.Limit.Blocks * quota.BlockSize, LimitFiles: q.Limit.Files})
+	}
 	result.Failures = []restoredPath{}
 	for _, f := range report.Failures {
-		result.Failures = append(result.Failures, restoredPath{Reason: f.Reason, Mixed: f.Mixed}.at(f.Path))
+		failure := restoredPath{Reason: f.Reason, Mixed: f.Mixed, LacksData: f.LacksData}
+		result.Failures = append(result.Failures, failure.at(f.Path))
 	}
 	return result
 }
 
 func (r *snapshotRestore) printReport(report snaprestore.Report, isFinished bool) {
+	if !r.dryRun { // which has listed them
+		r.printPaths()
+	}
 	for _, f := range report.Failures {
-		state := "not restored"
+		state := "skipped"
 		if f.Mixed {
 			state = "a mix of both versions"
+		} else if f.LacksData {
+			state = "not whole"
 		}
 		r.printf("%s: %s: %s\n", state, escape.Name(f.Path), f.Reason)
 	}
-	format := "paths restored: %d, removed: %d, kept as newer: %d, failed: %d; %s written\n"
+	format := "paths brought back: %d, replaced: %d, removed: %d, kept as newer: %d, skipped: %d; %s written\n"
 	if r.dryRun {
-		format = "paths to restore: %d, to remove: %d, to keep as newer: %d, that would fail: %d; %s to write\n"
+		format = "paths to bring back: %d, to replace: %d, to remove: %d, to keep as newer: %d, to skip: %d; %s to write\n"
 	}
-	r.printf(format, report.Restored, report.Removed, report.Kept, len(report.Failures), parse.SizeText(report.WrittenBytes))
+	r.printf(format, report.BroughtBack(), report.Replaced, report.Removed, report.Kept, report.Skipped,
+		parse.SizeText(report.WrittenBytes))
 	if report.Copied > 0 {
 		r.printf("copies of pooled files: %d, which take %s\n", report.Copied, parse.SizeText(report.CopiedBytes))
 	}
-	if r.result.Undo == "" {
-		return
+	r.printAdvice(report, isFinished)
+}
+
+func (r *snapshotRestore) printPaths() {
+	for _, p := range r.result.ReplacedPaths {
+		r.printf("replaced: %s\n", p.text())
 	}
-	if !isFinished {
-		r.printf("to go on, run the command again\n")
+	for i, p := range r.result.KeptPaths {
+		if i == keptShownMax {
+			r.printf("kept as newer: %d more, which --dry-run lists\n", len(r.result.KeptPaths)-i)
+			break
+		}
+		r.printf("kept as newer: %s\n", p.text())
 	}
-	r.printf("to undo it, run: dfs snapshot restore --delete %s %s\n", r.result.Undo, escape.ShellWord(r.path))
-	r.printf("when all is well, run: dfs snapshot rm %s\n", r.result.Undo)
+}
+
+func (r *snapshotRestore) printAdvice(report snaprestore.Report, isFinished bool) {
+	if mixesAges := report.Kept > 0 && report.Restored > 0; mixesAges && !r.delete && !r.onlyMissing {
+		r.printf("the folder of a database or an app needs --delete, because newer files can corrupt the restored ones\n")
+	}
+	if report.Replaced > 0 && r.dryRun && !r.delete {
+		r.printf("to bring back the missing paths and replace none, add --only-missing\n")
+	}
+	if undo := r.result.Undo; undo != "" {
+		if report.Replaced > 0 {
+			r.printf("the replaced versions are in .dfs/snapshots/%s, below the root of a mount\n", undo)
+		}
+		if !isFinished {
+			r.printf("to go on, run the command again\n")
+		}
+		r.printf("to undo it, run: dfs snapshot restore --delete %s %s\n", undo, escape.ShellWord(r.path))
+		r.printf("when all is well, run: dfs snapshot rm %s\n", undo)
+	}
+	for _, q := range report.MissingQuotas {
+		r.printf("a quota does not return with its directory; after the restore, run: dfs quota set %s%s\n",
+			escape.ShellWord(q.Path), quotaFlags(q.Limit))
+	}
+}
+
+// quotaFlags returns the flags of dfs quota set that give exactly this limit, each after a space.
+func quotaFlags(limit quota.Amount) (flags string) {
+	if limit.Blocks > 0 {
+		size, units := limit.Blocks*(quota.BlockSize/1024), "KMGT"
+		for size%1024 == 0 && len(units) > 1 {
+			size /= 1024
+			units = units[1:]
+		}
+		flags = fmt.Sprintf(" --size %d%c", size, units[0])
+	}
+	if limit.Files > 0 {
+		flags += fmt.Sprintf(" --files %d", limit.Files)
+	}
+	return flags
 }

@@ -22,7 +22,10 @@ import (
 type restored struct {
 	Undo                            string `json:"undo_snapshot"`
 	Restored, Removed, Kept, Copied int
-	CopiedBytes                     int64 `json:"copied_bytes"`
+	Replaced, Skipped               int
+	BroughtBack                     int                     `json:"brought_back"`
+	ReplacedPaths                   []struct{ Path string } `json:"replaced_paths"`
+	CopiedBytes                     int64                   `json:"copied_bytes"`
 	Changes                         []struct{ Action, Path string }
 }
 
@@ -62,13 +65,17 @@ func TestRemovedTreeReturnsOnAFullPool(t *testing.T) {
 	}
 	damaged := harness.Hashes(t, thin.Dir)
 
-	s.Says(t, `restore  /album/0\n.*keep     /album/newer\n.*paths to restore: `+fmt.Sprint(photos),
+	s.Says(t, `replace  /album/0\n.*restore  /album/1\n.*keep     /album/newer\n.*`+
+		fmt.Sprintf("paths to bring back: %d, to replace: 1,", photos-1),
 		"snapshot", "restore", "--dry-run", "night", "/album")
 	harness.SameTree(t, "after the dry run", damaged, harness.Hashes(t, s.mount.Dir))
 	used := s.PoolStatus().UsedBytes
 	result := s.restore("night", "/album")
 	if result.Restored != photos || result.Kept != 1 || s.PoolStatus().UsedBytes != used {
 		t.Errorf("%+v, and the pool has gone from %d to %d bytes", result, used, s.PoolStatus().UsedBytes)
+	}
+	if result.BroughtBack != photos-1 || result.Replaced != 1 || fmt.Sprint(result.ReplacedPaths) != "[{/album/0}]" {
+		t.Errorf("%+v", result)
 	}
 	harness.SameTree(t, "in the mount that has removed them", s.want, harness.Hashes(t, s.mount.Dir))
 	if again := s.restore("night", "/album"); again.Undo != "" || again.Restored > 0 {
@@ -113,7 +120,7 @@ func TestSnapshotRestoreRefusals(t *testing.T) {
 	code, out := s.Exit(command("night", "/album")...)
 	present := harness.Hashes(t, s.mount.Dir)
 	for name, hash := range s.want {
-		if isListed := strings.Contains(out, "not restored: /"+name+": "); isListed == (present[name] == hash) {
+		if isListed := strings.Contains(out, "skipped: /"+name+": "); isListed == (present[name] == hash) {
 			t.Errorf("%s is %q, and dfs says: %s", name, present[name], out)
 		}
 	}
@@ -127,6 +134,58 @@ func TestSnapshotRestoreRefusals(t *testing.T) {
 	s.removeSnapshots()
 	s.verify("with room")
 	s.Run("fsck")
+}
+
+func TestSnapshotRestoreKeepsMendedFiles(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{Parity: 1, DiskBytes: lostDiskBytes})
+	target := filepath.Join(t.TempDir(), "backups")
+	s.writeAlbum(4, mib)
+	s.Run("backup", target)
+	s.write("album/note", 100)
+	s.write("album/unsaved", mib)
+	s.WaitPooled(5 * mib)
+	s.Run("snapshot", "create", "morning")
+	s.loseTwoDisks()
+	s.restoreLost(target)
+	must(t, os.Chmod(s.mount.Path("album/1"), 0o600)) // a new ctime, as a repair gives it; 2 keeps its old one
+	s.remove("album/0")
+	s.write("album/0", mib)
+	must(t, os.Remove(s.mount.Path("album/note")))
+	must(t, os.Remove(s.mount.Path("album/3")))
+
+	const paths = `skipped: /album/0: [^\n]*lost data\nskipped: /album/1: .*` +
+		`not whole: /album/3: .*not whole: /album/unsaved: .*`
+	s.Refuses(t, paths+"bring back: 2, to replace: 0,.* to skip: 2;", "snapshot", "restore", "--dry-run", "morning", "/album")
+	s.Refuses(t, paths+"brought back: 2, replaced: 0,.* skipped: 2;", "snapshot", "restore", "morning", "/album")
+	s.remove("album/3")
+	s.remove("album/unsaved")
+	s.verify("after the restore")
+}
+
+func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{DiskBytes: 64 * mib})
+	must(t, os.Mkdir(s.mount.Path("my home"), 0o755))
+	s.Run("quota", "set", "/my home", "--size", "5M", "--files", "100")
+	s.write("my home/db", 100)
+	s.write("my home/picture", 100)
+	s.Run("snapshot", "create", "night")
+	s.remove("my home/db")
+	s.write("my home/db", 200)
+	s.write("my home/db-wal", 100)
+	must(t, os.Remove(s.mount.Path("my home/picture")))
+	command := func(flags ...string) []string {
+		return append([]string{"snapshot", "restore", "night", "/my home"}, flags...)
+	}
+
+	s.Refuses(t, "exclude each other", command("--only-missing", "--delete")...)
+	s.Says(t, "brought back: 1, replaced: 0, removed: 0, kept as newer: 2,", command("--only-missing")...)
+	s.verify("after the undelete")
+	s.Says(t, `replaced: /my home/db\nkept as newer: /my home/db-wal\n.*brought back: 0, replaced: 1,.*an app needs --delete`,
+		command()...)
+	must(t, os.RemoveAll(s.mount.Path("my home")))
+	s.Says(t, `run: dfs quota set '/my home' --size 5M --files 100\n$`, command()...)
 }
 
 // startRestore returns once the command has brought the album's directory back. It may have finished too.

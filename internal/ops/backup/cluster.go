@@ -37,6 +37,8 @@ type Cluster struct {
 	// ReportFailure makes dfs status name a machine.
 	ReportFailure func(context.Context, selfcheck.Failure) error
 	Node          string // in which the backup runs; empty for a command
+	// PoolClient is Pool with all its methods.
+	PoolClient *poolrpc.Client
 }
 
 // ReportFailedCheck makes dfs status name this machine if a run has ended with archive.ErrFailedCheck.
@@ -78,7 +80,7 @@ type Result struct {
 // Connector opens new connections to a cluster.
 type Connector func(context.Context) (_ Cluster, disconnect func(), _ error)
 
-// Connect sets Reader, Pool and LastRevival. The caller calls disconnect before it closes cl.
+// Connect sets Reader and the fields of the pool. The caller calls disconnect before it closes cl.
 func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect func(), err error) {
 	patient := blockrpc.ClientOptions{HedgeMin: hedgeAfter, HedgeMax: hedgeAfter}
 	if c.Reader, err = blockrpc.NewSnapshotReader(cl, patient); err != nil {
@@ -92,6 +94,7 @@ func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect 
 	}
 	if space.Enabled {
 		c.Pool, c.LastRevival = client, client.LastRevival
+		c.PoolClient = client
 	}
 	return client.Close, nil
 }

@@ -24,9 +24,39 @@ const (
 	copyAnew                    // a new inode gets a copy of the data
 )
 
-// choose returns the cheapest method for a file, and the present inode that it uses. That is the file's own inode, or
+func (m method) keepsContents() bool { return m == relink || m == setAttributes }
+
+// choice is how a file is to be restored. It follows from the two snapshots and the pool's gaps.
+type choice struct {
+	method method
+	reused uint64 // the present inode that the method uses, or 0
+	flaw   error  // of the contents that the file would have; see flawOf
+}
+
+// choose returns the cheapest method for a file, with the flaw of its result. Contents that stay are judged as they are
+// now, because dfs restore --lost mends a file without a change of its ctime.
+func (r *Restorer) choose(ctx context.Context, f *file, old *layout.Inode, now inodeSet) (*choice, error) {
+	m, reused, err := r.cheapest(ctx, f, old, now)
+	c := &choice{method: m, reused: rewind.VersionOf(reused).Ino}
+	switch {
+	case stderrors.Is(err, errLost): // the comparison has met a loss, which the pool's table may not know
+		c.flaw, err = r.flawOf(ctx, r.old, old)
+		c.flaw = cmp.Or(c.flaw, errLost)
+	case err != nil:
+	case m.keepsContents():
+		c.flaw, err = r.flawOf(ctx, r.now, reused)
+	default:
+		c.flaw, err = r.flawOf(ctx, r.old, old)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// cheapest returns the cheapest method for a file, and the present inode that it uses. That is the file's own inode, or
 // else one that has taken its name, such as the copy of an earlier restore. Present inodes are in now.
-func (r *Restorer) choose(ctx context.Context, f *file, old *layout.Inode, now inodeSet) (method, *layout.Inode, error) {
+func (r *Restorer) cheapest(ctx context.Context, f *file, old *layout.Inode, now inodeSet) (method, *layout.Inode, error) {
 	candidates := []uint64{f.ino}
 	if holder := f.names[0].now; r.plan.byIno[holder] == nil {
 		candidates = append(candidates, holder)
@@ -60,6 +90,7 @@ func (r *Restorer) reuse(ctx context.Context, f *file, old, now *layout.Inode) (
 	}
 	isOnlyInside := f.namesInside(now.Ino) == int(now.Nlink)
 	switch {
+	case r.opt.OnlyMissing: // the other methods change a present file
 	case sameContents && isOnlyInside:
 		return setAttributes, nil
 	case now.Ino == old.Ino && isOnlyInside && r.canRevive(old) && !r.staysAsNewer(f):
@@ -94,6 +125,8 @@ func (r *Restorer) copyReason(f *file, now inodeSet) string {
 	switch {
 	case !r.opt.Revives:
 		return "the cluster has not activated the feature revival"
+	case survivor != nil && survivor.Nlink > 0 && r.opt.OnlyMissing:
+		return "it lives on under another name"
 	case survivor != nil && f.namesInside(f.ino) < int(survivor.Nlink):
 		return "it lives on outside the path"
 	case r.staysAsNewer(f):
@@ -137,7 +170,7 @@ func unlessDamage(err error) error {
 var errDiffers = stderrors.New("the contents differ")
 
 // sameContents compares two files of one type. It may miss that they are equal if their mtimes differ. An equal size
-// and mtime prove nothing, because a program can set both.
+// and mtime prove nothing, because a program can set both. It fails with errLost if it cannot read the old version.
 func (r *Restorer) sameContents(ctx context.Context, old, now *layout.Inode) (bool, error) {
 	switch {
 	case old.Ino == now.Ino && old.Ctime == now.Ctime:
@@ -154,6 +187,9 @@ func (r *Restorer) sameContents(ctx context.Context, old, now *layout.Inode) (bo
 	err := r.eachDifference(ctx, old, now, func(was, is rewind.Piece) error {
 		blocks := hasData(was) | hasData(is)
 		oldData, oldErr := r.old.read(ctx, old, was.Number, blocks)
+		if errors.Is(oldErr, errors.KindCorrupt) {
+			return errLost
+		}
 		nowData, nowErr := r.now.read(ctx, now, was.Number, blocks)
 		if err := cmp.Or(oldErr, nowErr); err != nil || bytes.Equal(oldData, nowData) {
 			return err

@@ -14,20 +14,28 @@ import (
 // plannedIno stands for a directory that a dry run would make.
 const plannedIno = math.MaxUint64
 
-// isLeftAlone reports whether a directory only leads to the restored path.
-func (d *directory) isLeftAlone() bool { return d.isAbove && d.now != nil }
+// leavesAlone reports whether a present directory keeps its attributes, as one that only leads to the restored path does.
+func (r *Restorer) leavesAlone(d *directory) bool {
+	return d.now != nil && (d.isAbove || r.opt.OnlyMissing)
+}
+
+// hasLostQuota reports whether a directory's quota has ended with its inode. Another directory may have taken its place
+// already, as after an interrupted restore. A quota that was removed from the same inode is not lost.
+func (d *directory) hasLostQuota() bool {
+	isReplaced := d.now == nil || d.now.Ino != d.old.Ino && d.now.Quota.Limit.IsZero()
+	return isReplaced && !d.old.Quota.Limit.IsZero()
+}
 
 // makeDirs gives each directory its permissions before any file returns to it.
 func (r *Restorer) makeDirs(ctx context.Context) error {
 	for _, d := range r.plan.dirs {
-		if d.isLeftAlone() {
-			continue
-		}
 		if err := r.makeDir(ctx, d); err != nil {
 			d.live = 0 // its files might be less protected than they were
 			if err := r.failDir(d, err); err != nil {
 				return err
 			}
+		} else if d.hasLostQuota() {
+			r.report.MissingQuotas = append(r.report.MissingQuotas, Quota{Path: d.path, Limit: d.old.Quota.Limit})
 		}
 	}
 	return nil
@@ -49,12 +57,12 @@ func (r *Restorer) failDir(d *directory, err error) error {
 }
 
 func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
+	if r.leavesAlone(d) {
+		return nil
+	}
 	if d.now == nil {
 		if err := r.mkdir(ctx, d); err != nil {
 			return err
-		}
-		if !d.old.Quota.Limit.IsZero() {
-			r.notice(d.path, "had a quota, which does not return by itself: see dfs quota set")
 		}
 	} else if same, err := r.sameAttributes(ctx, d.old, d.now); same || err != nil {
 		return err
@@ -62,7 +70,7 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 	if err := r.setDirAttributes(ctx, d, rewind.Step{KeepTimes: true}); err != nil {
 		return err
 	}
-	r.note(Change{Action: Restore, Path: d.path, IsDir: true})
+	r.note(Change{Action: Restore, Path: d.path, IsDir: true, Replaces: d.now != nil, OnlyAttributes: d.now != nil})
 	return nil
 }
 
@@ -98,7 +106,7 @@ func (r *Restorer) setDirAttributes(ctx context.Context, d *directory, step rewi
 // unchanged listing, so any other keeps its times.
 func (r *Restorer) finishDirs(ctx context.Context) error {
 	for _, d := range r.plan.dirs {
-		if d.live == 0 || d.isAbove || d.differs.Load() {
+		if d.live == 0 || d.isAbove || r.leavesAlone(d) || d.differs.Load() {
 			continue
 		}
 		if hasOldTime := d.now != nil && d.now.Mtime == d.old.Mtime && !d.isChanged.Load(); hasOldTime {

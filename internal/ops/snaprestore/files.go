@@ -1,6 +1,7 @@
 package snaprestore
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"slices"
@@ -82,8 +83,11 @@ type fileJob struct {
 // run returns only an error that ends the restore.
 func (j *fileJob) run(ctx context.Context, old inodeSet) error {
 	for _, n := range j.names {
-		_, damage := j.present.get(n.now)
+		present, damage := j.present.get(n.now)
 		switch {
+		case n.now != 0 && j.opt.OnlyMissing:
+			was, _ := old.get(j.ino)
+			j.keep(n, was, present)
 		case n.dir.live == 0:
 			_ = j.failName(n, errNoParent)
 		case n.isTaken && !j.opt.Delete:
@@ -114,6 +118,13 @@ func (j *fileJob) run(ctx context.Context, old inodeSet) error {
 	return fatal
 }
 
+// keep leaves a present name alone. It reads no data, so it reports the name only if the size or the mtime differs.
+func (j *fileJob) keep(n *name, old, now *layout.Inode) {
+	if old == nil || now == nil || old.Size != now.Size || old.Mtime != now.Mtime {
+		j.note(Change{Action: Keep, Path: n.path()})
+	}
+}
+
 func (j *fileJob) failName(n *name, err error) error {
 	j.hasFailed = true
 	n.dir.differs.Store(true)
@@ -121,14 +132,15 @@ func (j *fileJob) failName(n *name, err error) error {
 }
 
 // restore tries the chosen method, and then those that cost more.
-func (j *fileJob) restore(ctx context.Context) error {
-	m, reused, err := j.choose(ctx, j.file, j.inode, j.present)
-	if err != nil {
+func (j *fileJob) restore(ctx context.Context) (err error) {
+	if j.choice, err = j.choose(ctx, j.file, j.inode, j.present); err != nil {
 		return err
 	}
-	if _, isZeroed := j.zeroed[j.ino]; isZeroed && m != relink && m != setAttributes {
-		return errZeroed
+	if j.choice.flaw != nil && !j.mayUseFlawed(*j.choice) {
+		return j.choice.flaw
 	}
+	m := j.choice.method
+	reused, _ := j.present.get(j.choice.reused)
 	if j.isDryRun() {
 		return j.giveNames(ctx, m, rewind.VersionOf(reused))
 	}
@@ -138,6 +150,9 @@ func (j *fileJob) restore(ctx context.Context) error {
 	if reused != nil {
 		if err := j.restoreWith(ctx, m, rewind.VersionOf(reused)); !cannotServe(err) {
 			return err
+		}
+		if flaw, err := j.flawOf(ctx, j.old, j.inode); flaw != nil || err != nil { // the present contents may be mended
+			return cmp.Or(err, flaw)
 		}
 	}
 	if j.canRevive(j.inode) {
@@ -216,7 +231,10 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 			}
 		}
 		change.Path = n.path()
+		change.Replaces = n.now != 0
+		change.OnlyAttributes = hasName && m == setAttributes
 		j.note(change)
+		j.noteFlaw(n)
 		change = Change{Action: Restore} // a further name costs nothing
 	}
 	return nil
@@ -238,13 +256,16 @@ func (j *fileJob) link(ctx context.Context, file rewind.Version, to, from *name)
 	if from != nil {
 		from.isGone = true
 		from.dir.isChanged.Store(true)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		delete(j.untouchedLosses, from.path())
 	}
 	return nil
 }
 
 func (j *fileJob) changeOf(m method) Change {
 	old := j.inode
-	if !old.IsRegular() || m == relink || m == setAttributes {
+	if !old.IsRegular() || m.keepsContents() {
 		return Change{Action: Restore}
 	}
 	bytes := uint64(len(old.Inline)) + blockcount.Stored(old)*wal.BlockSize

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -120,6 +121,7 @@ func (m *model) round() {
 	i := m.r.IntN(len(m.views))
 	old := m.trees[i]
 	opt := Options{Path: "/", Delete: m.r.IntN(2) == 0, Revives: m.r.IntN(5) > 0}
+	opt.OnlyMissing = !opt.Delete && m.r.IntN(3) == 0
 	if paths := old.paths(); m.r.IntN(2) == 0 {
 		opt.Path = paths[m.r.IntN(len(paths))]
 	}
@@ -136,7 +138,9 @@ func (m *model) round() {
 	after := m.tree()
 	m.t.Logf("%+v from snapshot %d: %+v", opt, i, report)
 	m.wantRestored(opt, report, old, before, after)
-	if forecast.Restored != report.Restored || len(forecast.Failures) != len(report.Failures) {
+	// A file whose present name goes to another file may lose its inode before its turn. It is then written after all.
+	forecast.Copied, forecast.CopiedBytes, forecast.WrittenBytes = report.Copied, report.CopiedBytes, report.WrittenBytes
+	if !reflect.DeepEqual(forecast, report) {
 		m.t.Fatalf("the dry run said %+v", forecast)
 	}
 	if isAllInside := opt.Path == "/" && opt.Delete && opt.Revives; isAllInside && report.Copied > 0 {
@@ -158,7 +162,7 @@ func (m *model) wantRestored(opt Options, report Report, old, before, after tree
 	inodes, oldInodes := map[fs.Ino]fs.Ino{}, map[fs.Ino]bool{}
 	for p, s := range old.below(opt.Path) {
 		oldInodes[s.ino] = true
-		if hasFailed(p) {
+		if _, wasPresent := before[p]; hasFailed(p) || wasPresent && opt.OnlyMissing {
 			continue
 		}
 		if !after[p].equals(s) {
@@ -172,7 +176,7 @@ func (m *model) wantRestored(opt Options, report Report, old, before, after tree
 	for p, s := range before {
 		_, isReplaced := old[p]
 		isNewer := !opt.Delete && !isReplaced && !oldInodes[s.ino]
-		if (!isBelow(p, opt.Path) || isNewer) && !after[p].equals(s) {
+		if (!isBelow(p, opt.Path) || isNewer || opt.OnlyMissing) && !after[p].equals(s) {
 			m.t.Fatalf("%s is %v, but should have stayed %v", p, after[p], s)
 		}
 	}

@@ -61,6 +61,7 @@ type file struct {
 	ino       uint64
 	names     []*name // in the old snapshot
 	elsewhere []*name // its present names below the path, other than those
+	choice    *choice // nil until it is made
 	hasFailed bool
 }
 
@@ -82,6 +83,11 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 		return nil, err
 	}
 	p.connect()
+	if opt.OnlyMissing {
+		for _, f := range p.files {
+			f.elsewhere = nil // so that it does not move back
+		}
+	}
 	return p, nil
 }
 

@@ -11,6 +11,8 @@
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
 //  5. Remove the directories that are left over, and set the times of the others.
 //
+// A version that lacks data never takes the place of other contents. It returns only to a free name (losses.go).
+//
 // A restore keeps no state. After an interruption, the next one finds less to do.
 package snaprestore
 
@@ -18,13 +20,16 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"maps"
 	"slices"
 	"sync"
 
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/quota"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/pool"
 	"dfs/internal/rewind"
 	"dfs/internal/zeroed"
 )
@@ -35,10 +40,17 @@ type Options struct {
 	Old, Now blockstore.View
 	Path     string // from the root of dfs
 	Delete   bool
+	// OnlyMissing brings missing paths back, and changes no present one. It excludes Delete.
+	OnlyMissing bool
 	// Revives says that the cluster has the feature that lets a file point to a snapshot's slots again.
 	Revives bool
 
-	// The rest may be nil. The calls do not overlap.
+	// The rest may be nil.
+	Gaps *Gaps
+	// Losses has the present files below Path that lack data: by path, a text that says what they lack.
+	Losses map[string]string
+
+	// The calls do not overlap.
 	Change   func(Change)          // after each change, or in a dry run in place of it
 	Progress func(done, total int) // in files
 	Notice   func(path, text string)
@@ -52,7 +64,7 @@ const (
 	Restore Action = "restore" // without a copy of pooled data
 	Copy    Action = "copy"    // pooled data takes its space a second time
 	Remove  Action = "remove"
-	Keep    Action = "keep" // the old snapshot lacks the path, and it stays
+	Keep    Action = "keep" // the path stays, although the old snapshot lacks it or has another version
 )
 
 // Change is an action on one path.
@@ -62,21 +74,39 @@ type Change struct {
 	IsDir  bool
 	Bytes  uint64 // of data that is written
 	Reason string // of a Copy
+	// Replaces says that a Restore or a Copy finds the path present. With OnlyAttributes, its contents stay.
+	Replaces, OnlyAttributes bool
 }
 
-// Failure is a path that is not as in the snapshot.
+// Failure is a path that is not whole, or not as in the snapshot.
 type Failure struct {
 	Path   string
 	Reason string
 	Mixed  bool // it has parts of both versions
+	// LacksData says that the restore did not refuse the path, but the file there has lost data.
+	LacksData bool
 }
 
-// Report counts the paths of each action. Restored includes Copied.
-type Report struct {
-	Restored, Copied, Removed, Kept int
-	WrittenBytes, CopiedBytes       uint64    // in all, and for Copied
-	Failures                        []Failure // by path
+// IsSkipped reports whether the restore has refused or failed to change the path, which is as it was.
+func (f Failure) IsSkipped() bool { return !f.Mixed && !f.LacksData }
+
+// Quota is the limit that a directory had in the old snapshot.
+type Quota struct {
+	Path  string
+	Limit quota.Amount
 }
+
+// Report counts the paths of each action. Restored includes Copied and Replaced.
+type Report struct {
+	Restored, Replaced, Copied, Removed, Kept int
+	Skipped                                   int       // of Failures
+	WrittenBytes, CopiedBytes                 uint64    // in all, and for Copied
+	Failures                                  []Failure // by path
+	MissingQuotas                             []Quota   // which ended with their directories, and do not return
+}
+
+// BroughtBack counts the restored paths that were missing.
+func (r Report) BroughtBack() int { return r.Restored - r.Replaced }
 
 // HasChanges reports whether a file may differ from what it was before the restore.
 func (r Report) HasChanges() bool { return r.Restored+r.Removed+len(r.Failures) > 0 }
@@ -91,9 +121,10 @@ type Restorer struct {
 	server *fs.Server // nil in a dry run
 	live   rewind.Files
 
-	mu        sync.Mutex
-	report    Report
-	filesDone int
+	mu              sync.Mutex
+	report          Report
+	filesDone       int
+	untouchedLosses map[string]string // the part of Options.Losses that is still true, and not reported
 }
 
 // Plan compares the snapshots. It fails with KindNotExist if there is nothing to restore at the path.
@@ -112,8 +143,14 @@ func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	if server != nil {
 		r.server, r.live = server, server.Rewinder()
 	}
+	if r.opt.Gaps != nil {
+		ctx = pool.WithOutageLimit(ctx, outageLimit)
+	}
+	r.untouchedLosses = maps.Clone(r.opt.Losses)
 	var err error
-	for _, step := range []func(context.Context) error{r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs} {
+	for _, step := range []func(context.Context) error{
+		r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.noteUntouchedLosses,
+	} {
 		if err = step(ctx); err != nil {
 			break
 		}
@@ -128,6 +165,12 @@ func (r *Restorer) note(c Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.WrittenBytes += c.Bytes
+	if c.Replaces {
+		r.report.Replaced++
+	}
+	if c.Action != Keep {
+		delete(r.untouchedLosses, c.Path)
+	}
 	switch c.Action {
 	case Restore:
 		r.report.Restored++
@@ -163,9 +206,7 @@ func (r *Restorer) fail(path string, err error) error {
 	_, mixed := stderrors.AsType[mixedError](err)
 	isLocal := concernsOnePath(err)
 	if isLocal || mixed {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.report.Failures = append(r.report.Failures, Failure{Path: path, Reason: err.Error(), Mixed: mixed})
+		r.addFailure(Failure{Path: path, Reason: err.Error(), Mixed: mixed})
 	}
 	if isLocal {
 		return nil
@@ -173,15 +214,25 @@ func (r *Restorer) fail(path string, err error) error {
 	return err
 }
 
-// The failures that a dry run foresees.
+func (r *Restorer) addFailure(f Failure) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.Failures = append(r.report.Failures, f)
+	if f.IsSkipped() {
+		r.report.Skipped++
+	}
+	delete(r.untouchedLosses, f.Path)
+}
+
+// The failures that a dry run foresees, besides the flaws in losses.go.
 var (
 	errOtherType = stderrors.New("a file and a directory cannot replace each other without --delete")
 	errNoParent  = stderrors.New("its directory could not be restored")
-	errZeroed    = stderrors.New("the snapshot has it with zeros in place of lost data; copy it from there if you want that")
 )
 
 func concernsOnePath(err error) bool {
-	for _, refusal := range []error{rewind.ErrChanged, rewind.ErrInUse, errOtherType, errNoParent, errZeroed} {
+	for _, refusal := range []error{rewind.ErrChanged, rewind.ErrInUse, errOtherType, errNoParent,
+		errZeroed, errLost, errUnreachable} {
 		if stderrors.Is(err, refusal) {
 			return true
 		}

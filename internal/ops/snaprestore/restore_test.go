@@ -5,6 +5,7 @@ import (
 	"context"
 	stderrors "errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -105,6 +106,26 @@ func TestCopiesSayWhy(t *testing.T) {
 				t.Errorf("the copy is %v", got)
 			}
 		})
+	}
+}
+
+func TestOnlyMissingChangesNothingThatExists(t *testing.T) {
+	w, opt := roomyWorld(t), album
+	old, want := withAlbum(w)
+	w.removeAll("/album/one")
+	w.write("/album/note", 0, 7, 10)
+	w.rename("/album/summer", "/album/winter")
+	w.set("/album", fs.SetAttr{Mode: new(uint32(0o700))})
+	maps.Copy(want, w.tree())
+	opt.OnlyMissing = true
+	if report := w.restoreAsForecast(old, opt); report.BroughtBack() != 3 || report.Kept != 3 || report.Replaced+report.Removed > 0 {
+		t.Errorf("%+v", report)
+	}
+	got := w.tree()
+	for p, s := range want {
+		if !got[p].equals(s) {
+			t.Errorf("%s is %v, want %v", p, got[p], s)
+		}
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // A stray is a present name that the old snapshot lacks. With Delete, all strays go. Without, only two kinds do: the name
-// of a file that moves back, and a renamed directory that this has emptied.
+// of a file that moves back, and a renamed directory that this has emptied. With OnlyMissing, none does.
 
 // makeWay removes the strays that no file can move back from, and those that have a name which the restore needs.
 func (r *Restorer) makeWay(ctx context.Context) error {
@@ -93,7 +93,8 @@ func (r *Restorer) removeDirs(ctx context.Context, isDue func(*directory) bool) 
 			continue
 		}
 		wasRenamed := r.plan.oldDirs[d.now.Ino] && d.now.Quota.Limit.IsZero() // a quota would end with it
-		if stays := d.differs.Load() || !r.opt.Delete && !wasRenamed; stays {
+		isDoomed := r.opt.Delete || wasRenamed && !r.opt.OnlyMissing
+		if d.differs.Load() || !isDoomed {
 			d.parent.differs.Store(true)
 			r.note(Change{Action: Keep, Path: d.path, IsDir: true})
 			continue
