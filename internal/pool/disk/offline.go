@@ -58,7 +58,7 @@ func (o *Offline) Close() error { return o.lock.Close() }
 // CopyReader reads an OfflineCopy.
 type CopyReader struct {
 	part slot.Part
-	file *osFile
+	file File
 	disk Disk // only counts the read errors
 }
 

@@ -1,7 +1,13 @@
 // Package report is the pool's status, as the leader sends it and the commands print it with --json.
 package report
 
-import "time"
+import (
+	"slices"
+	"time"
+)
+
+// OldStore describes a store that is older than its pool. It is also the EraseProblem of the disks.
+const OldStore = "the pool's disks hold data that this store does not know"
 
 // Pool is the status of the pool. Its sizes count file data once, without copies.
 type Pool struct {
@@ -21,6 +27,8 @@ type Pool struct {
 	SurvivesDisks int `json:"survives_disks"`
 	// MirroredStore is the member whose store lies on a mirror, by its owner's word.
 	MirroredStore string `json:"mirrored_store,omitempty"`
+	// MissesOldStore says that the leader's release does not notice a store that is older than the pool's disks.
+	MissesOldStore bool `json:"misses_old_store"`
 
 	UsedBytes      uint64 `json:"used_bytes"`
 	AvailableBytes uint64 `json:"available_bytes"`
@@ -42,6 +50,14 @@ type Pool struct {
 	Nodes  []Node `json:"nodes"`
 }
 
+// IsStoreOld reports whether the pool erases nothing, because its disks are newer than the store. An older leader does
+// not know that, but passes on what the disks say.
+func IsStoreOld(p *Pool) bool {
+	saysSo := func(d Disk) bool { return d.EraseProblem == OldStore }
+	hasSuchDisk := func(n Node) bool { return slices.ContainsFunc(n.Disks, saysSo) }
+	return p.Safety.NewerDisk != "" || p.MissesOldStore && slices.ContainsFunc(p.Nodes, hasSuchDisk)
+}
+
 // Layout is the data that has one number of data shards, and of spare shards. One data shard means whole copies.
 type Layout struct {
 	Data      int    `json:"data"`
@@ -59,6 +75,9 @@ type Safety struct {
 	LostBytes        uint64 `json:"lost_bytes"`        // on no disk
 	Recovered        bool   `json:"recovered"`         // nothing is freed until the operator resumes the pool
 	Stopped          string `json:"stopped,omitempty"` // why the collector has stopped
+
+	// NewerDisk is the id of a disk with data that the store does not know. Nothing is erased while it is set.
+	NewerDisk string `json:"newer_disk,omitempty"`
 
 	// DamagedBytes are in pieces that cannot be rebuilt, although every block that a file or a snapshot uses is readable.
 	DamagedBytes uint64 `json:"damaged_bytes,omitempty"`
@@ -106,6 +125,9 @@ type Node struct {
 	Up            bool   `json:"up"`
 	SilentSeconds uint64 `json:"silent_seconds"`
 	Disks         []Disk `json:"disks"`
+
+	// MissesOldStore says that the node's release does not show the leader an old store, and erases for such a store.
+	MissesOldStore bool `json:"misses_old_store,omitempty"`
 }
 
 // DiskState is a disk's state in one word.

@@ -78,6 +78,56 @@ func (Health) EnumDescriptor() ([]byte, []int) {
 	return file_pool_proto_rawDescGZIP(), []int{0}
 }
 
+// StoreAge is what the leader has concluded from the disks' frontiers.
+type StoreAge int32
+
+const (
+	StoreAge_STORE_AGE_UNKNOWN StoreAge = 0 // from a leader of release 0.7 or older
+	StoreAge_STORE_AGE_CURRENT StoreAge = 1
+	StoreAge_STORE_AGE_OLD     StoreAge = 2 // no disk may erase anything
+)
+
+// Enum value maps for StoreAge.
+var (
+	StoreAge_name = map[int32]string{
+		0: "STORE_AGE_UNKNOWN",
+		1: "STORE_AGE_CURRENT",
+		2: "STORE_AGE_OLD",
+	}
+	StoreAge_value = map[string]int32{
+		"STORE_AGE_UNKNOWN": 0,
+		"STORE_AGE_CURRENT": 1,
+		"STORE_AGE_OLD":     2,
+	}
+)
+
+func (x StoreAge) Enum() *StoreAge {
+	p := new(StoreAge)
+	*p = x
+	return p
+}
+
+func (x StoreAge) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StoreAge) Descriptor() protoreflect.EnumDescriptor {
+	return file_pool_proto_enumTypes[1].Descriptor()
+}
+
+func (StoreAge) Type() protoreflect.EnumType {
+	return &file_pool_proto_enumTypes[1]
+}
+
+func (x StoreAge) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StoreAge.Descriptor instead.
+func (StoreAge) EnumDescriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{1}
+}
+
 // Speed is a node's verdict on a disk's writes. An older node reports none.
 type Speed int32
 
@@ -112,11 +162,11 @@ func (x Speed) String() string {
 }
 
 func (Speed) Descriptor() protoreflect.EnumDescriptor {
-	return file_pool_proto_enumTypes[1].Descriptor()
+	return file_pool_proto_enumTypes[2].Descriptor()
 }
 
 func (Speed) Type() protoreflect.EnumType {
-	return &file_pool_proto_enumTypes[1]
+	return &file_pool_proto_enumTypes[2]
 }
 
 func (x Speed) Number() protoreflect.EnumNumber {
@@ -125,7 +175,7 @@ func (x Speed) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Speed.Descriptor instead.
 func (Speed) EnumDescriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{1}
+	return file_pool_proto_rawDescGZIP(), []int{2}
 }
 
 type Location struct {
@@ -995,14 +1045,15 @@ type DiskReport struct {
 	WriteBytesPerSecond uint64 `protobuf:"varint,20,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3" json:"write_bytes_per_second,omitempty"` // of a slow disk
 	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
 	// if the node has not seen the disk since it started.
-	Encryption    string   `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	Recovery      string   `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
-	Remembered    bool     `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
-	RecoveryDate  int64    `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
-	ErasableBytes uint64   `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
-	EraseProblem  string   `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
-	Drives        []string `protobuf:"bytes,27,rep,name=drives,proto3" json:"drives,omitempty"`                                     // below the disk; they compare only within one report. None if the node cannot tell
-	OtherBytes    uint64   `protobuf:"varint,28,opt,name=other_bytes,json=otherBytes,proto3" json:"other_bytes,omitempty"`          // that other programs' files take of its file system; 0 if it has the node's store
+	Encryption    string    `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Recovery      string    `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
+	Remembered    bool      `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
+	RecoveryDate  int64     `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
+	ErasableBytes uint64    `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
+	EraseProblem  string    `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
+	Drives        []string  `protobuf:"bytes,27,rep,name=drives,proto3" json:"drives,omitempty"`                                     // below the disk; they compare only within one report. None if the node cannot tell
+	OtherBytes    uint64    `protobuf:"varint,28,opt,name=other_bytes,json=otherBytes,proto3" json:"other_bytes,omitempty"`          // that other programs' files take of its file system; 0 if it has the node's store
+	Frontier      *Frontier `protobuf:"bytes,29,opt,name=frontier,proto3" json:"frontier,omitempty"`                                 // only of an open disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,6 +1284,126 @@ func (x *DiskReport) GetOtherBytes() uint64 {
 	return 0
 }
 
+func (x *DiskReport) GetFrontier() *Frontier {
+	if x != nil {
+		return x.Frontier
+	}
+	return nil
+}
+
+// Frontier is slot.Frontier.
+type Frontier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stamp         *Stamp                 `protobuf:"bytes,1,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Segment       uint64                 `protobuf:"fixed64,2,opt,name=segment,proto3" json:"segment,omitempty"`
+	Ends          []*SegmentEnd          `protobuf:"bytes,3,rep,name=ends,proto3" json:"ends,omitempty"` // at most 1,024
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Frontier) Reset() {
+	*x = Frontier{}
+	mi := &file_pool_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Frontier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Frontier) ProtoMessage() {}
+
+func (x *Frontier) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Frontier.ProtoReflect.Descriptor instead.
+func (*Frontier) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Frontier) GetStamp() *Stamp {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *Frontier) GetSegment() uint64 {
+	if x != nil {
+		return x.Segment
+	}
+	return 0
+}
+
+func (x *Frontier) GetEnds() []*SegmentEnd {
+	if x != nil {
+		return x.Ends
+	}
+	return nil
+}
+
+type SegmentEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Segment       uint64                 `protobuf:"fixed64,1,opt,name=segment,proto3" json:"segment,omitempty"`
+	Slot          uint32                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SegmentEnd) Reset() {
+	*x = SegmentEnd{}
+	mi := &file_pool_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SegmentEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SegmentEnd) ProtoMessage() {}
+
+func (x *SegmentEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SegmentEnd.ProtoReflect.Descriptor instead.
+func (*SegmentEnd) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *SegmentEnd) GetSegment() uint64 {
+	if x != nil {
+		return x.Segment
+	}
+	return 0
+}
+
+func (x *SegmentEnd) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
 // CopyReport says that a pull has ended, or that a copy's missing slots differ from the table's. A node repeats it
 // until the table agrees.
 type CopyReport struct {
@@ -1245,7 +1416,7 @@ type CopyReport struct {
 
 func (x *CopyReport) Reset() {
 	*x = CopyReport{}
-	mi := &file_pool_proto_msgTypes[13]
+	mi := &file_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1428,7 @@ func (x *CopyReport) String() string {
 func (*CopyReport) ProtoMessage() {}
 
 func (x *CopyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[13]
+	mi := &file_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1441,7 @@ func (x *CopyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyReport.ProtoReflect.Descriptor instead.
 func (*CopyReport) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{13}
+	return file_pool_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CopyReport) GetCopy() *CopyName {
@@ -1298,7 +1469,7 @@ type StrayCopy struct {
 
 func (x *StrayCopy) Reset() {
 	*x = StrayCopy{}
-	mi := &file_pool_proto_msgTypes[14]
+	mi := &file_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1310,7 +1481,7 @@ func (x *StrayCopy) String() string {
 func (*StrayCopy) ProtoMessage() {}
 
 func (x *StrayCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[14]
+	mi := &file_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1323,7 +1494,7 @@ func (x *StrayCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StrayCopy.ProtoReflect.Descriptor instead.
 func (*StrayCopy) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{14}
+	return file_pool_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StrayCopy) GetCopy() *CopyName {
@@ -1341,26 +1512,27 @@ func (x *StrayCopy) GetSlots() []byte {
 }
 
 type ReportRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Storage       bool                   `protobuf:"varint,3,opt,name=storage,proto3" json:"storage,omitempty"`
-	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Features      uint64                 `protobuf:"varint,5,opt,name=features,proto3" json:"features,omitempty"`
-	Instance      uint64                 `protobuf:"fixed64,6,opt,name=instance,proto3" json:"instance,omitempty"` // random for each start
-	Disks         []*DiskReport          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
-	Since         *Stamp                 `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`    // the node has all changes up to this; unset after a start or a change of its disks
-	After         uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
-	Copies        []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
-	Strays        []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
-	Discarded     []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"` // orders that are taken; a copy that outlasts a restart is a stray
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Node           string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Address        string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Storage        bool                   `protobuf:"varint,3,opt,name=storage,proto3" json:"storage,omitempty"`
+	Version        string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Features       uint64                 `protobuf:"varint,5,opt,name=features,proto3" json:"features,omitempty"`
+	Instance       uint64                 `protobuf:"fixed64,6,opt,name=instance,proto3" json:"instance,omitempty"` // random for each start
+	Disks          []*DiskReport          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	Since          *Stamp                 `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`    // the node has all changes up to this; unset after a start or a change of its disks
+	After          uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
+	Copies         []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
+	Strays         []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
+	Discarded      []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"`                                  // orders that are taken; a copy that outlasts a restart is a stray
+	SendsFrontiers bool                   `protobuf:"varint,13,opt,name=sends_frontiers,json=sendsFrontiers,proto3" json:"sends_frontiers,omitempty"` // and obeys store_age; false from a node of release 0.7 or older
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_pool_proto_msgTypes[15]
+	mi := &file_pool_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1544,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[15]
+	mi := &file_pool_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1557,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{15}
+	return file_pool_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportRequest) GetNode() string {
@@ -1472,6 +1644,13 @@ func (x *ReportRequest) GetDiscarded() []*CopyName {
 	return nil
 }
 
+func (x *ReportRequest) GetSendsFrontiers() bool {
+	if x != nil {
+		return x.SendsFrontiers
+	}
+	return false
+}
+
 // Refusal tells a node to take a disk out of use. The node deletes nothing on it.
 type Refusal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1484,7 +1663,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_pool_proto_msgTypes[16]
+	mi := &file_pool_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1675,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[16]
+	mi := &file_pool_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1688,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{16}
+	return file_pool_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Refusal) GetDisk() uint64 {
@@ -1551,13 +1730,14 @@ type ReportResponse struct {
 	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key; 0 from an older leader
 	Draining      []uint64    `protobuf:"fixed64,12,rep,packed,name=draining,proto3" json:"draining,omitempty"`                     // of the reported disks; they erase without a wait
 	Home          string      `protobuf:"bytes,13,opt,name=home,proto3" json:"home,omitempty"`                                      // the node across whose disks the pool is spread, if any
+	StoreAge      StoreAge    `protobuf:"varint,14,opt,name=store_age,json=storeAge,proto3,enum=dfs.pool.v1.StoreAge" json:"store_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_pool_proto_msgTypes[17]
+	mi := &file_pool_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1749,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_proto_msgTypes[17]
+	mi := &file_pool_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1762,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_pool_proto_rawDescGZIP(), []int{17}
+	return file_pool_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReportResponse) GetEnabled() bool {
@@ -1676,6 +1856,13 @@ func (x *ReportResponse) GetHome() string {
 	return ""
 }
 
+func (x *ReportResponse) GetStoreAge() StoreAge {
+	if x != nil {
+		return x.StoreAge
+	}
+	return StoreAge_STORE_AGE_UNKNOWN
+}
+
 var File_pool_proto protoreflect.FileDescriptor
 
 const file_pool_proto_rawDesc = "" +
@@ -1748,7 +1935,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\x06R\asegment\x12\"\n" +
 	"\x02id\x18\x03 \x01(\v2\x12.dfs.pool.v1.StampR\x02id\x12\x14\n" +
-	"\x05shard\x18\x04 \x01(\rR\x05shard\"\x8e\a\n" +
+	"\x05shard\x18\x04 \x01(\rR\x05shard\"\xc1\a\n" +
 	"\n" +
 	"DiskReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -1789,14 +1976,23 @@ const file_pool_proto_rawDesc = "" +
 	"\rerase_problem\x18\x1a \x01(\tR\feraseProblem\x12\x16\n" +
 	"\x06drives\x18\x1b \x03(\tR\x06drives\x12\x1f\n" +
 	"\vother_bytes\x18\x1c \x01(\x04R\n" +
-	"otherBytes\"Q\n" +
+	"otherBytes\x121\n" +
+	"\bfrontier\x18\x1d \x01(\v2\x15.dfs.pool.v1.FrontierR\bfrontier\"{\n" +
+	"\bFrontier\x12(\n" +
+	"\x05stamp\x18\x01 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x18\n" +
+	"\asegment\x18\x02 \x01(\x06R\asegment\x12+\n" +
+	"\x04ends\x18\x03 \x03(\v2\x17.dfs.pool.v1.SegmentEndR\x04ends\":\n" +
+	"\n" +
+	"SegmentEnd\x12\x18\n" +
+	"\asegment\x18\x01 \x01(\x06R\asegment\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\rR\x04slot\"Q\n" +
 	"\n" +
 	"CopyReport\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\fR\amissing\"L\n" +
 	"\tStrayCopy\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x14\n" +
-	"\x05slots\x18\x02 \x01(\fR\x05slots\"\xae\x03\n" +
+	"\x05slots\x18\x02 \x01(\fR\x05slots\"\xd7\x03\n" +
 	"\rReportRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -1810,11 +2006,12 @@ const file_pool_proto_rawDesc = "" +
 	"\x06copies\x18\n" +
 	" \x03(\v2\x17.dfs.pool.v1.CopyReportR\x06copies\x12.\n" +
 	"\x06strays\x18\v \x03(\v2\x16.dfs.pool.v1.StrayCopyR\x06strays\x123\n" +
-	"\tdiscarded\x18\f \x03(\v2\x15.dfs.pool.v1.CopyNameR\tdiscarded\"S\n" +
+	"\tdiscarded\x18\f \x03(\v2\x15.dfs.pool.v1.CopyNameR\tdiscarded\x12'\n" +
+	"\x0fsends_frontiers\x18\r \x01(\bR\x0esendsFrontiers\"S\n" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xc2\x03\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xf6\x03\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -1830,13 +2027,18 @@ const file_pool_proto_rawDesc = "" +
 	" \x01(\tR\brecovery\x12#\n" +
 	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade\x12\x1a\n" +
 	"\bdraining\x18\f \x03(\x06R\bdraining\x12\x12\n" +
-	"\x04home\x18\r \x01(\tR\x04home*e\n" +
+	"\x04home\x18\r \x01(\tR\x04home\x122\n" +
+	"\tstore_age\x18\x0e \x01(\x0e2\x15.dfs.pool.v1.StoreAgeR\bstoreAge*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
 	"\rHEALTH_FAILED\x10\x02\x12\x12\n" +
 	"\x0eHEALTH_HANGING\x10\x03\x12\x11\n" +
-	"\rHEALTH_LOCKED\x10\x04*<\n" +
+	"\rHEALTH_LOCKED\x10\x04*K\n" +
+	"\bStoreAge\x12\x15\n" +
+	"\x11STORE_AGE_UNKNOWN\x10\x00\x12\x15\n" +
+	"\x11STORE_AGE_CURRENT\x10\x01\x12\x11\n" +
+	"\rSTORE_AGE_OLD\x10\x02*<\n" +
 	"\x05Speed\x12\x10\n" +
 	"\fSPEED_NORMAL\x10\x00\x12\x11\n" +
 	"\rSPEED_LAGGING\x10\x01\x12\x0e\n" +
@@ -1861,63 +2063,70 @@ func file_pool_proto_rawDescGZIP() []byte {
 	return file_pool_proto_rawDescData
 }
 
-var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pool_proto_goTypes = []any{
 	(Health)(0),             // 0: dfs.pool.v1.Health
-	(Speed)(0),              // 1: dfs.pool.v1.Speed
-	(*Location)(nil),        // 2: dfs.pool.v1.Location
-	(*GrantRequest)(nil),    // 3: dfs.pool.v1.GrantRequest
-	(*GrantResponse)(nil),   // 4: dfs.pool.v1.GrantResponse
-	(*LocateRequest)(nil),   // 5: dfs.pool.v1.LocateRequest
-	(*LocateResponse)(nil),  // 6: dfs.pool.v1.LocateResponse
-	(*FindUseRequest)(nil),  // 7: dfs.pool.v1.FindUseRequest
-	(*OwnedSlot)(nil),       // 8: dfs.pool.v1.OwnedSlot
-	(*FindUseResponse)(nil), // 9: dfs.pool.v1.FindUseResponse
-	(*SpaceRequest)(nil),    // 10: dfs.pool.v1.SpaceRequest
-	(*SpaceResponse)(nil),   // 11: dfs.pool.v1.SpaceResponse
-	(*Stamp)(nil),           // 12: dfs.pool.v1.Stamp
-	(*CopyName)(nil),        // 13: dfs.pool.v1.CopyName
-	(*DiskReport)(nil),      // 14: dfs.pool.v1.DiskReport
-	(*CopyReport)(nil),      // 15: dfs.pool.v1.CopyReport
-	(*StrayCopy)(nil),       // 16: dfs.pool.v1.StrayCopy
-	(*ReportRequest)(nil),   // 17: dfs.pool.v1.ReportRequest
-	(*Refusal)(nil),         // 18: dfs.pool.v1.Refusal
-	(*ReportResponse)(nil),  // 19: dfs.pool.v1.ReportResponse
+	(StoreAge)(0),           // 1: dfs.pool.v1.StoreAge
+	(Speed)(0),              // 2: dfs.pool.v1.Speed
+	(*Location)(nil),        // 3: dfs.pool.v1.Location
+	(*GrantRequest)(nil),    // 4: dfs.pool.v1.GrantRequest
+	(*GrantResponse)(nil),   // 5: dfs.pool.v1.GrantResponse
+	(*LocateRequest)(nil),   // 6: dfs.pool.v1.LocateRequest
+	(*LocateResponse)(nil),  // 7: dfs.pool.v1.LocateResponse
+	(*FindUseRequest)(nil),  // 8: dfs.pool.v1.FindUseRequest
+	(*OwnedSlot)(nil),       // 9: dfs.pool.v1.OwnedSlot
+	(*FindUseResponse)(nil), // 10: dfs.pool.v1.FindUseResponse
+	(*SpaceRequest)(nil),    // 11: dfs.pool.v1.SpaceRequest
+	(*SpaceResponse)(nil),   // 12: dfs.pool.v1.SpaceResponse
+	(*Stamp)(nil),           // 13: dfs.pool.v1.Stamp
+	(*CopyName)(nil),        // 14: dfs.pool.v1.CopyName
+	(*DiskReport)(nil),      // 15: dfs.pool.v1.DiskReport
+	(*Frontier)(nil),        // 16: dfs.pool.v1.Frontier
+	(*SegmentEnd)(nil),      // 17: dfs.pool.v1.SegmentEnd
+	(*CopyReport)(nil),      // 18: dfs.pool.v1.CopyReport
+	(*StrayCopy)(nil),       // 19: dfs.pool.v1.StrayCopy
+	(*ReportRequest)(nil),   // 20: dfs.pool.v1.ReportRequest
+	(*Refusal)(nil),         // 21: dfs.pool.v1.Refusal
+	(*ReportResponse)(nil),  // 22: dfs.pool.v1.ReportResponse
 }
 var file_pool_proto_depIdxs = []int32{
-	2,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
-	2,  // 1: dfs.pool.v1.LocateResponse.disks:type_name -> dfs.pool.v1.Location
-	8,  // 2: dfs.pool.v1.FindUseRequest.slots:type_name -> dfs.pool.v1.OwnedSlot
-	12, // 3: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
+	3,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
+	3,  // 1: dfs.pool.v1.LocateResponse.disks:type_name -> dfs.pool.v1.Location
+	9,  // 2: dfs.pool.v1.FindUseRequest.slots:type_name -> dfs.pool.v1.OwnedSlot
+	13, // 3: dfs.pool.v1.CopyName.id:type_name -> dfs.pool.v1.Stamp
 	0,  // 4: dfs.pool.v1.DiskReport.health:type_name -> dfs.pool.v1.Health
-	1,  // 5: dfs.pool.v1.DiskReport.speed:type_name -> dfs.pool.v1.Speed
-	13, // 6: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
-	13, // 7: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
-	14, // 8: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
-	12, // 9: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
-	15, // 10: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
-	16, // 11: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
-	13, // 12: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
-	12, // 13: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
-	2,  // 14: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
-	13, // 15: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
-	18, // 16: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
-	3,  // 17: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
-	5,  // 18: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
-	7,  // 19: dfs.pool.v1.Pool.FindUse:input_type -> dfs.pool.v1.FindUseRequest
-	10, // 20: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
-	17, // 21: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
-	4,  // 22: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
-	6,  // 23: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
-	9,  // 24: dfs.pool.v1.Pool.FindUse:output_type -> dfs.pool.v1.FindUseResponse
-	11, // 25: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
-	19, // 26: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
-	22, // [22:27] is the sub-list for method output_type
-	17, // [17:22] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	2,  // 5: dfs.pool.v1.DiskReport.speed:type_name -> dfs.pool.v1.Speed
+	16, // 6: dfs.pool.v1.DiskReport.frontier:type_name -> dfs.pool.v1.Frontier
+	13, // 7: dfs.pool.v1.Frontier.stamp:type_name -> dfs.pool.v1.Stamp
+	17, // 8: dfs.pool.v1.Frontier.ends:type_name -> dfs.pool.v1.SegmentEnd
+	14, // 9: dfs.pool.v1.CopyReport.copy:type_name -> dfs.pool.v1.CopyName
+	14, // 10: dfs.pool.v1.StrayCopy.copy:type_name -> dfs.pool.v1.CopyName
+	15, // 11: dfs.pool.v1.ReportRequest.disks:type_name -> dfs.pool.v1.DiskReport
+	13, // 12: dfs.pool.v1.ReportRequest.since:type_name -> dfs.pool.v1.Stamp
+	18, // 13: dfs.pool.v1.ReportRequest.copies:type_name -> dfs.pool.v1.CopyReport
+	19, // 14: dfs.pool.v1.ReportRequest.strays:type_name -> dfs.pool.v1.StrayCopy
+	14, // 15: dfs.pool.v1.ReportRequest.discarded:type_name -> dfs.pool.v1.CopyName
+	13, // 16: dfs.pool.v1.ReportResponse.stamp:type_name -> dfs.pool.v1.Stamp
+	3,  // 17: dfs.pool.v1.ReportResponse.disks:type_name -> dfs.pool.v1.Location
+	14, // 18: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
+	21, // 19: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
+	1,  // 20: dfs.pool.v1.ReportResponse.store_age:type_name -> dfs.pool.v1.StoreAge
+	4,  // 21: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
+	6,  // 22: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
+	8,  // 23: dfs.pool.v1.Pool.FindUse:input_type -> dfs.pool.v1.FindUseRequest
+	11, // 24: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
+	20, // 25: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
+	5,  // 26: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
+	7,  // 27: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
+	10, // 28: dfs.pool.v1.Pool.FindUse:output_type -> dfs.pool.v1.FindUseResponse
+	12, // 29: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
+	22, // 30: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
+	26, // [26:31] is the sub-list for method output_type
+	21, // [21:26] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_pool_proto_init() }
@@ -1930,8 +2139,8 @@ func file_pool_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_proto_rawDesc), len(file_pool_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   18,
+			NumEnums:      3,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
