@@ -185,11 +185,12 @@ func (t *term) awaitFit(ctx context.Context, next table.Settings, widening bool)
 }
 
 func (t *term) settingsChanges(next table.Settings, widening bool) []table.Change {
-	changes := []table.Change{table.SetCluster{ID: t.Replica.ClusterID()}, table.SetSettings(next)}
+	changes := []table.Change{table.SetSettings(next)}
 	if widening {
 		changes = append(changes, table.SetWidening{On: true, For: next})
 	}
 	if tab, _ := t.survey(); !enabled(tab) {
+		changes = append(clusterChanges(tab, t.Replica.ClusterID(), 0), changes...)
 		for _, n := range tab.Nodes {
 			changes = append(changes, table.SetNode(n))
 		}
@@ -228,7 +229,11 @@ func (s adminService) Resume(ctx context.Context, _ *poolpb.ResumeRequest) (*poo
 		if _, stopped := t.collector.Status(); stopped == "" && !tab.Recovered {
 			return []string{"the pool was not stopped"}, nil
 		}
+		var notes []string
+		if tab.StoreIsOld() {
+			notes = []string{"the disks now erase the data that this store does not know"}
+		}
 		t.collector.Resume()
-		return nil, t.Propose(ctx, table.Resume{})
+		return notes, t.Propose(ctx, table.Resume{})
 	})
 }

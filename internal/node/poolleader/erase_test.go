@@ -1,11 +1,8 @@
 package poolleader_test
 
 import (
-	"cmp"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -87,25 +84,13 @@ func TestTheOldVersionSurvivesStoresThatLoseTheirLastSeconds(t *testing.T) {
 	run(t, []int{30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
 		s.must(s.write("letter", mib))
 		s.idle()
-		oldDir, oldStores := s.t.TempDir(), map[string]*simdisk.Disk{}
-		s.restartAll(disks, func() {
-			s.must(os.CopyFS(oldDir, os.DirFS(s.dir)))
-			for id, store := range s.stores {
-				clone, err := store.Clone(rand.New(rand.NewPCG(2, 2)))
-				s.must(err)
-				oldStores[id] = clone
-			}
-		})
+		var old image
+		s.restartAll(disks, func() { old = s.takeImage() })
 		s.must(s.write("new", mib))
 		s.must(s.files.Rename(s.t.Context(), nil, fs.RootIno, "new", fs.RootIno, "letter", 0))
 		delete(s.sizes, "new")
 		s.await("the old version to be freed", func(p report.Pool) bool { return p.Idle && p.UsedBytes == mib })
-		s.restartAll(disks, func() {
-			s.must(cmp.Or(os.RemoveAll(s.dir), os.CopyFS(s.dir, os.DirFS(oldDir))))
-			s.stores = oldStores
-			s.client.Close() // it would take an earlier term for that of a deposed leader
-			s.dialClient()
-		})
+		s.restartAll(disks, func() { s.putBack(old) })
 		s.verify()
 	})
 }

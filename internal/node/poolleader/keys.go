@@ -53,6 +53,14 @@ func entryID(id fscrypt.KeyID) string {
 	return hex.EncodeToString(sum[:len(id)])
 }
 
+// StoredKey returns a disk's key from the state of a stopped node. An absent or damaged key is zero, and opens nothing.
+func StoredKey(state *blockstore.State, id fscrypt.KeyID) (key fscrypt.Key) {
+	entry, _ := state.CatalogGet(keyKind.Prefix + entryID(id))
+	value, _ := keyKind.Decode(entry.Value)
+	copy(key[:], value.Key)
+	return key
+}
+
 type keyService struct {
 	poolpb.UnimplementedDiskKeysServer
 	*Leader

@@ -139,6 +139,7 @@ func (l *Leader) Lead(ctx context.Context, number uint64) {
 		}
 	}
 	t.reports = newReportSet()
+	t.view(func(tab *table.Table, index uint64) { t.reports.inherited = tab.Frontier(index) })
 	l.term.Store(t)
 	defer l.term.Store(nil)
 	var wg sync.WaitGroup
@@ -150,16 +151,20 @@ func (l *Leader) Lead(ctx context.Context, number uint64) {
 	wg.Wait()
 }
 
-// recordRecovery begins a timeline if dfs node recover has given the cluster a new id. The timeline comes from the
-// clock, because the state may be older than an earlier recovery.
+// recordRecovery begins a timeline if dfs node recover has given the cluster a new id.
 func (t *term) recordRecovery(ctx context.Context) error {
-	id, recovered := t.Replica.ClusterID(), false
-	t.view(func(tab *table.Table, _ uint64) { recovered = enabled(tab) && !slices.Contains(tab.Clusters, id) })
-	if !recovered {
+	id := t.Replica.ClusterID()
+	var changes []table.Change
+	t.view(func(tab *table.Table, _ uint64) {
+		if enabled(tab) && !slices.Contains(tab.Clusters, id) {
+			changes = clusterChanges(tab, id, timelineNow())
+		}
+	})
+	if changes == nil {
 		return nil
 	}
 	t.Log.Warn("the cluster was recovered, so the pool frees no space: run dfs fsck, then dfs pool resume")
-	return t.Propose(ctx, table.SetCluster{ID: id, Timeline: slot.Timeline(time.Now().Unix())})
+	return t.Propose(ctx, changes...)
 }
 
 // current returns the running term. It waits for one that is about to begin.

@@ -41,12 +41,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 	recovery := t.Encryption.Recovery()
 	completeEncryption(in, recovery.Public != "")
 	n, cluster := &nodeReport{ReportRequest: in, refusals: map[slot.DiskID]*poolpb.Refusal{}}, t.Replica.ClusterID()
-	var changes []table.Change
-	t.view(func(tab *table.Table, index uint64) {
-		if err = t.reports.admit(n); err == nil {
-			changes = append(t.reports.diskChanges(tab, n, cluster), t.reports.copyChanges(tab, n, index)...)
-		}
-	})
+	changes, err := t.changesOf(ctx, n, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +66,21 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 	return out, nil
 }
 
+// changesOf returns what follows from a report. It first marks the store, if the report proves that store old.
+func (t *term) changesOf(ctx context.Context, n *nodeReport, cluster string) (changes []table.Change, err error) {
+	var proof *newerDisk
+	t.view(func(tab *table.Table, index uint64) {
+		if err = t.reports.admit(n); err == nil {
+			changes = append(t.reports.diskChanges(tab, n, cluster), t.reports.copyChanges(tab, n, index)...)
+			proof = t.reports.findNewerDisk(tab, index, n)
+		}
+	})
+	if proof != nil {
+		err = t.markOld(ctx, proof)
+	}
+	return changes, err
+}
+
 func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error {
 	if id, ok := access.Caller(ctx); ok && (id.Node != in.Node || in.Storage != (id.Role == pki.RoleStorage)) {
 		return errors.New(errors.KindPermission, "%s may not report for node %q", id, in.Node)
@@ -78,7 +88,8 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	malformed := func(d *poolpb.DiskReport) bool {
 		return max(len(d.Path), len(d.Cluster), len(d.FileSystem), len(d.Shortage), len(d.EraseProblem)) > pathMax ||
 			max(len(d.Model), len(d.Serial), len(d.Recovery)) > nameMax || max(d.UsedBytes, d.FreeBytes) > diskBytesMax ||
-			d.ErasableBytes > d.FreeBytes || d.OtherBytes > diskBytesMax || len(d.Drives) > listMax
+			d.ErasableBytes > d.FreeBytes || d.OtherBytes > diskBytesMax ||
+			max(len(d.Drives), len(d.Frontier.GetEnds())) > listMax
 	}
 	if in.Node == "" || in.Address == "" || max(len(in.Node), len(in.Address), len(in.Version)) > nameMax ||
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
@@ -221,9 +232,11 @@ func (r *reportSet) copyChanges(tab *table.Table, n *nodeReport, index uint64) (
 // strayChanges takes in a copy that its segment may need, and discards any other.
 func (r *reportSet) strayChanges(tab *table.Table, name table.CopyName, index uint64) []table.Change {
 	s, discard := tab.Segment(name.Segment), table.DiscardStray(name)
+	// An old store may have reused a segment's id before a late disk has proved it old. That disk's copy has other bytes.
+	takesAll := tab.Recovered && !tab.StoreIsOld()
 	switch {
 	case s != nil && s.Find(name.Disk, name.Shard) >= 0 || slices.Contains(tab.DiscardsOn(name.Disk), name):
-	case s != nil && (tab.Recovered || !tab.Surplus(s, table.Copy{}, r.reliable)):
+	case s != nil && (takesAll || !tab.Surplus(s, table.Copy{}, r.reliable)):
 		return []table.Change{table.CloseSegment(s.ID), table.AddCopy{Segment: s.ID, Disk: name.Disk, Shard: name.Shard}}
 	case discard.Check(tab, index) == nil:
 		return []table.Change{discard}
@@ -261,6 +274,7 @@ func (r *reportSet) record(tab *table.Table, n *nodeReport) {
 	old := r.nodes[n.Node]
 	continues := old.up() && old.Instance == n.Instance
 	n.at, r.nodes[n.Node] = time.Now(), n
+	r.noteFollowers(n)
 	for _, d := range n.Disks {
 		id := slot.DiskID(d.Id)
 		if !n.owns(tab, id) {
@@ -288,7 +302,7 @@ func (n *nodeReport) has(tab *table.Table, index uint64) bool {
 
 func (r *reportSet) reply(tab *table.Table, n *nodeReport, index uint64) *poolpb.ReportResponse {
 	out := &poolpb.ReportResponse{Enabled: enabled(tab), Home: tab.Home, UnixNanos: time.Now().UnixNano(),
-		Stamp:    &poolpb.Stamp{Generation: uint32(tab.Timeline), Index: index},
+		Stamp: &poolpb.Stamp{Generation: uint32(tab.Timeline), Index: index}, StoreAge: storeAge(tab),
 		Clusters: slices.Clone(tab.Clusters), Refusals: slices.Collect(maps.Values(n.refusals))}
 	for _, d := range tab.Disks {
 		out.Disks = append(out.Disks, locate(tab, d.ID, r.down(d.ID)))
@@ -331,7 +345,11 @@ func nameFromWire(c *poolpb.CopyName) table.CopyName {
 		return table.CopyName{} // no node owns that disk
 	}
 	return table.CopyName{Disk: slot.DiskID(c.GetDisk()), Segment: slot.SegmentID(c.GetSegment()), Shard: shard,
-		ID: slot.Stamp{Timeline: slot.Timeline(c.GetId().GetGeneration()), Index: c.GetId().GetIndex()}}
+		ID: stampFromWire(c.GetId())}
+}
+
+func stampFromWire(s *poolpb.Stamp) slot.Stamp {
+	return slot.Stamp{Timeline: slot.Timeline(s.GetGeneration()), Index: s.GetIndex()}
 }
 
 func nameToWire(n table.CopyName) *poolpb.CopyName {

@@ -30,6 +30,9 @@ type reportSet struct {
 	evicted   map[slot.DiskID]time.Time  // when the operator forgot a refused disk, by its alias
 	owed      map[slot.DiskID]uint64     // see healing.Plan; replaced, and never changed
 
+	inherited slot.Frontier        // of the table when the term began
+	followers map[slot.DiskID]bool // the disks that may have followed the table in this term
+
 	beganToLag []slot.DiskID // since the last recallFromLagging
 }
 
@@ -49,7 +52,7 @@ type diskReport struct {
 
 func newReportSet() reportSet {
 	return reportSet{began: time.Now(), nodes: map[string]*nodeReport{}, disks: map[slot.DiskID]diskReport{},
-		dismissed: map[slot.DiskID]time.Time{}, evicted: map[slot.DiskID]time.Time{}}
+		dismissed: map[slot.DiskID]time.Time{}, evicted: map[slot.DiskID]time.Time{}, followers: map[slot.DiskID]bool{}}
 }
 
 // alias returns the id under which the operator sees a refused disk. A clone's own id would name the original.

@@ -2,6 +2,7 @@ package poolleader_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -49,6 +50,8 @@ type site struct {
 	sizes     map[string]int
 	punched   int         // bytes at the start of each file
 	lags      atomic.Bool // replies between nodes take nodeLag, and so does a commit
+
+	eraseAfter time.Duration // of the nodes that start from now on; 0 is the default
 }
 
 func newDisk(bytes int) *simdisk.Disk {
@@ -140,7 +143,7 @@ func (s *site) startWith(id string, disks simdisk.Mounts) {
 	s.listeners.Store(id+":1", listener)
 	s.drives[id] = new(pooltest.Drive)
 	opt := node.Options{ID: blockstore.NodeID(id), Listen: id + ":1", Data: filepath.Join(s.dir, id),
-		Bootstrap: s.founders, EraseAfter: storage.DefaultEraseAfter,
+		Bootstrap: s.founders, EraseAfter: cmp.Or(s.eraseAfter, storage.DefaultEraseAfter),
 		LogKind: raftstore.LogSeg, CapacityBlocks: 8 * mib / 4096, Logger: slog.New(slog.DiscardHandler),
 		Limits: raftstore.Limits{CommitTimeout: 500 * time.Millisecond, CheckpointBytes: 4 * mib,
 			TrailingBytes: mib, ScrubPause: -1},

@@ -122,7 +122,11 @@ func (d *drive) use(ctx context.Context, opened *disk.Disk) (err error) {
 			return err
 		}
 	}
-	k := newKeeper(d, opened)
+	frontier, err := opened.Frontier(ctx)
+	if err != nil {
+		return err
+	}
+	k := newKeeper(d, opened, frontier)
 	if err := d.identify(ctx, opened, k); err != nil {
 		return err
 	}
@@ -240,6 +244,7 @@ func (d *drive) report() *poolpb.DiskReport {
 			r.FileSystem = "" // or the leader would divide the room again
 		}
 		r.Drives = k.driveNames
+		r.Frontier = k.reportedFrontier()
 		if !k.disk.SharesStore {
 			r.OtherBytes = k.disk.OtherBytes()
 		}

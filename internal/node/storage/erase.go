@@ -43,6 +43,9 @@ func (k *keeper) runErasures(ctx context.Context) {
 func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.storeIsOld {
+		return part, nil, oldest
+	}
 	needsSpace, now := k.needsSpace(), time.Now()
 	for id, e := range k.erasures {
 		s := e.steps[e.next()]
@@ -65,7 +68,7 @@ func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
 func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure, s step) {
 	tally, err := k.poll(ctx, part, s)
 	k.mu.Lock()
-	isCancelled := k.erasures[part] != e
+	isCancelled := k.erasures[part] != e || k.storeIsOld
 	k.mu.Unlock()
 	if isCancelled || ctx.Err() != nil {
 		return

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/selfcheck"
 	"dfs/internal/node/storage"
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -237,4 +238,28 @@ func TestAWaitingCopyStaysWhileTheOthersAreDown(t *testing.T) {
 		})
 		r.holdsAfter(pastTheWait, 0, 1, 2)
 	})
+}
+
+func TestAnOldStoreErasesNothing(t *testing.T) {
+	mark := table.MarkOld(1, 1).ID
+	for name, verdict := range map[string]func(*poolpb.ReportResponse){
+		"the leader's word":      func(reply *poolpb.ReportResponse) { reply.StoreAge = poolpb.StoreAge_STORE_AGE_OLD },
+		"an older leader's mark": func(reply *poolpb.ReportResponse) { reply.Clusters = append(reply.Clusters, mark) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runErasing(t, func(r eraseRig) {
+				r.EditReplies(verdict)
+				r.freeSlot()
+				r.holdsAfter(pastTheWait, 0, 1, 2)
+				if got := r.report(); got.EraseProblem != report.OldStore || got.ErasableBytes+got.Backlog > 0 {
+					r.Errorf("the report is %v", got)
+				}
+				r.EditReplies(func(reply *poolpb.ReportResponse) {
+					verdict(reply)
+					reply.StoreAge = poolpb.StoreAge_STORE_AGE_CURRENT
+				})
+				r.holdsAfter(0, 1, 2)
+			})
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 )
 
@@ -111,7 +112,12 @@ func (k *keeper) needsSpace() bool {
 }
 
 // problemOf says why an erasure is not expected to happen soon, or returns "". It needs mu.
-func (k *keeper) problemOf(e *erasure) string { return cmp.Or(e.problem, k.silence.problem) }
+func (k *keeper) problemOf(e *erasure) string {
+	if k.storeIsOld {
+		return report.OldStore
+	}
+	return cmp.Or(e.problem, k.silence.problem)
+}
 
 // isUnderWay reports whether an erasure, which may be nil, is about to free space. It needs mu.
 func (k *keeper) isUnderWay(e *erasure, needsSpace bool) bool {
@@ -133,6 +139,9 @@ func (k *keeper) isErasing() bool {
 func (k *keeper) erasable() (bytes uint64, problem string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.storeIsOld { // even without an erasure, because an older leader shows the mark in no other way
+		return 0, report.OldStore
+	}
 	for _, e := range k.erasures {
 		if k.problemOf(e) == "" {
 			bytes += e.bytes

@@ -25,8 +25,10 @@ type keeper struct {
 
 	wakeChecks, wakeErasures, wakePulls, wakeScrubs chan struct{}
 
-	mu    sync.Mutex
-	speed speed
+	mu         sync.Mutex
+	speed      speed
+	frontier   slot.Frontier // of the disk when it was opened, and of the replies since
+	storeIsOld bool          // nothing is erased
 	agenda
 }
 
@@ -63,9 +65,9 @@ type listedCopy struct {
 
 func (c listedCopy) part() slot.Part { return slot.Part{Segment: c.segment.ID, Shard: c.Shard} }
 
-func newKeeper(d *drive, opened *disk.Disk) *keeper {
+func newKeeper(d *drive, opened *disk.Disk, frontier slot.Frontier) *keeper {
 	id := opened.Label().ID
-	k := &keeper{drive: d, disk: opened, id: id, log: d.service.opt.Log.With("disk", id),
+	k := &keeper{drive: d, disk: opened, id: id, frontier: frontier, log: d.service.opt.Log.With("disk", id),
 		pacer: d.service.traffic.newPacer(), wakeChecks: make(chan struct{}, 1), wakePulls: make(chan struct{}, 1),
 		wakeScrubs: make(chan struct{}, 1), wakeErasures: make(chan struct{}, 1), driveNames: opened.Drives()}
 	k.suspend()

@@ -128,7 +128,7 @@ func (r *reporter) run(ctx context.Context) {
 func (r *reporter) request() (req *poolpb.ReportRequest, drives []participant) {
 	s := r.service
 	req = &poolpb.ReportRequest{Node: s.opt.Node, Address: s.opt.Address, Storage: s.opt.Storage,
-		Version: version.Current(), Features: s.opt.Features, Instance: r.instance}
+		Version: version.Current(), Features: s.opt.Features, Instance: r.instance, SendsFrontiers: true}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.drives {
@@ -219,6 +219,7 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 	}
 	for _, d := range drives {
 		if d.keeper != nil {
+			d.keeper.followAge(reply)
 			d.keeper.follow(stampFromWire(reply.Stamp), slices.Contains(reply.Draining, uint64(d.ID)))
 			d.keeper.list(segments, r.rounds)
 			d.keeper.order(req.Discarded, reply.Discards)

@@ -18,6 +18,7 @@
 // from stores whose drives lie about flushes. A disk that is short of space or draining does not wait (erasures.go).
 // Reports count the waiting bytes as free, and as no backlog. Just before it erases, the node reads the segment from the
 // members' tables, and two of them must agree (erase.go). No lack of space skips that.
+// Nothing is erased while the leader calls the store old, which it concludes from the disks' frontiers (oldstore.go).
 //
 // # Encrypted disks
 //

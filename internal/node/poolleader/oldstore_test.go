@@ -1,0 +1,188 @@
+package poolleader_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"testing"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/pool/report"
+	"dfs/internal/pool/slot"
+	"dfs/internal/pool/table"
+	"dfs/internal/testing/simdisk"
+	"dfs/internal/testing/tier"
+	"dfs/internal/wire/poolpb"
+)
+
+// image is a copy of all members' stores, and the files that those have.
+type image struct {
+	dir    string
+	stores map[string]*simdisk.Disk
+	sizes  map[string]int
+}
+
+// takeImage needs stopped nodes, like putBack.
+func (s *site) takeImage() image {
+	taken := image{dir: s.t.TempDir(), stores: map[string]*simdisk.Disk{}, sizes: maps.Clone(s.sizes)}
+	s.must(os.CopyFS(taken.dir, os.DirFS(s.dir)))
+	for id, store := range s.stores {
+		clone, err := store.Clone(rand.New(rand.NewPCG(2, 2)))
+		s.must(err)
+		taken.stores[id] = clone
+	}
+	return taken
+}
+
+func (s *site) putBack(taken image) {
+	s.must(cmp.Or(os.RemoveAll(s.dir), os.CopyFS(s.dir, os.DirFS(taken.dir))))
+	s.stores, s.sizes = taken.stores, taken.sizes
+	s.client.Close() // it would take an earlier term for that of a deposed leader
+	s.dialClient()
+}
+
+func (s *site) writeFilms(prefix string, count int) {
+	for n := range count {
+		s.must(s.write(fmt.Sprint(prefix, n), 2*mib))
+		s.idle()
+	}
+}
+
+func (s *site) awaitMark(isOld bool) {
+	s.t.Helper()
+	s.await(fmt.Sprint("a store that is old: ", isOld), func(p report.Pool) bool {
+		return !p.Settling && report.IsStoreOld(&p) == isOld && p.Safety.Recovered == isOld
+	})
+}
+
+func (s *site) resume() {
+	_, err := s.admin().Resume(s.t.Context(), &poolpb.ResumeRequest{})
+	s.must(err)
+	s.awaitMark(false)
+}
+
+// runErasingSoon is run with disks that wait a second, from their next start on.
+func runErasingSoon(t *testing.T, diskMiB []int, test func(*site, map[string]*simdisk.Disk)) {
+	tier.Slow(t)
+	run(t, diskMiB, func(s *site, disks map[string]*simdisk.Disk) {
+		s.eraseAfter = time.Second
+		test(s, disks)
+	})
+}
+
+func outlastErasures() { time.Sleep(15 * time.Second) }
+
+// holder returns the writer of an open grant.
+func (s *site) holder() blockstore.WriterID {
+	var grants []table.Grant
+	s.nodes[s.leader()].Replica().View(func(state *blockstore.State, _ uint64) { grants = state.Pool().Clone().Grants })
+	if len(grants) == 0 {
+		s.t.Fatal("no grant is open")
+	}
+	return blockstore.WriterID(grants[0].Writer)
+}
+
+// The image has an open grant, which the right store fills, and which the old one frees before the disks report.
+func TestAnOldStoreErasesNothingOfNewerFiles(t *testing.T) {
+	runErasingSoon(t, []int{60, 60}, func(s *site, disks map[string]*simdisk.Disk) {
+		members := []string{"a", "b", "c", "d", "e"}
+		s.writeFilms("older", 2)
+		s.stop(members...)
+		old := s.takeImage()
+		for _, id := range members {
+			s.start(id, disks[id])
+		}
+		s.writeFilms("newer", 4)
+
+		s.must(s.files.Close(s.t.Context()))
+		s.stop(members...)
+		right := s.takeImage()
+		s.putBack(old)
+		for _, id := range members[2:] {
+			s.start(id, nil)
+		}
+		_, err := s.nodes[s.leader()].Replica().Propose(s.t.Context(),
+			blockstore.Command{Kind: blockstore.CmdFenceWriter, Writer: s.holder()})
+		s.must(err)
+		s.start("a", disks["a"])
+		s.start("b", disks["b"])
+		s.files = s.mount()
+		s.awaitMark(true)
+		s.remove("older0")
+		for n := range 3 {
+			s.must(s.write(fmt.Sprint("later", n), 2*mib))
+		}
+		outlastErasures()
+		s.verify()
+
+		s.restartAll(disks, func() { s.putBack(right) })
+		s.verify()
+		s.awaitMark(true) // the disks have the old store's later files
+		s.resume()
+		outlastErasures()
+		if p := s.idle(); diskOf(p, "a").UsedBytes > 13*mib {
+			s.t.Errorf("the disks keep the other store's files: %+v", p)
+		}
+		s.verify()
+	})
+}
+
+// Both stores create the same segment, on other disks. The old one has passed the late disks' stamps when they report.
+func TestALateDiskProvesTheStoreOld(t *testing.T) {
+	runErasingSoon(t, []int{30, 30, 30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
+		var old, right image
+		s.restartAll(disks, func() { old = s.takeImage() })
+		s.stop("a", "b")
+		s.awaitDisk("a", report.Offline)
+		s.writeFilms("newer", 1)
+
+		s.must(s.files.Close(s.t.Context()))
+		s.stop("c", "d", "e")
+		right = s.takeImage()
+		s.putBack(old)
+		for _, id := range []string{"a", "b", "e"} {
+			s.start(id, disks[id])
+		}
+		s.files = s.mount()
+		s.awaitDisk("c", report.Offline)
+		time.Sleep(20 * time.Second) // the session's entries take the log past the right store's
+		s.writeFilms("later", 2)
+		s.awaitMark(false)
+		s.holder()
+		s.start("c", disks["c"])
+		s.start("d", disks["d"])
+		s.awaitMark(true)
+		s.must(s.write("last", 2*mib)) // the mark has not cost the writer its session
+		outlastErasures()
+		s.verify()
+
+		s.restartAll(disks, func() { s.putBack(right) })
+		s.awaitMark(true)
+		s.verify()
+	})
+}
+
+func TestTheOwnerGoesOnWithAnOldStore(t *testing.T) {
+	runErasingSoon(t, []int{30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
+		s.writeFilms("older", 1)
+		var old image
+		s.restartAll(disks, func() { old = s.takeImage() })
+		s.writeFilms("newer", 3)
+		s.restartAll(disks, func() { s.putBack(old) })
+		s.awaitMark(true)
+		s.restartAll(disks, func() {})
+		s.awaitMark(true)
+		s.resume()
+		outlastErasures()
+		if p := s.idle(); diskOf(p, "a").UsedBytes > 2*mib+slot.PieceBytes {
+			s.t.Errorf("the disks keep the newer files: %+v", p)
+		}
+		s.restartAll(disks, func() {})
+		s.writeFilms("later", 1)
+		s.awaitMark(false)
+		s.verify()
+	})
+}

@@ -1,0 +1,38 @@
+package storage
+
+import (
+	"dfs/internal/base/chans"
+	"dfs/internal/pool/table"
+	"dfs/internal/wire/poolpb"
+)
+
+// reportedFrontier is what the leader compares with its table, before it accepts the disk.
+func (k *keeper) reportedFrontier() *poolpb.Frontier {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	out := &poolpb.Frontier{Stamp: stampToWire(k.frontier.Stamp), Segment: uint64(k.frontier.Segment)}
+	for segment, end := range k.frontier.Ends {
+		out.Ends = append(out.Ends, &poolpb.SegmentEnd{Segment: uint64(segment), Slot: uint32(end)})
+	}
+	return out
+}
+
+// followAge takes in what the leader has concluded from the disks' frontiers.
+func (k *keeper) followAge(reply *poolpb.ReportResponse) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if stamp := stampFromWire(reply.Stamp); stamp.Compare(k.frontier.Stamp) > 0 {
+		k.frontier.Stamp = stamp
+	}
+	wasOld := k.storeIsOld
+	if reply.StoreAge == poolpb.StoreAge_STORE_AGE_UNKNOWN {
+		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its word does not end a mark.
+		_, k.storeIsOld = table.LastMark(reply.Clusters)
+	} else {
+		k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
+		k.frontier.Ends = nil // the stamp says more from now on
+	}
+	if wasOld && !k.storeIsOld {
+		chans.Wake(k.wakeErasures)
+	}
+}
