@@ -65,7 +65,8 @@ func (c *Client) askPool(ctx context.Context, flush bool) (*Pool, error) {
 }
 
 func poolOf(reply *poolpb.StatusResponse) (*Pool, error) {
-	return decode[Pool](reply.GetReport(), "the status of the pool")
+	older := &Pool{MissesOldStore: true} // a leader that knows the field overwrites it
+	return decodeInto(older, reply.GetReport(), "the status of the pool")
 }
 
 // poolService gives lack as the reason if the leader does not know an RPC.

@@ -58,6 +58,7 @@ const (
 	FaultUnreachable = verdict.FaultUnreachable
 	FaultCollector   = verdict.FaultCollector
 	FaultRecovered   = verdict.FaultRecovered
+	FaultOldStore    = verdict.FaultOldStore
 	FaultCopies      = verdict.FaultCopies
 	FaultPoolUnknown = verdict.FaultPoolUnknown
 
@@ -68,6 +69,7 @@ const (
 	ShortDisk      = verdict.ShortDisk
 
 	WarnUnerased     = verdict.WarnUnerased
+	WarnUnguarded    = verdict.WarnUnguarded
 	WarnSlowDisk     = verdict.WarnSlowDisk
 	WarnSlowLink     = verdict.WarnSlowLink
 	WarnScrub        = verdict.WarnScrub

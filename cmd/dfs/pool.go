@@ -18,7 +18,10 @@ func newPoolCommand() *cobra.Command {
 		newPoolNarrowCommand(wait),
 		operate(&cobra.Command{Use: "resume [CLUSTER]", Short: "let the pool free space again",
 			Long: `The pool frees nothing after dfs node recover, until dfs fsck passes, or once its collector has found a contradiction.
-Run dfs fsck and dfs pool status --lost first. This command accepts the losses that they report.`,
+Run dfs fsck and dfs pool status --lost first. This command accepts the losses that they report.
+
+The pool also erases nothing while its disks hold data that the store does not know. If a newer store exists, put it
+back instead: this command erases that data permanently.`,
 			Example: "  dfs fsck && dfs pool resume",
 		}, 0, wait, func(ctx context.Context, o *operator) error {
 			return o.changed("the pool frees space")(o.client.ResumePool(ctx))

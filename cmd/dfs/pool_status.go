@@ -188,7 +188,11 @@ func poolWorkText(p *admin.Pool) string {
 		" (now: dfs pool narrow; later: dfs pool narrow --in 14d)")
 	add(w.AwaitDiskBytes > 0 && w.NarrowStartsInSeconds == 0, "to do without that disk, run dfs pool narrow")
 	add(p.Safety.Stopped != "", "the collector has stopped: "+p.Safety.Stopped)
-	add(p.Safety.Recovered || p.Safety.Stopped != "", "nothing is freed: run dfs fsck, then dfs pool resume")
+	if report.IsStoreOld(p) {
+		parts = append(parts, "nothing is erased, because "+report.OldStore+" (see: dfs status)")
+	} else {
+		add(p.Safety.Recovered || p.Safety.Stopped != "", "nothing is freed: run dfs fsck, then dfs pool resume")
+	}
 	add(len(parts) == 0 && !p.Idle, "looking for work")
 	return cmp.Or(strings.Join(parts, "; "), "idle")
 }

@@ -104,6 +104,7 @@ const (
 	StoredTwice     Kind = "stored twice"     // a block is both in the store and in the pool
 	BadPointer      Kind = "bad pointer"      // to a slot that is not live, or that belongs to another piece
 	LeakedSlots     Kind = "leaked slots"     // live slots to which nothing points
+	OldStore        Kind = "old store"        // the pool's disks are newer than the store
 	ShortCopy       Kind = "short copy"       // a disk lacks slots that the table says it has
 	LostData        Kind = "lost data"        // no pool disk has some blocks of a file
 	UnreachableData Kind = "unreachable data" // only pool disks that do not work may have them

@@ -7,6 +7,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 )
@@ -132,7 +133,12 @@ func (k *poolCheck) segments() error {
 	if k.Table == nil {
 		return nil
 	}
-	k.c.rep.PoolRecovered = k.Table.Recovered
+	// An old store has no other problem, and a client resumes a recovered pool that has none.
+	if k.Table.StoreIsOld() {
+		k.c.problem(OldStore, 0, "%s; see dfs status", report.OldStore)
+	} else {
+		k.c.rep.PoolRecovered = k.Table.Recovered
+	}
 	for _, s := range k.Table.Segments {
 		if leaked := k.leaked(s); leaked != "" {
 			k.c.problem(LeakedSlots, 0, "segment %v has %d live slots to which nothing points", s.ID, leaked.Count())

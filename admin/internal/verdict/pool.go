@@ -14,13 +14,18 @@ import (
 type pool struct {
 	*report.Pool
 	isActive bool // the cluster has the feature, with or without a report
+	leader   string
 	members  Nodes
 	dfs      Commands
 }
 
 func poolOf(f *Figures) pool {
-	isActive := f.Leader != nil && f.Leader.ActiveFeatures.Has(blockstore.FeaturePool)
-	return pool{Pool: f.Pool, isActive: isActive, members: f.Members, dfs: f.Commands}
+	p := pool{Pool: f.Pool, members: f.Members, dfs: f.Commands}
+	if f.Leader != nil {
+		p.isActive = f.Leader.ActiveFeatures.Has(blockstore.FeaturePool)
+		p.leader = string(f.Leader.Node)
+	}
+	return p
 }
 
 // isKnown reports whether there is a pool whose disks have had the time to report to the leader.
@@ -31,6 +36,7 @@ func (p pool) damage() (faults []Warning) {
 	if p.Pool == nil {
 		return nil
 	}
+	faults = p.oldStore() // first, because the other remedies assume that the store is right
 	if p.Safety.FilesLackData() {
 		faults = append(faults, Warning{Kind: FaultLost, Next: p.lostDataRemedy(),
 			Cause: parse.SizeText(p.Safety.LostBytes-p.Safety.UnusedLostBytes) + " of file data is lost"})
@@ -89,7 +95,7 @@ func (p pool) faults(earlier []Warning, network network) (faults []Warning) {
 			faults = append(faults, p.silentNode(n, network.links))
 		}
 	}
-	if p.Safety.Recovered {
+	if p.Safety.Recovered && !p.isStoreOld() {
 		faults = append(faults, Warning{Kind: FaultRecovered, Cause: "the pool frees no space since the cluster was recovered",
 			Next: "start every node that has disks; run " + p.dfs.resumePool()})
 	}
@@ -207,7 +213,7 @@ func (p pool) warnings() []Warning {
 	if !p.isKnown() {
 		return p.zeroedWarnings()
 	}
-	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.narrowing())
+	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.unguarded(), p.narrowing())
 }
 
 // narrowing names the cheap remedy first. A returning or new disk writes a small part of what narrowing does.

@@ -92,6 +92,9 @@ func slowPoolDisks(nodes []report.Node, dfs Commands) (warnings []Warning) {
 
 // unerased has one warning for each node that lacks the members' agreement to erase some data.
 func (p pool) unerased() (warnings []Warning) {
+	if p.isStoreOld() {
+		return nil
+	}
 	for _, n := range p.Nodes {
 		if i := slices.IndexFunc(n.Disks, func(d report.Disk) bool { return d.EraseProblem != "" }); i >= 0 {
 			warnings = append(warnings, Warning{Kind: WarnUnerased, Node: n.ID,

@@ -77,6 +77,18 @@ var poolVerdictCases = map[string]struct {
 	"draining disk": {func(p *pooledCluster) { p.Nodes[1].Disks[0].State = report.Draining }, `^healthy.*$`},
 	"unerased data": {func(p *pooledCluster) { p.Nodes[3].Disks[0].EraseProblem = "the tables differ" },
 		`^healthy.*\nunerased: node s does not erase some data: the tables differ.*$`},
+	"an old store comes before the data that it misses": {func(p *pooledCluster) {
+		p.Safety = report.Safety{Survives: 2, Recovered: true, NewerDisk: "db", LostBytes: 1}
+		p.Nodes[1].Disks[0].EraseProblem = report.OldStore
+	}, `^degraded: CRITICAL: 1 more may fail; the pool's disks hold data that this store does not know \(first found on ` +
+		`'/my disk' of node b\); 1 B of file data is lost\. Next: if a newer store exists.*dfs pool resume.*permanently$`},
+	"an old store and an older node": {func(p *pooledCluster) {
+		p.Safety.Recovered, p.Safety.NewerDisk, p.Nodes[3].MissesOldStore = true, "db", true
+	}, `Next: upgrade the nodes whose release may erase that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},
+	"an old store and an older leader": {func(p *pooledCluster) {
+		p.Safety.Recovered, p.MissesOldStore, p.Nodes[1].Disks[0].EraseProblem = true, true, report.OldStore
+	}, `^degraded: CRITICAL: [^;]*; the pool's disks hold data that this store does not know\. Next: upgrade .*\(a\)`},
+	"an older leader": {func(p *pooledCluster) { p.MissesOldStore = true }, `^healthy.*\nmisses_old_store: node a runs.*$`},
 	"slow disk": {func(p *pooledCluster) {
 		p.Nodes[3].Disks[0].Slow, p.Nodes[3].Disks[0].WriteBytesPerSecond = true, 1<<20
 	},

@@ -30,7 +30,9 @@ func (s spaceView) blockedDrain() []Warning {
 		return nil
 	}
 	next := s.poolRemedy()
-	if p.Safety.Recovered {
+	if p.isStoreOld() {
+		next = p.oldStoreRemedy()
+	} else if p.Safety.Recovered {
 		next = "run " + p.dfs.resumePool()
 	}
 	return []Warning{{Kind: WarnDrain, Cause: "a drain cannot finish: " + escape.FirstLine(p.Work.Blocked), Next: next}}

@@ -26,6 +26,7 @@ const (
 	FaultUnreachable WarningKind = "unreachable_data"
 	FaultCollector   WarningKind = "collector_stopped"
 	FaultRecovered   WarningKind = "pool_recovered"
+	FaultOldStore    WarningKind = "old_store"
 	FaultCopies      WarningKind = "missing_copies"
 	FaultPoolUnknown WarningKind = "pool_unknown"
 
@@ -36,6 +37,7 @@ const (
 	ShortDisk      WarningKind = "disk_full"
 
 	WarnUnerased     WarningKind = "unerased"
+	WarnUnguarded    WarningKind = "misses_old_store"
 	WarnSlowDisk     WarningKind = "slow_disk"
 	WarnSlowLink     WarningKind = "slow_link"
 	WarnScrub        WarningKind = "scrub"

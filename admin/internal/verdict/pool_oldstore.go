@@ -1,0 +1,57 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/pool/report"
+)
+
+func (p pool) isStoreOld() bool { return report.IsStoreOld(p.Pool) }
+
+// oldStore returns the fault of a store that is older than the pool's disks.
+func (p pool) oldStore() []Warning {
+	if !p.isStoreOld() {
+		return nil
+	}
+	fault := Warning{Kind: FaultOldStore, Cause: report.OldStore, Next: p.oldStoreRemedy()}
+	for _, n := range p.Nodes {
+		if i := slices.IndexFunc(n.Disks, func(d report.Disk) bool { return d.ID == p.Safety.NewerDisk }); i >= 0 {
+			fault.Node = n.ID
+			fault.Cause += fmt.Sprintf(" (first found on %s of node %s)", escape.ShellWord(n.Disks[i].Path), n.ID)
+		}
+	}
+	return []Warning{fault}
+}
+
+func (p pool) oldStoreRemedy() string {
+	remedy := "if a newer store exists, stop the nodes and put that store back; to go on with this one, run " +
+		p.dfs.Line("pool resume") + ", which erases that data permanently"
+	if nodes := p.unguardedNodes(); len(nodes) > 0 {
+		return fmt.Sprintf("upgrade the nodes whose release may erase that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
+	}
+	return remedy
+}
+
+// unguardedNodes returns the nodes whose release does not notice an old store. An older leader says nothing of the others.
+func (p pool) unguardedNodes() (nodes []string) {
+	if p.MissesOldStore {
+		return []string{p.leader}
+	}
+	for _, n := range p.Nodes {
+		if n.MissesOldStore && len(n.Disks) > 0 {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
+}
+
+func (p pool) unguarded() (warnings []Warning) {
+	for _, node := range p.unguardedNodes() {
+		warnings = append(warnings, Warning{Kind: WarnUnguarded, Node: node, Next: "upgrade node " + node,
+			Cause: "node " + node + " runs an older release, which would erase newer files if the store were rolled back"})
+	}
+	return warnings
+}
