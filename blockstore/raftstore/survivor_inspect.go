@@ -14,7 +14,8 @@ func (o *Options) Inspect() (*blockstore.State, basemembership.Stored, error) {
 	if err := s.open(); err != nil {
 		return nil, basemembership.Stored{}, err
 	}
-	found := basemembership.Stored{Node: s.Node, LogKind: string(raftlog.KindIn(o.Dir)), Written: s.LastTime}
+	found := basemembership.Stored{Node: s.Node, Cluster: s.Cluster, LogKind: string(raftlog.KindIn(o.Dir)),
+		LastIndex: s.LastIndex, Written: s.LastTime}
 	recovery := s.record.Recovered
 	startsAlone := recovery != nil && s.LastIndex < recovery.Index
 	for _, m := range s.Members {

@@ -17,7 +17,7 @@ import (
 )
 
 func newAdoptCommand() *cobra.Command {
-	var opt setup.NodeOptions
+	var opt setup.AdoptOptions
 	c := &cobra.Command{
 		Use: "adopt [--data DIR]", Short: "take back the store and pool disks of a reinstalled lone box", Args: noArgs,
 		Long: `Write a new configuration for the store of a cluster with one member, take its pool disks back, and start the
@@ -29,11 +29,13 @@ The certificate authority is new, so other machines must log in again. The outpu
 Repeat the command if it was interrupted, or a disk was missing. That keeps the keys, and restarts the service.
 If the cluster has other members, use dfs join --replace instead.
 
-Never adopt an old copy of the store, such as a mirror's stale half. The newer files on the pool disks could be lost.`,
+The command refuses a store that is older than its pool disks, such as a mirror's stale half.`,
 		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/new1 --disk /mnt/new2",
 		RunE:    func(c *cobra.Command, _ []string) error { return runAdopt(c, opt) },
 	}
-	addPlaceFlags(c, &opt)
+	addPlaceFlags(c, &opt.NodeOptions)
+	c.Flags().BoolVar(&opt.AcceptOldStore, "accept-old-store", false,
+		"go on although the pool disks hold data that the store does not know")
 	c.Flag("disk").Usage = "a pool disk's `DIR`, if that is not its old path (repeatable)"
 	c.Flag("listen").Usage = "`HOST:PORT` to listen on (default: every interface, at the old port)"
 	c.Flag("advertise").Usage = "`HOST:PORT` at which others reach this node (default: the old address if this machine " +
@@ -41,7 +43,7 @@ Never adopt an old copy of the store, such as a mirror's stale half. The newer f
 	return c
 }
 
-func runAdopt(c *cobra.Command, opt setup.NodeOptions) error {
+func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 	if opt.Data != "" {
 		opt.Data = outerDir(opt.Data).Path
 	}
@@ -85,6 +87,9 @@ func adoptionText(a *setup.Adoption, config string) string {
 		}
 		text += fmt.Sprintf("The pool disk that was at %s is MISSING. Mount it, and run: dfs node adopt --disk DIR%s\n"+
 			"  If it is gone for good, run: dfs disk forget %v%[2]s\n", escape.ShellWord(d.Path), config, d.ID)
+	}
+	if a.NewerDisk != "" {
+		text += "The store is older than its pool disks. They keep the newer data until you run: dfs pool resume" + config + "\n"
 	}
 	if a.NeedsUpgrade {
 		text += "The store has the formats of an older release. Before you make a token, run: dfs upgrade finish" + config + "\n"

@@ -20,6 +20,8 @@ type Stored struct {
 	Node        NodeID
 	Address     string   // as recorded; "" if the node was removed
 	OtherVoters []string // at its next start
+	Cluster     string   // its id
 	LogKind     string
+	LastIndex   uint64    // of its log
 	Written     time.Time // of the newest log entry; zero if it is unknown
 }

@@ -28,6 +28,8 @@ import (
 type Adoption struct {
 	*Node
 	Disks []storage.Location
+	// NewerDisk is the path of a disk with data that the store does not know, or "".
+	NewerDisk string
 
 	// The other fields are empty if the Node is Resumed.
 
@@ -38,11 +40,18 @@ type Adoption struct {
 	NeedsUpgrade bool
 }
 
+// AdoptOptions are the arguments of Adopt.
+type AdoptOptions struct {
+	NodeOptions
+	// AcceptOldStore goes on although the pool disks are newer than the store.
+	AcceptOldStore bool
+}
+
 // Adopt gives a new configuration, with a new CA, to the store of a cluster's only voter, and starts the service. It takes
 // opt.Disks as further places of the store's pool disks, and formats none. It calls unlock if the store is locked.
 //
 // If the configuration is in place, Adopt keeps it, looks for the disks again, and restarts the service.
-func Adopt(ctx context.Context, opt NodeOptions, unlock func(vault.Dir) error) (*Adoption, error) {
+func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) (*Adoption, error) {
 	s, err := openStaging(opt.ConfigDir)
 	if err != nil {
 		return nil, err
@@ -54,7 +63,7 @@ func Adopt(ctx context.Context, opt NodeOptions, unlock func(vault.Dir) error) (
 	}
 	dirs := opt.Disks
 	opt.Disks = nil // the store has the list, not the settings
-	if opt.Data, err = dataToAdopt(opt, current); err != nil {
+	if opt.Data, err = dataToAdopt(opt.NodeOptions, current); err != nil {
 		return nil, err
 	}
 	store, err := openStore(opt.Data, unlock)
@@ -65,8 +74,11 @@ func Adopt(ctx context.Context, opt NodeOptions, unlock func(vault.Dir) error) (
 	if a.Disks, err = locateDisks(store, dirs, s.Dir); err != nil {
 		return nil, errors.New(errors.KindOf(err), "nothing was changed: %w", err)
 	}
+	if a.NewerDisk = findNewerDisk(ctx, store, a.Disks); a.NewerDisk != "" && !opt.AcceptOldStore {
+		return nil, cmp.Or(ReturnToOwner(store), errOldStore(opt.Data, a.NewerDisk))
+	}
 	if current == nil {
-		err = a.configure(ctx, s, opt, store)
+		err = a.configure(ctx, s, opt.NodeOptions, store)
 	} else {
 		a.Node = nodeOf(current)
 		a.Resumed = true
