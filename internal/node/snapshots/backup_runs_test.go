@@ -37,6 +37,15 @@ func TestOnlyAFirstBackupShowsAsUnfinished(t *testing.T) {
 	})
 }
 
+func TestGoldenRunThatFailedFsck(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		run := runAt(0, "")
+		run.FailedFsckUnixNanos = 1_700_000_000_000_000_000
+		c.must(c.record(run))
+		golden.Check(t, "backup-run-v1-failed-fsck.hex", c.leader.service.m.runEntries()[0].Stored)
+	})
+}
+
 func TestBackupRunsAreBounded(t *testing.T) {
 	simulate(t, allFeatures, func(c *fakeCluster) {
 		for i := range runsMax + 1 {
