@@ -29,7 +29,8 @@ var (
 	Release04 = newRelease("0.4", "bc62a6f93856d91d3fac22b7b87d658a2cdfe421")
 	Release05 = newRelease("0.5", "6edcdb179aa5949baa0b7d7744ce1071653a6961")
 	Release06 = newRelease("0.6", "dfe29e150da5e2aecc94ea8e626d04985ec0cba7")
-	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06}
+	Release07 = newRelease("0.7", "9524aa83a0104b39856643043379a9285e685611")
+	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06, Release07}
 )
 
 func newRelease(version, commit string) Release {

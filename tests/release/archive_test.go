@@ -16,7 +16,7 @@ import (
 // archivedDir stands for a site's directory in an archive of openSite.
 const archivedDir = "/archived-site"
 
-// The numbers for the storedAddresses of the archives of 0.4 to 0.6. The lower ones belong to older archives.
+// The numbers for the storedAddresses of the archives of 0.4 to 0.7. The lower ones belong to older archives.
 const (
 	paritySite = 6 + iota
 	conversionSite
@@ -24,12 +24,14 @@ const (
 	pageSite
 	encryptedSite
 	absenceSite
+	oneBoxSite
 )
 
 // lifetimeFiles has the files for longLivedRelease, by the release's version.
 var lifetimeFiles = map[string][]string{
 	"0.4": {"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"},
 	"0.5": {"internal/auth/pki/ca.go", "internal/serve/davd/certificate.go", "internal/serve/davd/cookies.go"},
+	"0.7": {"internal/auth/pki/ca.go"},
 }
 
 // pack archives files in dir. args are their names, after any flags for tar.
@@ -47,6 +49,12 @@ func unpack(t *testing.T, archive, dir string) {
 // It must end all processes.
 func openSite(t *testing.T, r harness.Release, name string, fill func(s *site)) *site {
 	t.Helper()
+	return unpackSite(t, archiveSite(t, r, name, fill), harness.Binary(t))
+}
+
+// archiveSite is the first half of openSite. It returns the archive's path.
+func archiveSite(t *testing.T, r harness.Release, name string, fill func(s *site)) string {
+	t.Helper()
 	archive := filepath.Join("testdata", r.Version, name+".tar.xz")
 	if recording(archive) {
 		s := newSite(t, longLivedRelease(t, r, lifetimeFiles[r.Version]...))
@@ -54,7 +62,12 @@ func openSite(t *testing.T, r harness.Release, name string, fill func(s *site)) 
 		s.changePaths(s.dir, archivedDir)
 		pack(t, archive, s.dir, "--exclude=data/ballast", ".")
 	}
-	s := newSite(t, harness.Binary(t))
+	return archive
+}
+
+func unpackSite(t *testing.T, archive, binary string) *site {
+	t.Helper()
+	s := newSite(t, binary)
 	unpack(t, archive, s.dir)
 	s.changePaths(archivedDir, s.dir)
 	return s

@@ -172,7 +172,7 @@ func TestStatus(t *testing.T) {
 }
 
 // occasionalFields have a value or not depending on the machine and its load. TestGoAPI covers their types.
-var occasionalFields = []string{"warnings", "limited_by", "model", "serial"}
+var occasionalFields = []string{"warnings", "limited_by", "model", "serial", "drive_unknown", "erasable_bytes"}
 
 // jsonFacts lists the path and the kind of every value in a decoded document.
 func jsonFacts(path string, value any) (facts []string) {

@@ -15,6 +15,8 @@
 // Release 0.4 has three: a pool with parity, a pool in mid-conversion, and accounts with a share's state.
 // Release 0.5 has two: the images of encrypted stores and pool disks with their keys, and what the page leaves behind.
 // That of 0.6 has a rescued file and the mark of a lapsed session.
+// That of 0.7 is a lone box with a pool across its disks. It has a revived, a zeroed and an unsent file, the results of
+// scheduled checks, and backups that have passed fsck.
 //
 // # The wire
 //

@@ -40,6 +40,7 @@ func salvageCases(tree []string) []salvageCase {
 		{archive: "0.6/absence", flags: "--store node-a", check: func(t *testing.T, dir string) {
 			expect.Content(t, filepath.Join(dir, "shared"), "second")
 		}},
+		{archive: "0.7/one-box", flags: "--store a/data --disk disk-3 --disk disk-4", check: checkEarlyFiles, hasEarly: true},
 	}
 	for _, f := range fixtures {
 		cases = append(cases, salvageCase{archive: "0.1/" + f.name, flags: "--store node-b", check: hasTree})

@@ -25,6 +25,7 @@ type site struct {
 	env         []string // further variables for commands
 	input       string   // their standard input
 	nodeFlags   []string // for each dfs server
+	processEnv  []string // further variables for nodes and mounts
 	processes   []*harness.Process
 }
 
@@ -81,7 +82,7 @@ func query[T any](s *site, line string) (result T) {
 func (s *site) start(args ...string) (log string) {
 	s.t.Helper()
 	log = filepath.Join(s.t.TempDir(), "log")
-	process := harness.StartProcess(s.t, log, s.binary, args...)
+	process := harness.StartProcess(s.t, log, "env", slices.Concat(s.processEnv, []string{s.binary}, args)...)
 	s.processes = append(s.processes, process)
 	s.t.Cleanup(process.Kill)
 	s.t.Cleanup(func() {
@@ -141,11 +142,11 @@ func (s *site) waitHealthy() {
 }
 
 // mount returns a new mount point of the cluster, for the named configuration.
-func (s *site) mount(config string) string {
+func (s *site) mount(config string, flags ...string) string {
 	s.t.Helper()
 	machine.Need(s.t, machine.FUSE)
 	dir := s.t.TempDir()
-	s.start("mount", "--foreground", "--config", s.path(config), dir)
+	s.start(append([]string{"mount", "--foreground", "--config", s.path(config), dir}, flags...)...)
 	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }) // fails if the test has unmounted
 	harness.Eventually(s.t, time.Minute, "the mount at "+dir, func() bool { return harness.Mounted(dir) })
 	return dir

@@ -134,7 +134,7 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 func TestMixedCluster(t *testing.T) {
 	tier.Long(t)
 	releases := []harness.Release{
-		harness.Release01, harness.Release02, harness.Release03, harness.Release04, harness.Release06,
+		harness.Release01, harness.Release02, harness.Release03, harness.Release04, harness.Release06, harness.Release07,
 	}
 	bothWays(t, releases, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
