@@ -104,7 +104,7 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 	}
 	j, err := setup.AddBackupJob(ctx, o.client, o.target.Config, f.job, credentials)
 	if err != nil {
-		return err
+		return explainChain(o.operands[1], err)
 	}
 	o.printf("node %s runs job %s %s, next at %s; to try it now: dfs backup job run %[2]s%[5]s\n",
 		j.Node, j.Name, jobSchedule(j), jobTime(j.Due), configArgument(f.command))

@@ -40,7 +40,7 @@ $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_ENDPOINT_URL, or the files i
 		o.printEndpoint(options.Credentials)
 		r, err := backupset.CreateRepository(ctx, a, options, recipients, o.observer())
 		if err != nil {
-			return err
+			return explainChain(o.operands[0], err)
 		}
 		defer r.Close()
 		kind := "an encrypted"

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	stderrors "errors"
 	"fmt"
 	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/ops/backup/backupset"
@@ -61,7 +64,17 @@ func (f *targetFlags) openRepository(ctx context.Context, o *operator) (*backups
 		return nil, err
 	}
 	gcpace.ForBuffers()
-	return backupset.OpenRepository(ctx, a, options, o.observer())
+	r, err := backupset.OpenRepository(ctx, a, options, o.observer())
+	return r, explainChain(o.operands[0], err)
+}
+
+// explainChain replaces the error of a command that needs a repository, if its TARGET holds a chain.
+func explainChain(path string, err error) error {
+	if err == nil || backupset.IsRepository(path) || !backupset.HoldsChain(path) {
+		return err
+	}
+	return errors.New(errors.KindOf(err), "%s holds a chain of backups, and cannot become a repository; keep it for "+
+		"restores, and create a repository in a new directory with dfs backup init", escape.Name(path))
 }
 
 // backups is the open TARGET of a command.
@@ -84,8 +97,8 @@ func (f *targetFlags) open(run func(context.Context, *operator, backups) error) 
 		}
 		for _, name := range repositoryFlags {
 			if f.command.Flags().Changed(name) {
-				return usage(f.command, fmt.Errorf("--%s needs a repository, and %s is none: "+
-					"mount its disk, or create one with dfs backup init", name, path))
+				advice := explainChain(path, stderrors.New("mount its disk, or create one with dfs backup init"))
+				return usage(f.command, fmt.Errorf("--%s needs a repository, and %s is none: %w", name, path, advice))
 			}
 		}
 		chain := backupset.Chain{

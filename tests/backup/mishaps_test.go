@@ -65,6 +65,7 @@ func TestMishaps(t *testing.T) {
 		run  func(desk)
 	}{
 		{"prune after damage", pruneAfterDamage},
+		{"forgotten init", forgottenInit},
 		{"no local path", noLocalPath},
 		{"forgotten recipient", forgottenRecipient},
 		{"disk not mounted", diskNotMounted},
@@ -75,6 +76,17 @@ func TestMishaps(t *testing.T) {
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(desk{t, c, m, t.TempDir()}) })
 	}
+}
+
+func forgottenInit(d desk) {
+	const notice = "starts a chain"
+	d.dfs(0, notice, "backup", "usb")
+	d.wantAbsent(d.dfs(0, "incremental", "backup", "usb"), notice)
+	for words, code := range map[string]int{"job add nightly usb": 1, "init usb": 1, "mount usb .": 1, "prune --keep-daily 7 usb": 2} {
+		d.dfs(code, "usb holds a chain of backups", strings.Fields("backup "+words)...)
+	}
+	d.dfs(0, "", "backup", "init", "repository")
+	d.wantAbsent(d.dfs(0, "", "backup", "repository"), notice)
 }
 
 func pruneAfterDamage(d desk) {
