@@ -49,7 +49,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if c, err := commandFor(filepath.Base(os.Args[0])).ExecuteContextC(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "dfs: %s\n", errorText(c, err))
+		fmt.Fprintf(os.Stderr, "dfs: %s\n", errorText(c, explainMountedPath(c, err)))
 		os.Exit(exitCode(err))
 	}
 }

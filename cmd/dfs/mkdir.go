@@ -24,6 +24,11 @@ func newMkdirCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
+			if point := mountAbove(args[0]); parents && point != "" {
+				if _, err := client.Lstat(point); stderrors.Is(err, os.ErrNotExist) {
+					warnOfMountedPath(c, args[0])
+				}
+			}
 			mkdir := func() error {
 				if parents {
 					return client.MkdirAll(args[0], mode)

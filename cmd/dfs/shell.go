@@ -27,7 +27,7 @@ func runShell(c *cobra.Command, target *config.Target, client *posixclient.Clien
 			return err
 		}
 		defer func() { _ = term.Restore(int(keyboard.Fd()), state) }()
-		explain := func(err error) error { return explainDenied(target, err) }
+		explain := func(err error) error { return explainMountedPath(c, explainDenied(target, err)) }
 		run = func() error { return console.RunTerminal(keyboard, explain) }
 	}
 	err := untilStopped(c.Context(), run)

@@ -62,12 +62,13 @@ type copier struct {
 	ticks      map[device]time.Duration // the resolution of times, where it was measured
 	skipped    int
 	denied     bool // a file was skipped for lack of permission
+	missing    bool // a file was skipped because a path does not exist
 	pipeline   pipeline
 	expectsNew bool // the target is known to be absent
 }
 
 // Copy copies each source into target if that is a directory. Otherwise the only source gets the name target.
-// The error matches os.ErrPermission if a file was skipped for that reason.
+// The error matches os.ErrPermission or os.ErrNotExist if a file was skipped for that reason.
 func Copy(ctx context.Context, sources []Path, target Path, opt Options) error {
 	opt.Recursive, opt.Preserve = opt.Recursive || opt.Archive, opt.Preserve || opt.Archive
 	c := &copier{Options: opt, ctx: ctx, buf: make([]byte, 1<<20), targets: map[string]bool{}, firstCopy: map[fileID]Path{},
@@ -97,7 +98,7 @@ func Copy(ctx context.Context, sources []Path, target Path, opt Options) error {
 		names = append(names, from.Name)
 	}
 	if c.skipped > 0 {
-		return &incompleteError{c.skipped, names, c.denied}
+		return &incompleteError{c.skipped, names, c.denied, c.missing}
 	}
 	return nil
 }
@@ -114,6 +115,7 @@ type incompleteError struct {
 	skipped int
 	sources []string
 	denied  bool
+	missing bool
 }
 
 func (e *incompleteError) Error() string {
@@ -124,7 +126,9 @@ func (e *incompleteError) Error() string {
 	return fmt.Sprintf("%d files or directories of %s were not copied (see above)", e.skipped, what)
 }
 
-func (e *incompleteError) Is(target error) bool { return e.denied && target == os.ErrPermission }
+func (e *incompleteError) Is(target error) bool {
+	return e.denied && target == os.ErrPermission || e.missing && target == os.ErrNotExist
+}
 
 // skipOrStop takes the result of copying from. It returns an error only if all further files would fail too.
 func (c *copier) skipOrStop(from Path, err error) error {
@@ -136,6 +140,7 @@ func (c *copier) skipOrStop(from Path, err error) error {
 	}
 	c.skipped++
 	c.denied = c.denied || isDenied(err)
+	c.missing = c.missing || errors.Is(err, errors.KindNotExist)
 	_, err = fmt.Fprintf(c.Messages, "dfs: %s\n", escape.Line(err.Error()))
 	return err
 }

@@ -28,6 +28,7 @@ type entry struct {
 
 // Line is a mount point and its options.
 type Line struct {
+	Source  string
 	Point   string // absolute
 	options []string
 }
@@ -41,7 +42,7 @@ func (l Line) HasAny(options ...string) bool {
 func OfTypes(file string, types ...string) (lines []Line) {
 	for _, e := range read(file) {
 		if slices.Contains(types, e.fsType) && filepath.IsAbs(e.point) {
-			lines = append(lines, Line{Point: e.point, options: e.options})
+			lines = append(lines, Line{Source: e.source, Point: e.point, options: e.options})
 		}
 	}
 	return lines
