@@ -23,8 +23,9 @@ import (
 type slowCase struct {
 	link  hop.Shape
 	thin  bool
-	ssh   bool // the mount reaches the nodes through ssh -L
-	bytes int  // of farMount.data
+	ssh   bool          // the mount reaches the nodes through ssh -L
+	lease time.Duration // 0 is the default
+	bytes int           // of farMount.data
 	run   func(farMount)
 }
 
@@ -56,6 +57,9 @@ func runSlowCases(t *testing.T, cases map[string]slowCase) {
 		var flags []string
 		if story.thin {
 			flags = []string{"--via", c.Addresses()}
+		}
+		if story.lease > 0 {
+			flags = append(flags, "--lease", story.lease.String())
 		}
 		m.Mount = c.Mount(flags...)
 		if story.ssh {

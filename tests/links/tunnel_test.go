@@ -42,8 +42,12 @@ func remountThroughSSH(t *testing.T, c *testcluster.Cluster, m *harness.Mount) {
 	m.Start()
 }
 
-// copyBesideAListing copies data in, while the near mount needs the file's lock.
-func (m farMount) copyBesideAListing() {
+func (m farMount) copyBesideAListing() { m.besideAListing(func() { m.copyIn(0, 0) }) }
+
+func (m farMount) uploadBesideAListing() { m.besideAListing(m.upload) }
+
+// besideAListing sends data, while the near mount needs the file's lock.
+func (m farMount) besideAListing(send func()) {
 	var listing sync.WaitGroup
 	defer listing.Wait()
 	before := m.Host.Traffic()
@@ -53,7 +57,7 @@ func (m farMount) copyBesideAListing() {
 		})
 		testcluster.RunProgram(m.t, "ls", "-lR", m.near)
 	})
-	m.copyIn(0, 0)
+	send()
 }
 
 func TestSlowLinkBehindSSH(t *testing.T) {
@@ -64,6 +68,19 @@ func TestSlowLinkBehindSSH(t *testing.T) {
 		for name, transfer := range map[string]func(farMount){"up": farMount.copyBesideAListing, "down": farMount.download} {
 			cases[fmt.Sprint(name, rate)] = slowCase{link: kbits(rate), ssh: true, bytes: bytes, run: crossesOnce(transfer)}
 		}
+	}
+	// Keep-alives wait behind a whole write call of 1 MiB. These cases are the remedies that the guide names.
+	for name, story := range map[string]slowCase{
+		"large-calls2000":  {link: kbits(2000)},
+		"large-calls512":   {link: kbits(512), lease: time.Minute},
+		"large-calls-thin": {link: kbits(512), thin: true},
+	} {
+		story.link.Delay = 20 * time.Millisecond
+		story.link.Queue = 2 * time.Second
+		story.ssh = true
+		story.bytes = 3 << 20
+		story.run = farMount.uploadBesideAListing
+		cases[name] = story
 	}
 	runSlowCases(t, cases)
 }
