@@ -53,6 +53,7 @@ const (
 	FaultNode        = verdict.FaultNode
 	FaultNetwork     = verdict.FaultNetwork // a warning if it affects only the machine that asks
 	FaultDisk        = verdict.FaultDisk
+	FaultStoreDamage = verdict.FaultStoreDamage
 	FaultLost        = verdict.FaultLost
 	FaultOldLoss     = verdict.FaultOldLoss // of data that no current file uses
 	FaultUnreachable = verdict.FaultUnreachable

@@ -8,6 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/version"
 	"dfs/internal/net/mux"
+	"dfs/wal"
 )
 
 // Status is what `dfs status` tells of a node.
@@ -62,6 +63,9 @@ type Status struct {
 	Clock              time.Time   `json:",omitzero"`  // the node's time when it began this report
 	Shutdown           string      `json:",omitempty"` // of the machine: "begun", then "waiting" for mounts; set by the host
 	AvoidsLeading      bool        `json:",omitempty"` // the node hands the leadership on when another can take it
+
+	// LostBlocks has up to 100 blocks of the live view that are damaged on every member. A scrub renews the list.
+	LostBlocks []wal.Addr `json:",omitempty"`
 }
 
 // ClusterID is the cluster's id in 32 hex digits, "" while the node belongs to none. It answers at once, from memory.
@@ -106,6 +110,7 @@ func (n *Node) Status() Status {
 	s.AvoidsLeading = n.opts.preference.Avoid
 	s.Disk = n.disk.status()
 	s.Repairs = n.replica.Scrubber.Counts()
+	s.LostBlocks = n.replica.Scrubber.LostBlocks()
 	if err := a.Failure(); err != nil {
 		s.Failure = err.Error()
 	}

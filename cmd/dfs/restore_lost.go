@@ -92,7 +92,7 @@ func (o *operator) restoreLost(ctx context.Context, from backups, d *archive.Dec
 
 func (o *operator) printLost(r lostReport) {
 	if len(r.Files) == 0 {
-		o.printf("no file has lost data\n")
+		o.printf("no file has lost data in the pool; for damage in the store, see dfs status\n")
 		return
 	}
 	restored, rewrote, is, are := "restored", "rewrote", "is", "are"

@@ -19,14 +19,7 @@ import (
 
 // forgeBlock flips a bit in a node's copies of a block, and gives them fitting checksums.
 func forgeBlock(t *testing.T, c *testcluster.Cluster, n *harness.Node, content []byte) {
-	c.Mounts[0].Sync()
-	c.WaitApplied()
-	written := c.StatusOf(n).Applied
-	harness.Eventually(t, patience, "a checkpoint, so that no redo repairs the block", func() bool {
-		harness.WriteRandom(t, c.Mounts[0].Path("filler"), "filler", 1, 60<<10)
-		must(t, os.Remove(c.Mounts[0].Path("filler")))
-		return c.StatusOf(n).Details.CheckpointIndex >= written
-	})
+	awaitCheckpoint(t, c, n)
 	n.Process().Stop()
 	difference := make([]byte, blockSize)
 	difference[0] = 1
@@ -44,6 +37,18 @@ func forgeBlock(t *testing.T, c *testcluster.Cluster, n *harness.Node, content [
 	}
 	n.Start()
 	c.WaitReady()
+}
+
+// awaitCheckpoint returns when the block files of n have all that was written.
+func awaitCheckpoint(t *testing.T, c *testcluster.Cluster, n *harness.Node) {
+	c.Mounts[0].Sync()
+	c.WaitApplied()
+	written := c.StatusOf(n).Applied
+	harness.Eventually(t, patience, "a checkpoint, so that no redo repairs the block", func() bool {
+		harness.WriteRandom(t, c.Mounts[0].Path("filler"), "filler", 1, 60<<10)
+		must(t, os.Remove(c.Mounts[0].Path("filler")))
+		return c.StatusOf(n).Details.CheckpointIndex >= written
+	})
 }
 
 func TestOutvotedBlockIsRepaired(t *testing.T) {

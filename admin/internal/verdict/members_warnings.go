@@ -57,11 +57,12 @@ func slowDisk(f *Figures, n Node) []Warning {
 
 func failedScrub(n Node, dfs Commands) []Warning {
 	cause := n.Details.Repairs.ScrubError
-	if cause == "" {
+	if cause == "" || len(n.Details.LostBlocks) > 0 { // storeDamage has the advice for those
 		return nil
 	}
 	return n.warning(WarnScrub, fmt.Sprintf("the scrub of node %s has failed: %s", n.ID, escape.FirstLine(cause)),
-		"check that disk (dmesg), and with all nodes up run "+dfs.Line("scrub --node "+n.ID))
+		"check that disk (dmesg), and with all nodes up run "+dfs.Line("scrub --node "+n.ID)+
+			"; if damaged blocks remain and status shows no fault, only snapshots have them: let those expire, or remove them")
 }
 
 // slowLinks reports the slow requests of n, unless their receiver is the slow part. A receiver that reports no

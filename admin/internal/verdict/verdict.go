@@ -82,7 +82,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 		j.Space = space.df()
 		j.Shortages = space.shortages()
 		j.Full = len(j.Shortages) > 0
-		damage := pool.damage()
+		damage := slices.Concat(pool.damage(), storeDamage(f))
 		j.Critical = len(damage) > 0
 		j.Faults = slices.Concat(damage, linkFaults, memberFaults(f))
 		j.Faults = append(j.Faults, pool.faults(j.Faults, networkOf(f))...)

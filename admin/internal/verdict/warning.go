@@ -21,6 +21,7 @@ const (
 	FaultNode        WarningKind = "node"
 	FaultNetwork     WarningKind = "network"
 	FaultDisk        WarningKind = "disk"
+	FaultStoreDamage WarningKind = "store_damage"
 	FaultLost        WarningKind = "lost_data"
 	FaultOldLoss     WarningKind = "lost_snapshot_data"
 	FaultUnreachable WarningKind = "unreachable_data"

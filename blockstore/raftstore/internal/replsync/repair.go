@@ -37,6 +37,7 @@ type Repairer struct {
 	peers   func() []string
 	applier *applier.Applier
 	copier  *Copier
+	lost    lostBlocks
 	log     *slog.Logger
 
 	found, repaired, failed atomic.Uint64
@@ -138,6 +139,7 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 	r.found.Add(1)
 	r.log.Warn("found a damaged block", "vdisk", b.VDisk, "block", b.Block, "suspect", b.Suspect, "lastIndex", b.LastIndex)
 	var last error
+	isDamagedEverywhere := true // false if a replica that may have a good copy does not say
 	actx, cancel := progress.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	for a := range r.askPeers(actx, func(ctx context.Context, addr string) (PeerBlock, error) {
@@ -155,6 +157,7 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 			return r.tryRepair(b, p, a.addr)
 		}
 		last = err
+		isDamagedEverywhere = isDamagedEverywhere && errors.Is(err, errors.KindCorrupt)
 	}
 	if r.agreeOnSuspect(ctx, b) {
 		return false, nil
@@ -163,6 +166,9 @@ func (r *Repairer) repairFromPeers(ctx context.Context, b blockstore.BadBlock) (
 		return false, ctx.Err()
 	}
 	r.failed.Add(1)
+	if isDamagedEverywhere {
+		r.lost.add(b.Addr)
+	}
 	last = cmp.Or(last, errors.New(errors.KindUnavailable, "there is no other replica"))
 	return false, errors.New(errors.KindCorrupt, "block %d of vdisk %d is damaged on node %s, and no replica gave a "+
 		"good copy: %w", b.Block, b.VDisk, r.node, last)
@@ -240,6 +246,7 @@ func (r *Repairer) tryRepair(b blockstore.BadBlock, p PeerBlock, from string) (d
 	}
 	if done {
 		r.repaired.Add(1)
+		r.lost.recheckOne(b.Addr)
 		r.log.Info("repaired a damaged block", "vdisk", b.VDisk, "block", b.Block, "from", from)
 	}
 	return done, nil

@@ -83,13 +83,14 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 		limits: cfg.Limits, log: cfg.Logger, mark: markFile{dir: cfg.Dir, commit: cfg.Commit, current: mark},
 		sources: sources{fetcher: cfg.Fetcher, discovery: cfg.Discovery,
 			leader: cfg.LeaderAddress, peers: cfg.PeerAddresses}}
-	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher,
+	state := loadScrubFile(cfg.Dir, cfg.Logger)
+	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher, lost: lostBlocks{dev, state},
 		peers: cfg.PeerAddresses, applier: cfg.Applier, copier: copier, log: cfg.Logger}
 	return &Replica{
 		Copier:   copier,
 		Repairer: repairer,
 		Scrubber: &Scrubber{dev: dev, repairer: repairer, waitReadable: cfg.WaitReadable,
-			limits: cfg.Limits, log: cfg.Logger, state: loadScrubFile(cfg.Dir, cfg.Logger)},
+			limits: cfg.Limits, log: cfg.Logger, state: state},
 		Source: &Source{node: node, dev: dev, applier: cfg.Applier, keepLog: cfg.Stores.Deferral.Renew, copier: copier,
 			repairer: repairer, waitReadable: cfg.WaitReadable},
 	}, nil

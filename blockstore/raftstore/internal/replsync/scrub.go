@@ -64,6 +64,7 @@ func (s *Scrubber) Scrub(ctx context.Context, progress func(ScrubProgress)) (Scr
 // finishRound scrubs from a position to the end, and records the outcome.
 func (s *Scrubber) finishRound(ctx context.Context, from scrubPosition, progress func(ScrubProgress)) (ScrubProgress, error) {
 	sum, after := ScrubProgress{Failed: from.Failed}, from.After
+	s.lost().recheck() // makes room for the blocks that this round finds
 	for {
 		if err := s.waitReadable(ctx, 0); err != nil {
 			return sum, err
@@ -94,8 +95,9 @@ func (s *Scrubber) finishRound(ctx context.Context, from scrubPosition, progress
 }
 
 func (s *Scrubber) recordEnd(failed uint64) {
+	s.lost().recheck()
 	s.state.update(func(state *scrubState) {
-		*state = scrubState{LastEnd: time.Now().UTC().Truncate(time.Second)}
+		*state = scrubState{LastEnd: time.Now().UTC().Truncate(time.Second), Lost: state.Lost}
 		if failed > 0 {
 			state.Error = fmt.Sprint("damaged blocks that could not be repaired: ", failed)
 		}

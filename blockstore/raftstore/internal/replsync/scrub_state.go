@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/wal"
 )
 
 const (
@@ -24,6 +26,7 @@ type scrubState struct {
 	Position scrubPosition `json:"position,omitzero"` // of the background round; zero between rounds
 	LastEnd  time.Time     `json:"last_end,omitzero"` // of the last full round
 	Error    string        `json:"error,omitempty"`   // stays until a round ends without one
+	Lost     []wal.Addr    `json:"lost,omitempty"`    // see lostBlocks; never changed in place
 }
 
 // scrubPosition says how far a round has come.
@@ -71,7 +74,7 @@ func (f *scrubFile) update(change func(*scrubState)) {
 	f.changing.Lock()
 	defer f.changing.Unlock()
 	state := f.get()
-	if change(&state); state == f.get() {
+	if change(&state); reflect.DeepEqual(state, f.get()) {
 		return
 	}
 	f.current.Store(&state)

@@ -11,22 +11,29 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/testing/golden"
+	"dfs/wal"
 )
 
 func TestScrubFileFormat(t *testing.T) {
 	f := loadScrubFile(t.TempDir(), slog.Default())
 	f.update(func(s *scrubState) {
-		*s = scrubState{scrubPosition{&blockstore.ChunkID{VDisk: 7, Chunk: 3}, 2}, time.Unix(1e9, 0).UTC(), "timed out"}
+		*s = scrubState{Position: scrubPosition{&blockstore.ChunkID{VDisk: 7, Chunk: 3}, 2},
+			LastEnd: time.Unix(1e9, 0).UTC(), Error: "timed out"}
 	})
 	b, err := os.ReadFile(filepath.Join(f.dir, scrubFileName))
 	must(t, err)
 	golden.Check(t, "scrub-json-v1.hex", b)
+
+	f.update(func(s *scrubState) { s.Lost = []wal.Addr{{VDisk: 7, Block: 770}} })
+	b, err = os.ReadFile(filepath.Join(f.dir, scrubFileName))
+	must(t, err)
+	golden.Check(t, "scrub-json-lost-v1.hex", b)
 }
 
 func TestScrubIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
-		for state, want := range map[scrubState]time.Duration{
+		for state, want := range map[*scrubState]time.Duration{
 			{}:                               0,
 			{LastEnd: now.Add(-time.Hour)}:   23 * time.Hour,
 			{LastEnd: now.AddDate(0, 0, -2)}: 0,
