@@ -95,12 +95,14 @@ const (
 	WarnSharedDrive  = verdict.WarnSharedDrive
 	WarnSwitch       = verdict.WarnSwitch
 	WarnLoneStore    = verdict.WarnLoneStore
+	WarnNoMirror     = verdict.WarnNoMirror
 	WarnAccount      = verdict.WarnAccount      // its Subject is the name, or "" for the record of the uids
 	WarnQuotaFilling = verdict.WarnQuotaFilling // its Subject is the inode number and the limit concerned
 	WarnQuotaFull    = verdict.WarnQuotaFull    // likewise
 	WarnJobFailed    = verdict.WarnJobFailed    // its Subject is the job's name
 	WarnJobOverdue   = verdict.WarnJobOverdue   // likewise
 	WarnJobDamage    = verdict.WarnJobDamage    // likewise
+	WarnJobDrive     = verdict.WarnJobDrive     // likewise
 	WarnBackupFsck   = verdict.WarnBackupFsck
 	WarnJobDoubt     = verdict.WarnJobDoubt    // likewise
 	WarnUnencrypted  = verdict.WarnUnencrypted // its Subject is "store" or "pool"

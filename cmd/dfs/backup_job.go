@@ -119,6 +119,7 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 		o.notice("warning: the job fails once its AWS session token expires; repeat this command with a lasting key")
 	}
 	o.warnOfUnencryptedJob(ctx, j)
+	o.warnOfSharedDrive(ctx, j)
 	return nil
 }
 
@@ -185,6 +186,22 @@ func (o *operator) warnOfUnencryptedJob(ctx context.Context, j admin.BackupJob) 
 	}
 	if note, found := unencryptedJobNote(s, j.Name); found {
 		o.notice("warning: " + note.Cause + ". Next: " + note.Next)
+	}
+}
+
+// warnOfSharedDrive leaves it to status whether a shared drive matters in this cluster.
+func (o *operator) warnOfSharedDrive(ctx context.Context, j admin.BackupJob) {
+	if j.SharesDriveWith == "" {
+		return
+	}
+	s, err := o.client.StatusWithLeader(ctx)
+	if err != nil {
+		return
+	}
+	for _, w := range s.Warnings {
+		if w.Kind == admin.WarnJobDrive && w.Subject == j.Name {
+			o.notice("warning: " + w.Cause + ". Next: " + w.Next)
+		}
 	}
 }
 

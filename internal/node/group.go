@@ -28,6 +28,7 @@ import (
 	"dfs/internal/node/sessions"
 	"dfs/internal/node/shutdown"
 	"dfs/internal/node/snapshots"
+	"dfs/internal/node/storage"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
 	"dfs/internal/space/diskspace"
@@ -54,6 +55,7 @@ type group struct {
 	watcher   *watch.Watcher
 	jobs      *jobs.Runner
 	autoCheck *autocheck.Runner
+	disks     *storage.Service // set before the node serves
 
 	cancel context.CancelFunc // of the background work; nil before start
 	wg     sync.WaitGroup
@@ -138,7 +140,8 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	sessions.RegisterFeed(server, g.locks, g.replica.ReadLocal)
 	g.openWatcher(opt, server)
 	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, "backup-jobs"), Replica: g.replica,
-		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log})
+		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
+		DriveSharer: func(dir string) string { return g.disks.DriveSharer(dir) }})
 	g.jobs.Register(server)
 	upgrade.Register(server, g.replica, g.locks, g.log)
 	g.openPool(opt, server)

@@ -153,6 +153,7 @@ func Start(opt Options) (*Node, error) {
 	if n.disks, err = openDisks(&opt, h, g.peers, g.replica.Applied); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))
 	}
+	g.disks = n.disks
 	h.serve(opt.Fatal)
 	if err := g.start(opt.Fatal); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))

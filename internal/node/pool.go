@@ -27,6 +27,7 @@ func (g *group) openPool(opt *Options, h *host) {
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g}, Peers: g.peers, Failed: h.checks.Report,
 		HasBackupJob: func() bool { return len(jobs.In(g.replica)) > 0 },
+		StoreDrives:  func() []string { return g.disks.StoreDrives() },
 	})
 	g.pool.leader.Register(h)
 }

@@ -44,7 +44,7 @@ func TestOneBoxWithABackupJobIsRestored(t *testing.T) {
 	s.lineFails("pool enable --on a", "give --across disks --on NODE")
 	s.lineFails("pool enable --store-is-mirrored", "add --across disks")
 	s.lineFails(enableOnOneBox, "add --store-is-mirrored.*dfs backup job add")
-	repository := filepath.Join(t.TempDir(), "repository")
+	repository := filepath.Join(s.NewDisk(64*mib).Dir, "repository") // on no drive of the store
 	s.Run("backup", "init", repository)
 	s.Run("backup", "job", "add", "--config", a.Config, "night", repository)
 	harness.WriteRandom(t, filepath.Join(a.Disks[0].Dir, "old"), "old", 1, 16*mib)

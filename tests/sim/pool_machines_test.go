@@ -95,6 +95,8 @@ func (b *bay) FileSystem(path string) (string, error) { return path, nil }
 
 func (b *bay) IsMountPoint(string) bool { return true }
 
+func (b *bay) Drives(string) []string { return nil }
+
 func (b *bay) Open(path string) (pooldisk.Dir, error) {
 	for _, d := range b.list() {
 		if d.path == path {

@@ -87,10 +87,33 @@ func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {
 			cause, remedy, _ := strings.Cut(j.Doubt, backupjob.NextMark)
 			warn(WarnJobDoubt, "keeps extra data: "+cause, cmp.Or(remedy, "settle that, and "+next))
 		}
+		if sharesVitalDrive(f, j) {
+			warn(WarnJobDrive, "writes to a drive of "+driveSharerText(j)+", so one failure can take the data and its backups",
+				"add a job with a target on another drive or machine, and run: "+
+					f.Commands.Line("backup job rm "+escape.ShellWord(j.Name)))
+		}
 		if j.Damage != "" {
 			warn(WarnJobDamage, "has found damage: "+j.Damage,
 				"check the target's disk; the next run repairs the current data, so wait or "+next)
 		}
 	}
 	return warnings
+}
+
+// sharesVitalDrive reports whether a job's target lies on a drive with data that no other node has.
+func sharesVitalDrive(f *Figures, j backupjob.Job) bool {
+	switch j.SharesDriveWith {
+	case "":
+		return false
+	case backupjob.TheStore:
+		return len(f.Members) == 1
+	}
+	return f.Pool != nil && f.Pool.Home == j.Node
+}
+
+func driveSharerText(j backupjob.Job) string {
+	if j.SharesDriveWith == backupjob.TheStore {
+		return "the store"
+	}
+	return "the pool disk " + escape.ShellWord(j.SharesDriveWith)
 }

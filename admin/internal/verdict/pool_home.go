@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/escape"
+	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 )
 
@@ -41,11 +42,16 @@ func storeExposure(f *Figures) string {
 }
 
 func isStoreMirrored(f *Figures) bool {
-	return f.Pool.MirroredStore != "" && f.Members.WithID(f.Pool.MirroredStore) != nil
+	return f.Pool.MirroredStore != "" && f.Members.WithID(f.Pool.MirroredStore) != nil && f.Pool.UnmirroredDrive == ""
+}
+
+// protectingJobs returns the jobs whose backups are not known to fail together with the data.
+func protectingJobs(f *Figures) []backupjob.Job {
+	return slices.DeleteFunc(slices.Clone(f.BackupJobs), func(j backupjob.Job) bool { return sharesVitalDrive(f, j) })
 }
 
 func lastJobBackup(f *Figures) (last time.Time) {
-	for _, j := range f.BackupJobs {
+	for _, j := range protectingJobs(f) {
 		if j.LastGood.After(last) {
 			last = j.LastGood
 		}
@@ -63,16 +69,23 @@ func homeWarnings(f *Figures) []Warning {
 }
 
 func loneStore(f *Figures) []Warning {
+	if drive := f.Pool.UnmirroredDrive; drive != "" {
+		return []Warning{{Kind: WarnNoMirror,
+			Cause: "the store is said to be mirrored, but it lies on one drive, " + escape.Name(drive),
+			Next: "unless the hardware mirrors that drive, repair the mirror or move the store to one; " +
+				"to rely on a backup job instead, add one, and run: " + f.Commands.Line("pool set --store-is-mirrored=false")}}
+	}
 	if len(f.Members) > 1 || f.Pool.Home == "" || isStoreMirrored(f) || !lastJobBackup(f).IsZero() {
 		return nil
 	}
 	backup := "add a job with " + f.Commands.Line("backup job add NAME TARGET")
-	if len(f.BackupJobs) > 0 {
-		backup = "wait for the first backup, or start it with " + f.Commands.runJob(f.BackupJobs[0].Name)
+	if jobs := protectingJobs(f); len(jobs) > 0 {
+		backup = "wait for the first backup, or start it with " + f.Commands.runJob(jobs[0].Name)
 	}
 	return []Warning{{Kind: WarnLoneStore,
-		Cause: "no job has backed up the only store, so the death of its disk would lose all names and all small files",
-		Next:  backup + "; if the store lies on a mirror, run: " + f.Commands.Line("pool set --store-is-mirrored")}}
+		Cause: "no job has backed up the only store to a separate drive, " +
+			"so the death of its disk would lose all names and all small files",
+		Next: backup + "; if the store lies on a mirror, run: " + f.Commands.Line("pool set --store-is-mirrored")}}
 }
 
 // sharedDrives reports disks that came to share a drive after the leader had accepted them.

@@ -29,6 +29,13 @@ func addWaitingBox(f *Figures) {
 	f.Pool.Nodes = append(f.Pool.Nodes, report.Node{ID: "b", Up: true, Disks: []report.Disk{{State: report.OK, Waiting: true}}})
 }
 
+func backUpBeside(sharer string) func(*Figures) {
+	return func(f *Figures) {
+		f.Pool.MirroredStore = ""
+		f.BackupJobs = []backupjob.Job{{Node: "a", LastGood: time.Unix(0, 0), Due: time.Now().Add(day), SharesDriveWith: sharer}}
+	}
+}
+
 // The patterns match the summary, followed by a line for each warning.
 var homeVerdictCases = map[string]struct {
 	others []blockstore.NodeID
@@ -41,6 +48,14 @@ var homeVerdictCases = map[string]struct {
 		f.Pool.MirroredStore = ""
 		f.BackupJobs = []backupjob.Job{{Node: "a", LastGood: time.Unix(0, 0), Due: time.Now().Add(day)}}
 	}, want: `^healthy: .*if the store's disk dies, the changes since the backup of 1970-01-01 00:00 UTC are lost$`},
+	"a mirror of one drive": {change: func(f *Figures) { f.Pool.UnmirroredDrive = "sda" },
+		want: `^healthy: .*no second copy\nstore_not_mirrored: .*one drive, sda.*--store-is-mirrored=false.*$`},
+	"a backup beside the store": {change: backUpBeside(backupjob.TheStore),
+		want: `^healthy: .*no second copy\nbackup_job_shared_drive: .*of the store.*\nstore_unprotected: .*backup job add.*$`},
+	"a backup on a pool disk": {change: backUpBeside("/srv/disk 1"),
+		want: `^healthy: .*no second copy\nbackup_job_shared_drive: .*pool disk '/srv/disk 1'.*\nstore_unprotected: .*$`},
+	"a backup beside one of three stores": {others: []blockstore.NodeID{"b", "c"}, change: backUpBeside(backupjob.TheStore),
+		want: `^healthy: .*$`},
 	"the mirror of a former member": {change: func(f *Figures) { f.Pool.MirroredStore = "z" },
 		want: `^healthy: .*no second copy\nstore_unprotected: .*backup job add.*pool set --store-is-mirrored`},
 	"a dead disk": {change: func(f *Figures) {

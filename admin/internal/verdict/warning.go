@@ -80,6 +80,8 @@ const (
 	WarnSharedDrive  WarningKind = "shared_drive"
 	WarnSwitch       WarningKind = "switch_waits"
 	WarnLoneStore    WarningKind = "store_unprotected"
+	WarnNoMirror     WarningKind = "store_not_mirrored"
+	WarnJobDrive     WarningKind = "backup_job_shared_drive"
 
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"

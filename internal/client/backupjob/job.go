@@ -83,7 +83,14 @@ type Job struct {
 	Damage    string    `json:"damage,omitempty"`   // that the last verification found
 	Doubt     string    `json:"doubt,omitempty"`    // why the last run has kept more than Keep says, with the remedy
 	Unsettled Unsettled `json:"unsettled,omitzero"`
+
+	// SharesDriveWith is TheStore, or the path of a pool disk of the job's node, if the target lay on a drive of that
+	// when it was last opened. It is empty if dfs cannot tell.
+	SharesDriveWith string `json:"shares_drive_with,omitempty"`
 }
+
+// TheStore is a value of Job.SharesDriveWith.
+const TheStore = "store"
 
 // NextMark divides a job's Doubt into the cause and the next step. A Doubt need not have it.
 const NextMark = ". Next: "

@@ -71,7 +71,9 @@ type Options struct {
 	// AtLeader makes a call at the leader, and repeats it through elections until ctx ends.
 	AtLeader func(ctx context.Context, call func(context.Context, jobpb.BackupJobsClient) error) error
 	Worker   Worker // nil: this node takes no jobs
-	Log      *slog.Logger
+	// DriveSharer returns backupjob.Job.SharesDriveWith for a directory.
+	DriveSharer func(dir string) string
+	Log         *slog.Logger
 }
 
 // Runner is one member's part.

@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -63,6 +64,7 @@ func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 	}
 	j.Running, j.Attempted, j.Error = false, time.Now(), ""
 	outcome.apply(j, began, err != nil)
+	r.noteDrive(j, outcome)
 	switch {
 	case outcome.Empty && j.LastGood.IsZero():
 		return r.postpone(ctx, j, err)
@@ -76,6 +78,13 @@ func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 		r.Log.Info("a backup job has finished", "job", j.Name, "took", time.Since(began).Round(time.Second))
 	}
 	return r.record(ctx, *j, j.ID)
+}
+
+// noteDrive looks only at a target that was opened, because an unmounted disk's path lies on the system disk.
+func (r *Runner) noteDrive(j *backupjob.Job, o Outcome) {
+	if o.Repository != "" && path.IsAbs(j.Target) {
+		j.SharesDriveWith = r.DriveSharer(j.Target)
+	}
 }
 
 // postpone ends a run on a cluster that nobody has used yet. The catalog records no failure. Only j gets the cause,

@@ -50,6 +50,7 @@ func (s service) Add(ctx context.Context, in *jobpb.AddRequest) (*jobpb.Job, err
 		return nil, errors.New(errors.KindIO, "node %s cannot use the target, so nothing was changed: %v", s.r.Node, err)
 	}
 	outcome.identify(&j)
+	s.r.noteDrive(&j, outcome)
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
 	if err := s.r.saveCredentials(j.ID, in.GetCredentials()); err != nil {

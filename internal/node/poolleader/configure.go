@@ -158,6 +158,10 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 		}
 		out.Notes = t.homeNotes(after, &reports)
 	}
+	if drive := t.unmirroredDrive(next.MirroredStore); drive != "" && in.GetStoreIsMirrored() {
+		out.Notes = append(out.Notes, "warning: the store lies on one drive, "+drive+
+			", so it has no mirror unless the hardware makes one; see dfs status")
+	}
 	forecast(after, disks, out)
 	out.Notes = slices.Concat(out.Notes, t.settingsNotes(next, in.Settings.GetEnable()), layoutNotes(tab, after, disks))
 	if in.DryRun {

@@ -164,6 +164,18 @@ func (t *term) homeNotes(after *table.Table, reports *reportSet) []string {
 	return append(notes, reports.driveNotes(after)...)
 }
 
+// unmirroredDrive returns the drive of the only store, if that is said to be mirrored and lies on one drive.
+// This is no proof, because a RAID controller shows its mirror as one drive.
+func (t *term) unmirroredDrive(mirroredStore string) string {
+	if mirroredStore == "" || mirroredStore != t.loneMember() {
+		return ""
+	}
+	if drives := t.StoreDrives(); len(drives) == 1 {
+		return drives[0]
+	}
+	return ""
+}
+
 // errIsHome refuses to take all disks of the home node away.
 func errIsHome(tab *table.Table) error {
 	return errors.New(errors.KindBusy, "the pool lies on the disks of node %s alone: to move it to another node, "+

@@ -65,6 +65,8 @@ type Options struct {
 	Repair func(owners []slot.Owner)
 	// HasBackupJob reports whether the cluster has a backup job.
 	HasBackupJob func() bool
+	// StoreDrives names the drives below this node's store, if dfs can tell.
+	StoreDrives func() []string
 	// NarrowAfter replaces healing.NarrowAfter, unless it is 0. Simulations set it.
 	NarrowAfter time.Duration
 	Encryption  Encryption

@@ -41,6 +41,7 @@ func (s adminService) Status(ctx context.Context, in *poolpb.StatusRequest) (*po
 		status = t.status()
 		status.Idle = status.Idle && flushed
 	}
+	status.UnmirroredDrive = t.unmirroredDrive(status.MirroredStore) // reads sysfs, which Overview must not
 	encoded, err := json.Marshal(status)
 	return &poolpb.StatusResponse{Report: encoded}, err
 }

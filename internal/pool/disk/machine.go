@@ -8,6 +8,8 @@ type Machine interface {
 	FileSystem(path string) (string, error)
 	// IsMountPoint reports whether path is known to be on another file system than the directory above.
 	IsMountPoint(path string) bool
+	// Drives is Device.Drives for any path.
+	Drives(path string) []string
 }
 
 // Dir is an open directory. It is safe for concurrent use. A change of names is durable after SyncDir.

@@ -21,6 +21,7 @@ import (
 // OS is this machine.
 type OS struct {
 	Fstab string // "": /etc/fstab
+	Sysfs string // "": /sys
 }
 
 // FileSystem implements Machine.
@@ -46,6 +47,9 @@ func (OS) IsMountPoint(path string) bool {
 	return cmp.Or(statErr, ownErr, aboveErr) == nil && !hidden && own != above
 }
 
+// Drives implements Machine.
+func (m OS) Drives(path string) []string { return m.devicesOf(path).driveNames() }
+
 // Open implements Machine. All later calls are relative to the open directory, so none reaches a bare mount point.
 func (m OS) Open(path string) (Dir, error) {
 	var volume unix.Statfs_t
@@ -53,7 +57,7 @@ func (m OS) Open(path string) (Dir, error) {
 		return nil, errors.New(errors.KindInvalid,
 			"it is inside dfs or another FUSE file system; choose a directory on a local disk")
 	}
-	devices := devicesOf(path)
+	devices := m.devicesOf(path)
 	if devices.gone() {
 		return nil, errDeviceGone()
 	}

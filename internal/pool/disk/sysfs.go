@@ -24,16 +24,17 @@ type blockDevices struct {
 }
 
 // devicesOf finds the devices of the file system that holds path.
-func devicesOf(path string) blockDevices {
+func (m OS) devicesOf(path string) blockDevices {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
 		return blockDevices{}
 	}
 	b := blockDevices{udev: "/run/udev/data"}
-	b.pattern = fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
+	sysfs := cmp.Or(m.Sysfs, "/sys")
+	b.pattern = sysfs + fmt.Sprintf("/dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
 	const uuidDigits = 32
 	if id, _ := diskspace.ID(path); len(id) == uuidDigits {
-		b.pattern = fmt.Sprintf("/sys/fs/btrfs/%s-%s-%s-%s-%s/devices/*", id[:8], id[8:12], id[12:16], id[16:20], id[20:])
+		b.pattern = sysfs + fmt.Sprintf("/fs/btrfs/%s-%s-%s-%s-%s/devices/*", id[:8], id[8:12], id[12:16], id[16:20], id[20:])
 	}
 	if links, _ := filepath.Glob(b.pattern); len(links) == 0 {
 		return blockDevices{}

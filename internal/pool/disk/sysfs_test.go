@@ -1,10 +1,13 @@
 package disk
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // The file system is on "top". A text that begins with ">" is the target of a link.
@@ -41,27 +44,55 @@ var sysfsCases = map[string]struct {
 func TestWhatSysfsKnows(t *testing.T) {
 	for name, c := range sysfsCases {
 		root := t.TempDir()
-		for path, text := range c.files {
-			path = filepath.Join(root, path)
-			err := os.MkdirAll(filepath.Dir(path), 0o700)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if target, isLink := strings.CutPrefix(text, ">"); isLink {
-				err = os.Symlink(filepath.Join(root, target), path)
-			} else {
-				err = os.WriteFile(path, []byte(text), 0o600)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
+		writeSysfs(t, root, c.files)
 		b := blockDevices{pattern: root + "/top", udev: root}
 		if b.gone() != c.gone || b.hardware() != c.hardware {
 			t.Errorf("%s: gone is %v, and the hardware %q", name, b.gone(), b.hardware())
 		}
 		if drives := strings.Join(b.driveNames(), " "); drives != c.drives {
 			t.Errorf("%s: the drives are %q, want %q", name, drives, c.drives)
+		}
+	}
+}
+
+func writeSysfs(t *testing.T, root string, files map[string]string) {
+	for path, text := range files {
+		path = filepath.Join(root, path)
+		err := os.MkdirAll(filepath.Dir(path), 0o700)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if target, isLink := strings.CutPrefix(text, ">"); isLink {
+			err = os.Symlink(filepath.Join(root, target), path)
+		} else {
+			err = os.WriteFile(path, []byte(text), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestTheDrivesBelowAPath(t *testing.T) {
+	dir := t.TempDir()
+	var st unix.Stat_t
+	if err := unix.Stat(dir, &st); err != nil {
+		t.Fatal(err)
+	}
+	var volume unix.Statfs_t
+	if err := unix.Statfs(dir, &volume); err != nil || volume.Type == unix.BTRFS_SUPER_MAGIC {
+		t.Skipf("sysfs lists btrfs elsewhere: %v", err)
+	}
+	link := fmt.Sprintf("dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
+	for name, c := range sysfsCases {
+		machine := OS{Sysfs: t.TempDir()}
+		writeSysfs(t, machine.Sysfs, c.files)
+		writeSysfs(t, machine.Sysfs, map[string]string{link: ">top"})
+		if drives := strings.Join(machine.Drives(dir), " "); drives != c.drives {
+			t.Errorf("%s: the drives are %q, want %q", name, drives, c.drives)
+		}
+		if drives := machine.Drives(dir + "/absent"); drives != nil {
+			t.Errorf("%s: a missing directory lies on %q", name, drives)
 		}
 	}
 }

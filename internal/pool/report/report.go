@@ -27,6 +27,8 @@ type Pool struct {
 	SurvivesDisks int `json:"survives_disks"`
 	// MirroredStore is the member whose store lies on a mirror, by its owner's word.
 	MirroredStore string `json:"mirrored_store,omitempty"`
+	// UnmirroredDrive is the kernel's name of the drive, if MirroredStore is the only member and its store lies on one drive.
+	UnmirroredDrive string `json:"unmirrored_drive,omitempty"`
 	// MissesOldStore says that the leader's release does not notice a store that is older than the pool's disks.
 	MissesOldStore bool `json:"misses_old_store"`
 

@@ -24,6 +24,9 @@ func (m Mounts) FileSystem(path string) (string, error) { return fmt.Sprintf("%p
 // IsMountPoint implements disk.Machine.
 func (m Mounts) IsMountPoint(path string) bool { return m[path] != m[filepath.Dir(path)] }
 
+// Drives implements disk.Machine.
+func (Mounts) Drives(string) []string { return nil }
+
 // Open implements disk.Machine. It takes no lock.
 func (m Mounts) Open(path string) (disk.Dir, error) {
 	if m[path] == nil {
