@@ -60,7 +60,8 @@ func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
 Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.
 
 On one box, add --across disks. The pool does not protect the store, which has the names of all files. So the store must
-lie on a mirror, or the cluster needs a backup job. --dry-run also says whether the other files on the disks would fit.`,
+lie on a mirror, or a cluster with files needs a backup job.
+--dry-run also says whether the other files on the disks would fit.`,
 		Example: "  dfs pool enable --parity 1    # three boxes: any one may fail\n" +
 			"  dfs pool enable --parity 2    # six boxes: any two may fail\n" +
 			"  dfs pool enable --parity 1 --across disks --store-is-mirrored    # one box: any one disk may fail"}

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,4 +48,33 @@ func TestStatusDoubtsWhatCannotProtectTheStore(t *testing.T) {
 	if out := s.Run("status", "--check"); strings.Contains(out, "drive") || !strings.Contains(out, "since the backup of") {
 		t.Errorf("with a backup on a drive of its own, status says:\n%s", out)
 	}
+}
+
+func TestALoneBoxRestoresMoreThanItsNewStoreHolds(t *testing.T) {
+	tier.Long(t)
+	old, _ := newLoneBox(t, 3)
+	old.lineSays(enableOnOneBox+" --store-is-mirrored", "the pool is enabled")
+	old.writePooled("film", 40*mib)
+	repository := filepath.Join(t.TempDir(), "repository")
+	old.Run("backup", "init", repository)
+	old.Run("backup", repository)
+
+	fresh := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true, NodeFlags: []string{"--capacity", "32M"}})
+	s := &site{Cluster: fresh, t: t, mount: fresh.Mount()}
+	a := s.Nodes[0]
+	for range 3 {
+		a.AddDisk(s.NewDisk(64 * mib))
+	}
+	must(t, os.WriteFile(s.mount.Path("note"), nil, 0o644))
+	s.mount.Sync()
+	s.lineFails(enableOnOneBox, "dfs backup job add")
+	must(t, os.Remove(s.mount.Path("note")))
+	s.mount.Unmount()
+	s.Refuses(t, "too small", "restore", repository)
+	s.lineSays(enableOnOneBox, "the pool is enabled")
+	s.lineSays("status --check", "warning: no job has backed up the only store")
+	s.Run("restore", repository)
+	s.Run("backup", "job", "add", "--config", a.Config, "night", repository)
+	s.Run("backup", "job", "run", "night")
+	harness.SameTree(t, "restored", old.want, harness.Hashes(t, s.Mount().Dir))
 }

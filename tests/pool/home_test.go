@@ -43,6 +43,8 @@ func TestOneBoxWithABackupJobIsRestored(t *testing.T) {
 	s.lineFails("pool enable --across racks", "give disks or boxes")
 	s.lineFails("pool enable --on a", "give --across disks --on NODE")
 	s.lineFails("pool enable --store-is-mirrored", "add --across disks")
+	s.write("note", 1) // an empty cluster needs neither
+	s.mount.Sync()
 	s.lineFails(enableOnOneBox, "add --store-is-mirrored.*dfs backup job add")
 	repository := filepath.Join(s.NewDisk(64*mib).Dir, "repository") // on no drive of the store
 	s.Run("backup", "init", repository)
@@ -62,7 +64,7 @@ func TestOneBoxWithABackupJobIsRestored(t *testing.T) {
 	for range 2 {
 		fresh.Nodes[0].AddDisk(fresh.NewDisk(64 * mib))
 	}
-	fresh.Run("pool", "enable", "--copies", "2", "--across", "disks", "--store-is-mirrored")
+	fresh.Run("pool", "enable", "--copies", "2", "--across", "disks")
 	fresh.Run("restore", repository)
 	fresh.WaitPooled(8 * mib)
 	fresh.Nodes[0].Disks[0].Lose()

@@ -120,7 +120,7 @@ func needs(s table.Settings) string {
 }
 
 // chooseSettings returns the settings that a request asks for, if they suit the cluster's members.
-func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
+func (t *term) chooseSettings(ctx context.Context, tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
 	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
 	if !enabled(tab) && !enabling {
 		return next, errNotEnabled()
@@ -133,12 +133,12 @@ func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (tabl
 		return next, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
 			"run dfs pool set %s --heal-after %ds%s", flagFor(next), next.HealAfterSeconds, homeFlags(tab.Settings, next))
 	}
-	return next, t.checkLoneMember(tab, next, in)
+	return next, t.checkLoneMember(ctx, tab, next, in)
 }
 
 func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *poolpb.ArrangeResponse) error {
 	tab, _ := t.survey()
-	next, err := t.chooseSettings(tab, in)
+	next, err := t.chooseSettings(ctx, tab, in)
 	if err != nil {
 		return err
 	}

@@ -2,16 +2,19 @@ package poolleader
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
+	"dfs/wal"
 )
 
 // This file has the choice of a home node, across whose disks the pool then lies, and the checks of a switch.
@@ -89,7 +92,7 @@ func homeFlags(old, next table.Settings) (flags string) {
 }
 
 // checkLoneMember refuses a new pool or a switch that would promise more than the only store can keep.
-func (t *term) checkLoneMember(tab *table.Table, next table.Settings, in *poolpb.ArrangeRequest) error {
+func (t *term) checkLoneMember(ctx context.Context, tab *table.Table, next table.Settings, in *poolpb.ArrangeRequest) error {
 	lone := t.loneMember()
 	switch {
 	case lone == "", enabled(tab) && next.Home == tab.Home:
@@ -106,12 +109,24 @@ func (t *term) checkLoneMember(tab *table.Table, next table.Settings, in *poolpb
 		}
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool across boxes: add members first; "+
 			"or to survive a dead disk in this box, run: dfs pool enable %s --across disks", flags)
-	case next.MirroredStore != lone && !t.HasBackupJob():
+	case next.MirroredStore != lone && !t.HasBackupJob() && !t.hasNoFiles(ctx):
 		return errors.New(errors.KindInvalid, "the store of node %s has the names of all files, and the pool does not "+
 			"protect it: if that node has its --data on a mirror, add --store-is-mirrored; otherwise first run: "+
 			"dfs backup job add NAME TARGET", lone)
 	}
 	return nil
+}
+
+// hasNoFiles reports whether the root directory is empty or not made yet. Such a cluster may need its pool for a
+// restore, and can get its job only afterwards.
+func (t *term) hasNoFiles(ctx context.Context) bool {
+	at := layout.InodeAddr(layout.RootIno)
+	read, _, err := t.Replica.ReadLocal(ctx, []wal.Span{{VDisk: at.VDisk, Block: at.Block, Count: 1}}, 0)
+	if err != nil {
+		return false
+	}
+	root, err := layout.DecodeInode(layout.RootIno, read[0].Data)
+	return errors.Is(err, errors.KindNotExist) || err == nil && root.Dir.Entries == 0
 }
 
 // checkSwitch refuses a switch that cannot finish. after has the new settings.
