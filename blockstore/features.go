@@ -21,7 +21,7 @@ const (
 	FeatureParity                          // shards in the pool; the first --parity activates it
 	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
 	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
-	FeatureRevival                         // dropped slots can return; dfs upgrade finish --revival activates it
+	FeatureRevival                         // dropped slots can return; one-box or dfs upgrade finish --revival activates it
 	FeatureOneBox                          // a pool across the disks of one node; the first --across disks activates it
 
 	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |

@@ -171,6 +171,7 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 	if err := t.activate(ctx, features); err != nil {
 		return err
 	}
+	t.addRevival(ctx)
 	if err := t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, widening)...); err != nil || !widening {
 		return err
 	}

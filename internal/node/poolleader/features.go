@@ -1,7 +1,9 @@
 package poolleader
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -97,6 +99,21 @@ func (t *term) activate(ctx context.Context, features blockstore.Features) error
 		}
 	}
 	return nil
+}
+
+// addRevival activates revival where one-box is active, so that a restore needs no room for copies. Every binary that
+// knows one-box knows revival, so nobody is shut out, and no node or session needs a check. Each round of healing calls
+// it too, because release 0.7 activates one-box alone.
+func (t *term) addRevival(ctx context.Context) {
+	if !t.isActive(blockstore.FeatureOneBox) || t.isActive(blockstore.FeatureRevival) {
+		return
+	}
+	const everyWriter = math.MaxUint64
+	res, err := t.Replica.Propose(ctx, blockstore.Command{Kind: blockstore.CmdActivateFeatures,
+		Value: uint64(blockstore.FeatureRevival), Writer: everyWriter})
+	if err = cmp.Or(err, res.Err); err != nil {
+		t.Log.Debug("the feature revival was not activated; will retry", "error", err)
+	}
 }
 
 // checkSessions is the dry run of activate.

@@ -38,6 +38,7 @@ func (t *term) runHealing(ctx context.Context) {
 		}
 		t.recallFromLagging(ctx)
 		t.admitShards(ctx)
+		t.addRevival(ctx)
 		began := time.Now()
 		plan := t.planRound(began.Sub(previous))
 		previous = began
