@@ -69,7 +69,7 @@ func (c *Client) FinishUpgradeWith(ctx context.Context, also version.Optional) (
 			}
 			transient = !slices.ContainsFunc(s.Nodes, isSilent) && slices.ContainsFunc(s.Sessions, isSilent)
 			err = errors.New(errors.KindBusy, "cannot finish the upgrade, and nothing was changed:\n  %s\n"+
-				"Run the new binary on every node and mount, then repeat this command.", strings.Join(s.Blockers, "\n  "))
+				"%sThen repeat this command.", strings.Join(s.Blockers, "\n  "), s.remedies())
 		}
 		if !transient || time.Now().After(deadline) || retry.Sleep(ctx, pollInterval) != nil {
 			return nil, err
@@ -78,6 +78,25 @@ func (c *Client) FinishUpgradeWith(ctx context.Context, also version.Optional) (
 }
 
 func isSilent(p Participant) bool { return p.Version == "" }
+
+// remedies returns a sentence for each kind of blocker, each with a space after it.
+func (s *UpgradeStatus) remedies() (text string) {
+	for _, n := range s.Nodes {
+		if isSilent(n) {
+			text += fmt.Sprintf("Start node %s, or remove it for good with dfs node remove. ", n.Name)
+		}
+	}
+	if slices.ContainsFunc(s.Sessions, isSilent) {
+		text += "Bring back or unmount each mount that does not reply. "
+	}
+	isOld := func(p Participant) bool {
+		return !isSilent(p) && slices.ContainsFunc(s.Pending, func(f string) bool { return !slices.Contains(p.Features, f) })
+	}
+	if text == "" || slices.ContainsFunc(slices.Concat(s.Nodes, s.Sessions), isOld) {
+		text += "Run the new binary on every node and mount. "
+	}
+	return text
+}
 
 // askUpgrade sends a request to the leader's upgrade service. The first release has no such service, so while that
 // release leads, the nodes' own reports stand in for the reply. Inactive optional features count as pending, because an
