@@ -18,17 +18,21 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
+	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/snaprestore"
+	poolreport "dfs/internal/pool/report"
+	"dfs/internal/space"
 )
 
 // snapshotRestore is one run of dfs snapshot restore.
 type snapshotRestore struct {
 	*operator
-	name, path          string
-	delete, onlyMissing bool
-	dryRun, asJSON      bool
-	result              restoreResult
+	name, path            string
+	delete, onlyMissing   bool
+	dryRun, asJSON        bool
+	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
+	result                restoreResult
 }
 
 func newSnapshotRestoreCommand(wait *time.Duration) *cobra.Command {
@@ -40,7 +44,8 @@ Files that the snapshot lacks stay, unless --delete is given. The folder of a da
 The command first takes a snapshot, from which it can be undone. A version with lost data replaces no file.
 
 Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH,
-or that a program has open. --dry-run shows what such copies take.
+or that a program has open. --dry-run shows what such copies take. A restore that does not fit the free space
+or a quota is refused before its first change.
 
 After an interruption, run the command again. It exits with 1 if a path could not be restored.`,
 		Example: "  dfs snapshot restore --only-missing auto-daily-2026-03-02 /photos\n" +
@@ -95,6 +100,15 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	room, err := r.room(ctx, source)
+	if err != nil {
+		return err
+	}
+	if err := restorer.CheckRoom(ctx, room); errors.Is(err, errors.KindNoSpace) || errors.Is(err, errors.KindQuota) {
+		return r.refuse(ctx, restorer, err)
+	} else if err != nil {
+		return err
+	}
 	report, err := r.restore(ctx, restorer, present)
 	mayHaveChanged = !r.dryRun && (err != nil || report.HasChanges())
 	if mayHaveChanged {
@@ -117,6 +131,7 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 		return opt, err
 	}
 	opt.Revives = slices.Contains(features.Active, blockstore.FeatureRevival.String())
+	r.hasQuotas = slices.Contains(features.Active, blockstore.FeatureQuotas.String())
 	if source.Pool == nil {
 		return opt, nil
 	}
@@ -127,11 +142,38 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 	if err != nil {
 		return opt, err
 	}
+	r.storeGrows = slices.ContainsFunc(pool.Nodes, func(n poolreport.Node) bool {
+		return slices.ContainsFunc(n.Disks, func(d poolreport.Disk) bool { return d.SharesStore })
+	})
 	opt.Gaps = snaprestore.GapsOf(pool, source.PoolClient.Locate)
 	if pool.Safety.FilesLackData() || pool.ZeroedFiles > 0 {
 		opt.Losses = r.findLosses(ctx)
 	}
 	return opt, nil
+}
+
+func (r *snapshotRestore) room(ctx context.Context, source *online.Snapshots) (room snaprestore.Room, err error) {
+	room.StoreGrows = r.storeGrows
+	room.Cluster, err = flow.Fetch(ctx, func(ctx context.Context) (space.Cluster, error) {
+		return source.PoolClient.ClusterSpace(ctx, false)
+	})
+	if err == nil && r.hasQuotas {
+		room.Quotas, err = r.client.Quotas(ctx)
+	}
+	return room, err
+}
+
+// refuse ends a restore that does not fit. A dry run lists its changes first, since they show what takes the room.
+func (r *snapshotRestore) refuse(ctx context.Context, restorer *snaprestore.Restorer, refusal error) (err error) {
+	r.result.Refusal = refusal.Error()
+	var report snaprestore.Report
+	if r.dryRun {
+		report, err = restorer.Run(ctx, nil)
+	}
+	if r.dryRun || r.asJSON {
+		err = cmp.Or(err, r.print(report, false))
+	}
+	return cmp.Or(err, fmt.Errorf("nothing was restored: %w", refusal))
 }
 
 // snapshotPresent takes the snapshot that can undo the restore, or a temporary one for a dry run.

@@ -19,6 +19,7 @@ const keptShownMax = 10
 type restoreResult struct {
 	Undo         string `json:"undo_snapshot,omitempty"`
 	Finished     bool   `json:"finished"`
+	Refusal      string `json:"refusal,omitempty"` // why the restore does not fit
 	Restored     int    `json:"restored"`
 	BroughtBack  int    `json:"brought_back"` // the part of Restored that was missing
 	Replaced     int    `json:"replaced"`     // the rest of it
@@ -101,12 +102,7 @@ func (r *snapshotRestore) noteChange(c snaprestore.Change) {
 
 // finish prints the report of a restore that has ended with err, which may be nil.
 func (r *snapshotRestore) finish(report snaprestore.Report, err error) error {
-	byPath := func(a, b restoredPath) int { return cmp.Compare(a.Path, b.Path) }
-	slices.SortFunc(r.result.ReplacedPaths, byPath)
-	slices.SortFunc(r.result.KeptPaths, byPath)
-	if !r.asJSON {
-		r.printReport(report, err == nil)
-	} else if printErr := r.printJSON(r.resultOf(report, err == nil)); err == nil {
+	if printErr := r.print(report, err == nil); err == nil {
 		err = printErr
 	}
 	switch failed := len(report.Failures); {
@@ -116,6 +112,17 @@ func (r *snapshotRestore) finish(report snaprestore.Report, err error) error {
 		return errors.New(errors.KindIO, "some paths, %d in all, are not as in the snapshot, or not whole", failed)
 	}
 	return err
+}
+
+func (r *snapshotRestore) print(report snaprestore.Report, isFinished bool) error {
+	byPath := func(a, b restoredPath) int { return cmp.Compare(a.Path, b.Path) }
+	slices.SortFunc(r.result.ReplacedPaths, byPath)
+	slices.SortFunc(r.result.KeptPaths, byPath)
+	if r.asJSON {
+		return r.printJSON(r.resultOf(report, isFinished))
+	}
+	r.printReport(report, isFinished)
+	return nil
 }
 
 func (r *snapshotRestore) resultOf(report snaprestore.Report, isFinished bool) restoreResult {

@@ -2,11 +2,8 @@ package pool
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -117,23 +114,49 @@ func TestSnapshotRestoreRefusals(t *testing.T) {
 	s.Says(t, `copy     /album/0 \(1.0 MiB; it lives on outside`, command("--dry-run", "night", "/album")...)
 
 	s.Run("quota", "set", "/album", "--size", "4MiB")
-	code, out := s.Exit(command("night", "/album")...)
-	present := harness.Hashes(t, s.mount.Dir)
-	for name, hash := range s.want {
-		if isListed := strings.Contains(out, "skipped: /"+name+": "); isListed == (present[name] == hash) {
-			t.Errorf("%s is %q, and dfs says: %s", name, present[name], out)
+	before := harness.Hashes(t, s.mount.Dir)
+	for _, flags := range [][]string{nil, {"--dry-run"}, {"--json"}} {
+		code, out := s.Exit(command(append(flags, "night", "/album")...)...)
+		expect.Match(t, `nothing was restored: the quota of "/album" allows 4.0 MiB, .* 8.0 MiB.*dfs quota set /album --size`, out)
+		if code != 1 {
+			t.Errorf("exit code %d with %q", code, flags)
 		}
 	}
-	if code != 1 || len(present) < 3 || len(present) > 5 {
-		t.Errorf("exit code %d, with %q", code, slices.Sorted(maps.Keys(present)))
-	}
-	expect.Match(t, "quota", out)
+	harness.SameTree(t, "after the refusal", before, harness.Hashes(t, s.mount.Dir))
 
 	s.Run("quota", "rm", "/album")
 	s.restore("night", "/album")
 	s.removeSnapshots()
 	s.verify("with room")
 	s.Run("fsck")
+}
+
+func TestSnapshotRestoreRefusesCopiesThatDoNotFit(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{DiskBytes: 48 * mib, NodeFlags: []string{"--capacity", "16MiB"}})
+	photos := int(s.PoolStatus().AvailableBytes * 8 / 10 / mib)
+	must(t, os.Mkdir(s.mount.Path("album"), 0o755))
+	for i := range photos {
+		s.write(fmt.Sprint("album/", i), mib)
+	}
+	s.WaitPooled(photos * mib)
+	s.Run("snapshot", "create", "night")
+	wantRefusal := func(remedy string) {
+		s.Refuses(t, "nothing was restored: the restore needs .*"+remedy, "snapshot", "restore", "night", "/album")
+		if _, err := os.Stat(s.mount.Path("album")); !os.IsNotExist(err) {
+			t.Fatalf("the album after the refusal: %v", err)
+		}
+	}
+	must(t, os.Rename(s.mount.Path("album"), s.mount.Path("trash")))
+	wantRefusal(`"/album/0", which live on outside the path, as in a trash: move them back`)
+	must(t, os.RemoveAll(s.mount.Path("trash")))
+	wantRefusal("dfs upgrade finish --revival")
+	if list := testcluster.Query[[]admin.Snapshot](t, s.Cluster, "snapshot", "ls"); len(list) != 1 {
+		t.Errorf("the refusals have left snapshots: %+v", list)
+	}
+	s.Run("upgrade", "finish", "--revival")
+	s.restore("night", "/album")
+	s.verify("after the remedy")
 }
 
 func TestSnapshotRestoreKeepsMendedFiles(t *testing.T) {

@@ -37,7 +37,7 @@ type Cluster struct {
 	// ReportFailure makes dfs status name a machine.
 	ReportFailure func(context.Context, selfcheck.Failure) error
 	Node          string // in which the backup runs; empty for a command
-	// PoolClient is Pool with all its methods.
+	// PoolClient is Pool with all its methods. Connect sets it also for a cluster without a pool.
 	PoolClient *poolrpc.Client
 }
 
@@ -92,9 +92,9 @@ func (c *Cluster) Connect(ctx context.Context, cl *cluster.Cluster) (disconnect 
 		client.Close()
 		return nil, err
 	}
+	c.PoolClient = client
 	if space.Enabled {
 		c.Pool, c.LastRevival = client, client.LastRevival
-		c.PoolClient = client
 	}
 	return client.Close, nil
 }

@@ -31,6 +31,7 @@ type choice struct {
 	method method
 	reused uint64 // the present inode that the method uses, or 0
 	flaw   error  // of the contents that the file would have; see flawOf
+	zeros  uint64 // allocated blocks that a copy leaves out
 }
 
 // choose returns the cheapest method for a file, with the flaw of its result. Contents that stay are judged as they are
@@ -47,6 +48,9 @@ func (r *Restorer) choose(ctx context.Context, f *file, old *layout.Inode, now i
 		c.flaw, err = r.flawOf(ctx, r.now, reused)
 	default:
 		c.flaw, err = r.flawOf(ctx, r.old, old)
+	}
+	if err == nil && m == copyAnew && c.flaw == nil {
+		c.zeros, err = r.allocatedZeros(ctx, old)
 	}
 	if err != nil {
 		return nil, err
@@ -119,20 +123,29 @@ func (f *file) namesInside(ino uint64) (count int) {
 	return count
 }
 
-// copyReason says why a pooled file is copied.
+// The reasons for the copy of a pooled file.
+const (
+	reasonRenamed   = "it lives on under another name"
+	reasonOutside   = "it lives on outside the path"
+	reasonNewer     = "a newer version stays under another name"
+	reasonNoRevival = "the cluster has not activated the feature revival"
+	reasonOpen      = "a program has it open"
+)
+
+// copyReason says why a pooled file is copied. The reasons that revival would not remove come first.
 func (r *Restorer) copyReason(f *file, now inodeSet) string {
 	survivor, _ := now.get(f.ino)
 	switch {
-	case !r.opt.Revives:
-		return "the cluster has not activated the feature revival"
 	case survivor != nil && survivor.Nlink > 0 && r.opt.OnlyMissing:
-		return "it lives on under another name"
+		return reasonRenamed
 	case survivor != nil && f.namesInside(f.ino) < int(survivor.Nlink):
-		return "it lives on outside the path"
+		return reasonOutside
 	case r.staysAsNewer(f):
-		return "a newer version stays under another name"
+		return reasonNewer
+	case !r.opt.Revives:
+		return reasonNoRevival
 	}
-	return "a program has it open"
+	return reasonOpen
 }
 
 // sameAttributes compares all that a restore sets, except for the times.

@@ -70,7 +70,11 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 	if err := r.setDirAttributes(ctx, d, rewind.Step{KeepTimes: true}); err != nil {
 		return err
 	}
-	r.note(Change{Action: Restore, Path: d.path, IsDir: true, Replaces: d.now != nil, OnlyAttributes: d.now != nil})
+	if d.now == nil {
+		r.note(Change{Action: Restore, Path: d.path, IsDir: true, cost: newDirCost})
+	} else {
+		r.note(Change{Action: Restore, Path: d.path, IsDir: true, Replaces: true, OnlyAttributes: true})
+	}
 	return nil
 }
 

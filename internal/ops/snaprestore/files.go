@@ -24,7 +24,7 @@ const (
 func (r *Restorer) restoreFiles(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(workers)
-	if r.isDryRun() {
+	if r.isDryRun() && r.opt.Change != nil {
 		group.SetLimit(1) // so that its list has the order of the walk
 	}
 	for batch := range slices.Chunk(r.plan.files, batchFiles) {
@@ -133,8 +133,10 @@ func (j *fileJob) failName(n *name, err error) error {
 
 // restore tries the chosen method, and then those that cost more.
 func (j *fileJob) restore(ctx context.Context) (err error) {
-	if j.choice, err = j.choose(ctx, j.file, j.inode, j.present); err != nil {
-		return err
+	if j.choice == nil {
+		if j.choice, err = j.choose(ctx, j.file, j.inode, j.present); err != nil {
+			return err
+		}
 	}
 	if j.choice.flaw != nil && !j.mayUseFlawed(*j.choice) {
 		return j.choice.flaw
@@ -212,6 +214,7 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 		movable = slices.DeleteFunc(slices.Clone(j.elsewhere), func(n *name) bool { return n.isWanted || n.isGone })
 	}
 	change := j.changeOf(m)
+	change.cost = j.costOf(m)
 	for ; len(j.todo) > 0; j.todo = j.todo[1:] {
 		n := j.todo[0]
 		hasName := file.Ino != 0 && n.now == file.Ino && m != recreate
@@ -229,6 +232,8 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 			} else if err != nil {
 				return err
 			}
+			displaced, _ := j.present.get(n.now)
+			change.cost.charge = change.cost.charge.Plus(refund(displaced).charge)
 		}
 		change.Path = n.path()
 		change.Replaces = n.now != 0
@@ -272,5 +277,6 @@ func (j *fileJob) changeOf(m method) Change {
 	if m != copyAnew || old.Pooled == 0 {
 		return Change{Action: Restore, Bytes: min(old.Size, bytes)}
 	}
-	return Change{Action: Copy, Bytes: min(old.Size, bytes+old.Pooled*wal.BlockSize), Reason: j.copyReason(j.file, j.present)}
+	pooledBytes := (old.Pooled - j.choice.zeros) * wal.BlockSize
+	return Change{Action: Copy, Bytes: min(old.Size, bytes+pooledBytes), Reason: j.copyReason(j.file, j.present)}
 }

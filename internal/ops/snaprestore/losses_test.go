@@ -24,7 +24,8 @@ func (w *world) firstSlot(v blockstore.View, p string) slot.Ref {
 	return page.Pointers[0].Ref
 }
 
-// As after a repair and dfs restore --lost, the file gets its old bytes and mtime. The pool's table knows nothing of the loss.
+// As after a repair and dfs restore --lost, the file gets its old bytes and mtime.
+// The pool's table knows nothing of the loss.
 func TestMendedFileStays(t *testing.T) {
 	w := roomyWorld(t)
 	old, want := withAlbum(w)
@@ -73,6 +74,7 @@ func (w *world) restoreAsForecast(old blockstore.View, opt Options) Report {
 	must(w.t, err)
 	r, err := w.plan(old, opt)
 	must(w.t, err)
+	must(w.t, r.CheckRoom(ctx, Room{}))
 	report, err := w.run(r)
 	must(w.t, err)
 	if !reflect.DeepEqual(report, forecast) {
@@ -148,8 +150,8 @@ func TestFileMendedInPlaceMovesBackWhole(t *testing.T) {
 func TestDryRunAndReportAgreeOnAMixedTree(t *testing.T) {
 	w, opt := roomyWorld(t), album
 	withAlbum(w)
-	for i, p := range []string{"/album/lost-gone", "/album/lost-edited", "/album/lost-moved", "/album/trashed", "/album/typed"} {
-		w.writePooled(p, byte(i), 1)
+	for i, name := range []string{"lost-gone", "lost-edited", "lost-moved", "trashed", "typed"} {
+		w.writePooled("/album/"+name, byte(i), 1)
 	}
 	old := w.snapshot()
 	opt.Gaps = w.gapsWith(true, w.firstSlot(old, "/album/lost-gone"), w.firstSlot(old, "/album/lost-edited"),

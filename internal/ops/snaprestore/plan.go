@@ -3,6 +3,7 @@ package snaprestore
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -249,6 +250,21 @@ func (p *plan) connect() {
 				p.noteElsewhere(n)
 			}
 		}
+	}
+}
+
+// forgetRun takes back what a dry run has noted in the plan, except for its choices.
+func (p *plan) forgetRun() {
+	for _, d := range slices.Concat(p.dirs, p.strayDirs) {
+		d.live = rewind.VersionOf(d.now).Ino
+		d.isChanged.Store(false)
+		d.differs.Store(false)
+	}
+	for _, f := range p.files {
+		f.hasFailed = false
+	}
+	for _, n := range p.strays {
+		n.isGone = false
 	}
 }
 

@@ -5,7 +5,8 @@
 // A restore compares two snapshots: the old one, and one that its caller has just taken of the present. It changes or
 // removes a file only as the second has it, so that snapshot can undo all of it. The steps:
 //
-//  1. Walk both snapshots, and list what differs (plan.go).
+//  1. Walk both snapshots, and list what differs (plan.go). Rehearse the other steps, and refuse a restore that does not
+//     fit (room.go).
 //  2. With Delete, remove what the old snapshot lacks, which frees quotas (strays.go).
 //  3. Make the missing directories, and give each its owner and permissions (dirs.go).
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
@@ -76,6 +77,8 @@ type Change struct {
 	Reason string // of a Copy
 	// Replaces says that a Restore or a Copy finds the path present. With OnlyAttributes, its contents stay.
 	Replaces, OnlyAttributes bool
+
+	cost cost
 }
 
 // Failure is a path that is not whole, or not as in the snapshot.
@@ -124,6 +127,7 @@ type Restorer struct {
 	mu              sync.Mutex
 	report          Report
 	filesDone       int
+	need            *need             // nil except in a rehearsal
 	untouchedLosses map[string]string // the part of Options.Losses that is still true, and not reported
 }
 
@@ -165,6 +169,9 @@ func (r *Restorer) note(c Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.WrittenBytes += c.Bytes
+	if r.need != nil {
+		r.need.add(c)
+	}
 	if c.Replaces {
 		r.report.Replaced++
 	}

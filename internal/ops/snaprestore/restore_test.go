@@ -118,7 +118,8 @@ func TestOnlyMissingChangesNothingThatExists(t *testing.T) {
 	w.set("/album", fs.SetAttr{Mode: new(uint32(0o700))})
 	maps.Copy(want, w.tree())
 	opt.OnlyMissing = true
-	if report := w.restoreAsForecast(old, opt); report.BroughtBack() != 3 || report.Kept != 3 || report.Replaced+report.Removed > 0 {
+	report := w.restoreAsForecast(old, opt)
+	if report.BroughtBack() != 3 || report.Kept != 3 || report.Replaced+report.Removed > 0 {
 		t.Errorf("%+v", report)
 	}
 	got := w.tree()

@@ -17,19 +17,15 @@ func (r *Restorer) makeWay(ctx context.Context) error {
 	if !r.opt.Delete {
 		return nil
 	}
-	var early, late []*name
-	for _, n := range r.plan.strays {
-		if n.inTheWay || r.plan.byIno[n.now] == nil {
-			early = append(early, n)
-		} else {
-			late = append(late, n)
-		}
-	}
-	r.plan.strays = late
+	early := slices.DeleteFunc(slices.Clone(r.plan.strays), func(n *name) bool { return !r.goesEarly(n) })
 	if err := r.unlink(ctx, early); err != nil {
 		return err
 	}
 	return r.removeDirs(ctx, func(d *directory) bool { return d.inTheWay })
+}
+
+func (r *Restorer) goesEarly(stray *name) bool {
+	return r.opt.Delete && (stray.inTheWay || r.plan.byIno[stray.now] == nil)
 }
 
 // removeRest settles the strays that are left. One of a file that could not be restored stays.
@@ -37,7 +33,7 @@ func (r *Restorer) removeRest(ctx context.Context) error {
 	var doomed []*name
 	for _, n := range r.plan.strays {
 		switch {
-		case n.isGone:
+		case n.isGone || r.goesEarly(n):
 		case r.opt.Delete && !r.plan.byIno[n.now].hasFailed:
 			doomed = append(doomed, n)
 		default:
@@ -82,7 +78,7 @@ func (r *Restorer) unlinkOne(ctx context.Context, n *name, now inodeSet) error {
 	}
 	n.isGone = true
 	n.dir.isChanged.Store(true)
-	r.note(Change{Action: Remove, Path: n.path()})
+	r.note(Change{Action: Remove, Path: n.path(), cost: refund(in)})
 	return nil
 }
 
@@ -106,7 +102,7 @@ func (r *Restorer) removeDirs(ctx context.Context, isDue func(*directory) bool) 
 			continue
 		}
 		d.parent.isChanged.Store(true)
-		r.note(Change{Action: Remove, Path: d.path, IsDir: true})
+		r.note(Change{Action: Remove, Path: d.path, IsDir: true, cost: refund(d.now)})
 	}
 	return nil
 }

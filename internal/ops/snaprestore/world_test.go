@@ -128,6 +128,7 @@ func (w *world) restore(old blockstore.View, opt Options) Report {
 	w.t.Helper()
 	r, err := w.plan(old, opt)
 	must(w.t, err)
+	must(w.t, r.CheckRoom(ctx, Room{}))
 	report, err := w.run(r)
 	must(w.t, err)
 	w.check()
