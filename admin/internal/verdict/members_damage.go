@@ -33,7 +33,7 @@ func storeDamage(f *Figures) []Warning {
 	if find := findCommand(lost); find != "" {
 		steps = append(steps, "if "+find+" names a file, copy a good version over it")
 	}
-	steps = append(steps, "remove from lost+found what you have back",
+	steps = append(steps, "look in lost+found for newer versions of those files",
 		"then run "+dfs.Line("scrub")+", and check the store's disk (dmesg)")
 	return []Warning{{Kind: FaultStoreDamage, Next: strings.Join(steps, "; "),
 		Cause: fmt.Sprintf("the store has damaged blocks without a good copy (at least %d), "+
