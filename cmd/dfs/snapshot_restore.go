@@ -17,6 +17,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/fileserver"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
@@ -138,7 +139,7 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 	if !opt.Revives {
 		r.notice("pooled data is copied and takes new space; to restore it without a copy, first run: dfs upgrade finish --revival")
 	}
-	pool, err := r.client.PoolStatus(ctx)
+	pool, err := r.settledPool(ctx)
 	if err != nil {
 		return opt, err
 	}
@@ -150,6 +151,21 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 		opt.Losses = r.findLosses(ctx)
 	}
 	return opt, nil
+}
+
+// settledPool waits until a new leader knows which disks work. Until then it counts no data as unreachable.
+func (r *snapshotRestore) settledPool(ctx context.Context) (*admin.Pool, error) {
+	const pollInterval = 100 * time.Millisecond
+	for {
+		pool, err := r.client.PoolStatus(ctx)
+		if err != nil || !pool.Settling {
+			return pool, err
+		}
+		r.progress.show("waiting for the reports of the pool's disks")
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func (r *snapshotRestore) room(ctx context.Context, source *online.Snapshots) (room snaprestore.Room, err error) {

@@ -21,7 +21,7 @@ type restoreResult struct {
 	Finished     bool   `json:"finished"`
 	Refusal      string `json:"refusal,omitempty"` // why the restore does not fit
 	Restored     int    `json:"restored"`
-	BroughtBack  int    `json:"brought_back"` // the part of Restored that was missing
+	BroughtBack  int    `json:"brought_back"` // the part of Restored that has replaced nothing
 	Replaced     int    `json:"replaced"`     // the rest of it
 	Skipped      int    `json:"skipped"`      // the failures that are as they were
 	Removed      int    `json:"removed"`
@@ -34,6 +34,7 @@ type restoreResult struct {
 	Failures []restoredPath `json:"failures"`
 
 	ReplacedPaths []restoredPath `json:"replaced_paths,omitempty"`
+	MovedPaths    []restoredPath `json:"moved_paths,omitempty"` // that are not among the replaced ones
 	KeptPaths     []restoredPath `json:"kept_paths,omitempty"`
 	MissingQuotas []missingQuota `json:"missing_quotas,omitempty"`
 }
@@ -51,6 +52,8 @@ type restoredPath struct {
 	Path   string             `json:"path"`
 	// PathBase64 has the exact bytes of a path that is not UTF-8.
 	PathBase64 []byte `json:"path_base64,omitempty"`
+	From       string `json:"from,omitempty"` // the present path of a file that moves back
+	FromBase64 []byte `json:"from_base64,omitempty"`
 	Bytes      uint64 `json:"bytes,omitempty"`
 	Reason     string `json:"reason,omitempty"`
 	Mixed      bool   `json:"mixed,omitempty"`
@@ -68,27 +71,35 @@ func (p restoredPath) at(path string) restoredPath {
 
 // text returns the path for people.
 func (p restoredPath) text() string {
-	switch {
-	case p.Action == snaprestore.Copy:
-		return fmt.Sprintf("%s (%s; %s)", escape.Name(p.Path), parse.SizeText(p.Bytes), p.Reason)
-	case p.OnlyAttributes:
-		return escape.Name(p.Path) + " (only its attributes)"
+	text := escape.Name(p.Path)
+	if p.From != "" {
+		text += fmt.Sprintf(" (moved back from %s)", escape.Name(p.From))
 	}
-	return escape.Name(p.Path)
+	if p.Action == snaprestore.Copy {
+		text += fmt.Sprintf(" (%s; %s)", parse.SizeText(p.Bytes), p.Reason)
+	}
+	if p.OnlyAttributes {
+		text += " (only its attributes)"
+	}
+	return text
 }
 
-// noteChange remembers the replaced and the kept paths, and lists the changes of a dry run.
+// noteChange remembers the replaced, the moved and the kept paths, and lists the changes of a dry run.
 func (r *snapshotRestore) noteChange(c snaprestore.Change) {
 	if c.IsDir && c.Path != "/" {
 		c.Path += "/"
 	}
 	change := restoredPath{Action: c.Action, Bytes: c.Bytes, Reason: c.Reason, Replaces: c.Replaces,
-		OnlyAttributes: c.OnlyAttributes}.at(c.Path)
+		OnlyAttributes: c.OnlyAttributes, From: c.From, FromBase64: escape.BytesUnlessUTF8(c.From)}.at(c.Path)
 	verb := string(c.Action)
-	if c.Replaces {
+	isRenamedDir := c.Action == snaprestore.Remove && !r.delete // nothing else is removed then
+	switch {
+	case c.Replaces:
 		verb = "replace"
 		r.result.ReplacedPaths = append(r.result.ReplacedPaths, change)
-	} else if c.Action == snaprestore.Keep {
+	case c.From != "" || isRenamedDir:
+		r.result.MovedPaths = append(r.result.MovedPaths, change)
+	case c.Action == snaprestore.Keep:
 		r.result.KeptPaths = append(r.result.KeptPaths, change)
 	}
 	switch {
@@ -117,6 +128,7 @@ func (r *snapshotRestore) finish(report snaprestore.Report, err error) error {
 func (r *snapshotRestore) print(report snaprestore.Report, isFinished bool) error {
 	byPath := func(a, b restoredPath) int { return cmp.Compare(a.Path, b.Path) }
 	slices.SortFunc(r.result.ReplacedPaths, byPath)
+	slices.SortFunc(r.result.MovedPaths, byPath)
 	slices.SortFunc(r.result.KeptPaths, byPath)
 	if r.asJSON {
 		return r.printJSON(r.resultOf(report, isFinished))
@@ -169,6 +181,13 @@ func (r *snapshotRestore) printReport(report snaprestore.Report, isFinished bool
 }
 
 func (r *snapshotRestore) printPaths() {
+	for _, p := range r.result.MovedPaths {
+		if p.Action == snaprestore.Remove {
+			r.printf("removed: %s (moved back to its old name)\n", p.text())
+		} else {
+			r.printf("brought back: %s\n", p.text())
+		}
+	}
 	for _, p := range r.result.ReplacedPaths {
 		r.printf("replaced: %s\n", p.text())
 	}

@@ -186,6 +186,19 @@ func TestSnapshotRestoreKeepsMendedFiles(t *testing.T) {
 	s.verify("after the restore")
 }
 
+// A new leader counts no data as unreachable while it waits for the report of a disk.
+func TestSnapshotRestoreSeesAnOutageUnderANewLeader(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{Parity: 1, DiskBytes: lostDiskBytes})
+	s.writeAlbum(1, mib)
+	must(t, os.WriteFile(s.mount.Path("album/0"), []byte("overwritten"), 0o644))
+	s.Run("snapshot", "create", "morning") // flushes the mount
+	s.Followers()[0].Disks[0].Lose()
+	s.WaitPool("the loss of a disk", func(p report.Pool) bool { return p.Safety.DegradedSegments > 0 })
+	s.WaitLeader().Kill()
+	s.Refuses(t, "skipped: /album/0: [^\n]*pool disks that do not work", "snapshot", "restore", "night", "/album")
+}
+
 func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
 	tier.Long(t)
 	s := newSite(t, testcluster.Options{DiskBytes: 64 * mib})
@@ -207,6 +220,12 @@ func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
 	s.verify("after the undelete")
 	s.Says(t, `replaced: /my home/db\nkept as newer: /my home/db-wal\n.*brought back: 0, replaced: 1,.*an app needs --delete`,
 		command()...)
+	must(t, os.Mkdir(s.mount.Path("my home/summer"), 0o755))
+	s.write("my home/summer/photo", 100)
+	s.Run("snapshot", "create", "morning")
+	must(t, os.Rename(s.mount.Path("my home/summer"), s.mount.Path("my home/winter")))
+	s.Says(t, `brought back: /my home/summer/photo \(moved back from /my home/winter/photo\)\nremoved: /my home/winter/ `,
+		"snapshot", "restore", "morning", "/my home")
 	must(t, os.RemoveAll(s.mount.Path("my home")))
 	s.Says(t, `run: dfs quota set '/my home' --size 5M --files 100\n$`, command()...)
 }

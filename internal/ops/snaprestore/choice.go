@@ -28,76 +28,100 @@ func (m method) keepsContents() bool { return m == relink || m == setAttributes 
 
 // choice is how a file is to be restored. It follows from the two snapshots and the pool's gaps.
 type choice struct {
+	isMade bool
 	method method
 	reused uint64 // the present inode that the method uses, or 0
 	flaw   error  // of the contents that the file would have; see flawOf
 	zeros  uint64 // allocated blocks that a copy leaves out
+	// hasSkippedName says that the file now has the name of another one, which cannot be restored.
+	hasSkippedName bool
 }
 
-// choose returns the cheapest method for a file, with the flaw of its result. Contents that stay are judged as they are
+// choose finds the cheapest method for the file, and the flaw of its result. Contents that stay are judged as they are
 // now, because dfs restore --lost mends a file without a change of its ctime.
-func (r *Restorer) choose(ctx context.Context, f *file, old *layout.Inode, now inodeSet) (*choice, error) {
-	m, reused, err := r.cheapest(ctx, f, old, now)
-	c := &choice{method: m, reused: rewind.VersionOf(reused).Ino}
+func (j *fileJob) choose(ctx context.Context) (err error) {
+	c := &j.choice
+	if c.hasSkippedName, err = j.findSkippedName(ctx); err != nil {
+		return err
+	}
+	m, reused, err := j.cheapest(ctx)
+	c.method, c.reused = m, rewind.VersionOf(reused).Ino
 	switch {
 	case stderrors.Is(err, errLost): // the comparison has met a loss, which the pool's table may not know
-		c.flaw, err = r.flawOf(ctx, r.old, old)
+		c.flaw, err = j.flawOf(ctx, j.old, j.inode)
 		c.flaw = cmp.Or(c.flaw, errLost)
 	case err != nil:
 	case m.keepsContents():
-		c.flaw, err = r.flawOf(ctx, r.now, reused)
+		c.flaw, err = j.flawOf(ctx, j.now, reused)
 	default:
-		c.flaw, err = r.flawOf(ctx, r.old, old)
+		c.flaw, err = j.flawOf(ctx, j.old, j.inode)
 	}
 	if err == nil && m == copyAnew && c.flaw == nil {
-		c.zeros, err = r.allocatedZeros(ctx, old)
+		c.zeros, err = j.allocatedZeros(ctx, j.inode)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
+	c.isMade = err == nil
+	return err
 }
 
-// cheapest returns the cheapest method for a file, and the present inode that it uses. That is the file's own inode, or
-// else one that has taken its name, such as the copy of an earlier restore. Present inodes are in now.
-func (r *Restorer) cheapest(ctx context.Context, f *file, old *layout.Inode, now inodeSet) (method, *layout.Inode, error) {
-	candidates := []uint64{f.ino}
-	if holder := f.names[0].now; r.plan.byIno[holder] == nil {
+// findSkippedName reports whether a present name of the file belongs to a damaged or flawed file of the old snapshot.
+func (j *fileJob) findSkippedName(ctx context.Context) (bool, error) {
+	for _, n := range j.elsewhere {
+		if n.isStray() {
+			continue
+		}
+		old, err := j.old.inodes(ctx, []uint64{n.old})
+		owner, _ := old.get(n.old)
+		if owner == nil || err != nil {
+			return true, err
+		}
+		if flaw, err := j.flawOf(ctx, j.old, owner); flaw != nil || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// cheapest returns the cheapest method for the file, and the present inode that it uses. That is the file's own inode,
+// or else one that has taken its name, such as the copy of an earlier restore.
+func (j *fileJob) cheapest(ctx context.Context) (method, *layout.Inode, error) {
+	candidates := []uint64{j.ino}
+	if holder := j.names[0].now; j.plan.byIno[holder] == nil {
 		candidates = append(candidates, holder)
 	}
 	for _, ino := range candidates {
-		in, _ := now.get(ino) // a damaged one cannot serve
-		if in == nil || f.namesInside(ino) == 0 || in.Mode&syscall.S_IFMT != old.Mode&syscall.S_IFMT {
+		in, _ := j.present.get(ino) // a damaged one cannot serve
+		if in == nil || j.namesInside(ino) == 0 || in.Mode&syscall.S_IFMT != j.inode.Mode&syscall.S_IFMT {
 			continue
 		}
-		if m, err := r.reuse(ctx, f, old, in); m != copyAnew || err != nil {
+		if m, err := j.reuse(ctx, in); m != copyAnew || err != nil {
 			return m, in, err
 		}
 	}
-	survivor, _ := now.get(f.ino)
-	if isGone := survivor == nil || survivor.Freeing(); isGone && r.canRevive(old) {
+	survivor, _ := j.present.get(j.ino)
+	if isGone := survivor == nil || survivor.Freeing(); isGone && j.canRevive(j.inode) {
 		return recreate, nil, nil
 	}
 	return copyAnew, nil, nil
 }
 
 // reuse returns the method by which a present inode can serve as the file, or else copyAnew.
-func (r *Restorer) reuse(ctx context.Context, f *file, old, now *layout.Inode) (method, error) {
-	sameContents, err := r.sameContents(ctx, old, now)
+func (j *fileJob) reuse(ctx context.Context, now *layout.Inode) (method, error) {
+	old := j.inode
+	sameContents, err := j.sameContents(ctx, old, now)
 	if err != nil {
 		return copyAnew, err
 	}
 	if sameContents && old.Mtime == now.Mtime {
-		if same, err := r.sameAttributes(ctx, old, now); same || err != nil {
+		if same, err := j.sameAttributes(ctx, old, now); same || err != nil {
 			return relink, err
 		}
 	}
-	isOnlyInside := f.namesInside(now.Ino) == int(now.Nlink)
+	isOwn, isOnlyInside := now.Ino == old.Ino, j.namesInside(now.Ino) == int(now.Nlink)
 	switch {
-	case r.opt.OnlyMissing: // the other methods change a present file
-	case sameContents && isOnlyInside:
+	case j.opt.OnlyMissing || !isOnlyInside || isOwn && j.staysAsNewer(sameContents): // it must not change
+	case sameContents:
 		return setAttributes, nil
-	case now.Ino == old.Ino && isOnlyInside && r.canRevive(old) && !r.staysAsNewer(f):
+	case isOwn && j.canRevive(old):
 		return rewindInPlace, nil
 	}
 	return copyAnew, nil
@@ -105,9 +129,21 @@ func (r *Restorer) reuse(ctx context.Context, f *file, old, now *layout.Inode) (
 
 func (r *Restorer) canRevive(old *layout.Inode) bool { return r.opt.Revives && old.MapPages > 0 }
 
-// staysAsNewer reports whether a changed file has a name that the old snapshot lacks, and that the restore leaves alone.
-func (r *Restorer) staysAsNewer(f *file) bool {
-	return !r.opt.Delete && slices.ContainsFunc(f.elsewhere, func(n *name) bool { return !n.isWanted })
+// staysAsNewer reports whether a changed file has a name that the restore skips or keeps. Without Delete it keeps the
+// file's strays, unless they have the old contents and each can move back to a free name.
+func (j *fileJob) staysAsNewer(sameContents bool) bool {
+	keptStrays := 0
+	for _, n := range j.elsewhere {
+		if n.isStray() && !j.opt.Delete {
+			keptStrays++
+		}
+	}
+	for _, n := range j.todo {
+		if n.now == 0 && sameContents {
+			keptStrays--
+		}
+	}
+	return keptStrays > 0 || j.choice.hasSkippedName
 }
 
 // namesInside counts the names that a present inode has among those of the file, or below the path if it is the file's.
@@ -133,16 +169,16 @@ const (
 )
 
 // copyReason says why a pooled file is copied. The reasons that revival would not remove come first.
-func (r *Restorer) copyReason(f *file, now inodeSet) string {
-	survivor, _ := now.get(f.ino)
+func (j *fileJob) copyReason() string {
+	survivor, _ := j.present.get(j.ino)
 	switch {
-	case survivor != nil && survivor.Nlink > 0 && r.opt.OnlyMissing:
+	case survivor != nil && survivor.Nlink > 0 && j.opt.OnlyMissing:
 		return reasonRenamed
-	case survivor != nil && f.namesInside(f.ino) < int(survivor.Nlink):
+	case survivor != nil && j.namesInside(j.ino) < int(survivor.Nlink):
 		return reasonOutside
-	case r.staysAsNewer(f):
+	case j.staysAsNewer(false):
 		return reasonNewer
-	case !r.opt.Revives:
+	case !j.opt.Revives:
 		return reasonNoRevival
 	}
 	return reasonOpen

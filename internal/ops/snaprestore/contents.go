@@ -28,6 +28,9 @@ func (j *fileJob) rewindPieces(ctx context.Context, file rewind.Version, now *la
 		beginsPage := last < 0 || filemap.Block(step.Pieces[last].Number) != filemap.Block(p.Number)
 		if cost += p.Cost(beginsPage); cost > rewind.StepBytesMax {
 			if step.IsFirst && now != nil {
+				if err := j.readAllSteps(ctx, now); err != nil {
+					return err
+				}
 				j.notice(j.todo[0].path(), "is restored in several steps; after an interruption it is a mix that "+
 					"only root can open, until the command is run again")
 			}
@@ -48,6 +51,14 @@ func (j *fileJob) rewindPieces(ctx context.Context, file rewind.Version, now *la
 		return mixedError{err}
 	}
 	return err
+}
+
+// readAllSteps reads what a rewind will need, so that damage in a later step cannot leave a mix.
+func (j *fileJob) readAllSteps(ctx context.Context, now *layout.Inode) error {
+	return j.eachDifference(ctx, j.inode, now, func(p, _ rewind.Piece) error {
+		_, err := j.old.read(ctx, j.inode, p.Number, p.Stored)
+		return err
+	})
 }
 
 // copyInto gives a draft the old contents and attributes. Holes stay holes, and so does space that fallocate reserved.

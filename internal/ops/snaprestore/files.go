@@ -132,13 +132,13 @@ func (j *fileJob) failName(n *name, err error) error {
 }
 
 // restore tries the chosen method, and then those that cost more.
-func (j *fileJob) restore(ctx context.Context) (err error) {
-	if j.choice == nil {
-		if j.choice, err = j.choose(ctx, j.file, j.inode, j.present); err != nil {
+func (j *fileJob) restore(ctx context.Context) error {
+	if !j.choice.isMade {
+		if err := j.choose(ctx); err != nil {
 			return err
 		}
 	}
-	if j.choice.flaw != nil && !j.mayUseFlawed(*j.choice) {
+	if j.choice.flaw != nil && !j.mayUseFlawed() {
 		return j.choice.flaw
 	}
 	m := j.choice.method
@@ -211,7 +211,7 @@ func (j *fileJob) restoreAsDraft(ctx context.Context, m method) error {
 func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) error {
 	var movable []*name
 	if isOwnInode := file.Ino == j.ino && m != recreate; isOwnInode {
-		movable = slices.DeleteFunc(slices.Clone(j.elsewhere), func(n *name) bool { return n.isWanted || n.isGone })
+		movable = slices.DeleteFunc(slices.Clone(j.elsewhere), func(n *name) bool { return !n.isStray() || n.isGone })
 	}
 	change := j.changeOf(m)
 	change.cost = j.costOf(m)
@@ -232,12 +232,16 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 			} else if err != nil {
 				return err
 			}
+			if from != nil {
+				change.From = from.path()
+			}
 			displaced, _ := j.present.get(n.now)
 			change.cost.charge = change.cost.charge.Plus(refund(displaced).charge)
 		}
 		change.Path = n.path()
-		change.Replaces = n.now != 0
-		change.OnlyAttributes = hasName && m == setAttributes
+		movesBack := change.From != ""
+		change.Replaces = n.now != 0 || movesBack && m != relink
+		change.OnlyAttributes = m == setAttributes && (hasName || movesBack && n.now == 0)
 		j.note(change)
 		j.noteFlaw(n)
 		change = Change{Action: Restore} // a further name costs nothing
@@ -261,9 +265,6 @@ func (j *fileJob) link(ctx context.Context, file rewind.Version, to, from *name)
 	if from != nil {
 		from.isGone = true
 		from.dir.isChanged.Store(true)
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		delete(j.untouchedLosses, from.path())
 	}
 	return nil
 }
@@ -278,5 +279,5 @@ func (j *fileJob) changeOf(m method) Change {
 		return Change{Action: Restore, Bytes: min(old.Size, bytes)}
 	}
 	pooledBytes := (old.Pooled - j.choice.zeros) * wal.BlockSize
-	return Change{Action: Copy, Bytes: min(old.Size, bytes+pooledBytes), Reason: j.copyReason(j.file, j.present)}
+	return Change{Action: Copy, Bytes: min(old.Size, bytes+pooledBytes), Reason: j.copyReason()}
 }

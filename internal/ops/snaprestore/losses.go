@@ -3,7 +3,6 @@ package snaprestore
 import (
 	"context"
 	stderrors "errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -43,6 +42,7 @@ type Gaps struct {
 type gap struct{ onAllDisks, onWorkingDisks slot.Set }
 
 // GapsOf returns nil for a pool that can supply all its data, so that a restore then asks nothing.
+// The status must not be Settling.
 func GapsOf(status *report.Pool, locate Locator) *Gaps {
 	if status.Safety.LostBytes+status.Safety.UnreachableBytes == 0 {
 		return nil
@@ -125,7 +125,8 @@ func (g *Gaps) search(ctx context.Context, s snapshot, in *layout.Inode) (flaw, 
 
 // mayUseFlawed reports whether a flawed version may return. It must not take the place of other contents, and it cannot
 // be copied. A zeroed one may only get other names or attributes, since the present list of zeroed files would lack it.
-func (j *fileJob) mayUseFlawed(c choice) bool {
+func (j *fileJob) mayUseFlawed() bool {
+	c := j.choice
 	takesOthersName := slices.ContainsFunc(j.todo, func(n *name) bool { return n.now != 0 && n.now != c.reused })
 	switch {
 	case takesOthersName:
@@ -136,16 +137,20 @@ func (j *fileJob) mayUseFlawed(c choice) bool {
 	return c.method.keepsContents()
 }
 
-// noteFlaw reports a name that a flawed version has got. Data that is only unreachable returns with its disks.
+// noteFlaw reports a name that a flawed version has got.
 func (j *fileJob) noteFlaw(n *name) {
-	if flaw := j.choice.flaw; flaw != nil && !stderrors.Is(flaw, errUnreachable) {
-		j.addFailure(Failure{Path: n.path(), Reason: errLost.Error(), LacksData: true})
+	flaw := j.choice.flaw
+	if stderrors.Is(flaw, errZeroed) { // whose advice is for a version that is skipped
+		flaw = errLost
+	}
+	if flaw != nil {
+		j.addFailure(Failure{Path: n.path(), Reason: flaw.Error(), LacksData: true})
 	}
 }
 
 // noteUntouchedLosses reports the files that lacked data before the restore, and that it has left alone.
 func (r *Restorer) noteUntouchedLosses(context.Context) error {
-	for path, reason := range maps.Clone(r.untouchedLosses) {
+	for path, reason := range r.untouchedLosses {
 		r.addFailure(Failure{Path: path, Reason: reason, LacksData: true})
 	}
 	return nil

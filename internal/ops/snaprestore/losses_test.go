@@ -11,6 +11,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
+	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -184,4 +185,31 @@ func TestDryRunAndReportAgreeOnAMixedTree(t *testing.T) {
 	if !slices.Equal(got.Failures, want) {
 		t.Errorf("the failures are %+v", got.Failures)
 	}
+}
+
+func TestUnreachableVersionReturnsWithAWord(t *testing.T) {
+	w, opt := roomyWorld(t), album
+	old, _ := withAlbum(w)
+	opt.Gaps = w.gapsWith(false, w.firstSlot(old, "/album/one"))
+	w.removeAll("/album/one")
+	want := []Failure{{Path: "/album/one", Reason: errUnreachable.Error(), LacksData: true}}
+	if report := w.restoreAsForecast(old, opt); report.BroughtBack() != 1 || !slices.Equal(report.Failures, want) {
+		t.Errorf("%+v", report)
+	}
+}
+
+func TestRotBeyondTheFirstStepLeavesNoMix(t *testing.T) {
+	w := roomyWorld(t)
+	scatter(w, "/image", 1)
+	must(t, w.SyncAll(ctx))
+	lastPage := filemap.PageAt(uint64(w.ino("/image")), filemap.Base+scatteredPages-1).Addr
+	w.disk.Flip(lastPage)
+	old := w.snapshot()
+	w.disk.Flip(lastPage)
+	scatter(w, "/image", 2)
+	want := w.tree()
+	if report := w.restore(old, Options{Path: "/image", Revives: true}); report.Skipped != 1 {
+		t.Errorf("%+v", report)
+	}
+	wantTree(t, w.tree(), want)
 }

@@ -134,8 +134,18 @@ func (m *model) round() {
 	must(m.t, err)
 
 	pooled := m.pooledBlocks()
-	report := m.restore(m.views[i], opt)
+	named, noting := map[string]bool{}, opt
+	noting.Change = func(c Change) {
+		named[c.Path] = named[c.Path] || c.Action != Keep
+		named[c.From] = true
+	}
+	report := m.restore(m.views[i], noting)
 	after := m.tree()
+	for p, s := range before {
+		if !after[p].equals(s) && !named[p] {
+			m.t.Fatalf("%s has changed from %v to %v, and the report does not say so", p, s, after[p])
+		}
+	}
 	m.t.Logf("%+v from snapshot %d: %+v", opt, i, report)
 	m.wantRestored(opt, report, old, before, after)
 	// A file whose present name goes to another file may lose its inode before its turn. It is then written after all.

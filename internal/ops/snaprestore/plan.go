@@ -46,14 +46,15 @@ type directory struct {
 type name struct {
 	dir  *directory
 	base string
+	old  uint64 // the file that has the name in the old snapshot, or 0 for a stray
 	now  uint64 // the file that has the name now, or 0
-	// isWanted says that the old snapshot has a file here.
-	isWanted bool
+
 	inTheWay bool // of a stray: see directory.inTheWay
 	isTaken  bool // a directory has the name now
 	isGone   bool // the restore has moved or removed this stray
 }
 
+func (n *name) isStray() bool      { return n.old == 0 }
 func (n *name) path() string       { return path.Join(n.dir.path, n.base) }
 func (n *name) entry() rewind.Name { return rewind.Name{Dir: n.dir.live, Base: n.base} }
 
@@ -62,7 +63,7 @@ type file struct {
 	ino       uint64
 	names     []*name // in the old snapshot
 	elsewhere []*name // its present names below the path, other than those
-	choice    *choice // nil until it is made
+	choice    choice
 	hasFailed bool
 }
 
@@ -183,15 +184,15 @@ func (p *plan) visit(at string, s [2]snapdiff.Side) error {
 	if isUnchanged && now.Nlink == 1 {
 		return nil
 	}
-	n := &name{dir: p.parentOf(at), base: path.Base(at), now: s[1].Entry.Ino, isWanted: s[0].Entry.Ino != 0}
+	n := &name{dir: p.parentOf(at), base: path.Base(at), old: s[0].Entry.Ino, now: s[1].Entry.Ino}
 	p.list(n.dir)
-	if !n.isWanted {
+	if n.isStray() {
 		p.strays = append(p.strays, n)
 		return nil
 	}
-	f := p.byIno[s[0].Entry.Ino]
+	f := p.byIno[n.old]
 	if f == nil {
-		f = &file{ino: s[0].Entry.Ino}
+		f = &file{ino: n.old}
 		p.byIno[f.ino] = f
 		p.files = append(p.files, f)
 	}

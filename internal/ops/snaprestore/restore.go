@@ -72,10 +72,11 @@ const (
 type Change struct {
 	Action Action
 	Path   string
+	From   string // the present path of a file that moves back
 	IsDir  bool
 	Bytes  uint64 // of data that is written
 	Reason string // of a Copy
-	// Replaces says that a Restore or a Copy finds the path present. With OnlyAttributes, its contents stay.
+	// Replaces says that a present version ends, at Path or at From. With OnlyAttributes, its contents stay.
 	Replaces, OnlyAttributes bool
 
 	cost cost
@@ -86,7 +87,7 @@ type Failure struct {
 	Path   string
 	Reason string
 	Mixed  bool // it has parts of both versions
-	// LacksData says that the restore did not refuse the path, but the file there has lost data.
+	// LacksData says that the restore did not refuse the path, but the file there has lost or unreachable data.
 	LacksData bool
 }
 
@@ -108,7 +109,7 @@ type Report struct {
 	MissingQuotas                             []Quota   // which ended with their directories, and do not return
 }
 
-// BroughtBack counts the restored paths that were missing.
+// BroughtBack counts the restored paths that have replaced nothing.
 func (r Report) BroughtBack() int { return r.Restored - r.Replaced }
 
 // HasChanges reports whether a file may differ from what it was before the restore.
@@ -177,6 +178,7 @@ func (r *Restorer) note(c Change) {
 	}
 	if c.Action != Keep {
 		delete(r.untouchedLosses, c.Path)
+		delete(r.untouchedLosses, c.From)
 	}
 	switch c.Action {
 	case Restore:

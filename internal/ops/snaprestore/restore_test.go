@@ -190,10 +190,11 @@ func TestCrashAtEachRecord(t *testing.T) {
 	}
 }
 
+const scatteredPages = 2 * rewind.StepBytesMax / wal.BlockSize
+
 // scatter writes one block into each of so many map pages that no record can change them all.
 func scatter(w *world, p string, seed byte) {
-	const pages = 2 * rewind.StepBytesMax / wal.BlockSize
-	for page := range uint64(pages) {
+	for page := range uint64(scatteredPages) {
 		w.write(p, page*filemap.PageBlocks*wal.BlockSize, seed, slot.PieceBytes/4)
 		w.move(p, page*filemap.PerPage, 1)
 	}
@@ -219,9 +220,12 @@ func TestLargeFiles(t *testing.T) {
 	scatter(w, "/image", 2)
 	failing := &failingReader{SnapshotReader: w.snapshots, err: errors.New(errors.KindUnavailable, "no node replies")}
 	opt.Store, opt.Old, opt.Now = logical.Store{Reader: failing, Pool: w.disk.Pool()}, old, w.snapshot()
+	opt.Notice = func(path, _ string) { // comes just before the first step
+		notices = append(notices, path)
+		failing.readsLeft.Store(100)
+	}
 	r, err := Plan(ctx, opt)
 	must(t, err)
-	failing.readsLeft.Store(300)
 	report, err := w.run(r)
 	expect.Error(t, err, errors.KindUnavailable, "no node replies")
 	if len(report.Failures) != 1 || !report.Failures[0].Mixed || len(notices) != 1 {

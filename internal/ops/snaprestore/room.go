@@ -179,21 +179,15 @@ func (n *need) remedies() string {
 	var text strings.Builder
 	for _, reason := range slices.Sorted(maps.Keys(n.copies)) {
 		c := n.copies[reason]
-		fmt.Fprintf(&text, "\n%s are copies of files such as %q, %s", parse.SizeText(c.bytes), c.first, remedyFor(reason))
+		fmt.Fprintf(&text, "\n%s are copies of files such as %q, %s", parse.SizeText(c.bytes), c.first, remedyFor[reason])
 	}
 	return text.String()
 }
 
-func remedyFor(reason string) string {
-	switch reason {
-	case reasonNoRevival:
-		return "which need no room after: dfs upgrade finish --revival"
-	case reasonOutside:
-		return "which live on outside the path, as in a trash: move them back first"
-	case reasonRenamed:
-		return "which live on under other names: move them back first"
-	case reasonNewer:
-		return "whose newer versions have other names: move them back first"
-	}
-	return "which programs have open: stop those first"
+var remedyFor = map[string]string{
+	reasonNoRevival: "which need no room after: dfs upgrade finish --revival",
+	reasonOutside:   "which live on outside the path, as in a trash: move them back first",
+	reasonRenamed:   "which live on under other names: move them back first",
+	reasonNewer:     "whose newer versions have other names: move them back first",
+	reasonOpen:      "which programs have open: stop those first",
 }
