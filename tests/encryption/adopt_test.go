@@ -1,9 +1,11 @@
 package encryption
 
 import (
+	"path/filepath"
 	"regexp"
 	"testing"
 
+	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -100,5 +102,39 @@ func TestAdoptBesideOtherMembers(t *testing.T) {
 	s.a.fails(typed(s.key)+adopt, "dfs node recover"+withStore) // an earlier recovery does not count
 	s.a.run("dfs node recover --yes"+withStore, "dfs node adopt")
 	s.a.run(adopt, "node a runs")
+	s.checkFiles(s.a)
+}
+
+// TestAdoptUnlocksTheDisksToSeeAnOldStore also cuts the power twice, which must not pass for a rollback.
+func TestAdoptUnlocksTheDisksToSeeAnOldStore(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := &site{t: t, network: harness.NewNetwork(t, 1), sizes: roomy, files: t.TempDir()}
+	s.a = s.newBox("a")
+	s.nodes = []*box{s.a}
+	s.a.plugNew("/mnt/disk2", roomy.poolDisk)
+	s.key = keyIn(t, s.a.run("dfs init --encrypt --disk /mnt/disk2"+withStore+withDisk, ""))
+	s.a.Await(t, "dfs disk ls", `(?s)( ok .*){2}`)
+	s.a.run("dfs pool enable --copies 2 --across disks --store-is-mirrored", "")
+	s.write("older", randomBytes(1<<20))
+	s.awaitIdle()
+	s.a.CutPower(t)
+	old := harness.Image(filepath.Join(t.TempDir(), "image"))
+	smalldisk.Run(t, "cp", "--sparse=always", string(s.a.Disks[store]), string(old))
+	s.a.PowerOn(t)
+	s.a.run(typed(s.key)+"dfs unlock", "")
+	s.checkHealthy()
+	s.write("newer", randomBytes(20<<20))
+	s.awaitIdle()
+
+	s.a.reinstall()
+	right := s.a.Unplug(t, store)
+	s.a.Plug(t, old, store)
+	s.a.fails(typed(s.key)+adopt, "(?s)older than its pool.*--accept-old-store")
+	s.a.run("ls -A /etc/dfs", "^$")
+	s.a.Unplug(t, store)
+	s.a.Plug(t, right, store)
+	s.a.run(typed(s.key)+adopt, "node a runs")
+	s.checkHealthy()
 	s.checkFiles(s.a)
 }
