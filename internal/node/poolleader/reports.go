@@ -232,11 +232,9 @@ func (r *reportSet) copyChanges(tab *table.Table, n *nodeReport, index uint64) (
 // strayChanges takes in a copy that its segment may need, and discards any other.
 func (r *reportSet) strayChanges(tab *table.Table, name table.CopyName, index uint64) []table.Change {
 	s, discard := tab.Segment(name.Segment), table.DiscardStray(name)
-	// An old store may have reused a segment's id before a late disk has proved it old. That disk's copy has other bytes.
-	takesAll := tab.Recovered && !tab.StoreIsOld()
 	switch {
 	case s != nil && s.Find(name.Disk, name.Shard) >= 0 || slices.Contains(tab.DiscardsOn(name.Disk), name):
-	case s != nil && (takesAll || !tab.Surplus(s, table.Copy{}, r.reliable)):
+	case s != nil && (tab.Recovered || !tab.Surplus(s, table.Copy{}, r.reliable)):
 		return []table.Change{table.CloseSegment(s.ID), table.AddCopy{Segment: s.ID, Disk: name.Disk, Shard: name.Shard}}
 	case discard.Check(tab, index) == nil:
 		return []table.Change{discard}

@@ -171,6 +171,9 @@ func (k *keeper) checkListed(ctx context.Context, c *listedCopy) error {
 // conform creates the copy, and verifies its suspect slots. It returns what the copy then holds, and what is left to punch.
 func (k *keeper) conform(ctx context.Context, c listedCopy) (held slot.Set, unpunched disk.Unpunched, err error) {
 	part := c.part()
+	if k.mayBeNamesake(part) {
+		return "", unpunched, nil // so a pull follows, which compares the file
+	}
 	if err := k.disk.Create(ctx, part, c.ID); err != nil {
 		if _, exists := k.disk.CopyID(part); !exists && errors.Is(err, errors.KindNoSpace) {
 			return "", unpunched, nil

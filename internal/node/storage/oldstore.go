@@ -24,15 +24,19 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 	if stamp := stampFromWire(reply.Stamp); stamp.Compare(k.frontier.Stamp) > 0 {
 		k.frontier.Stamp = stamp
 	}
-	wasOld := k.storeIsOld
+	wasOld, mark := k.storeIsOld, table.LastMark(reply.Clusters)
+	k.marked = mark.Timeline
 	if reply.StoreAge == poolpb.StoreAge_STORE_AGE_UNKNOWN {
 		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its word does not end a mark.
-		_, k.storeIsOld = table.LastMark(reply.Clusters)
+		k.storeIsOld = mark.IsLast
 	} else {
 		k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
 		k.frontier.Ends = nil // the stamp says more from now on
 	}
 	if wasOld && !k.storeIsOld {
 		chans.Wake(k.wakeErasures)
+		for _, r := range k.repairs { // some may wait to erase a namesake
+			k.retryNow(r)
+		}
 	}
 }

@@ -139,6 +139,12 @@ func (k *keeper) pull(ctx context.Context, part slot.Part) (missing slot.Set, er
 	if !listed {
 		return "", nil
 	}
+	if k.mayBeNamesake(part) {
+		if err := k.ruleOutNamesake(ctx, c); err != nil {
+			return c.segment.Held(), err
+		}
+		defer k.recheck(part, c.segment.Held()) // as for any stray that is taken in
+	}
 	if err := k.disk.Create(ctx, part, c.ID); err != nil {
 		return "", err
 	}

@@ -31,6 +31,15 @@ func (s *Service) keeperOf(id slot.DiskID) (*keeper, error) {
 	return nil, errors.New(errors.KindUnavailable, "disk %v is not in use on node %s", id, s.opt.Node)
 }
 
+// keeperOfCopy is keeperOf for a reader.
+func (s *Service) keeperOfCopy(id slot.DiskID, part slot.Part) (*keeper, error) {
+	k, err := s.keeperOf(id)
+	if err == nil && k.mayBeNamesake(part) {
+		return nil, errors.New(errors.KindNotExist, "disk %v has no verified copy of segment %v", id, part)
+	}
+	return k, err
+}
+
 // locations returns the places of all disks of the pool. The map never changes.
 func (s *Service) locations() map[slot.DiskID]pool.Location {
 	s.mu.Lock()
@@ -173,7 +182,7 @@ func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Sl
 // read works without a table too, since a slot's head says what the slot holds. fromDisk returns the rows that it read.
 func (s *Service) read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool,
 	fromDisk func(context.Context, *disk.Disk) (slot.Mask, error)) error {
-	k, err := s.keeperOf(id)
+	k, err := s.keeperOfCopy(id, data.Part())
 	if err != nil {
 		return err
 	}
@@ -203,11 +212,11 @@ func (s *Service) read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, 
 
 // ReadRun implements poolrpc.Disks. It leaves it to Read to report a disk that is not in use, or a free slot.
 func (s *Service) ReadRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run) (bool, error) {
-	k, unused := s.keeperOf(id)
+	part, first := run.Slots[0].Part(), run.Slots[0].Slot
+	k, unused := s.keeperOfCopy(id, part)
 	if unused != nil {
 		return false, nil
 	}
-	part, first := run.Slots[0].Part(), run.Slots[0].Slot
 	heads, err := k.disk.ReadRun(ctx, part, first, run.Memory)
 	if heads == nil {
 		return false, err
@@ -225,7 +234,7 @@ func (s *Service) ReadRun(ctx context.Context, id slot.DiskID, run *poolrpc.Run)
 
 // Summary implements poolrpc.Disks.
 func (s *Service) Summary(ctx context.Context, id slot.DiskID, part slot.Part) ([]slot.Info, error) {
-	k, err := s.keeperOf(id)
+	k, err := s.keeperOfCopy(id, part)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"slices"
 
 	"dfs/internal/pool/slot"
 )
@@ -27,13 +28,22 @@ func MarkOld(newer slot.DiskID, timeline slot.Timeline) SetCluster {
 	return SetCluster{ID: fmt.Sprintf(markFormat, uint64(newer), timeline), Timeline: timeline}
 }
 
-// LastMark returns the disk of a MarkOld that ends a table's Clusters. The pool may have been resumed since.
-func LastMark(clusters []string) (newer slot.DiskID, isMarked bool) {
-	if len(clusters) == 0 {
-		return 0, false
+// Mark is what MarkOld has recorded.
+type Mark struct {
+	Disk     slot.DiskID
+	Timeline slot.Timeline
+	IsLast   bool // no recovery has followed
+}
+
+// LastMark returns the newest mark among a table's Clusters, or the zero Mark. The pool may have been resumed since.
+func LastMark(clusters []string) Mark {
+	for i, id := range slices.Backward(clusters) {
+		m := Mark{IsLast: i == len(clusters)-1}
+		if _, err := fmt.Sscanf(id, markFormat, &m.Disk, &m.Timeline); err == nil {
+			return m
+		}
 	}
-	_, err := fmt.Sscanf(clusters[len(clusters)-1], markFormat, &newer, new(slot.Timeline))
-	return newer, err == nil
+	return Mark{}
 }
 
 // NewerDisk returns the disk that has proved the store old, from MarkOld until Resume.
@@ -41,7 +51,8 @@ func (t *Table) NewerDisk() (newer slot.DiskID, isOld bool) {
 	if !t.Recovered {
 		return 0, false
 	}
-	return LastMark(t.Clusters)
+	m := LastMark(t.Clusters)
+	return m.Disk, m.IsLast
 }
 
 // StoreIsOld reports whether there is a NewerDisk.
