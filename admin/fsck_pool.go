@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/slot"
 	"dfs/internal/wire/filepb"
+	"dfs/internal/wire/poolpb"
 	"dfs/wal"
 )
 
@@ -68,7 +69,7 @@ func (c *Client) ResumeCheckedPool(ctx context.Context, checked *FsckReport) (re
 	if !checked.PoolRecovered || checked.Err() != nil || checked.HeldBecause != nil || len(checked.Skipped) > 0 {
 		return false, nil
 	}
-	_, err = c.ResumePool(ctx)
+	_, err = changePool(ctx, c, poolpb.PoolAdminClient.Resume, &poolpb.ResumeRequest{})
 	return err == nil, err
 }
 

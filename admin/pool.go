@@ -143,9 +143,10 @@ func (c *Client) NarrowPool(ctx context.Context, delay time.Duration) (notes []s
 	return reply.GetNotes(), err
 }
 
-// ResumePool lets the pool free space again, after a recovery or after the collector has stopped.
+// ResumePool lets the pool free space again, after a recovery or after the collector has stopped. After
+// FaultOldStore, the disks then erase what the store does not know.
 func (c *Client) ResumePool(ctx context.Context) (notes []string, err error) {
-	return changePool(ctx, c, poolpb.PoolAdminClient.Resume, &poolpb.ResumeRequest{})
+	return changePool(ctx, c, poolpb.PoolAdminClient.Resume, &poolpb.ResumeRequest{AcceptOldStore: true})
 }
 
 func changePool[In any](ctx context.Context, c *Client,

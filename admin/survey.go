@@ -110,19 +110,20 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 			}
 		})
 	}
-	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || withEncryption {
-		asks.Go(func() {
-			reply, _ := poolpb.NewPoolAdminClient(conn).Status(ctx, &poolpb.StatusRequest{})
-			pool, err := poolOf(reply)
-			if err != nil {
-				return
-			}
+	asks.Go(func() { // even without a pool, because the store may be from before that was enabled
+		reply, _ := poolpb.NewPoolAdminClient(conn).Status(ctx, &poolpb.StatusRequest{})
+		pool, err := poolOf(reply)
+		if err != nil {
+			return
+		}
+		f.NewerDisk = pool.Safety.NewerDisk
+		if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || withEncryption {
 			f.PoolNodes, f.HasPoolReport = pool.Nodes, true
-			if pool.Enabled {
-				f.Pool = pool
-			}
-		})
-	}
+		}
+		if pool.Enabled {
+			f.Pool = pool
+		}
+	})
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureQuotas) {
 		asks.Go(func() {
 			reply, _ := quotapb.NewQuotasClient(conn).List(ctx, &quotapb.ListRequest{})

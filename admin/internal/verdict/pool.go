@@ -36,7 +36,6 @@ func (p pool) damage() (faults []Warning) {
 	if p.Pool == nil {
 		return nil
 	}
-	faults = p.oldStore() // first, because the other remedies assume that the store is right
 	if p.Safety.FilesLackData() {
 		faults = append(faults, Warning{Kind: FaultLost, Next: p.lostDataRemedy(),
 			Cause: parse.SizeText(p.Safety.LostBytes-p.Safety.UnusedLostBytes) + " of file data is lost"})

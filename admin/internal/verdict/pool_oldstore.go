@@ -12,7 +12,11 @@ import (
 func (p pool) isStoreOld() bool { return report.IsStoreOld(p.Pool) }
 
 // oldStore returns the fault of a store that is older than the pool's disks.
-func (p pool) oldStore() []Warning {
+func oldStore(f *Figures) []Warning {
+	p := poolOf(f)
+	if p.Pool == nil { // the store may be from before dfs pool enable
+		p.Pool = &report.Pool{Nodes: f.PoolNodes, Safety: report.Safety{NewerDisk: f.NewerDisk}}
+	}
 	if !p.isStoreOld() {
 		return nil
 	}
@@ -27,10 +31,14 @@ func (p pool) oldStore() []Warning {
 }
 
 func (p pool) oldStoreRemedy() string {
-	remedy := "if a newer store exists, stop the nodes and put that store back; to go on with this one, run " +
-		p.dfs.Line("pool resume") + ", which erases that data permanently"
+	goOn := "run " + p.dfs.Line("pool resume")
+	if !p.Enabled {
+		goOn = "enable the pool again, and " + goOn
+	}
+	remedy := "if a newer store exists, stop all nodes and put that store back; to go on with this one, " + goOn +
+		", which erases that data permanently"
 	if nodes := p.unguardedNodes(); len(nodes) > 0 {
-		return fmt.Sprintf("upgrade the nodes whose release may erase that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
+		return fmt.Sprintf("upgrade the nodes whose release would not keep that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
 	}
 	return remedy
 }

@@ -84,7 +84,7 @@ var poolVerdictCases = map[string]struct {
 		`'/my disk' of node b\); 1 B of file data is lost\. Next: if a newer store exists.*dfs pool resume.*permanently$`},
 	"an old store and an older node": {func(p *pooledCluster) {
 		p.Safety.Recovered, p.Safety.NewerDisk, p.Nodes[3].MissesOldStore = true, "db", true
-	}, `Next: upgrade the nodes whose release may erase that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},
+	}, `Next: upgrade the nodes whose release would not keep that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},
 	"an old store and an older leader": {func(p *pooledCluster) {
 		p.Safety.Recovered, p.MissesOldStore, p.Nodes[1].Disks[0].EraseProblem = true, true, report.OldStore
 	}, `^degraded: CRITICAL: [^;]*; the pool's disks hold data that this store does not know\. Next: upgrade .*\(a\)`},

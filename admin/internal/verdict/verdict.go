@@ -54,6 +54,7 @@ type Figures struct {
 
 	MemberStates  []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes     []report.Node               // from the leader, also before the pool is enabled
+	NewerDisk     string                      // likewise; see report.Safety
 	HasPoolReport bool                        // if not, an empty PoolNodes proves nothing
 }
 
@@ -82,7 +83,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 		j.Space = space.df()
 		j.Shortages = space.shortages()
 		j.Full = len(j.Shortages) > 0
-		damage := slices.Concat(pool.damage(), storeDamage(f))
+		damage := slices.Concat(oldStore(f), pool.damage(), storeDamage(f)) // later remedies assume the right store
 		j.Critical = len(damage) > 0
 		j.Faults = slices.Concat(damage, linkFaults, memberFaults(f))
 		j.Faults = append(j.Faults, pool.faults(j.Faults, networkOf(f))...)

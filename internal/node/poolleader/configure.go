@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -225,7 +226,7 @@ func (t *term) settingsNotes(s table.Settings, enabling bool) (notes []string) {
 }
 
 // Resume implements poolpb.PoolAdminServer.
-func (s adminService) Resume(ctx context.Context, _ *poolpb.ResumeRequest) (*poolpb.ChangeResponse, error) {
+func (s adminService) Resume(ctx context.Context, in *poolpb.ResumeRequest) (*poolpb.ChangeResponse, error) {
 	return s.change(ctx, func(t *term) ([]string, error) {
 		tab, _ := t.survey()
 		if !enabled(tab) {
@@ -236,7 +237,11 @@ func (s adminService) Resume(ctx context.Context, _ *poolpb.ResumeRequest) (*poo
 		}
 		var notes []string
 		if tab.StoreIsOld() {
-			notes = []string{"the disks now erase the data that this store does not know"}
+			if !in.AcceptOldStore {
+				return nil, errors.New(errors.KindInvalid, "the pool stays stopped, because %s; see dfs status, "+
+					"with a dfs newer than 0.7", report.OldStore)
+			}
+			notes = []string{"the data that this store does not know will now be erased"}
 		}
 		t.collector.Resume()
 		return notes, t.Propose(ctx, table.Resume{})

@@ -104,6 +104,14 @@ func clusterChanges(tab *table.Table, id string, timeline slot.Timeline) []table
 	return changes
 }
 
+// newerDiskOf returns report.Safety.NewerDisk.
+func newerDiskOf(tab *table.Table) string {
+	if newer, isOld := tab.NewerDisk(); isOld {
+		return newer.String()
+	}
+	return ""
+}
+
 func storeAge(tab *table.Table) poolpb.StoreAge {
 	if tab.StoreIsOld() {
 		return poolpb.StoreAge_STORE_AGE_OLD

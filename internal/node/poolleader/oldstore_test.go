@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"dfs/blockstore"
@@ -25,8 +26,9 @@ type image struct {
 	sizes  map[string]int
 }
 
-// takeImage needs stopped nodes, like putBack.
+// takeImage is like a power cut if the nodes run.
 func (s *site) takeImage() image {
+	synctest.Wait()
 	taken := image{dir: s.t.TempDir(), stores: map[string]*simdisk.Disk{}, sizes: maps.Clone(s.sizes)}
 	s.must(os.CopyFS(taken.dir, os.DirFS(s.dir)))
 	for id, store := range s.stores {
@@ -37,6 +39,7 @@ func (s *site) takeImage() image {
 	return taken
 }
 
+// putBack needs stopped nodes.
 func (s *site) putBack(taken image) {
 	s.must(cmp.Or(os.RemoveAll(s.dir), os.CopyFS(s.dir, os.DirFS(taken.dir))))
 	s.stores, s.sizes = taken.stores, taken.sizes
@@ -59,7 +62,10 @@ func (s *site) awaitMark(isOld bool) {
 }
 
 func (s *site) resume() {
-	_, err := s.admin().Resume(s.t.Context(), &poolpb.ResumeRequest{})
+	if _, err := s.admin().Resume(s.t.Context(), &poolpb.ResumeRequest{}); err == nil {
+		s.t.Error("the call that follows a clean fsck has ended the mark")
+	}
+	_, err := s.admin().Resume(s.t.Context(), &poolpb.ResumeRequest{AcceptOldStore: true})
 	s.must(err)
 	s.awaitMark(false)
 }
@@ -90,11 +96,7 @@ func TestAnOldStoreErasesNothingOfNewerFiles(t *testing.T) {
 	runErasingSoon(t, []int{60, 60}, func(s *site, disks map[string]*simdisk.Disk) {
 		members := []string{"a", "b", "c", "d", "e"}
 		s.writeFilms("older", 2)
-		s.stop(members...)
 		old := s.takeImage()
-		for _, id := range members {
-			s.start(id, disks[id])
-		}
 		s.writeFilms("newer", 4)
 
 		s.must(s.files.Close(s.t.Context()))
@@ -137,6 +139,7 @@ func TestALateDiskProvesTheStoreOld(t *testing.T) {
 		s.restartAll(disks, func() { old = s.takeImage() })
 		s.stop("a", "b")
 		s.awaitDisk("a", report.Offline)
+		s.awaitDisk("b", report.Offline) // or failed writes would use up the first segments
 		s.writeFilms("newer", 1)
 
 		s.must(s.files.Close(s.t.Context()))
@@ -161,6 +164,20 @@ func TestALateDiskProvesTheStoreOld(t *testing.T) {
 
 		s.restartAll(disks, func() { s.putBack(right) })
 		s.awaitMark(true)
+		s.verify()
+
+		// The old store's copies must not pass for the right store's, and must not stand in the way of healing for ever.
+		s.stop("d")
+		isHealed := func(p report.Pool) bool {
+			return diskOf(p, "d").State == report.Offline && p.Safety.DegradedSegments == 0
+		}
+		time.Sleep(time.Minute)
+		if p := s.awaitDisk("d", report.Offline); isHealed(p) {
+			s.t.Errorf("a disk with the other store's segment counts as a copy: %+v", p)
+		}
+		s.resume()
+		s.await("healing", isHealed)
+		s.stop("c")
 		s.verify()
 	})
 }

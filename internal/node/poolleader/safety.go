@@ -13,9 +13,7 @@ import (
 // safety also returns how many more disks may fail.
 func (r *reportSet) safety(tab *table.Table, damage map[slot.SegmentID]remains.Damage) (out report.Safety, disks int) {
 	out, disks = report.Safety{Survives: tab.Spare(), Recovered: tab.Recovered}, tab.Spare()
-	if newer, isOld := tab.NewerDisk(); isOld {
-		out.NewerDisk = newer.String()
-	}
+	out.NewerDisk = newerDiskOf(tab)
 	if tab.Home != "" {
 		out.Survives = 0
 	}

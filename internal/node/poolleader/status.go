@@ -116,7 +116,7 @@ func (o *observation) describe() report.Pool {
 	tab, r := o.table, &o.reports
 	disks := r.conditions(tab)
 	if !enabled(tab) {
-		return report.Pool{Idle: true, Nodes: r.describeNodes(tab, disks)}
+		return report.Pool{Idle: true, Nodes: r.describeNodes(tab, disks), Safety: report.Safety{NewerDisk: newerDiskOf(tab)}}
 	}
 	held := min(o.heldBlocks, tab.DroppedBlocks)
 	out := report.Pool{Enabled: true, Copies: tab.Copies, HealAfterSeconds: tab.HealAfterSeconds, Writable: o.space.Writable,

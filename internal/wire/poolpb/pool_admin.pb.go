@@ -547,9 +547,10 @@ func (x *NarrowRequest) GetInSeconds() uint64 {
 }
 
 type ResumeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	AcceptOldStore bool                   `protobuf:"varint,1,opt,name=accept_old_store,json=acceptOldStore,proto3" json:"accept_old_store,omitempty"` // the owner has asked for the call; a clean fsck is no reason to erase newer data
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResumeRequest) Reset() {
@@ -580,6 +581,13 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
 	return file_pool_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ResumeRequest) GetAcceptOldStore() bool {
+	if x != nil {
+		return x.AcceptOldStore
+	}
+	return false
 }
 
 type ChangeResponse struct {
@@ -668,8 +676,9 @@ const file_pool_admin_proto_rawDesc = "" +
 	"check_only\x18\x04 \x01(\bR\tcheckOnly\".\n" +
 	"\rNarrowRequest\x12\x1d\n" +
 	"\n" +
-	"in_seconds\x18\x01 \x01(\x04R\tinSeconds\"\x0f\n" +
-	"\rResumeRequest\"&\n" +
+	"in_seconds\x18\x01 \x01(\x04R\tinSeconds\"9\n" +
+	"\rResumeRequest\x12(\n" +
+	"\x10accept_old_store\x18\x01 \x01(\bR\x0eacceptOldStore\"&\n" +
 	"\x0eChangeResponse\x12\x14\n" +
 	"\x05notes\x18\x01 \x03(\tR\x05notes*B\n" +
 	"\x06Across\x12\x14\n" +
