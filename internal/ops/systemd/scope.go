@@ -31,7 +31,8 @@ const (
 	userManager   manager = "--user"
 )
 
-// LeaveLogin moves the process of the mount at dir from its login into a scope of its own, which logind does not stop.
+// LeaveLogin moves the process of the mount at dir from its login or terminal into a scope of its own. logind does
+// not stop that scope, and a shutdown sends it SIGTERM first, whereas the scopes of GNOME Terminal get only SIGKILL.
 // Children that start later follow. Outside a login, and without systemd, it does nothing.
 func LeaveLogin(ctx context.Context, dir string) error {
 	to := managerAfterLogin(ownGroup(), os.Geteuid() == 0, lingers())
@@ -54,14 +55,17 @@ func LeaveLogin(ctx context.Context, dir string) error {
 
 // managerAfterLogin returns the manager under which a process of a control group outlives its login. Unless a user
 // lingers, that user's manager ends with the last login, whereas most systems let a login's own processes stay.
+// A desktop's terminal is under that manager already. A service that is no desktop application keeps its processes.
 func managerAfterLogin(group string, isRoot, lingers bool) manager {
 	isRootsService := strings.Contains(group, "/user@0.service/") && path.Ext(group) == ".service"
+	unit := path.Base(group)
+	isApplication := path.Ext(unit) == ".scope" || strings.HasPrefix(unit, "app-")
 	switch {
 	case !strings.HasPrefix(group, "/user.slice/"), isRootsService:
 		return noManager
 	case isRoot:
 		return systemManager
-	case lingers && strings.HasPrefix(path.Base(group), "session-"):
+	case lingers && strings.HasPrefix(unit, "session-"), isApplication && strings.Contains(group, "/user@"):
 		return userManager
 	}
 	return noManager
