@@ -101,6 +101,9 @@ func (s *Server) begin(be Backend) (ss *session, resumed bool, err error) {
 		ss.sweeper.succeed(old)
 		go old.freeCache()
 	}
+	if ss.journal != nil {
+		s.rescuer.Watch(ss.remains)
+	}
 	return ss, old != nil, nil
 }
 

@@ -150,14 +150,19 @@ func (ss *session) keepLost() {
 		return
 	}
 	ss.lostKept.Do(func() {
-		ss.s.rescuer.Take(rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry,
-			IsSuspect: ss.hasFailedCheck.Load()})
+		ss.s.rescuer.Take(ss.remains())
 		ss.nodes.mu.Lock()
 		defer ss.nodes.mu.Unlock()
 		for _, n := range ss.nodes.nodes {
 			ss.keepName(n)
 		}
 	})
+}
+
+// remains returns what would be left of the session if it ended now.
+func (ss *session) remains() rescue.Ended {
+	return rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry,
+		IsSuspect: ss.hasFailedCheck.Load()}
 }
 
 // keepName remembers the name of a node that is about to be forgotten.

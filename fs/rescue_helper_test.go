@@ -76,6 +76,8 @@ type laptop struct {
 	w    *world
 	link *cutSink
 	logs *lockedBuffer
+
+	updateCopy func() away.CopyState // see laptopDisk.boot
 }
 
 // withLaptop runs a test in virtual time, with a store of so many blocks.

@@ -15,8 +15,12 @@ import (
 const unsentPoll = 10 * time.Second
 
 // For dfs's own packages: EnableUnsent makes the Server rescue what earlier mounts have saved, and allows SaveUnsent.
-// Call it after EnableRescue, and before the first Attach.
-func (s *Server) EnableUnsent(opts away.UnsentOptions) { s.spool = rescue.NewSpool(s.rescuer, opts) }
+// Call it after EnableRescue, and before the first Attach. updateCopy brings the provisional copy of the unsent files
+// up to date. It neither stops the Server nor waits for the cluster.
+func (s *Server) EnableUnsent(opts away.UnsentOptions) (updateCopy func() away.CopyState) {
+	s.spool = rescue.NewSpool(s.rescuer, opts)
+	return s.spool.UpdateCopy
+}
 
 func (ss *session) loadUnsent() {
 	if ss.s.spool != nil {

@@ -32,7 +32,8 @@ func (d laptopDisk) boot(cluster string, records int) *laptop {
 	s := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(l.logs, nil)), Pool: d.w.disk.PoolClient,
 		PageBytes: blockSize, ReserveBatch: 64}))
 	s.EnableRescue(away.RescueOptions{Host: "laptop"})
-	s.EnableUnsent(away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return cluster }})
+	l.updateCopy = s.EnableUnsent(away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir},
+		Cluster: func() string { return cluster }})
 	l.mount = &mount{Server: s, t: d.w.t}
 	l.resume(records, 0)
 	return l

@@ -72,6 +72,9 @@ type Options struct {
 // FileServer is an fs.Server with its session, which it renews when it was lost.
 type FileServer struct {
 	*fs.Server
+	// UpdateCopy is the result of fs.Server.EnableUnsent. It is nil without Options.Unsent.
+	UpdateCopy func() away.CopyState
+
 	cluster *cluster.Cluster
 	opt     Options
 	inval   lateInvalidator
@@ -183,7 +186,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 		f.EnableRescue(away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax})
 	}
 	if opt.Unsent != nil {
-		f.EnableUnsent(*opt.Unsent)
+		f.UpdateCopy = f.EnableUnsent(*opt.Unsent)
 	}
 	if f.views, err = newViews(cl, o, f.checks.Report); err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/logindtest"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
@@ -63,6 +64,52 @@ func TestSwitchOffWithoutTheLink(t *testing.T) {
 	report, _ := s.Try("doctor") // the test's machine may have other findings
 	expect.Contains(t, report, `unsent changes to 1 file ("/letter")`)
 	s.changeBootID()
+	restore()
+	s.checkKept("letter")
+}
+
+// awaitCopy waits until the mount has a provisional copy.
+func (s *site) awaitCopy() {
+	s.t.Helper()
+	harness.Eventually(s.t, patience, "the provisional copy", func() bool {
+		return strings.Contains(expect.ReadFile(s.t, s.laptop.Log), "have a provisional copy")
+	})
+}
+
+func TestKillSoonAfterTheSignal(t *testing.T) {
+	s := startLaptop(t)
+	restore := s.writeUnsent("letter")
+	s.laptop.Process().Signal(syscall.SIGTERM)
+	s.awaitCopy()
+	s.laptop.Kill()
+	expect.Contains(t, expect.ReadFile(t, unsent.List(mounting.UnsentDirs())[0].Path), "/letter")
+	restore()
+	s.checkKept("letter")
+}
+
+// TestShutdownIsAnnounced kills the mount without any other signal, as the scope of GNOME Terminal does.
+func TestShutdownIsAnnounced(t *testing.T) {
+	tier.Long(t)
+	bus := logindtest.NewBus(t)
+	bus.Start()
+	logind := bus.StartLogind(logindtest.Grant)
+	s := startLaptop(t)
+	announce := func(name string) (restore func()) {
+		lock := logind.AwaitLock()
+		restore = s.writeUnsent(name)
+		logind.AnnounceShutdown(true)
+		harness.Eventually(t, patience, "a copy", func() bool { return len(unsent.List(mounting.UnsentDirs())) > 0 })
+		logind.AwaitRelease(lock)
+		return restore
+	}
+	restore := announce("canceled")
+	logind.AnnounceShutdown(false)
+	restore()
+	harness.Eventually(t, patience, "the copy to go", func() bool { return len(unsent.List(mounting.UnsentDirs())) == 0 })
+
+	restore = announce("letter")
+	s.laptop.Kill()
+	expect.Contains(t, expect.ReadFile(t, unsent.List(mounting.UnsentDirs())[0].Path), "/letter")
 	restore()
 	s.checkKept("letter")
 }

@@ -128,8 +128,10 @@ func loadedSpool(dir string) *Spool {
 
 func TestSpoolPassesOnOnlyWhatStillWaits(t *testing.T) {
 	dir := t.TempDir()
-	path, _, err := loadedSpool(dir).write(storedChanges{}, sampleFiles())
+	bundle, err := loadedSpool(dir).write(unsent.Create, storedChanges{}, sampleFiles())
 	expect.NoError(t, err)
+	bundle.Close()
+	path := bundle.Path
 	load := func(when string, want int) *Spool {
 		s := loadedSpool(dir)
 		if got := len(s.r.files()); got != want || s.r.IsFull() {

@@ -30,7 +30,8 @@
 //  5. It flushes, and only then forgets the file. If that session ends too, the next one looks whether the copy has its
 //     name, and otherwise starts again. The rescue's own operations are never rescued.
 //
-// What still waits when the mount ends passes to the next mount, through the local disk (spool.go, bundle.go).
+// What still waits when the mount ends passes to the next mount, through the local disk (spool.go, bundle.go). A
+// mount that may be killed writes such a bundle ahead of its end (provisional.go).
 //
 // # Changes by others
 //

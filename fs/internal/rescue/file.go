@@ -46,6 +46,26 @@ type part struct {
 	isDirty bool
 }
 
+// copyOut is newFile for a log that may still be sending. It returns nil if the file needs no rescue any more.
+//
+// A block may leave the cache as soon as its generation is durable, and newFile would take that gap for a hole. So the
+// copy counts only if none of the file's steps has become durable meanwhile. Each further try has fewer steps.
+func copyOut(h *history, cache *blockcache.Cache, durable func() wal.Gen, spareBytes *int64) *file {
+	for {
+		gen := durable()
+		h.forget(gen)
+		if !h.needsRescue() {
+			return nil
+		}
+		spareLeft := *spareBytes
+		f := newFile(h, cache, gen, &spareLeft)
+		if h.steps[0].gen > durable() {
+			*spareBytes = spareLeft
+			return f
+		}
+	}
+}
+
 // newFile copies the file's dirty blocks out of the cache. It also takes clean ones, as far as spareBytes allows: they
 // are safe from other mounts' changes.
 func newFile(h *history, cache *blockcache.Cache, durable wal.Gen, spareBytes *int64) *file {

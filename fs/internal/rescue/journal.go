@@ -136,6 +136,7 @@ type Journal struct {
 	access []accessStep        // oldest first
 
 	lastRemoval wal.Gen // of a name, or by a truncation
+	changeCount uint64  // rises whenever a provisional copy becomes outdated
 }
 
 // stepOf identifies a step.
@@ -160,6 +161,9 @@ func (j *Journal) Note(gen wal.Gen, changes []Change, apply func()) {
 	}
 	j.forget(j.durable())
 	for _, c := range changes {
+		if !c.Exempt {
+			j.changeCount++
+		}
 		if c.Access != nil && !c.Exempt {
 			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Mtime, j.lastRemoval})
 		}
@@ -205,7 +209,10 @@ func (j *Journal) forget(durable wal.Gen) {
 }
 
 // close makes the Journal drop all changes, also later ones. The caller holds j.mu.
-func (j *Journal) close() { j.files, j.order, j.moves, j.access = nil, nil, nil, nil }
+func (j *Journal) close() {
+	j.files, j.order, j.moves, j.access = nil, nil, nil, nil
+	j.changeCount++
+}
 
 // atRisk returns the files that need a rescue if nothing after durable is applied. The caller holds j.mu.
 func (j *Journal) atRisk(durable wal.Gen) (files []*history) {

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/loglimit"
 	"dfs/internal/base/retry"
+	"dfs/wal"
 )
 
 const (
@@ -52,6 +53,7 @@ type Rescuer struct {
 	waiting      []*file // in the order of their rescue
 	restrictions []Restriction
 	state        away.RescueState
+	session      func() Ended // see Watch
 }
 
 // New returns a Rescuer without files.
@@ -83,25 +85,43 @@ func (r *Rescuer) Take(e Ended) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	durable := e.Cache.Freeze()
-	lost := j.atRisk(durable)
 	defer j.close()
 	r.Interlock.sessionEnded()
 	r.restrictions = append(r.restrictions, lostRestrictions(j.access, durable)...)
 	if r.IsFull() { // no change of this session has been acknowledged before it was durable
 		return
 	}
+	l, files := r.collect(e, func() wal.Gen { return durable })
+	for _, f := range files {
+		r.hold(f)
+	}
+	for _, h := range j.files {
+		if mayGetName := h.in.Flags&layout.FlagOrphan != 0; mayGetName && h.modifies() {
+			r.Interlock.addPartial(h.in.Ino, h.in.Size, l)
+		}
+	}
+	slices.SortStableFunc(r.waiting, func(a, b *file) int { return cmp.Compare(a.in.Size, b.in.Size) })
+}
+
+// collect copies the files and the moves that are not durable out of a session. The caller holds r.mu and the
+// Journal's mutex.
+func (r *Rescuer) collect(e Ended, durable func() wal.Gen) (l *loss, files []*file) {
+	lost := e.Journal.atRisk(durable())
 	// Small files come first. A disk image then delays no document, and takes no clean blocks from one.
 	slices.SortFunc(lost, func(a, b *history) int {
 		return cmp.Or(cmp.Compare(a.in.Size, b.in.Size), cmp.Compare(a.in.Ino, b.in.Ino))
 	})
-	l := &loss{name: strings.TrimSpace(e.At.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
+	l = &loss{name: strings.TrimSpace(e.At.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
 	paths := newPlaces(e.EntryOf)
 	spareBytes := min(cleanBytesMax, (r.HeldBytesMax-r.heldBytes.Load())/2)
 	if e.IsSuspect { // the cluster has a better copy of each clean block
 		spareBytes = 0
 	}
 	for _, h := range lost {
-		f := newFile(h, e.Cache, durable, &spareBytes)
+		f := copyOut(h, e.Cache, durable, &spareBytes)
+		if f == nil {
+			continue
+		}
 		f.isSuspect = e.IsSuspect
 		f.loss = l
 		if len(f.links) > 0 {
@@ -112,20 +132,15 @@ func (r *Rescuer) Take(e Ended) {
 		for _, user := range h.recipients() {
 			forUser := *f
 			forUser.writer = user
-			r.hold(&forUser)
+			files = append(files, &forUser)
 		}
 	}
-	for _, h := range j.files {
-		if mayGetName := h.in.Flags&layout.FlagOrphan != 0; mayGetName && h.modifies() {
-			r.Interlock.addPartial(h.in.Ino, h.in.Size, l)
-		}
-	}
-	for user, moves := range lostMoves(j.moves, durable, paths) {
+	for user, moves := range lostMoves(e.Journal.moves, durable(), paths) {
 		f := newNote(user, moves, e.At)
 		f.loss = l
-		r.hold(f)
+		files = append(files, f)
 	}
-	slices.SortStableFunc(r.waiting, func(a, b *file) int { return cmp.Compare(a.in.Size, b.in.Size) })
+	return l, files
 }
 
 // hold adds a waiting file. The caller holds r.mu.

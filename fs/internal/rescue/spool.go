@@ -26,6 +26,7 @@ type Spool struct {
 	passed   map[string]bool // the paths of the bundles that need no second look
 	reported map[string]bool // those of unreadable ones
 	hasSaved bool
+	copy     provisional
 }
 
 // loadedBundle is a locked bundle whose files the Rescuer has got.
@@ -53,6 +54,7 @@ func (s *Spool) Load(fileSystem string) {
 		s.origin = origin
 		clear(s.passed)
 	}
+	unsent.RemoveDrafts(s.opts.LoadFrom)
 	for _, e := range unsent.List(s.opts.LoadFrom) {
 		if s.hasSaved || s.loadedBytes() >= s.r.HeldBytesMax {
 			return
@@ -182,19 +184,7 @@ func (s *Spool) Save() (left away.Unsent) {
 	defer s.mu.Unlock()
 	s.hasSaved = true
 	waiting := s.r.files()
-	fresh := slices.Clone(waiting)
-	for _, b := range s.loaded {
-		fresh = slices.DeleteFunc(fresh, b.has)
-	}
-	slices.SortStableFunc(fresh, func(a, b *file) int { return cmp.Compare(a.bytes, b.bytes) }) // for a disk that fills up
-	whole := 0
-	if restrictions := s.r.Restrictions(); len(fresh) > 0 || len(restrictions) > 0 {
-		left.Bundle, whole, left.Failure = s.write(storedChanges{restrictions}, fresh)
-	}
-	left.Saved, left.Lost = summary(fresh[:whole]), summary(fresh[whole:])
-	for _, f := range fresh[whole:] {
-		s.logLost(f.path.String(), left.Failure)
-	}
+	left = s.saveFresh(storedChanges{s.r.Restrictions()}, s.fresh(waiting))
 	for _, b := range s.loaded {
 		if mayHaveOnlyCopy := b.hasRestrictions && left.Failure != nil; !mayHaveOnlyCopy {
 			s.shrink(b, slices.DeleteFunc(slices.Clone(waiting), func(f *file) bool { return !b.has(f) }))
@@ -205,35 +195,83 @@ func (s *Spool) Save() (left away.Unsent) {
 	return left
 }
 
+// fresh returns the files that no loaded bundle has. Small ones come first, for a disk that fills up.
+func (s *Spool) fresh(files []*file) []*file {
+	files = slices.Clone(files)
+	for _, b := range s.loaded {
+		files = slices.DeleteFunc(files, b.has)
+	}
+	slices.SortStableFunc(files, func(a, b *file) int { return cmp.Compare(a.bytes, b.bytes) })
+	return files
+}
+
+// saveFresh writes the final bundle, which takes the place of the provisional copy. If that fails, the copy stays, and
+// a second bundle gets what the copy lacks.
+func (s *Spool) saveFresh(changes storedChanges, files []*file) (left away.Unsent) {
+	hadCopy := s.copy.exists()
+	left.Failure = s.replaceCopy(changes, files)
+	if left.Failure != nil && hadCopy && s.copy.isInTheWayOf(files) {
+		s.removeCopy()
+		hadCopy = false
+		left.Failure = s.replaceCopy(changes, files)
+	}
+	defer s.copy.Close()
+	left.Bundle = s.copy.Path
+	saved, lost := s.copy.split(files)
+	if left.Failure != nil && hadCopy {
+		var rest written
+		rest, left.Failure = s.write(unsent.Create, changes, lost)
+		defer rest.Close()
+		left.Bundle = s.opts.SaveTo
+		saved = append(saved, rest.whole...)
+		lost = lost[len(rest.whole):]
+	}
+	left.Saved, left.Lost = summary(saved), summary(lost)
+	for _, f := range lost {
+		s.logLost(f.path.String(), left.Failure)
+	}
+	return left
+}
+
 // shrink replaces a bundle by one with only its waiting files, so that the others get no second copy.
 func (s *Spool) shrink(b *loadedBundle, waiting []*file) {
 	if len(waiting) > 0 {
 		if isUntouched := len(waiting) == len(b.Paths) && !b.hasRestrictions; isUntouched || !s.owns(b.Bundle) {
 			return
 		}
-		if path, _, err := s.write(storedChanges{}, waiting); err != nil {
-			_ = os.Remove(path) // the old bundle has all of it
+		smaller, err := s.write(unsent.Create, storedChanges{}, waiting)
+		defer smaller.Close()
+		if err != nil {
+			_ = smaller.Remove() // the old bundle has all of it
 			return
 		}
 	}
 	s.retire(b)
 }
 
-// write makes a bundle. After an error, its first files may still be whole and durable.
-func (s *Spool) write(changes storedChanges, files []*file) (path string, whole int, _ error) {
+// written is a bundle that the Spool has made, and still holds. The zero value stands for none.
+type written struct {
+	unsent.Output
+	whole []*file // the first files, as far as they are whole and durable
+}
+
+// write makes a bundle, unless there is nothing to save. After an error, its first files may still be whole and durable.
+func (s *Spool) write(create func(dir string) (unsent.Output, error), changes storedChanges, files []*file) (written, error) {
+	if len(files) == 0 && len(changes.Restrictions) == 0 {
+		return written{}, nil
+	}
 	if s.opts.SaveTo == "" {
-		return "", 0, errors.New(errors.KindIO, "the mount has the option discard-unsent, or no state directory")
+		return written{}, errors.New(errors.KindIO, "the mount has the option discard-unsent, or no state directory")
 	}
-	to, err := unsent.Create(s.opts.SaveTo)
+	to, err := create(s.opts.SaveTo)
 	if err != nil {
-		return "", 0, err
+		return written{}, err
 	}
-	defer to.Close()
-	whole, err = writeBundle(to, s.origin, changes, files)
-	if err := unsent.Sync(to); err != nil {
-		return to.Name(), 0, err
+	whole, err := writeBundle(to, s.origin, changes, files)
+	if err := to.Sync(); err != nil {
+		return written{Output: to}, err
 	}
-	return to.Name(), whole, err
+	return written{to, files[:whole]}, err
 }
 
 func summary(files []*file) away.Files {

@@ -10,10 +10,18 @@ type UnsentOptions struct {
 	Cluster func() string
 }
 
+// CopyState describes the provisional copy, which keeps a running mount's unsent files on the local disk.
+type CopyState struct {
+	// Exists is false if nothing is unsent, or if no copy could be made.
+	Exists bool
+	// IsComplete says that the local disk has taken all that was unsent at the last update.
+	IsComplete bool
+}
+
 // Unsent is what a mount could not send before it ended.
 type Unsent struct {
 	Saved  Files
-	Bundle string // the local file that has Saved
+	Bundle string // the local file that has Saved, or the directory if that may take two files
 	Lost   Files
 	// Failure says why something could not be saved.
 	Failure error

@@ -1,6 +1,6 @@
-// Package logind hears of the machine's sleeps from systemd-logind, on the system bus.
+// Package logind hears of the machine's sleeps and shutdowns from systemd-logind, on the system bus.
 //
-// It holds an inhibitor lock of the mode "delay"; see org.freedesktop.login1(5). Such a lock cannot prevent a sleep, and
+// It holds an inhibitor lock of the mode "delay"; see org.freedesktop.login1(5). Such a lock cannot prevent either, and
 // ends with the process. DBUS_SYSTEM_BUS_ADDRESS chooses another bus.
 package logind
 
@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	busName     = "org.freedesktop.login1"
-	objectPath  = "/org/freedesktop/login1"
-	manager     = busName + ".Manager"
-	sleepSignal = "PrepareForSleep"
+	busName    = "org.freedesktop.login1"
+	objectPath = "/org/freedesktop/login1"
+	manager    = busName + ".Manager"
+
+	sleepSignal, shutdownSignal = "PrepareForSleep", "PrepareForShutdown"
 
 	// delay is a second less than the default of logind's InhibitDelayMaxSec.
 	delay = 4 * time.Second
@@ -29,11 +30,12 @@ const (
 	callWait     = 30 * time.Second
 )
 
-// PrepareFunc returns when its process is ready for a sleep. ctx ends when the sleep is over, or has been canceled.
+// PrepareFunc returns when its process is ready for a sleep or a shutdown. ctx ends when that is over, or has been
+// canceled. Apart from the notice, this package treats a shutdown as a sleep.
 type PrepareFunc func(ctx context.Context, notice sleep.Notice)
 
-// Watch calls prepare before each sleep, one call at a time, until ctx ends. `systemd-inhibit --list` shows the reason.
-// Without a bus or logind it keeps trying, because a mount may start before them.
+// Watch calls prepare before each sleep and shutdown, one call at a time, until ctx ends. `systemd-inhibit --list` shows
+// the reason. Without a bus or logind it keeps trying, because a mount may start before them.
 func Watch(ctx context.Context, reason string, prepare PrepareFunc, log *slog.Logger) {
 	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
 	for {
@@ -64,11 +66,12 @@ type watcher struct {
 func (w *watcher) run(ctx context.Context) error {
 	signals := make(chan *dbus.Signal)
 	w.bus.Signal(signals)
-	err := w.bus.AddMatchSignalContext(ctx, dbus.WithMatchSender(busName), dbus.WithMatchMember(sleepSignal))
-	if err != nil {
-		return err
+	for _, name := range []string{sleepSignal, shutdownSignal} {
+		if err := w.bus.AddMatchSignalContext(ctx, dbus.WithMatchSender(busName), dbus.WithMatchMember(name)); err != nil {
+			return err
+		}
 	}
-	err = w.bus.AddMatchSignalContext(ctx, dbus.WithMatchMember("NameOwnerChanged"), dbus.WithMatchArg(0, busName))
+	err := w.bus.AddMatchSignalContext(ctx, dbus.WithMatchMember("NameOwnerChanged"), dbus.WithMatchArg(0, busName))
 	if err != nil {
 		return err
 	}
@@ -79,7 +82,7 @@ func (w *watcher) run(ctx context.Context) error {
 		if begins, ok := w.decode(ctx, signal); ok {
 			endSleep()
 			if begins {
-				endSleep = w.beginSleep(ctx)
+				endSleep = w.beginSleep(ctx, sleep.Notice{IsShutdown: signal.Name == manager+"."+shutdownSignal})
 			} else {
 				w.takeLock(ctx)
 			}
@@ -93,7 +96,7 @@ func (w *watcher) run(ctx context.Context) error {
 // checked, because any user can address a signal to this connection, and the bus then ignores the match rules.
 func (w *watcher) decode(ctx context.Context, signal *dbus.Signal) (begins, ok bool) {
 	const daemon = "org.freedesktop.DBus"
-	if signal.Name != manager+"."+sleepSignal {
+	if signal.Name != manager+"."+sleepSignal && signal.Name != manager+"."+shutdownSignal {
 		return false, signal.Sender == daemon && signal.Name == daemon+".NameOwnerChanged"
 	}
 	var logind string
@@ -113,7 +116,7 @@ func (w *watcher) takeLock(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
 	call := w.bus.Object(busName, objectPath).
-		CallWithContext(ctx, manager+".Inhibit", dbus.FlagNoAutoStart, "sleep", "dfs", w.reason, "delay")
+		CallWithContext(ctx, manager+".Inhibit", dbus.FlagNoAutoStart, "sleep:shutdown", "dfs", w.reason, "delay")
 	var fd dbus.UnixFD
 	if err := call.Store(&fd); err != nil {
 		w.log.Info("logind gives no inhibitor lock, so a sleep will not wait for this mount", "cause", err)
@@ -123,10 +126,9 @@ func (w *watcher) takeLock(ctx context.Context) {
 }
 
 // beginSleep prepares in the background, and then releases the lock. The function end waits for that.
-func (w *watcher) beginSleep(ctx context.Context) (end func()) {
+func (w *watcher) beginSleep(ctx context.Context, notice sleep.Notice) (end func()) {
 	lock := w.lock
 	w.lock = nil
-	var notice sleep.Notice
 	if lock != nil {
 		notice.Delay = delay
 	}

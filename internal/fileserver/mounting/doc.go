@@ -3,5 +3,6 @@
 // which mount(8) and umount(8) call dfs.
 //
 // An unmount that returns nil has made everything durable that was written through the mount, unless it was forced or the
-// mount's process was dead already. A mount that ends with unsent files saves them for the next one (end.go).
+// mount's process was dead already. A mount that ends with unsent files saves them for the next one (end.go). It first
+// writes a provisional copy of them, because it counts on no time after a signal.
 package mounting

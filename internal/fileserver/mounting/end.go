@@ -37,10 +37,10 @@ type endRequests struct {
 type ending struct {
 	*Mount
 	began    time.Time
-	sending  context.Context // ends when the mount must stop sending
+	sending  context.Context // ends saveBy after a signal
 	flushing progress.Meter
 
-	canSave    bool // the local disk is likely to take the unsent files
+	canSave    bool // the provisional copy has taken all unsent files
 	isAttached bool // nobody else unmounts
 	isStuck    bool
 }
@@ -64,11 +64,12 @@ func (m *Mount) Wait(ctx context.Context) error {
 	case <-ctx.Done():
 		e.isAttached = true
 	}
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(saveBy, stopSending) })()
+	e.canSave = m.fs.updateCopy().IsComplete // first, because SIGKILL may follow at any moment
 	e.began = time.Now()
-	e.canSave = hasRoom(m.unsentDir)
-	if e.canSave {
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(saveBy, stopSending) })()
-	}
+	running, stopCopying := context.WithCancel(context.Background())
+	defer stopCopying()
+	go m.keepCopy(running)
 	if err := e.run(); err != nil {
 		return errors.New(errors.KindOf(err), "%s: %w", m.kernel.Dir(), err)
 	}
@@ -93,7 +94,23 @@ func (e *ending) run() error {
 }
 
 // send flushes, and lets the rescue finish. A flush that meets a fence starts a rescue, so it comes first.
-func (e *ending) send() error { return cmp.Or(e.flush(), e.finishRescue()) }
+func (e *ending) send() error {
+	err := cmp.Or(e.flush(), e.finishRescue())
+	isSaved := e.fs.updateCopy().IsComplete
+	if hasRunOutOfRoom := e.canSave && !isSaved; err != nil && hasRunOutOfRoom {
+		e.canSave = false
+		return e.send()
+	}
+	return err
+}
+
+// limit ends when the sending must stop. If the unsent files would be lost, it may go on until SIGKILL.
+func (e *ending) limit() context.Context {
+	if e.canSave {
+		return e.sending
+	}
+	return context.Background()
+}
 
 func (e *ending) patience() time.Duration {
 	if e.canSave {
@@ -111,10 +128,10 @@ func (e *ending) flush() error {
 	if e.isThin || e.fs.unsaved().LacksSession { // nothing is dirty
 		return nil
 	}
-	ctx, cancel := progress.WithTimeoutWhile(e.flushing.Attach(e.sending), e.patience(), e.isMoving)
+	ctx, cancel := progress.WithTimeoutWhile(e.flushing.Attach(e.limit()), e.patience(), e.isMoving)
 	defer cancel()
 	err := e.fs.SyncAll(ctx)
-	if err != nil && e.sending.Err() != nil {
+	if err != nil && e.limit().Err() != nil {
 		err = errors.New(errors.KindTimeout, "not finished within %v", saveBy)
 	}
 	if err != nil {
@@ -127,7 +144,7 @@ func (e *ending) flush() error {
 // a wait if the next mount can repeat it.
 func (e *ending) finishRescue() error {
 	left := e.patience() + e.flushing.Excused() - time.Since(e.began)
-	ctx, cancel := progress.WithTimeoutWhile(e.sending, left, e.isMoving)
+	ctx, cancel := progress.WithTimeoutWhile(e.limit(), left, e.isMoving)
 	defer cancel()
 	rescue := e.fs.unsaved().Rescue
 	if rescue.Cause == "" || !e.canSave {

@@ -71,9 +71,8 @@ type Mount struct {
 	monitor *activity.Monitor
 	log     *slog.Logger
 
-	requests  endRequests
-	unsentDir string // "": unsent files are lost
-	isThin    bool
+	requests endRequests
+	isThin   bool
 }
 
 // Start connects to the cluster and mounts it. The caller must call Wait.
@@ -85,7 +84,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 		log.Debug("the mount has failed", "error", err)
 		return nil, c.explain(ctx, err)
 	}
-	unsentDir, unsentWarnings := c.unsentOptions().SaveTo, c.unsentWarnings() // before the mount covers anything
+	unsentWarnings := c.unsentWarnings() // before the mount covers anything
 	var kernel *fuse.Mount
 	var notify notifying
 	monitor := activity.NewMonitor()
@@ -115,10 +114,11 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	}
 	routes.SetKernel(seam.KernelOf(kernel.Invalidator()))
 	fsys.SetKernel(kernel, routes.Node)
-	go watchSleeps(kernel, log)
 	warnings := slices.Concat(fsys.warnings(c), notify.warnings, unsentWarnings)
-	return &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log,
-		requests: requests, unsentDir: unsentDir, isThin: c.Thin}, nil
+	m := &Mount{Warnings: warnings, kernel: kernel, fs: fsys, notify: notify, monitor: monitor, log: log,
+		requests: requests, isThin: c.Thin}
+	go m.watchLogind()
+	return m, nil
 }
 
 // stuckAfter leaves a request its wait for the cluster. One that may wait for ever is never stuck.

@@ -1,10 +1,12 @@
 package mounting
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -12,8 +14,8 @@ import (
 	"dfs/internal/base/hostfile/unsent"
 )
 
-// roomBytesMin is the free space from which a mount relies on the local disk: twice the usual limit of dirty data.
-const roomBytesMin = 64 << 20
+// copyPoll is the time between two updates of the provisional copy.
+const copyPoll = 100 * time.Millisecond
 
 // UnsentDirs returns the directories in which this user's mounts may have saved unsent files, the preferred one first.
 func UnsentDirs() (dirs []string) {
@@ -53,14 +55,10 @@ func (c Config) unsentWarnings() []string {
 	return []string{"this machine holds unsent files, which a thin or read-only mount does not rescue: see `dfs doctor`"}
 }
 
-// hasRoom reports whether unsent files are likely to fit into dir, which may be missing or "".
-func hasRoom(dir string) bool {
-	if dir == "" || !canWrite(dir) {
-		return false
+// keepCopy updates the provisional copy until ctx ends, because programs may go on saving. It goes on until the copy is
+// gone or final, so that a canceled shutdown leaves none behind.
+func (m *Mount) keepCopy(ctx context.Context) {
+	for m.fs.updateCopy().Exists || ctx.Err() == nil {
+		time.Sleep(copyPoll)
 	}
-	var disk unix.Statfs_t
-	for unix.Statfs(dir, &disk) == unix.ENOENT && dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir)
-	}
-	return disk.Bavail*uint64(disk.Bsize) >= roomBytesMin
 }

@@ -1,4 +1,4 @@
-// Package logindtest imitates systemd-logind on a private bus. It announces sleeps, and suspends nothing.
+// Package logindtest imitates systemd-logind on a private bus. It announces sleeps and shutdowns, and stops nothing.
 package logindtest
 
 import (
@@ -124,7 +124,7 @@ func (l *Logind) inhibit(sender dbus.Sender, what, _, _, mode string) (dbus.Unix
 		write.Close()
 	})
 	l.locks <- Lock{holder: string(sender), read: read, write: write}
-	if l.policy == Deny || what != "sleep" || mode != "delay" {
+	if l.policy == Deny || what != "sleep:shutdown" || mode != "delay" {
 		return 0, dbus.MakeFailedError(os.ErrPermission)
 	}
 	return fd, nil
@@ -145,6 +145,11 @@ func (l *Logind) AwaitLock() Lock {
 // Announce announces the start of a sleep, or its end.
 func (l *Logind) Announce(begins bool) {
 	expect.NoError(l.t, l.conn.Emit(objectPath, manager+".PrepareForSleep", begins))
+}
+
+// AnnounceShutdown announces a shutdown, or that it is canceled.
+func (l *Logind) AnnounceShutdown(begins bool) {
+	expect.NoError(l.t, l.conn.Emit(objectPath, manager+".PrepareForShutdown", begins))
 }
 
 // AwaitRelease waits until the holder has closed a lock. The holder must have reacted to a sleep already: that proves

@@ -1,14 +1,12 @@
 package unsent
 
 import (
-	"cmp"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
@@ -53,31 +51,6 @@ func List(dirs []string) (list []Entry) {
 		}
 	}
 	return list
-}
-
-// Create makes and locks an empty bundle, which only this user can read.
-func Create(dir string) (*os.File, error) {
-	const parentMode = 0o755 // a node's user must reach its own directory there
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(dir), parentMode), os.MkdirAll(dir, 0o700)); err != nil {
-		return nil, err
-	}
-	f, err := os.CreateTemp(dir, time.Now().UTC().Format("20060102-150405-*")+suffix)
-	if err != nil {
-		return nil, err
-	}
-	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX) // a disk without locks still keeps the data
-	return f, nil
-}
-
-// Sync makes a new bundle durable, with its name and the directories that Create may have made.
-func Sync(f *os.File) error {
-	dir := filepath.Dir(f.Name())
-	err := cmp.Or(f.Sync(), durable.SyncDir(dir))
-	for dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir)
-		_ = durable.SyncDir(dir) // one that this user cannot open is not new
-	}
-	return err
 }
 
 // Bundle is an open bundle.

@@ -12,6 +12,9 @@
 //
 // A bundle is written once, in place, so that a full disk or a power cut leaves its first frames. Its writer, and later
 // the mount that rescues it, holds it under flock(2). Only that holder removes or renames it.
+//
+// A bundle that replaces another is first written as a draft, which no mount loads. So a kill leaves the old bundle or
+// the new one, or for a moment both, and never a part of the new one.
 package unsent
 
 import (
