@@ -9,6 +9,7 @@ declare -A disk   # the loop device of its data disk
 make_network() {
 	local name
 	mount -t tmpfs tmpfs /run
+	mknod --mode 666 /run/fuse c 10 229 # as udev makes it on a desktop
 	mount -t cgroup2 cgroup2 /sys/fs/cgroup
 	ip link add switch up type bridge
 	for name in "${!address[@]}"; do
@@ -103,8 +104,8 @@ power_on() {
 		(
 			echo $BASHPID >"$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")/cgroup.procs"
 			exec systemd-nspawn --boot --directory "$out/run/$name" --register no --keep-unit --link-journal no \
-				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" --bind /dev/fuse \
-				--capability CAP_NET_ADMIN \
+				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" \
+				--bind /run/fuse:/dev/fuse --capability CAP_NET_ADMIN \
 				--system-call-filter open_by_handle_at # for the NFS server
 		) >>"$out/logs/$name.console" 2>&1 &
 		nspawn[$name]=$!
@@ -132,10 +133,12 @@ pull_plug() {
 
 init_of() { pgrep --parent "${nspawn[$1]}" --exact systemd; }
 
-# on NAME SCRIPT runs a script in a login of root, through sshd, PAM and logind. It connects to the machine's loopback
-# address, which works without the link. The script has no terminal, so prompts read its input.
+# on [USER@]NAME SCRIPT runs a script in a login, by default of root, through sshd, PAM and logind. It connects to the
+# machine's loopback address, which works without the link. The script has no terminal, so prompts read its input.
 on() {
-	timeout 5m nsenter --net="/run/netns/$1" ssh -F "$out/run/ssh_config" root@127.0.0.1 \
+	local user=root
+	[[ $1 != *@* ]] || user=${1%@*}
+	timeout 5m nsenter --net="/run/netns/${1#*@}" ssh -F "$out/run/ssh_config" "$user@127.0.0.1" \
 		"EDITOR=true SSH_ASKPASS_REQUIRE=force exec bash -e -o pipefail -c ${2@Q}"
 }
 

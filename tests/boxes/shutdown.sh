@@ -61,10 +61,11 @@ make_photos() {
 # folder of the cluster, nor rescued. It gives a rescue 30 s.
 count_lost() {
 	local lost deadline=$((SECONDS + 30)) sums='-type f -exec sha256sum {} + 2>/dev/null | cut -c -64 || true'
+	on "$1" 'cat sums' >"$out/run/sums"
 	while :; do
 		on "$1" "find photos $sums" >"$out/run/found"
 		on desk "find /mnt/dfs/$2 /mnt/dfs/dfs-rescued $sums" >>"$out/run/found"
-		lost=$(grep -cvxF -f "$out/run/found" "$out/run/$1/root/sums") || true
+		lost=$(grep -cvxF -f "$out/run/found" "$out/run/sums") || true
 		if [ "$lost" = 0 ] || [ $SECONDS -ge $deadline ]; then break; fi
 		sleep 1
 	done
@@ -127,7 +128,58 @@ step_laptop() {
 		remove_mount $way box4 /mnt/dfs
 	done
 	tc -netns box4 qdisc del dev eth0 root
+	shut_desktops_down
 	power_off box4
+}
+
+# shut_desktops_down has a user mount in a desktop's terminal. That user's manager gets 5 s to stop, as on Ubuntu.
+shut_desktops_down() {
+	local linger terminal link
+	on box4 "useradd --create-home --uid 1000 --shell /bin/bash ann && cp /etc/ssh/{root,ann}.keys
+		mkdir /etc/systemd/system/user@.service.d
+		printf '[Service]\nTimeoutStopSec=5\n' >/etc/systemd/system/user@.service.d/timeout.conf
+		systemctl daemon-reload"
+	on ann@box4 "mkdir dfs && dfs login $(on box1 'dfs token create --role mount')"
+	# Starting the target bypasses logind, so that no notice precedes the signals.
+	for linger in disable enable; do
+		on box4 "loginctl $linger-linger ann"
+		for terminal in 'GNOME Terminal' Konsole; do
+			for link in up down; do
+				shut_desktop_down "$terminal" $link "$linger-linger" 'dfs mount dfs' 'systemctl start --no-block poweroff.target'
+			done
+		done
+	done
+	for link in up down; do # such a mount stays in the terminal's scope
+		shut_desktop_down 'GNOME Terminal' $link 'in the foreground' \
+			'setsid --fork dfs mount --foreground dfs &>log; until mountpoint -q dfs; do sleep 0.1; done' 'systemctl poweroff'
+	done
+}
+
+# shut_desktop_down TERMINAL LINK TEXT MOUNT POWEROFF moves photos just when the link turns so slow that it would need
+# 20 s for them. A mount that had found its link slow before would hold less unsent data.
+shut_desktop_down() {
+	local title="a user's mount from $1, link $2, $3" rescued
+	local -A kill_mode=(['GNOME Terminal']=process [Konsole]=control-group)
+	say "$title"
+	on desk 'install -d -o 1000 /mnt/dfs/inbox'
+	make_photos ann@box4 12 200K
+	on ann@box4 "systemd-cat setsid --fork sleep infinity # the desktop's login
+		systemd-run --quiet --user --scope --unit terminal --property KillMode=${kill_mode[$1]} bash -c ${4@Q}"
+	on ann@box4 'head -c 8M /dev/urandom | split -b 100K - dfs/inbox/old; sync dfs'
+	on box4 "tc qdisc add dev eth0 root tbf rate 1mbit burst 32k latency 20ms
+		runuser --user ann -- mv ~ann/photos/* ~ann/dfs/inbox
+		ip link set eth0 $2; date +%s%3N >stamp; $5" || [ $? = 255 ]
+	await_off box4
+	figure "$title, ms to shut down" "$(since_stamp box4)" 15000
+	tc -netns box4 qdisc del dev eth0 root
+	power_on box4
+	on ann@box4 'dfs mount dfs'
+	figure "$title, files lost of 12" "$(count_lost ann@box4 inbox)" 0
+	on ann@box4 'dfs umount dfs'
+	rescued=$(on desk 'find /mnt/dfs -path "*/dfs-rescued/*" -type f | wc -l')
+	figure "$title, files outside the rescue folder" $((12 - rescued)) 11 # or the link was too fast for this test
+	figure "$title, local copies that stay" "$(on ann@box4 'find .local/state/dfs -path "*/unsent/*" | wc -l')" 0
+	on desk 'rm -rf /mnt/dfs/{inbox,dfs-rescued}'
 }
 
 # shut_laptop_down WAY TEXT SCRIPT first writes other files, so that the mount has the locks and the space for more.
