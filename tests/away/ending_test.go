@@ -95,7 +95,7 @@ func TestShutdownIsAnnounced(t *testing.T) {
 	logind := bus.StartLogind(logindtest.Grant)
 	s := startLaptop(t)
 	announce := func(name string) (restore func()) {
-		lock := logind.AwaitLock()
+		lock := logind.AwaitShutdownLock()
 		restore = s.writeUnsent(name)
 		logind.AnnounceShutdown(true)
 		harness.Eventually(t, patience, "a copy", func() bool { return len(unsent.List(mounting.UnsentDirs())) > 0 })

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Notice announces a sleep, or a shutdown.
+// Notice announces a sleep.
 type Notice struct {
-	IsShutdown bool
 	// Delay is how long the machine waits for the receiver. It is 0 if the machine does not wait.
 	Delay time.Duration
 }

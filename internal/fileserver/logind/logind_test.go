@@ -22,7 +22,7 @@ func startWatch(t *testing.T) <-chan preparation {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		Watch(t.Context(), "a test", func(ctx context.Context, notice sleep.Notice) {
+		Watch(t.Context(), Sleep, "a test", func(ctx context.Context, notice sleep.Notice) {
 			p := preparation{Notice: notice, over: ctx.Done(), finish: make(chan struct{})}
 			calls <- p
 			select {

@@ -14,17 +14,11 @@ func (m *Mount) watchLogind() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	reason := "Flush the mount at " + strconv.Quote(m.kernel.Dir()) // D-Bus takes only valid UTF-8
-	go logind.Watch(ctx, reason, m.prepare, m.log)
-	<-m.kernel.Done()
-}
-
-func (m *Mount) prepare(ctx context.Context, notice sleep.Notice) {
-	switch {
-	case !notice.IsShutdown:
-		m.kernel.PrepareForSleep(ctx, notice)
-	case !m.isThin: // a thin mount has nothing unsent
-		m.prepareForShutdown(ctx, notice)
+	go logind.Watch(ctx, logind.Sleep, reason, m.kernel.PrepareForSleep, m.log)
+	if !m.isThin { // a thin mount has nothing unsent
+		go logind.Watch(ctx, logind.Shutdown, reason, m.prepareForShutdown, m.log)
 	}
+	<-m.kernel.Done()
 }
 
 // prepareForShutdown saves and flushes before anything is stopped, because the first signal may be SIGKILL. The mount

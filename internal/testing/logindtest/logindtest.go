@@ -95,7 +95,7 @@ type Logind struct {
 	t      *testing.T
 	conn   *dbus.Conn
 	policy Policy
-	locks  chan Lock
+	locks  map[string]chan Lock // by what they delay
 }
 
 // Lock is an inhibitor lock that a client has asked for.
@@ -106,7 +106,8 @@ type Lock struct {
 
 // StartLogind runs a Logind until the bus or the test ends.
 func (b *Bus) StartLogind(policy Policy) *Logind {
-	l := &Logind{t: b.t, conn: b.connect(), policy: policy, locks: make(chan Lock, 64)}
+	l := &Logind{t: b.t, conn: b.connect(), policy: policy,
+		locks: map[string]chan Lock{"sleep": make(chan Lock, 64), "shutdown": make(chan Lock, 64)}}
 	expect.NoError(b.t, l.conn.ExportMethodTable(map[string]any{"Inhibit": l.inhibit}, objectPath, manager))
 	_, err := l.conn.RequestName(busName, 0)
 	expect.NoError(b.t, err)
@@ -114,6 +115,9 @@ func (b *Bus) StartLogind(policy Policy) *Logind {
 }
 
 func (l *Logind) inhibit(sender dbus.Sender, what, _, _, mode string) (dbus.UnixFD, *dbus.Error) {
+	if l.locks[what] == nil { // logind refuses "sleep:shutdown" to a remote user
+		return 0, dbus.MakeFailedError(os.ErrPermission)
+	}
 	read, write, err := os.Pipe()
 	if err != nil {
 		return 0, dbus.MakeFailedError(err)
@@ -123,18 +127,23 @@ func (l *Logind) inhibit(sender dbus.Sender, what, _, _, mode string) (dbus.Unix
 		read.Close()
 		write.Close()
 	})
-	l.locks <- Lock{holder: string(sender), read: read, write: write}
-	if l.policy == Deny || what != "sleep:shutdown" || mode != "delay" {
+	l.locks[what] <- Lock{holder: string(sender), read: read, write: write}
+	if l.policy == Deny || mode != "delay" {
 		return 0, dbus.MakeFailedError(os.ErrPermission)
 	}
 	return fd, nil
 }
 
-// AwaitLock waits for the next request for a lock.
-func (l *Logind) AwaitLock() Lock {
+// AwaitLock waits for the next request for a lock that delays a sleep.
+func (l *Logind) AwaitLock() Lock { return l.await("sleep") }
+
+// AwaitShutdownLock is AwaitLock for a shutdown.
+func (l *Logind) AwaitShutdownLock() Lock { return l.await("shutdown") }
+
+func (l *Logind) await(what string) Lock {
 	l.t.Helper()
 	select {
-	case lock := <-l.locks:
+	case lock := <-l.locks[what]:
 		return lock
 	case <-time.After(patience):
 		l.t.Fatal("nobody asks logind for a lock")

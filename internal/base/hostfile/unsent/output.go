@@ -72,7 +72,7 @@ func (o Output) Room() (free, size int64) {
 	if err != nil || syscall.Fstatfs(int(o.file.Fd()), &disk) != nil {
 		return 0, 0
 	}
-	return int64(disk.Bavail) * int64(disk.Bsize), info.Size()
+	return int64(disk.Bavail * uint64(disk.Bsize)), info.Size()
 }
 
 // Remove deletes the bundle. Its space is free after Close.
