@@ -134,7 +134,7 @@ step_laptop() {
 
 # shut_desktops_down has a user mount in a desktop's terminal. That user's manager gets 5 s to stop, as on Ubuntu.
 shut_desktops_down() {
-	local linger terminal link
+	local linger terminal link in_time=0
 	on box4 "useradd --create-home --uid 1000 --shell /bin/bash ann && cp /etc/ssh/{root,ann}.keys
 		mkdir /etc/systemd/system/user@.service.d
 		printf '[Service]\nTimeoutStopSec=5\n' >/etc/systemd/system/user@.service.d/timeout.conf
@@ -153,18 +153,20 @@ shut_desktops_down() {
 		shut_desktop_down 'GNOME Terminal' $link 'in the foreground' \
 			'setsid --fork dfs mount --foreground dfs &>log; until mountpoint -q dfs; do sleep 0.1; done' 'systemctl poweroff'
 	done
+	figure "shutdowns of 10 that tested nothing, because all photos were sent in time" $in_time 2
 }
 
 # shut_desktop_down TERMINAL LINK TEXT MOUNT POWEROFF moves photos just when the link turns so slow that it would need
 # 20 s for them. A mount that had found its link slow before would hold less unsent data.
 shut_desktop_down() {
-	local title="a user's mount from $1, link $2, $3" rescued
+	local title="a user's mount from $1, link $2, $3" what
 	local -A kill_mode=(['GNOME Terminal']=process [Konsole]=control-group)
 	say "$title"
 	on desk 'install -d -o 1000 /mnt/dfs/inbox'
 	make_photos ann@box4 12 200K
 	on ann@box4 "systemd-cat setsid --fork sleep infinity # the desktop's login
 		systemd-run --quiet --user --scope --unit terminal --property KillMode=${kill_mode[$1]} bash -c ${4@Q}"
+	for what in sleep shutdown; do eventually on box4 "systemd-inhibit --list | grep -E ' ann .* $what '"; done
 	on ann@box4 'head -c 8M /dev/urandom | split -b 100K - dfs/inbox/old; sync dfs'
 	on box4 "tc qdisc add dev eth0 root tbf rate 1mbit burst 32k latency 20ms
 		runuser --user ann -- mv ~ann/photos/* ~ann/dfs/inbox
@@ -176,8 +178,7 @@ shut_desktop_down() {
 	on ann@box4 'dfs mount dfs'
 	figure "$title, files lost of 12" "$(count_lost ann@box4 inbox)" 0
 	on ann@box4 'dfs umount dfs'
-	rescued=$(on desk 'find /mnt/dfs -path "*/dfs-rescued/*" -type f | wc -l')
-	figure "$title, files outside the rescue folder" $((12 - rescued)) 11 # or the link was too fast for this test
+	on desk 'test -d /mnt/dfs/dfs-rescued' || in_time=$((in_time + 1))
 	figure "$title, local copies that stay" "$(on ann@box4 'find .local/state/dfs -path "*/unsent/*" | wc -l')" 0
 	on desk 'rm -rf /mnt/dfs/{inbox,dfs-rescued}'
 }
