@@ -16,7 +16,8 @@
 //
 // The first fault supplies the next step, so faults are listed in the order in which to repair them:
 //
-//  1. Damage to the pool, which is critical: lost data, a stopped collector, unreachable data (pool.go).
+//  1. An old store, which is critical (pool_oldstore.go).
+//     Damage to the pool, which is critical: lost data, a stopped collector, unreachable data (pool.go).
 //     Damage to the store, which is critical too (members_damage.go).
 //  2. Links between running nodes: new connections, large packets, everything (network.go).
 //  3. Members, by state: clone, moved, lost, failed, locked, silent, detached, behind, and then up but no voter
