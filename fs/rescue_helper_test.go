@@ -59,13 +59,17 @@ func (s *cutSink) catchUp() {
 	s.held = nil
 }
 
-// refuse fails the held records, as the store does after a fence.
-func (s *cutSink) refuse() {
+func (s *cutSink) takeHeld() []heldRecord {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	held := s.held
 	s.held = nil
-	s.mu.Unlock()
-	for _, r := range held {
+	return held
+}
+
+// refuse fails the held records, as the store does after a fence.
+func (s *cutSink) refuse() {
+	for _, r := range s.takeHeld() {
 		r.done(0, errors.Of(errors.KindDeadWriter))
 	}
 }

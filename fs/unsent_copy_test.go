@@ -176,7 +176,7 @@ func TestCopyOnANearlyFullDisk(t *testing.T) {
 					l.sendHeld()
 				}
 				l.saveAs(alice, RootIno, "second", files["second"])
-				l.wantCopy(outdatedCopy)
+				l.wantCopy(away.CopyState{Exists: true, IsComplete: c.sendsFirst}) // a sent file gives its room up
 				left := l.switchOff()
 				if left.Saved.Count != len(c.rescued) || left.Lost.Count != c.lost || (left.Failure != nil) != (c.lost > 0) {
 					t.Errorf("got %+v", left)
@@ -189,4 +189,25 @@ func TestCopyOnANearlyFullDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACopyThatWasCutShortIsMadeAgainAsFilesAreSent(t *testing.T) {
+	dir := smalldisk.New(t, "256k")
+	synctest.Test(t, func(t *testing.T) {
+		d := laptopDisk{newWorld(t, roomy), dir}
+		l := d.boot("home", -1)
+		l.leave()
+		l.saveAs(alice, RootIno, "first", blocks(strings.Repeat("a", 30)))
+		time.Sleep(time.Second) // its record leaves, and the link holds that
+		firstRecords := l.link.takeHeld()
+		second := blocks(strings.Repeat("b", 40))
+		l.saveAs(alice, RootIno, "second", second)
+		l.wantCopy(outdatedCopy)
+		for _, r := range firstRecords {
+			l.store.Submit(r.record, r.done)
+		}
+		synctest.Wait()
+		l.wantCopy(wholeCopy)
+		wantFiles(t, d.kill(l).boot("home", -1).rescued(), map[string]string{"second": second})
+	})
 }

@@ -20,11 +20,19 @@ func (r *Rescuer) Watch(remains func() Ended) {
 	r.session = remains
 }
 
-// mark is equal at two moments if a copy from the first one still serves at the second.
+// mark is the state of the unsent changes at one moment.
 type mark struct {
 	journal     *Journal
 	changeCount uint64
-	hasUnsent   bool
+	unsentCount int
+}
+
+// isOutdatedBy reports whether the copy must be written again. Files that were sent matter only if they were the last,
+// or if the others may fit now.
+func (p *provisional) isOutdatedBy(now mark) bool {
+	hasChanges := now.journal != p.updated.journal || now.changeCount != p.updated.changeCount
+	countMatters := now.unsentCount == 0 || p.updated.unsentCount == 0 || p.failure != nil
+	return hasChanges || countMatters && now.unsentCount != p.updated.unsentCount
 }
 
 // mark is cheap, unlike unsent.
@@ -36,7 +44,7 @@ func (r *Rescuer) mark() mark {
 	defer j.mu.Unlock()
 	j.forget(j.durable())
 	count := len(r.waiting) + len(r.restrictions) + len(j.order) + len(j.moves) + len(j.access)
-	return mark{journal: j, changeCount: j.changeCount, hasUnsent: count > 0}
+	return mark{journal: j, changeCount: j.changeCount, unsentCount: count}
 }
 
 // unsent returns what the Rescuer would hold if the session ended now.
@@ -123,10 +131,10 @@ func (s *Spool) UpdateCopy() away.CopyState {
 	if s.hasSaved || s.opts.SaveTo == "" {
 		return away.CopyState{}
 	}
-	if now := s.r.mark(); now != s.copy.updated {
+	if now := s.r.mark(); s.copy.isOutdatedBy(now) {
 		hadCopy := s.copy.exists()
 		changes, files := s.r.unsent()
-		err := s.replaceCopy(changes, s.fresh(files))
+		_, err := s.renewCopy(changes, s.fresh(files))
 		if err != nil && s.copy.failure == nil {
 			s.r.log.Warn("cannot save all unsent files on this machine; the others are lost unless they are sent in time",
 				"cause", err)
@@ -137,6 +145,17 @@ func (s *Spool) UpdateCopy() away.CopyState {
 		s.copy.failure = err
 	}
 	return away.CopyState{Exists: s.copy.exists(), IsComplete: s.copy.failure == nil}
+}
+
+// renewCopy is replaceCopy, but gives up an old copy that is in the way. isOld says that an error has left the old copy.
+func (s *Spool) renewCopy(changes storedChanges, files []*file) (isOld bool, err error) {
+	hadCopy := s.copy.exists()
+	err = s.replaceCopy(changes, files)
+	if err != nil && hadCopy && s.copy.isInTheWayOf(files) {
+		s.removeCopy()
+		return false, s.replaceCopy(changes, files)
+	}
+	return err != nil && hadCopy, err
 }
 
 // replaceCopy removes the old copy only when the new one is whole and durable, or when there is nothing to save. A first

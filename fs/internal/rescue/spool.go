@@ -208,17 +208,12 @@ func (s *Spool) fresh(files []*file) []*file {
 // saveFresh writes the final bundle, which takes the place of the provisional copy. If that fails, the copy stays, and
 // a second bundle gets what the copy lacks.
 func (s *Spool) saveFresh(changes storedChanges, files []*file) (left away.Unsent) {
-	hadCopy := s.copy.exists()
-	left.Failure = s.replaceCopy(changes, files)
-	if left.Failure != nil && hadCopy && s.copy.isInTheWayOf(files) {
-		s.removeCopy()
-		hadCopy = false
-		left.Failure = s.replaceCopy(changes, files)
-	}
+	var isOld bool
+	isOld, left.Failure = s.renewCopy(changes, files)
 	defer s.copy.Close()
 	left.Bundle = s.copy.Path
 	saved, lost := s.copy.split(files)
-	if left.Failure != nil && hadCopy {
+	if isOld {
 		var rest written
 		rest, left.Failure = s.write(unsent.Create, changes, lost)
 		defer rest.Close()

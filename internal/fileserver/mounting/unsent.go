@@ -12,10 +12,12 @@ import (
 
 	"dfs/internal/base/away"
 	"dfs/internal/base/hostfile/unsent"
+	"dfs/internal/base/retry"
 )
 
-// copyPoll is the time between two updates of the provisional copy.
-const copyPoll = 100 * time.Millisecond
+// copyPoll is the time between two updates of the provisional copy. After a canceled shutdown it is copyPollAfterwards,
+// because a steady writer keeps the copy alive.
+const copyPoll, copyPollAfterwards = 100 * time.Millisecond, 10 * time.Second
 
 // UnsentDirs returns the directories in which this user's mounts may have saved unsent files, the preferred one first.
 func UnsentDirs() (dirs []string) {
@@ -58,7 +60,10 @@ func (c Config) unsentWarnings() []string {
 // keepCopy updates the provisional copy until ctx ends, because programs may go on saving. It goes on until the copy is
 // gone or final, so that a canceled shutdown leaves none behind.
 func (m *Mount) keepCopy(ctx context.Context) {
-	for m.fs.updateCopy().Exists || ctx.Err() == nil {
-		time.Sleep(copyPoll)
+	for retry.Sleep(ctx, copyPoll) == nil {
+		m.fs.updateCopy()
+	}
+	for m.fs.updateCopy().Exists {
+		time.Sleep(copyPollAfterwards)
 	}
 }
