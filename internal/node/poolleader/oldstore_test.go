@@ -132,28 +132,55 @@ func TestAnOldStoreErasesNothingOfNewerFiles(t *testing.T) {
 	})
 }
 
-// Both stores create the same segment, on other disks. The old one has passed the late disks' stamps when they report.
+// forkSegment lets a store and its old image create the same segment, on other disks. It returns the right store. The
+// old one runs, and the disks c and d have not reported to it.
+func (s *site) forkSegment(disks map[string]*simdisk.Disk) (right image) {
+	var old image
+	s.restartAll(disks, func() { old = s.takeImage() })
+	s.stop("a", "b")
+	s.awaitDisk("a", report.Offline)
+	s.awaitDisk("b", report.Offline) // or failed writes would use up the first segments
+	s.writeFilms("newer", 1)
+
+	s.must(s.files.Close(s.t.Context()))
+	s.stop("c", "d", "e")
+	right = s.takeImage()
+	s.putBack(old)
+	for _, id := range []string{"a", "b", "e"} {
+		s.start(id, disks[id])
+	}
+	s.files = s.mount()
+	s.awaitDisk("c", report.Offline)
+	s.writeFilms("later", 1)
+	s.awaitMark(false)
+	return right
+}
+
+// No stamp or segment of the old store is ahead of the right one, so only the disks' mark files tell the right store.
+func TestTheRightStoreLearnsOfAnOldOneThatWroteLittle(t *testing.T) {
+	runErasingSoon(t, []int{30, 30, 30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
+		right := s.forkSegment(disks)
+		s.start("c", disks["c"])
+		s.start("d", disks["d"])
+		s.awaitMark(true)
+		s.await("all disks to hear of the mark", func(p report.Pool) bool {
+			return diskOf(p, "a").EraseProblem != "" && diskOf(p, "b").EraseProblem != ""
+		})
+		s.stop("d")
+		s.restartAll(disks, func() { s.putBack(right) })
+		s.awaitMark(true)
+		time.Sleep(time.Minute) // healing looks for another copy
+		s.start("d", disks["d"])
+		s.stop("c")
+		s.verify()
+	})
+}
+
 func TestALateDiskProvesTheStoreOld(t *testing.T) {
 	runErasingSoon(t, []int{30, 30, 30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
-		var old, right image
-		s.restartAll(disks, func() { old = s.takeImage() })
-		s.stop("a", "b")
-		s.awaitDisk("a", report.Offline)
-		s.awaitDisk("b", report.Offline) // or failed writes would use up the first segments
-		s.writeFilms("newer", 1)
-
-		s.must(s.files.Close(s.t.Context()))
-		s.stop("c", "d", "e")
-		right = s.takeImage()
-		s.putBack(old)
-		for _, id := range []string{"a", "b", "e"} {
-			s.start(id, disks[id])
-		}
-		s.files = s.mount()
-		s.awaitDisk("c", report.Offline)
-		time.Sleep(20 * time.Second) // the session's entries take the log past the right store's
-		s.writeFilms("later", 2)
-		s.awaitMark(false)
+		right := s.forkSegment(disks)
+		time.Sleep(20 * time.Second) // the session's entries take the log past the late disks' stamps
+		s.writeFilms("latest", 1)
 		s.holder()
 		s.start("c", disks["c"])
 		s.start("d", disks["d"])

@@ -81,6 +81,9 @@ func (k *keeper) check(ctx context.Context, part slot.Part) error {
 	if c != nil {
 		return nil
 	}
+	if err := k.keepMark(ctx, part); err != nil {
+		return err
+	}
 	return k.checkUnlisted(ctx, part)
 }
 

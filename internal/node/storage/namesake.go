@@ -23,6 +23,24 @@ import (
 
 var errNamesake = errors.New(errors.KindExist, "the disk has another store's copy of that name, until dfs pool resume")
 
+// markFile returns the name of an empty copy, which keeps a mark's timeline on the disk. So the right store is marked too
+// when it returns, however little the old one has written. No segment has that id, and the file goes as a stray.
+func markFile(marked slot.Timeline) slot.Part { return (slot.SegmentID(marked) << 32).Whole() }
+
+// keepMark creates the part if it is the markFile of an old store.
+func (k *keeper) keepMark(ctx context.Context, part slot.Part) error {
+	k.mu.Lock()
+	marked, isDue := k.marked, k.storeIsOld && part == markFile(k.marked)
+	k.mu.Unlock()
+	if !isDue {
+		return nil
+	}
+	if err := k.disk.Create(ctx, part, slot.Stamp{Timeline: marked}); !errors.Is(err, errors.KindNoSpace) {
+		return err
+	}
+	return nil
+}
+
 // mayBeNamesake reports whether a file is older than the last mark, and has not been taken in since.
 func (k *keeper) mayBeNamesake(part slot.Part) bool {
 	k.mu.Lock()
@@ -43,7 +61,11 @@ func (k *keeper) ruleOutNamesake(ctx context.Context, c listedCopy) error {
 	if err != nil {
 		return err
 	}
-	sources := slices.DeleteFunc(k.sources(c), func(l pool.Location) bool { return l.Disk == k.id && l.Shard == part.Shard })
+	sources := slices.DeleteFunc(k.sources(c), func(l pool.Location) bool {
+		other := c.segment.Copies[c.segment.Find(l.Disk, l.Shard)]
+		isUncompared := other.Pending || other.Missing == c.segment.Held() // it may be a namesake too
+		return isUncompared || other == *c.Copy
+	})
 	scratch := make([]byte, slot.Blocks*slot.BlockSize)
 	uncompared, err := k.drive.service.opt.Cluster.Pull(ctx, sources, part, held.Intersect(c.segment.Held()),
 		func(right *poolrpc.Slot) error {

@@ -25,7 +25,6 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 		k.frontier.Stamp = stamp
 	}
 	wasOld, mark := k.storeIsOld, table.LastMark(reply.Clusters)
-	k.marked = mark.Timeline
 	if reply.StoreAge == poolpb.StoreAge_STORE_AGE_UNKNOWN {
 		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its word does not end a mark.
 		k.storeIsOld = mark.IsLast
@@ -33,6 +32,10 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 		k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
 		k.frontier.Ends = nil // the stamp says more from now on
 	}
+	if k.storeIsOld && mark.Timeline != k.marked {
+		k.schedule(markFile(mark.Timeline), true)
+	}
+	k.marked = mark.Timeline
 	if wasOld && !k.storeIsOld {
 		chans.Wake(k.wakeErasures)
 		for _, r := range k.repairs { // some may wait to erase a namesake
