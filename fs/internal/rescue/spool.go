@@ -216,7 +216,7 @@ func (s *Spool) saveFresh(changes storedChanges, files []*file) (left away.Unsen
 	if isOld {
 		var rest written
 		rest, left.Failure = s.write(unsent.Create, changes, lost)
-		defer rest.Close()
+		rest.Close()
 		left.Bundle = s.opts.SaveTo
 		saved = append(saved, rest.whole...)
 		lost = lost[len(rest.whole):]
@@ -235,11 +235,12 @@ func (s *Spool) shrink(b *loadedBundle, waiting []*file) {
 			return
 		}
 		smaller, err := s.write(unsent.Create, storedChanges{}, waiting)
-		defer smaller.Close()
 		if err != nil {
 			_ = smaller.Remove() // the old bundle has all of it
+			smaller.Close()
 			return
 		}
+		defer smaller.Close() // no mount loads it beside the old one
 	}
 	s.retire(b)
 }
