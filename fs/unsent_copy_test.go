@@ -198,7 +198,8 @@ func TestACopyThatWasCutShortIsMadeAgainAsFilesAreSent(t *testing.T) {
 		l := d.boot("home", -1)
 		l.leave()
 		l.saveAs(alice, RootIno, "first", blocks(strings.Repeat("a", 30)))
-		time.Sleep(time.Second) // its record leaves, and the link holds that
+		time.Sleep(2 * time.Second) // its record leaves, and the link holds that
+		synctest.Wait()
 		firstRecords := l.link.takeHeld()
 		second := blocks(strings.Repeat("b", 40))
 		l.saveAs(alice, RootIno, "second", second)
