@@ -94,6 +94,7 @@ func TestDiskThatIsMountedAnewUnlocks(t *testing.T) {
 		r.ok(unix.Unmount(e.dir, unix.MNT_DETACH))
 		r.reports(a, poolpb.Health_HEALTH_MISSING, "is not mounted")
 		r.fails(r.add(a, e.dir), errors.KindNotExist, "is not mounted")
+		synctest.Wait() // the add has restarted the drive, whose first try must not find the disk
 		e.mountAt(e.dir)
 		r.hasState(e.dir, vault.Locked)
 		r.reports(a, healthOK, "")
