@@ -69,7 +69,14 @@ func TestSlowLinkBehindSSH(t *testing.T) {
 			cases[fmt.Sprint(name, rate)] = slowCase{link: kbits(rate), ssh: true, bytes: bytes, run: crossesOnce(transfer)}
 		}
 	}
-	// Keep-alives wait behind a whole write call of 1 MiB. These cases are the remedies that the guide names.
+	runSlowCases(t, cases)
+}
+
+// Keep-alives wait behind a whole write call of 1 MiB. These cases are the remedies that the guide names.
+func TestLargeCallsBehindSSH(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.Program(sshd))
+	cases := map[string]slowCase{}
 	for name, story := range map[string]slowCase{
 		"large-calls2000":  {link: kbits(2000)},
 		"large-calls512":   {link: kbits(512), lease: time.Minute},
