@@ -29,7 +29,7 @@ type keeper struct {
 	speed      speed
 	frontier   slot.Frontier // of the disk when it was opened, and of the replies since
 	storeIsOld bool          // nothing is erased
-	marked     slot.Timeline // that the store's last mark as old has begun, or 0
+	marked     slot.Timeline // of the last mark of an old store, or 0
 	agenda
 }
 

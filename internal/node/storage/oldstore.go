@@ -26,11 +26,11 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 	}
 	wasOld, mark := k.storeIsOld, table.LastMark(reply.Clusters)
 	if reply.StoreAge == poolpb.StoreAge_STORE_AGE_UNKNOWN {
-		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its word does not end a mark.
+		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its resume does not end a mark.
 		k.storeIsOld = mark.IsLast
 	} else {
 		k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
-		k.frontier.Ends = nil // the stamp says more from now on
+		k.frontier.Ends = nil // the leader has compared them, and each later grant advances the stamp
 	}
 	if k.storeIsOld && mark.Timeline != k.marked {
 		k.schedule(markFile(mark.Timeline), true)

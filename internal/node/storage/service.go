@@ -19,6 +19,8 @@
 // Reports count the waiting bytes as free, and as no backlog. Just before it erases, the node reads the segment from the
 // members' tables, and two of them must agree (erase.go). No lack of space skips that.
 // Nothing is erased while the leader calls the store old, which it concludes from the disks' frontiers (oldstore.go).
+// One file is deleted without an order, a wait or the members' agreement: another store's copy that is in the way of
+// healing, once the pool is resumed (namesake.go).
 //
 // # Encrypted disks
 //
