@@ -104,6 +104,9 @@ func (f *mountFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.Notify, "notify", false, "make inotify report the changes of other mounts and of shares too (full mounts)")
 	flags.BoolVar(&c.DiscardUnsent, "discard-unsent", false,
 		"lose the files that the mount cannot send before it ends, instead of saving them on this machine")
+	flags.BoolVar(&c.EndOnFence, "end-on-fence", false,
+		"end the mount when the cluster has given its locks to others, so that a service that has moved cannot write "+
+			"(full mounts)")
 	flags.BoolVar(&f.sloppy, "sloppy", false, "ignore unknown mount options, as mount -s does")
 	_ = flags.MarkHidden("sloppy")
 	flags.BoolVar(&c.Trace, "trace", false, "log every request of the kernel")
@@ -138,7 +141,8 @@ func (f *mountFlags) resolve(cmd *cobra.Command, args []string) (err error) {
 	c.Dir, err = mounting.ResolvePoint(dir)
 	c.Guard = guardOf(c.Dir, f.logFormat)
 	c.ReplayHelper = replayHelperOf(c.Dir)
-	if refusal := c.CheckNotify(); err == nil && refusal != nil && !f.remount { // a shutdown remounts read-only
+	refusal := cmp.Or(c.CheckNotify(), c.CheckEndOnFence())
+	if err == nil && refusal != nil && !f.remount { // a shutdown remounts read-only
 		return usageError{refusal}
 	}
 	return err

@@ -81,7 +81,8 @@ mount may still serve reads from its caches. An absent session ends at once.
 
 The mount loses its flock and fcntl locks, and the changes that it has not flushed by then. Programs
 with such changes get EIO. A mount that still runs opens a new session, and a full mount saves those
-files in /dfs-rescued. To keep a mount out, unmount it or revoke its certificate.`,
+files in /dfs-rescued. A mount with end-on-fence ends instead. To keep a mount out, unmount it or
+revoke its certificate.`,
 		Example: "  dfs session evict 7",
 	}
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {

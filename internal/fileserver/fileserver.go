@@ -63,6 +63,9 @@ type Options struct {
 	MayBeAbsent bool
 	// Unsent allows SaveUnsent, and may be nil. It needs MayBeAbsent.
 	Unsent *away.UnsentOptions
+	// Fenced, if set, forbids a second session. When the first one is lost, the file server refuses all further calls,
+	// and then calls Fenced with the cause. An expired lease alone loses no session that may be absent.
+	Fenced func(cause error)
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock func() time.Duration
 
@@ -89,6 +92,7 @@ type FileServer struct {
 
 	file        *sessionFile     // nil: none
 	predecessor away.Predecessor // of the next session; only Open and then heal use it
+	isFenced    bool             // see Options.Fenced; Close reads it when heal has ended
 
 	counters atomic.Pointer[func() lockstate.Counters] // see SetCounters
 
@@ -298,10 +302,25 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 
 func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }
 
-// heal opens a new session whenever the last one was lost.
+// heal opens a new session whenever the last one was lost, unless Options.Fenced forbids that.
 func (f *FileServer) heal() {
+	if f.opt.Fenced != nil {
+		f.stayFenced()
+		return
+	}
 	h := healer{lost: f.lost, live: f.Live, leave: f.leaveCurrent, attach: f.attach, log: f.opt.Logger}
 	h.run(f.ctx)
+}
+
+// stayFenced waits for the loss of the session, and then fails the calls that would wait for the next one.
+func (f *FileServer) stayFenced() {
+	select {
+	case <-f.ctx.Done():
+	case cause := <-f.lost:
+		_ = f.Server.Close(f.ctx) // without a session it has nothing to flush, and cannot fail
+		f.isFenced = true
+		f.opt.Fenced(cause)
+	}
 }
 
 // leaveCurrent abandons the session that has ended, which becomes the next one's predecessor.
@@ -407,7 +426,7 @@ func (f *FileServer) Close(ctx context.Context) error {
 	defer cancelLeaving()
 	f.awaitLeft(leaving)
 	if f.file != nil {
-		f.file.close(err == nil && ended)
+		f.file.close(err == nil && ended && !f.isFenced) // the leader keeps a fenced session's orphans for its successor
 	}
 	return err
 }

@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 	"dfs/lockserver"
 )
 
@@ -117,5 +119,29 @@ func TestHeal(t *testing.T) {
 		time.Sleep(time.Minute)
 		cancel()
 		<-ended
+	})
+}
+
+// TestStayFenced has a call that waits for the next session. The call must fail when the loss is reported.
+func TestStayFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cause, reported := errors.Of(errors.KindSessionEnded), make(chan error, 1)
+		f := &FileServer{ctx: t.Context(), lost: make(chan error, 1), Server: expect.Value(fs.New(fs.Options{QuorumWait: -1}))}
+		f.opt.Fenced = func(cause error) { reported <- cause }
+		call := make(chan error, 1)
+		go func() {
+			_, err := f.GetAttr(t.Context(), &fs.Caller{}, fs.RootIno)
+			call <- err
+		}()
+		go f.heal() // it has no cluster with which it could open a session
+		synctest.Wait()
+		if len(call)+len(reported) > 0 {
+			t.Fatal("something has ended before the loss")
+		}
+		f.lost <- cause
+		if got := <-reported; got != cause {
+			t.Errorf("the reported cause is %v", got)
+		}
+		expect.Error(t, <-call, errors.KindUnavailable, "closed")
 	})
 }

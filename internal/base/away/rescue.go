@@ -65,4 +65,6 @@ type Unsaved struct {
 	LacksSession bool `json:"lacks_session,omitempty"`
 	// EndsOnRequest says that the mount knows activity.EndAttribute. Those up to release 0.6 do not.
 	EndsOnRequest bool `json:"ends_on_request,omitempty"`
+	// EndsOnFence says that the mount has the option end-on-fence.
+	EndsOnFence bool `json:"ends_on_fence,omitempty"`
 }

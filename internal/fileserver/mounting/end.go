@@ -11,6 +11,7 @@ import (
 	"dfs/fuse"
 	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/progress"
 )
 
@@ -27,10 +28,22 @@ const (
 	thinCloseAfter = 5 * time.Second
 )
 
-// endRequests are the causes of a mount's end that come from its FUSE connection.
+var errFenced = stderrors.New("the mount has ended, because it has lost its session and has the option end-on-fence")
+
+// CheckEndOnFence refuses the option end-on-fence for a mount that would never learn of a fence.
+func (c Config) CheckEndOnFence() error {
+	if c.EndOnFence && c.Thin {
+		return errors.New(errors.KindInvalid, "a thin mount cannot have the option end-on-fence, because it has no session "+
+			"that the cluster could fence: make a full mount, without via and with a certificate of the role mount")
+	}
+	return nil
+}
+
+// endRequests are the causes of a mount's end that come from its FUSE connection or its session.
 type endRequests struct {
 	stuck    chan struct{} // closed when the mount has aborted its connection
 	shutdown chan struct{} // closed when the helper of umount(8) asks for the end
+	fenced   chan error    // with EndOnFence, why the session was lost; the file server refuses all calls already
 }
 
 // ending is the one way in which a mount ends, whatever the cause.
@@ -43,6 +56,7 @@ type ending struct {
 	canSave    bool // the provisional copy has taken all unsent files
 	isAttached bool // nobody else unmounts
 	isStuck    bool
+	fence      error // see endRequests
 }
 
 // Wait returns when the mount has ended. When ctx ends, Wait ends the mount itself. The result is nil if all changes
@@ -61,6 +75,10 @@ func (m *Mount) Wait(ctx context.Context) error {
 		e.isStuck = true
 	case <-m.requests.shutdown:
 		hurry()
+	case e.fence = <-m.requests.fenced:
+		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; every access "+
+			"fails until you stop its programs and mount again", "dir", m.kernel.Dir(), "cause", e.fence,
+			"next", "dfs umount "+escape.ShellWord(m.kernel.Dir()))
 	case <-ctx.Done():
 		e.isAttached = true
 	}
@@ -77,6 +95,9 @@ func (m *Mount) Wait(ctx context.Context) error {
 }
 
 func (e *ending) run() error {
+	if e.fence != nil { // nothing can be sent. The dead mount stays, so that no program writes to the directory below
+		return errors.New(errors.KindIO, "%w", stderrors.Join(errFenced, unsentError(e.fs.SaveUnsent()), e.closeSession()))
+	}
 	unflushed := e.send()
 	if unflushed == nil && e.isAttached {
 		e.detach()

@@ -44,6 +44,7 @@ type Config struct {
 	Guard       []string // see fuse.Options
 
 	DiscardUnsent bool // write no file's data to the local disk when the mount ends
+	EndOnFence    bool // end the mount instead of opening a second session; see CheckEndOnFence
 
 	Notify       bool     // raise inotify's events for the changes of other file servers; see CheckNotify
 	ReplayHelper []string // see replay.Options
@@ -58,6 +59,8 @@ type Config struct {
 
 	// Warn gets the warnings that cannot wait for the end of Start, one at a time. It may be nil.
 	Warn func(text string)
+
+	fenced func(cause error) // see fileserver.Options
 }
 
 // Mount is a running mount.
@@ -79,6 +82,10 @@ type Mount struct {
 func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	c.StuckAfter = c.stuckAfter()
 	c.QuorumWait = cmp.Or(c.QuorumWait, -1)
+	requests := endRequests{stuck: make(chan struct{}), shutdown: make(chan struct{}), fenced: make(chan error, 1)}
+	if c.EndOnFence {
+		c.fenced = func(cause error) { requests.fenced <- cause }
+	}
 	fsys, err := c.openOnceClocksAgree(ctx, log)
 	if err != nil {
 		log.Debug("the mount has failed", "error", err)
@@ -90,7 +97,6 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Mount, error) {
 	monitor := activity.NewMonitor()
 	monitor.LogNode = uint64(router.AccessLogNode)
 	fsys.setMonitor(monitor)
-	requests := endRequests{stuck: make(chan struct{}), shutdown: make(chan struct{})}
 	monitor.Stuck = func() { close(requests.stuck) }
 	monitor.End = sync.OnceFunc(func() { close(requests.shutdown) })
 	routes, err := c.route(ctx, fsys, monitor)
@@ -185,7 +191,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 	unsent.Cluster = cl.ID
 	server, err := fileserver.Open(ctx, cl, c.Memory.fit(fileserver.Options{
 		Name: name, TTL: c.Lease, MayBeAbsent: true, Logger: log,
-		SessionFile: sessionFile(c.Dir), Unsent: &unsent,
+		SessionFile: sessionFile(c.Dir), Unsent: &unsent, Fenced: c.fenced,
 		FS: fs.Options{CacheBytes: c.CacheBytes, CacheBlocks: c.CacheBlocks, QuorumWait: c.QuorumWait,
 			NoAtime: c.Flags&(unix.MS_NOATIME|unix.MS_RDONLY) != 0},
 	}))
@@ -194,7 +200,7 @@ func (c Config) open(ctx context.Context, log *slog.Logger) (fileSystem, error) 
 		cl.Close()
 		return nil, err
 	}
-	return localServer{server, cl}, nil
+	return localServer{server, cl, c.EndOnFence}, nil
 }
 
 func (s localServer) warnings(c Config) (list []string) {

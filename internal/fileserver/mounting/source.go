@@ -41,7 +41,8 @@ type fileSystem interface {
 // localServer is a file server together with its connection to the cluster.
 type localServer struct {
 	*fileserver.FileServer
-	cluster *cluster.Cluster
+	cluster     *cluster.Cluster
+	endsOnFence bool
 }
 
 func (s localServer) Close(ctx context.Context) error {
