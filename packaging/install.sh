@@ -27,7 +27,7 @@ each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
 	for name in dfs{,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service dfs-{running,mounted}.target \
-		dfs-mount-points.{service,path}; do
+		dfs-ready@.target dfs-mount-points.{service,path}; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
 	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"
@@ -93,7 +93,8 @@ install)
 	;;
 uninstall)
 	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
-		systemctl stop dfs.service dfs-{mount,restart,retry,share}'@*.service' 'dfs-*.target' dfs-{shutdown,mount-points}'.*'
+		systemctl stop dfs.service dfs-{mount,restart,retry,share}'@*.service' dfs-{running,mounted}.target \
+			dfs-{shutdown,mount-points}'.*'
 		"$program" protect-mount-points --undo || true # an earlier release lacks the command
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay

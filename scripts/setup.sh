@@ -208,6 +208,7 @@ if [ "$purpose" = long ]; then
 	need groff groff-base
 	need lintian lintian
 	need systemd-analyze systemd
+	need pgrep procps
 	need openssl openssl
 	need sshfs sshfs
 	need rclone rclone

@@ -51,6 +51,8 @@ none /mnt/early dfs defaults 0 0
 none /mnt/mine dfs noauto,user 0 0
 #none /mnt/comment dfs _netdev 0 0
 host:/ /mnt/other nfs _netdev 0 0
+/mnt/my\040files/photos /srv/view none bind 0 0
+/mnt/manually /srv/other none bind 0 0
 `)
 	run(t, "/", "env", "SYSTEMD_FSTAB="+fstab, packaging+"/systemd/dfs-fstab-generator", units)
 	const unit = `mnt-my\x20files.mount`
@@ -65,6 +67,10 @@ host:/ /mnt/other nfs _netdev 0 0
 	for _, name := range []string{`mnt-my\x20files`, "mnt-manual", "mnt-lazy", "mnt-early"} {
 		want["/"+name+".mount.wants/dfs-mount-points.service"] = link + "dfs-mount-points.service"
 		want["/"+name+".mount.wants/dfs-restart@"+name+".service"] = link + "dfs-restart@.service"
+	}
+	for _, name := range []string{`mnt-my\x20files`, "mnt-manual", "mnt-lazy", "mnt-early", "mnt-mine", "srv-view"} {
+		want["/dfs-ready@"+name+".target"] = "-rw-r--r--"
+		want["/"+name+".mount.d/dfs-ready.conf"] = "-rw-r--r--"
 	}
 	compareTrees(t, listTree(t, units), want)
 }

@@ -48,7 +48,7 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 		"lib/systemd/system/dfs-retry@.service", "lib/systemd/system/dfs-running.target",
 		"lib/systemd/system/dfs-sandbox.service", "lib/systemd/system/dfs-shutdown.service",
 		"lib/systemd/system/dfs-mount-points.service", "lib/systemd/system/dfs-mount-points.path",
-		"lib/systemd/system/dfs-restart@.service",
+		"lib/systemd/system/dfs-restart@.service", "lib/systemd/system/dfs-ready@.target",
 		"lib/systemd/system/dfs-mounted.target", "lib/systemd/system/dfs-share@.service",
 		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
 		"share/dfs/alerts.yml", "share/dfs/dashboard.json",
@@ -143,7 +143,7 @@ func checkUnits(t *testing.T, dir string) {
 	// systemd-analyze also reports on the machine's own units, and succeeds despite an unknown key.
 	out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount, dir+"/dfs-sandbox.service",
 		dir+"/dfs-shutdown.service", dir+"/dfs-mount-points.service", dir+"/dfs-mount-points.path", dir+"/dfs-restart@mnt.service",
-		dir+"/dfs-running.target", dir+"/dfs-mounted.target", dir+"/dfs-share@photos.service")
+		dir+"/dfs-running.target", dir+"/dfs-mounted.target", dir+"/dfs-share@photos.service", dir+"/dfs-ready@mnt-dfs.target")
 	if strings.Contains(out, "dfs") {
 		t.Errorf("systemd-analyze verify:\n%s", out)
 	}

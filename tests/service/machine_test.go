@@ -1,5 +1,5 @@
 // Package service tests dfs share with real nodes and a real share, and a script in place of systemd. The step
-// household of tests/boxes has the real systemd.
+// household of tests/boxes has the real systemd. The test of with-dfs.conf boots one too.
 package service
 
 import (
