@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // AbsentSession is the session of a mount that sleeps, is cut off or has crashed. Its Name comes from the mount.

@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

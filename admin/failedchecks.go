@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/client/selfcheckrpc"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/watchpb"
 )
 

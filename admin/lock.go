@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

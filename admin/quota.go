@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/base/quota"
 	"dfs/internal/client/quotarpc"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
 

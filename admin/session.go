@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

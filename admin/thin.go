@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

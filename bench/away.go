@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 const (

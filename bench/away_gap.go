@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"dfs/internal/base/away"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 func TestAGapCountsOnlyWholeFiles(t *testing.T) {

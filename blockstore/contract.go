@@ -18,7 +18,7 @@ package blockstore
 import (
 	"context"
 
-	"dfs/internal/base/blockio"
+	"dfs/internal/vocab/blockio"
 	"dfs/wal"
 )
 

@@ -3,7 +3,7 @@ package blockstore
 import (
 	"context"
 
-	"dfs/internal/base/membership"
+	"dfs/internal/vocab/membership"
 )
 
 // NodeID names a node of the cluster ("a", "n1" …), as given at its first start.

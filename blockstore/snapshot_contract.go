@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/base/blockio"
+	"dfs/internal/vocab/blockio"
 )
 
 // View selects a version of the store: Live, or the log index at which a snapshot was created.

@@ -3,7 +3,7 @@ package blockstore
 import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"syscall"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // This file turns committed operations into notices; see package feed. An operation announces before it unlocks.

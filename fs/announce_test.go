@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // subscribe gives the live session an outbox that is on.

@@ -6,8 +6,8 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

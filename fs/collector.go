@@ -8,8 +8,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

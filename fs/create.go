@@ -8,8 +8,8 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/receipt"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/receipt"
 )
 
 // making is what a creating operation wants.

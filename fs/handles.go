@@ -12,8 +12,8 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/keepopen"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/keepopen"
 )
 
 // handle is an open file or directory.

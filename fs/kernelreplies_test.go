@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/base/receipt"
+	"dfs/internal/vocab/receipt"
 )
 
 // inStateFor returns the context of a request whose reply is in a state for d, and applied from then on.

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // sessionState is where a session is in its life. It only moves down this table, and may skip rows. All transitions are

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -9,9 +9,9 @@ import (
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 )
 

@@ -6,13 +6,13 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 	"dfs/wal"
 )
 

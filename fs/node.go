@@ -11,7 +11,7 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )

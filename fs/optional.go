@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"dfs/internal/base/away"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/away"
 )
 
 // This file serves the work that is not worth ending another mount's absence. See away.Optional.

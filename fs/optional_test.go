@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
 	"dfs/lockserver"
 )
 

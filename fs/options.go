@@ -10,8 +10,8 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/quota"
 )
 
 const blockSize = layout.BlockSize

@@ -7,9 +7,9 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

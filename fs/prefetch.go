@@ -8,9 +8,9 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
-	"dfs/internal/base/lockstate"
-	"dfs/internal/base/packed"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )

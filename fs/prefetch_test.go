@@ -16,8 +16,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
 )
 
 // This file has the reads of a mount's replay. They check no permission and prefetch nothing. An event is

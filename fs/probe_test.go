@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 	"dfs/lockserver"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 var (

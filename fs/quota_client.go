@@ -6,7 +6,7 @@ import (
 	"dfs/fs/internal/allowance"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

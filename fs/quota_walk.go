@@ -6,7 +6,7 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 const (

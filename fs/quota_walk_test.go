@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // The ledger forgets a tree that has lost its quota and seems empty. A label that arrived later would bring the tree

@@ -9,8 +9,8 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // reaper frees the blocks of orphans: unlinked files that nobody has open, and the tails of large truncations.

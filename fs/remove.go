@@ -6,7 +6,7 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // Unlink removes a name of an inode that is no directory. With the last name the inode goes, or

@@ -9,9 +9,9 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
 	"dfs/wal"
 )

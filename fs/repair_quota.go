@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/fsck"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // correctLedger adds a difference, which stays right while mounts charge the same tree, or declares a quota again.

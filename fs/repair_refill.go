@@ -8,8 +8,8 @@ import (
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool/slot"
-	"dfs/internal/zeroed"
 )
 
 // For dfs's own packages: Refill overwrites blocks of a file without reading them, and returns the file's ctime. If

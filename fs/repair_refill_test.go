@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/zeroed"
+	"dfs/internal/fsimage/zeroed"
 )
 
 func TestRefillRefusesWhatDoesNotFit(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
-	"dfs/internal/base/quota"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"syscall"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/zeroed"
+	"dfs/internal/fsimage/zeroed"
 )
 
 // For dfs's own packages: SaveZeroed durably replaces the list of zeroed files, or removes it if it is empty. A failure

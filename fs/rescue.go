@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dfs/fs/internal/rescue"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // Package rescue describes a rescue. This file gives it the changes and the remains of a session, and rescue_session.go

@@ -8,9 +8,9 @@ import (
 
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/damage"
+	"dfs/internal/vocab/feed"
 )
 
 // A lost chmod 700 would expose whatever is saved in that directory next. So the next session makes each lost change

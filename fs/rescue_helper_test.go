@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/away"
 	"dfs/wal"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/away"
 )
 
 // savedFile is the model of a regular file.

@@ -8,8 +8,8 @@ import (
 
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

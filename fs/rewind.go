@@ -9,8 +9,8 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/rewind"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/rewind"
 )
 
 // For dfs's own packages: Rewinder returns the operations that restore files from a snapshot. The server must have no

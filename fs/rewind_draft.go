@@ -7,7 +7,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/rewind"
+	"dfs/internal/vocab/rewind"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/rewind"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/rewind"
 )
 
 func entryOfName(at rewind.Name) entryAt { return entryAt{at.Dir, at.Base} }

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/base/feed"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/feed"
 )
 
 var (

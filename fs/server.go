@@ -13,10 +13,10 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/progress"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )

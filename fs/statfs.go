@@ -8,8 +8,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/space"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
-	"dfs/internal/zeroed"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -12,9 +12,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

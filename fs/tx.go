@@ -11,8 +11,8 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/pool/grants"
+	"dfs/internal/vocab/feed"
 	"dfs/wal"
 )
 

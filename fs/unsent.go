@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/fs/internal/rescue"
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 // unsentPoll is the time between two looks for new bundles. After a forced unmount, the next mount may start before

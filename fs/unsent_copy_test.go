@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/vocab/away"
 )
 
 var (

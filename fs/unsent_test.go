@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 // laptopDisk is the state directory of a laptop, which outlasts its mounts.

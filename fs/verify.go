@@ -11,7 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // The replicas store whatever a file server commits. These checks keep a fault of its memory from reaching them:

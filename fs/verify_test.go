@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool/filemap"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // xattrAllowed refuses names that this inode cannot have, as Linux does.

@@ -6,7 +6,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // completeFS is all that a mount calls. No field is nil.

@@ -14,9 +14,9 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/feed"
 )
 
 // watchTick is how often the watcher looks for a jump of the clock, for interrupts and for stuck requests.

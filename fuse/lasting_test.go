@@ -11,7 +11,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // namingFS is fakeFS whose names can be changed, with a directory "dir". It notes what is asked of it.

@@ -36,11 +36,11 @@ import (
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/replay"
+	"dfs/internal/vocab/activity"
 )
 
 // Options configures a mount.

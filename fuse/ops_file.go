@@ -10,7 +10,7 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // Requests about open files: data, sync, locks.

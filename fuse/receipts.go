@@ -7,7 +7,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/base/receipt"
+	"dfs/internal/vocab/receipt"
 )
 
 // This file issues the receipts with which the file server learns that the kernel has applied a reply.

@@ -7,7 +7,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/receipt"
+	"dfs/internal/vocab/receipt"
 )
 
 func TestReceipts(t *testing.T) {

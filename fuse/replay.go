@@ -6,8 +6,8 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/base/feed"
 	"dfs/internal/replay"
+	"dfs/internal/vocab/feed"
 )
 
 // This file tells package replay what the kernel has. replay_requests.go answers the helper.

@@ -8,10 +8,10 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
-	"dfs/internal/base/activity"
-	"dfs/internal/base/feed"
 	"dfs/internal/replay"
 	"dfs/internal/replay/helper"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/feed"
 )
 
 // stagedHandle is the handle of each file that the helper opens. A RELEASE names no task, so it is known by this number.

@@ -8,7 +8,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/base/sleep"
+	"dfs/internal/vocab/sleep"
 )
 
 // This file ends the waits of requests before the machine sleeps. Otherwise:

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/base/activity"
+	"dfs/internal/vocab/activity"
 )
 
 // A whole mount is made durable in four ways:

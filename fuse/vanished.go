@@ -11,8 +11,8 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/keepopen"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/keepopen"
 )
 
 // Another mount may remove what a path led to between its LOOKUP and the request about it. A local file system has the inode in hand by then; here

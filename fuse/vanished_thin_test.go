@@ -11,7 +11,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/keepopen"
+	"dfs/internal/vocab/keepopen"
 )
 
 // distantFS is a thin client whose one file is gone after each lookup, unless that lookup has kept it open.

@@ -2,8 +2,8 @@ package fuse
 
 import (
 	"dfs/fs"
-	"dfs/internal/base/receipt"
-	"dfs/internal/base/sleep"
+	"dfs/internal/vocab/receipt"
+	"dfs/internal/vocab/sleep"
 )
 
 // Value implements context.Context. It names the caller of a request to the calls that take none, see fs.WriterKey. It

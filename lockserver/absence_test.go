@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/feed"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 // This file is the clerk's side of absence. table_absence.go has the protocol.

@@ -7,7 +7,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // OrphanReporter may be implemented by a Holder too: Close asks it, after everything has been

@@ -9,10 +9,10 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/loglimit"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/feed"
 )
 
 // connection is one stream as the clerk uses it. attached, claims and prefetch are

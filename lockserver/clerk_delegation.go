@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/lockstate"
 )
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.

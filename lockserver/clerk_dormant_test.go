@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // holdMany makes k hold the locks from 1 to count, of which the oldest become dormant.

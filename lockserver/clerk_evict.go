@@ -2,7 +2,7 @@ package lockserver
 
 import (
 	"dfs/internal/base/chans"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

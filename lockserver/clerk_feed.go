@@ -3,7 +3,7 @@ package lockserver
 import (
 	"slices"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // For dfs's own packages: Outbox returns the queue into which the session's file server puts its notices.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // revokeState is how far a revoke of a lock has come here.

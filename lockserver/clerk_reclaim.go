@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // This file passes file locks on to the same mount's next session. table_kept.go has the leader's side.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/progress"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

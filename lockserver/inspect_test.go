@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // blockedBy waits for a lock in vain, and returns the session that the error names.

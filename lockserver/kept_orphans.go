@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 // A writer that lacks space waits for the orphan collector for at most releaseWait, which is less than a client's

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 func TestFencedSessionKeepsItsOrphans(t *testing.T) {

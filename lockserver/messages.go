@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
 )
 
 // Hello is the first message of a stream. Writer 0 opens a new session with

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 // The laptop has read locks on the bytes 0 to 9 and 20 to 29 of one file, and a flock on another.

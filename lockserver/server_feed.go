@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/loglimit"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/lockstate"
 )
 
 // evictPoll is how often an eviction checks whether the session is gone.

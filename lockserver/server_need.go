@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 var _ away.Fencer = (*Server)(nil)

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 func TestANeedFencesOnlyTheAbsentSessionsThatItChooses(t *testing.T) {

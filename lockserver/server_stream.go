@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // ServerStream is the server's end of one stream. Recv and Send may each be

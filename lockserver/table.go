@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // TableOptions bounds a Table. Zero fields take the defaults.

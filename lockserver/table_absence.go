@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // A session that may be absent is not fenced when its lease expires. Its mount answers nothing from its caches by then,

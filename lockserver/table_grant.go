@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // Acquire queues requests of a session. One that waits for the lock already

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // A damaged directory can make a sound client ask for an inode that was never allocated. That lock cannot be granted:

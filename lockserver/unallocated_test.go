@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 func TestUnallocatedInodeCostsOnlyItsRequest(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/base/bytime"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/bytime"
 	"dfs/internal/wire/filepb"
 )
 

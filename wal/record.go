@@ -1,6 +1,6 @@
 package wal
 
-import "dfs/internal/base/blockio"
+import "dfs/internal/vocab/blockio"
 
 // BlockSize is the size in bytes of a block of a virtual disk.
 const BlockSize = blockio.BlockSize

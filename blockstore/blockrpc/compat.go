@@ -7,8 +7,8 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/net/readconn"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -3,7 +3,7 @@ package blockrpc
 import (
 	"context"
 
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 // Diff is tested on a real node, in package diskuse.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/internal/wire/blockpb"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/packed"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/packed"
 	"dfs/internal/wire/blockpb"
 )
 

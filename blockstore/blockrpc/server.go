@@ -11,13 +11,13 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/rpcerr"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

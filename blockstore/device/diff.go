@@ -2,7 +2,7 @@ package device
 
 import (
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 var _ chunkdiff.Device = (*Device)(nil)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 // compareDiffs checks that Diff gives what Changes gives: for the whole store, for whole vdisks, and for single chunks.

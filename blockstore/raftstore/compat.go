@@ -7,7 +7,7 @@ import (
 	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

@@ -18,8 +18,8 @@ import (
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/leading"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/leading"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with

@@ -11,9 +11,9 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/leading"
 	"dfs/internal/net/mux"
 	"dfs/internal/space/diskspace"
+	"dfs/internal/vocab/leading"
 	"dfs/wal/seglog"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 var _ blockstore.SnapshotReplica = (*Node)(nil)

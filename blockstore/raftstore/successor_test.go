@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/leading"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/leading"
 )
 
 // markedCluster has the nodes a, b and c, of which some avoid leading.

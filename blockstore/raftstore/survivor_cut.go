@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore/raftstore/internal/logcut"
-	"dfs/internal/base/cutplan"
+	"dfs/internal/vocab/cutplan"
 )
 
 // For dfs's own packages: PlanCut plans the recovery of a stopped node whose log is damaged; see package logcut. It uses

@@ -18,9 +18,9 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/crc"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/vocab/cutplan"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

@@ -3,7 +3,7 @@ package raftstore
 import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	basemembership "dfs/internal/base/membership"
+	basemembership "dfs/internal/vocab/membership"
 )
 
 // For dfs's own packages: Inspect describes a stopped node, and returns the state at the end of its log. It uses Dir,

@@ -6,7 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/logcut"
-	"dfs/internal/base/cutplan"
+	"dfs/internal/vocab/cutplan"
 )
 
 // For dfs's own packages: Redo applies a stopped node's log to Device, up to the first entry that is missing or damaged,

@@ -9,9 +9,9 @@ import (
 
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/overlay"
+	"dfs/internal/vocab/cutplan"
 	"dfs/wal"
 )
 

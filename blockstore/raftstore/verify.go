@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // For dfs's own packages: SetReporter names who hears of damaged entries. Call it before Start.

@@ -17,8 +17,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/access"
-	"dfs/internal/ops/repair"
+	"dfs/internal/ops/recovery/repair"
 )
 
 func newFsckCommand() *cobra.Command {

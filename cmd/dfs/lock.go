@@ -9,7 +9,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 func newLockCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 func newQuotaCommand() *cobra.Command {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/escape"
 	"dfs/internal/node"
+	"dfs/internal/vocab/cutplan"
 )
 
 // cutLog is dfs node recover --cut-log.

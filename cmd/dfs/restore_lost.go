@@ -14,7 +14,7 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/lost"
+	"dfs/internal/ops/recovery/lost"
 )
 
 // lostReport is the output of dfs restore --lost --json.

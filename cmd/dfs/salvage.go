@@ -12,7 +12,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/salvage"
+	"dfs/internal/ops/recovery/salvage"
 )
 
 func newSalvageCommand() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/parse"
+	"dfs/internal/vocab/lockstate"
 )
 
 func newSessionCommand() *cobra.Command {

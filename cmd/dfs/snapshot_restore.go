@@ -21,7 +21,7 @@ import (
 	"dfs/internal/fileserver"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
-	"dfs/internal/ops/snaprestore"
+	"dfs/internal/ops/recovery/snaprestore"
 	poolreport "dfs/internal/pool/report"
 	"dfs/internal/space"
 )

@@ -8,8 +8,8 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/advice"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/lockstate"
 )
 
 func TestAbsentSessionsAreShown(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/base/quota"
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/ops/household"
+	"dfs/internal/vocab/quota"
 )
 
 func newUserCommand() *cobra.Command {

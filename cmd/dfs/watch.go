@@ -13,11 +13,11 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/changes"
 	"dfs/internal/client/feedconn"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/feed"
 )
 
 func newWatchCommand() *cobra.Command {

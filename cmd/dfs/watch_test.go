@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/base/feed"
 	"dfs/internal/cli/changes"
+	"dfs/internal/vocab/feed"
 )
 
 func TestWatchLines(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // snapshotSource is the snapshots of the served file system. No field is nil.

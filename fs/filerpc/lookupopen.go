@@ -6,8 +6,8 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/keepopen"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/keepopen"
+	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"dfs/fs"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/away"
 	"dfs/internal/wire/filepb"
 )
 

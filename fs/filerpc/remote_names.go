@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"dfs/fs"
-	"dfs/internal/base/keepopen"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 

@@ -21,10 +21,10 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/filepb"
 	"dfs/wal"
 )

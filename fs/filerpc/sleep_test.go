@@ -7,7 +7,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/sleep"
+	"dfs/internal/vocab/sleep"
 )
 
 // endedBySleep is a context whose end counts as that by a sleep.

@@ -11,7 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

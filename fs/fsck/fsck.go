@@ -34,7 +34,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/zeroed"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/wal"
 )
 

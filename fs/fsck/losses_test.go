@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"dfs/fs/layout"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
-	"dfs/internal/zeroed"
 	"dfs/wal"
 )
 

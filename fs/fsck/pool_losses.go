@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
-	"dfs/internal/zeroed"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // recount adds an inode to the checker's own ledger.

@@ -6,7 +6,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/blockcount"
+	"dfs/internal/fsimage/blockcount"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )

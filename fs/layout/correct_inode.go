@@ -7,8 +7,8 @@ import (
 
 	"dfs/fs/internal/correction"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/pool/filemap"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -3,7 +3,7 @@ package layout
 import (
 	"encoding/binary"
 
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // An inode with a quota label has version 2, so that older binaries ask for an upgrade. The label is four u64: the tree

@@ -3,8 +3,8 @@ package layout
 import (
 	"testing"
 
-	"dfs/internal/base/quota"
 	hexfile "dfs/internal/testing/golden"
+	"dfs/internal/vocab/quota"
 )
 
 func TestLabelledInode(t *testing.T) {

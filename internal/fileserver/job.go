@@ -10,15 +10,15 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/leading"
-	"dfs/internal/base/quota"
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/leading"
+	"dfs/internal/vocab/quota"
 )
 
 // A job visits each block and each inode once, so it caches few of them. Its locks must exceed what a walk prefetches.

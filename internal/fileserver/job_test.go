@@ -14,11 +14,11 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/base/leading"
 	"dfs/internal/fileserver"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
-	"dfs/internal/rewind"
+	"dfs/internal/vocab/leading"
+	"dfs/internal/vocab/rewind"
 )
 
 // oneTerm is a replica that leads from the start, and closes after the given time.

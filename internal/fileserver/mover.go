@@ -10,7 +10,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/net/cluster"
@@ -18,6 +17,7 @@ import (
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 )
 
 const (

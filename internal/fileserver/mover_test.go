@@ -13,11 +13,11 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/touched"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/away"
 )
 
 const (

@@ -1,7 +1,7 @@
 package fileserver
 
 import (
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/wal"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fuse"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver/lockrpc"
 )
 

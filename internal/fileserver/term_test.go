@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/leading"
 	"dfs/internal/fileserver/backlog"
+	"dfs/internal/vocab/leading"
 )
 
 type elections chan blockstore.Leadership

@@ -6,9 +6,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/fs"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
 

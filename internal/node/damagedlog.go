@@ -9,9 +9,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
+	"dfs/internal/vocab/cutplan"
 )
 
 // Cut is the planned cut of a stopped node's log.

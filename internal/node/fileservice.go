@@ -8,9 +8,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/lockstate"
 )
 
 // fileServiceCloseWait is how long a node that stops waits for the cluster to end its file service's session.

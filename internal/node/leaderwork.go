@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"dfs/internal/base/leading"
 	"dfs/internal/fileserver"
 	"dfs/internal/node/maintenance"
+	"dfs/internal/vocab/leading"
 )
 
 // startLeaderWork starts all that the node's services do only while it leads. Each part follows the terms by itself, so

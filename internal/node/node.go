@@ -17,7 +17,6 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/leading"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
@@ -27,6 +26,7 @@ import (
 	"dfs/internal/observe/web"
 	"dfs/internal/pool/disk"
 	"dfs/internal/space/diskspace"
+	"dfs/internal/vocab/leading"
 	"dfs/lockserver"
 	"dfs/wal/seglog"
 )

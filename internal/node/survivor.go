@@ -8,7 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/membership"
+	"dfs/internal/vocab/membership"
 )
 
 // Survivor is a stopped node's data directory, opened for a recovery.

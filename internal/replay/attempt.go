@@ -8,8 +8,8 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // quiet is how long a node counts as in use after a request about it. The system call that has looked the node up may

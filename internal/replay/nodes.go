@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // raisedOwed returns the events of one look at the owed ones. Each fails with err.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strconv"
 
-	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
+	"dfs/internal/vocab/feed"
 )
 
 const (

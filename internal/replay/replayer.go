@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // Files reads the file system. Like the notices, it has the kernel's node ids for inode numbers.

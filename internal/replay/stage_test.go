@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
+	"dfs/internal/vocab/feed"
 )
 
 func TestNamesInUseAreNotHidden(t *testing.T) {

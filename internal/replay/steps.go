@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // caution says how much an attempt gives up to succeed. The levels above evicting evict too.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"dfs/internal/base/feed"
 	"dfs/internal/replay/helper"
+	"dfs/internal/vocab/feed"
 )
 
 // The events about an inode, which change no name.

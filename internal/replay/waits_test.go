@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 func (w *world) busyFor(d time.Duration) *time.Timer {

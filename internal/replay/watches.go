@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // slowScan is a scan on a desktop with very many watches.

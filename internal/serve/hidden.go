@@ -13,7 +13,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 	"dfs/posixclient"
 )
 

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/away"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/away"
 	"dfs/posixclient"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/client/feedconn"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )

@@ -1,7 +1,7 @@
 package lockrpc
 
 import (
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/internal/wire/lockpb"
 )
 

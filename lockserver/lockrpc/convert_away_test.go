@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	ls "dfs/lockserver"
 )
 

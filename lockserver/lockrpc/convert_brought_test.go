@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
-	"dfs/internal/base/blockio"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/blockio"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )

@@ -3,7 +3,7 @@ package lockrpc
 import (
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/lockpb"
 )
 

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/stats"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )

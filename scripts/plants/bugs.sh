@@ -2,12 +2,12 @@
 # A fix with two parts has a plant for each.
 
 # An allowance whose tree has left the ledger counts against no quota, and is never recalled.
-plant orphan-allowance-not-counted internal/base/quota TestAnAllowanceOutlivesItsTree
-edit internal/base/quota/table.go 'return t.offer(writer, c, t.mayCharge)' \
+plant orphan-allowance-not-counted internal/vocab/quota TestAnAllowanceOutlivesItsTree
+edit internal/vocab/quota/table.go 'return t.offer(writer, c, t.mayCharge)' \
 	'if PLANTED { return t.offer(writer, c, t.charged) }; @'
 
-plant orphan-allowance-not-recalled internal/base/quota TestAnAllowanceOutlivesItsTree
-edit internal/base/quota/table.go 'tree != 0 && t.isOrphan(account)' '@ && !PLANTED'
+plant orphan-allowance-not-recalled internal/vocab/quota TestAnAllowanceOutlivesItsTree
+edit internal/vocab/quota/table.go 'tree != 0 && t.isOrphan(account)' '@ && !PLANTED'
 
 # A quota walk's label can become durable after its directory has lost the quota.
 plant quota-label-not-flushed fs TestAWalksLabelsAreDurableBeforeTheQuotaEnds

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 )
 
 // TestSuccessorEndsACrashedSession kills the mount. Its session would stay absent for days, because nobody needs its locks.

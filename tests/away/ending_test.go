@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/logindtest"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

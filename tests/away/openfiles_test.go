@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/away"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -4,10 +4,10 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

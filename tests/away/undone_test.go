@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/ops/salvage"
+	"dfs/internal/ops/recovery/salvage"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"

@@ -6,9 +6,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/observe/console"
 	"dfs/internal/testing/chromium"
+	"dfs/internal/vocab/lockstate"
 )
 
 // sleepingLaptop is a healthy cluster with one active mount and one absent mount.

@@ -18,12 +18,12 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/testing/chromium"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/pool/report"
+	"dfs/internal/vocab/away"
 	"dfs/tests/harness"
 )
 

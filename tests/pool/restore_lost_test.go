@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/ops/backup/lost"
+	"dfs/internal/ops/recovery/lost"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"

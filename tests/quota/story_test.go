@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/base/quota"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/quota"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/wal"

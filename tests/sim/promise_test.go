@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // This file checks the promise: while the mount process lives, a closed file ends up in its place or in the rescue folder.

@@ -18,9 +18,9 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/fileserver"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/quota"
 )
 
 // The first directory keeps the limit quotaCap. The others get and lose quotas all the time.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // TestNothingEscapesAQuotaWalk moves unlabelled inodes into a new directory, which no walk will list. Then the leader

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/away"
 	"dfs/tests/soak"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // The limits that a trip checks.

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/quota"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/base/escape"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 var checkFindings = map[selfcheck.Check]string{

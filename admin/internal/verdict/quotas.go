@@ -6,7 +6,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 const (

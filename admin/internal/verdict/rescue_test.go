@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 )
 

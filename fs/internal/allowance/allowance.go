@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

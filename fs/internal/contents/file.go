@@ -17,7 +17,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/blockcount"
+	"dfs/internal/fsimage/blockcount"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dfs/fs/internal/correction"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

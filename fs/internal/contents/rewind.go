@@ -4,7 +4,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
-	"dfs/internal/rewind"
+	"dfs/internal/vocab/rewind"
 )
 
 // Rewind gives some pieces the blocks and the pointers that they have in a snapshot. The file gets at least the given

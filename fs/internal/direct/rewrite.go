@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/blockcount"
+	"dfs/internal/fsimage/blockcount"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"

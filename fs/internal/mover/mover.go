@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
@@ -15,6 +14,7 @@ import (
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/base/receipt"
+	"dfs/internal/vocab/receipt"
 )
 
 // This file keeps the kernel from acting on an old size. The kernel takes the cached bytes beyond its own size for

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

@@ -24,8 +24,8 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/base/packed"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )

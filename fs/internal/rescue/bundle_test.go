@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
+	"dfs/internal/vocab/away"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // Users can make and rearrange names during a rescue, and one of them may own the root directory. So a name proves

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // partialsMax is the number of files with lost contents from which the next loss makes the Interlock forget them.

@@ -6,8 +6,8 @@ import (
 	"maps"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 )
 
 // note is what the Interlock knows of a note of moves. Interlock.mu guards it.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/escape"
+	"dfs/internal/vocab/away"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/hostfile/unsent"
+	"dfs/internal/vocab/away"
 )
 
 // A mount that may be killed at any moment keeps a provisional copy: the bundle that it would save if it ended now. The

@@ -13,11 +13,11 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/loglimit"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 	"dfs/wal"
 )
 

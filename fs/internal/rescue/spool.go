@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/base/loglimit"
+	"dfs/internal/vocab/away"
 )
 
 // Spool carries a Rescuer's files from a mount that ends to the next one, in bundles of package unsent. It deletes a

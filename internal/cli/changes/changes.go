@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // Change is one line.

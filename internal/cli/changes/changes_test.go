@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // The directories are /up/top/sub and /other.

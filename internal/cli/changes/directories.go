@@ -9,8 +9,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/feed"
 )
 
 const (

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"dfs/internal/base/advice"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/fileserver/mounting"
+	"dfs/internal/vocab/away"
 )
 
 // unsentNamesMax is how many files of one bundle a finding names.

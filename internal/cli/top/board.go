@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/stats"
+	"dfs/internal/vocab/lockstate"
 )
 
 // staleAfter is the age from which a report no longer describes the present.

@@ -11,7 +11,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"dfs/admin"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // session has written a KiB and done 5 operations in each second of its uptime.

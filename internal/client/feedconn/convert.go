@@ -3,7 +3,7 @@ package feedconn
 import (
 	"math"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/lockpb"
 )
 

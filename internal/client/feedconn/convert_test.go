@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/lockpb"
 )
 

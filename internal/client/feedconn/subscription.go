@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/lockpb"
 )
 

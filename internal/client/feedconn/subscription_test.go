@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/membership"
 	"dfs/internal/base/progress"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/lockpb"
 )
 

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/filepb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 )
 
 // OptionalKey is the metadata of a request that is not worth ending an absence. Such a request may fail with KindBusy.

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/version"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/accountpb"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/sleep"
+	"dfs/internal/vocab/sleep"
 	"dfs/internal/wire/filepb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
 

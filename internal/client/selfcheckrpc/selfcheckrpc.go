@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/watchpb"
 )
 

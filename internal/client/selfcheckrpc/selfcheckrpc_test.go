@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 func TestSenderRetriesAndMergesRepeats(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/touched"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
 

@@ -10,8 +10,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/fs/layout"
-	"dfs/internal/base/touched"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
 

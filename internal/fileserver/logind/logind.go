@@ -13,7 +13,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/base/sleep"
+	"dfs/internal/vocab/sleep"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/sleep"
 	"dfs/internal/testing/logindtest"
+	"dfs/internal/vocab/sleep"
 )
 
 // preparation is a call of a PrepareFunc.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"dfs/fuse"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/away"
 )
 
 const (

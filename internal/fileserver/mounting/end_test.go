@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/fuse"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 )
 
 // savingFS notes when it has saved its file. It cannot be closed.

@@ -15,15 +15,15 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/fuse"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/fileserver"
 	"dfs/internal/fileserver/router"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/lockstate"
 )
 
 // Config says what to mount, and how.

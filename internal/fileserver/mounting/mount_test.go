@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/machine"
+	"dfs/internal/vocab/away"
 )
 
 // unflushable is a file system whose changes reach no majority of the nodes.

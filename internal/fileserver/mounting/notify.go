@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/feed"
 	"dfs/internal/client/feedconn"
 	"dfs/internal/replay"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
 )
 
 // CheckNotify refuses the option notify for a mount that cannot replay.

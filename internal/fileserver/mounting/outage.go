@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/vocab/membership"
 )
 
 // surveyWait bounds the question to each node after a mount has timed out.

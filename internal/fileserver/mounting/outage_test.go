@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/membership"
 )
 
 // host is what a dial of one address meets.

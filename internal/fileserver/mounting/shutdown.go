@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
+	"dfs/internal/vocab/activity"
 )
 
 // At a shutdown, an ordinary unmount waits shutdownPatience for a silent cluster, and takes at most shutdownFlushMax.

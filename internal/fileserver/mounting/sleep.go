@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/base/sleep"
 	"dfs/internal/fileserver/logind"
+	"dfs/internal/vocab/sleep"
 )
 
 // watchLogind prepares the mount for each sleep and shutdown of the machine, until the mount ends.

@@ -9,13 +9,13 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/fuse"
-	"dfs/internal/base/activity"
-	"dfs/internal/base/away"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/fileserver"
 	"dfs/internal/fileserver/router"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
 )
 
 // probeWait bounds the call with which a thin mount tests its connection.

@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/activity"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/away"
 )
 
 const (

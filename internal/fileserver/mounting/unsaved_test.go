@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 func TestUnsavedError(t *testing.T) {

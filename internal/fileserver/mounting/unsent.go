@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
 )
 
 // copyPoll is the time between two updates of the provisional copy. After a canceled shutdown it is copyPollAfterwards,

@@ -7,8 +7,8 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/activity"
 )
 
 // maxOpenFiles bounds the memory that the open handles of the stats file hold.

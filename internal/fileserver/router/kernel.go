@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // The calls of seam.FileSystem that only a kernel makes.

@@ -25,9 +25,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/activity"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/seam"
+	"dfs/internal/vocab/activity"
 )
 
 // DefaultTree is the usual name of the virtual tree.

@@ -8,10 +8,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/activity"
-	"dfs/internal/base/bytime"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/snapview"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/bytime"
 )
 
 // The nodes of the virtual tree.

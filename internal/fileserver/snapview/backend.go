@@ -6,12 +6,12 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/away"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
-	"dfs/internal/base/packed"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/seam"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/packed"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -20,8 +20,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/selfcheck"
 )
 
 const (

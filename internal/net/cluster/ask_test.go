@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
+	"dfs/internal/vocab/membership"
 )
 
 func TestCallLeavesASilentLeaderForALaterOne(t *testing.T) {

@@ -31,11 +31,11 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/link"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/rpcerr"
+	"dfs/internal/vocab/membership"
 )
 
 // Options of Dial; the zero value is good.

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/net/rpcerr"
+	"dfs/internal/vocab/membership"
 )
 
 // fakeNet is a set of nodes reached by name.

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/membership"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/clusterpb"
 )
 

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/membership"
 )
 
 const (

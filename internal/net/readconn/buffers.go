@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"sync"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/vocab/blockio"
 )
 
 // hugeClassMin is the first class whose buffers are huge pages. A disk fills those with a few segments instead of one

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/vocab/blockio"
 )
 
 // FuzzRequest: an accepted request is within the limits, fits its reply buffer, and encodes to the consumed bytes.

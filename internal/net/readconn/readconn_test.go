@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/link"
 	"dfs/internal/testing/golden"
+	"dfs/internal/vocab/blockio"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
 	"dfs/internal/net/link"
+	"dfs/internal/vocab/blockio"
 )
 
 const (

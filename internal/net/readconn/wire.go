@@ -25,8 +25,8 @@ import (
 	"encoding/binary"
 	"io"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/blockio"
 )
 
 // Magic is how a read connection begins.

@@ -8,8 +8,8 @@ import (
 	"dfs/fs"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/node/catalog"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/quotapb"
 )

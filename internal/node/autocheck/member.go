@@ -15,8 +15,8 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/checkpb"
 )

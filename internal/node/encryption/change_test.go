@@ -18,10 +18,10 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/unlock"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/encryptionpb"
 )

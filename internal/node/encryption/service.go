@@ -20,11 +20,11 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/encryptionrpc"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/encryptionpb"
 )

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/membership"
 )
 
 func TestPoll(t *testing.T) {

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/table"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 	"dfs/internal/wire/poolpb"
 )
 

@@ -6,12 +6,12 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/opinion"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/diskuse"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

@@ -9,12 +9,12 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/badmemory"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 )
 

@@ -20,10 +20,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/poolleader/collector"
@@ -32,6 +30,8 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 	"dfs/lockserver"
 )

@@ -10,11 +10,11 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/retry"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/node/poolleader/remains"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
-	"dfs/internal/zeroed"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"dfs/admin"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/repair"
+	"dfs/internal/ops/recovery/repair"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/simdisk"

@@ -11,7 +11,6 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/base/version"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/node/poolleader"
@@ -22,6 +21,7 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 	"dfs/wal"
 )

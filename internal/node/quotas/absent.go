@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/quota"
 )
 
 // fenceHolders fences the absent sessions whose allowances keep a claim from being granted, and reports whether there

@@ -7,8 +7,8 @@ import (
 
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/quota"
 	"dfs/internal/node/sessions"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
 

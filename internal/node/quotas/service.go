@@ -13,8 +13,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 	"dfs/lockserver"
 )

@@ -10,11 +10,11 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver"
 	"dfs/internal/fileserver/router"
 	"dfs/internal/node/upgrade"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

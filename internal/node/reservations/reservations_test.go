@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
 	"dfs/internal/client/feedconn"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/lockpb"
 	"dfs/lockserver"
 )

@@ -8,7 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )

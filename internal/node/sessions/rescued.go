@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/internal/wire/sessionpb"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"dfs/internal/auth/access"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
 	"dfs/lockserver"
 )

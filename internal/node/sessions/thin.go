@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/stats"
 	"dfs/internal/net/answers"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/sessionpb"
 )

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/sessionpb"
 )

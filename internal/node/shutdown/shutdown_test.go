@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 func TestWait(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/leading"
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/testing/golden"
+	"dfs/internal/vocab/leading"
 	"dfs/internal/wire/snapshotpb"
 )
 

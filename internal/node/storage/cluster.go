@@ -9,11 +9,11 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 )
 

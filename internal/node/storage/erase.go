@@ -10,11 +10,11 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/opinion"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/selfcheck"
 )
 
 const (

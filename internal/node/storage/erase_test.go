@@ -9,11 +9,11 @@ import (
 
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 )
 

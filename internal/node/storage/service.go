@@ -56,7 +56,6 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/disk"
@@ -65,6 +64,7 @@ import (
 	"dfs/internal/pool/stripe"
 	"dfs/internal/pool/table"
 	"dfs/internal/space/diskspace"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
 )
 

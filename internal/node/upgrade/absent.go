@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

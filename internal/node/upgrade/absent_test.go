@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/away"
 	"dfs/lockserver"
 )
 

@@ -15,9 +15,9 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/leading"
 	"dfs/internal/observe/notify"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/leading"
 	"dfs/internal/wire/watchpb"
 )
 

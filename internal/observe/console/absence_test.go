@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 func TestAbsentSessionsComeLastAndAreAllCounted(t *testing.T) {

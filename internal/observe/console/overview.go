@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
+	"dfs/internal/vocab/lockstate"
 	"dfs/wal"
 )
 

@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 // exportAbsence exports nothing for a nil list, which a node has unless it leads.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/lockstate"
+	"dfs/internal/vocab/lockstate"
 )
 
 func TestOnlyTheLeaderExportsAbsence(t *testing.T) {

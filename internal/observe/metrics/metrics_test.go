@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/activity"
-	"dfs/internal/base/lockstate"
-	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/snapshotpb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"dfs/internal/base/activity"
+	"dfs/internal/vocab/activity"
 )
 
 // Mount is one reading of a mount's figures.

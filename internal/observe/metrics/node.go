@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/base/lockstate"
-	"dfs/internal/base/quota"
 	"dfs/internal/base/stats"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
 )

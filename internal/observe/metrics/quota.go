@@ -3,7 +3,7 @@ package metrics
 import (
 	"strconv"
 
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // exportQuotas names a quota by its directory's inode, because monitors see no paths.

@@ -9,13 +9,13 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/blockrpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // hedgeAfter is how long a backup's reader should wait for a replica before it also asks another. A backup keeps the

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 const groupInodes = 16

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

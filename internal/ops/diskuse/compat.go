@@ -5,8 +5,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/compat"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 // listerOf adapts the released SnapshotReader interface.

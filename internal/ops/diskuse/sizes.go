@@ -7,10 +7,10 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

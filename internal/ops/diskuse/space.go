@@ -18,10 +18,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

@@ -9,12 +9,12 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
-	"dfs/internal/chunkdiff"
 	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/diskuse"
 	"dfs/internal/testing/accounttest"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 var must = expect.NoError

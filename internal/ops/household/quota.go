@@ -5,7 +5,7 @@ import (
 	"path"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/quota"
+	"dfs/internal/vocab/quota"
 )
 
 // UnlimitedShared says what is wrong when LimitShared returns a command.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
-	"dfs/internal/base/activity"
+	"dfs/internal/vocab/activity"
 )
 
 // probeWait bounds the question to a mount. A dead one fails at once.

@@ -8,11 +8,11 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/membership"
 	"dfs/internal/node"
+	"dfs/internal/vocab/cutplan"
+	"dfs/internal/vocab/membership"
 )
 
 // AdoptAdvice names the command for a lone store without a configuration.

@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/stripe"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // suspectFor is how long a disk is avoided after a failure.

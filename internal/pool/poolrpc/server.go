@@ -12,12 +12,12 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/stripe"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // The limits of one node. Each request that moves slots holds a buffer, and further requests wait.

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/base/pagemem"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
@@ -26,6 +25,7 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/poolpb"
 )
 

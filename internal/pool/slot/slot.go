@@ -11,8 +11,8 @@ import (
 	"iter"
 	"math/bits"
 
-	"dfs/internal/base/blockio"
 	"dfs/internal/base/crc"
+	"dfs/internal/vocab/blockio"
 )
 
 // The sizes of the units.

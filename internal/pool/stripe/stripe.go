@@ -17,8 +17,8 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // Coder is safe for concurrent use.

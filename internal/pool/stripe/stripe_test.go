@@ -11,9 +11,9 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/golden"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // usedImage returns an image whose buffer is not zeroed, as after an earlier use.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/base/feed"
+	"dfs/internal/vocab/feed"
 )
 
 // Greeting is an extended attribute that a mount has only for its helper. The kernel checks no permission for its

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/base/away"
 	"dfs/internal/base/retry"
 	"dfs/internal/serve"
+	"dfs/internal/vocab/away"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"dfs/internal/base/bytime"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/bytime"
 	"dfs/posixclient"
 )
 

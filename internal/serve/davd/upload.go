@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/feed"
 	"dfs/internal/serve"
+	"dfs/internal/vocab/feed"
 	"dfs/posixclient"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/base/damage"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

@@ -14,7 +14,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/packed"
+	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 

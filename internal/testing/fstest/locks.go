@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/base/away"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/base/retry"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 )
 

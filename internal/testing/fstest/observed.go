@@ -1,10 +1,10 @@
 package fstest
 
 import (
-	"dfs/internal/base/away"
-	"dfs/internal/base/feed"
-	"dfs/internal/base/lockstate"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // The calls of a Clerk that change no lock, and that a test can observe.

@@ -9,13 +9,13 @@ import (
 	"sync/atomic"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/poolpb"
 )
 

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/membership"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/mux"
 	"dfs/internal/node/storage"
@@ -19,6 +18,7 @@ import (
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/poolpb"
 )
 

@@ -12,9 +12,9 @@ import (
 	"os"
 	"time"
 
-	"dfs/internal/base/away"
-	"dfs/internal/base/lockstate"
 	"dfs/internal/net/cluster"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )

@@ -150,7 +150,7 @@ var concurrent = strings.Fields(`
 	./blockstore/blockrpc/... ./internal/node/issuer ./fuse/... ./fs/filerpc/... ./fs/internal/... ./wal/...
 	./internal/net/... ./internal/client/enrol/... ./internal/client/fileconn ./internal/auth/roster ./internal/auth/token
 	./internal/base/fair ./internal/fileserver/router ./internal/ops/backup/target
-	./internal/base/feed ./internal/client/feedconn ./internal/replay`)
+	./internal/vocab/feed ./internal/client/feedconn ./internal/replay`)
 
 func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.

@@ -19,14 +19,15 @@ type direction struct {
 }
 
 // levels lists the parts of dfs from the top down. A package imports only from its own level and from lower ones.
+// The first match counts, so the two parts of vocab that use a layer's types lie on that layer's level.
 var levels = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
 	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"),
-	{"dfs/fs", "dfs/internal/zeroed", "dfs/internal/rewind", "dfs/internal/blockcount"}, {"dfs/lockserver"},
-	{"dfs/blockstore", "dfs/internal/chunkdiff"},
+	{"dfs/fs", "dfs/internal/fsimage", "dfs/internal/vocab/rewind"}, {"dfs/lockserver"},
+	{"dfs/blockstore", "dfs/internal/vocab/chunkdiff"},
 	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
-	internal("space"), internal("base"),
+	internal("space"), internal("vocab"), internal("base"),
 }
 
 // levelOf returns the index in levels, or -1.
@@ -44,20 +45,20 @@ func internal(names ...string) (paths []string) {
 
 var directions = []direction{
 	{from: []string{"dfs/internal/base/errors"}, deny: []string{"dfs/"}, tests: true, why: "all import it"},
-	{from: []string{"dfs/internal/net/transport"}, deny: []string{"dfs/"}, allow: internal("base", "auth/pki"), why: "transport lies below the mux"},
+	{from: []string{"dfs/internal/net/transport"}, deny: []string{"dfs/"}, allow: internal("base", "vocab", "auth/pki"), why: "transport lies below the mux"},
 	{from: []string{"dfs/admin"}, deny: []string{"dfs/fuse", "dfs/posixclient"}, why: "admin reaches nodes over the wire"},
 	{from: []string{"dfs/internal/cli/shell", "dfs/internal/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
 	{from: internal("serve"), deny: []string{"dfs/admin", "dfs/blockstore", "dfs/lockserver", "dfs/fuse", "dfs/internal/fileserver"},
 		allow: internal("fileserver/router"), why: "a share is a thin client"},
 	{from: []string{"dfs/cmd"},
-		deny:  internal("ops/backup/chain", "ops/backup/repo", "ops/backup/restore", "ops/backup/extract"),
+		deny:  internal("ops/backup/chain", "ops/backup/repo", "ops/backup/restore", "ops/recovery/extract"),
 		allow: internal("ops/backup/repo/prune", "ops/backup/repo/unattended"), why: "commands reach backups through backupset"},
 	{from: internal("ops/backup"), except: internal("ops/backup/backupset"), deny: internal("ops/backup/chain"),
 		why: "only backupset knows both formats"},
-	{from: internal("ops/salvage"), deny: internal("net", "client", "node", "pool/poolrpc"), why: "salvage needs no cluster"},
+	{from: internal("ops/recovery/salvage"), deny: internal("net", "client", "node", "pool/poolrpc"), why: "salvage needs no cluster"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
-		allow: append(internal("base/blockio", "base/crc", "space/diskspace", "base/errors",
+		allow: append(internal("vocab/blockio", "base/crc", "space/diskspace", "base/errors",
 			"base/fields", "base/hostfile/directio", "base/hostfile/lockfile", "base/pagemem", "base/progress"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
@@ -65,14 +66,14 @@ var directions = []direction{
 	{from: []string{"dfs/lockserver"}, deny: []string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, why: "lockserver imports blockstore's contract alone"},
 	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
 	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
-		allow: append(internal("base/activity", "base/boottime", "base/compat", "base/errors", "base/escape", "base/feed",
-			"base/keepopen", "base/receipt", "base/retry", "base/runtimer", "base/sleep", "replay"), "dfs/fs$", "dfs/fuse/internal")},
+		allow: append(internal("vocab/activity", "base/boottime", "base/compat", "base/errors", "base/escape", "vocab/feed",
+			"vocab/keepopen", "vocab/receipt", "base/retry", "base/runtimer", "vocab/sleep", "replay"), "dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
-		allow: internal("net/cluster", "client/config", "base/compat", "base/errors", "base/bytime",
+		allow: internal("net/cluster", "client/config", "base/compat", "base/errors", "vocab/bytime",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},
 	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
-		allow: internal("net/cluster", "base/away", "base/chans", "base/compat", "base/errors", "base/lockstate", "base/oflag",
-			"base/progress", "base/retry", "base/sleep", "base/version", "net/link", "wire")},
+		allow: internal("net/cluster", "vocab/away", "base/chans", "base/compat", "base/errors", "vocab/lockstate", "base/oflag",
+			"base/progress", "base/retry", "vocab/sleep", "base/version", "net/link", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/internal/tools/testrun", "dfs/tests", "dfs/bench"},
 		deny: []string{"dfs/internal/testing"}, why: "test support is for tests and benchmarks"},
 	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},
@@ -143,7 +144,7 @@ func TestDirections(t *testing.T) {
 		{"dfs/wal", "dfs/internal/base/errors", true},
 		{"dfs/wal/seglog", "dfs/wal", false},
 		{"dfs/wal", "dfs/internal/auth/pki", false},
-		{"dfs/fuse", "dfs/internal/base/lockstate", false},
+		{"dfs/fuse", "dfs/internal/vocab/lockstate", false},
 		{"dfs/posixclient", "dfs/internal/net/transport", false},
 		{"dfs/internal/client/fileconn", "dfs/internal/base/hostfile/durable", false},
 		{"dfs/wal", "context", true},

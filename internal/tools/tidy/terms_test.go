@@ -52,7 +52,7 @@ var homes = map[string][]string{
 	"barrier":   {"lockserver"},
 	"floor":     nil,
 	"hold":      {"blockstore/raftstore/internal/applier", "lockserver"}, // apply hold, lock hold
-	"ledger":    {"internal/base/quota"},
+	"ledger":    {"internal/vocab/quota"},
 	"manifest":  {"internal/ops/backup/repo/format", "blockstore/raftstore/internal/replsync"}, // and Raft manifest
 	"roster":    {"internal/auth/roster"},
 	"share":     {"cmd/dfs", "internal/cli/devcluster", "internal/ops/systemd"},

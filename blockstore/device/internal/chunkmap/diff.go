@@ -3,7 +3,7 @@ package chunkmap
 import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 )
 
 // Diff is chunkdiff.Device's, for a valid query.

@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/touched"
+	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/base/cutplan"
+	"dfs/internal/vocab/cutplan"
 )
 
 // terms maps the indexes of a log's entries to their terms. A hole has term 0.

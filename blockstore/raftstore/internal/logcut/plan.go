@@ -11,8 +11,8 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/advice"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/cutplan"
 )
 
 // Config names what a cut works on.

@@ -6,8 +6,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/cutplan"
 )
 
 // Redo applies to cfg.Device the entries that a cut without other logs would keep, and returns the state after them. It

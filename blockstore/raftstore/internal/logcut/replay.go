@@ -8,8 +8,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/cutplan"
 )
 
 // Replay applies entries to a copy of a checkpoint's state, to find the one that would stop a node.

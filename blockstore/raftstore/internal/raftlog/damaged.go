@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/bbolt"
 
 	"dfs/blockstore/internal/boltfile"
-	"dfs/internal/base/cutplan"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/cutplan"
 	"dfs/wal/seglog"
 )
 

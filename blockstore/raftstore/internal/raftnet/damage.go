@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/base/selfcheck"
+	"dfs/internal/vocab/selfcheck"
 )
 
 const (

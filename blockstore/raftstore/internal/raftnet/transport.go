@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/net/mux"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/chunkdiff"
+	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 

@@ -14,8 +14,8 @@ import (
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/chain"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/online"
+	"dfs/internal/ops/recovery/extract"
 )
 
 // Pipe is the path that stands for standard input or output.

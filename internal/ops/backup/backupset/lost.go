@@ -7,8 +7,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/chain"
-	"dfs/internal/ops/backup/lost"
 	"dfs/internal/ops/backup/repo/load"
+	"dfs/internal/ops/recovery/lost"
 )
 
 // ForLostFiles implements Set.

@@ -10,7 +10,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/browse"
@@ -19,6 +18,7 @@ import (
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/repo/save"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/recovery/extract"
 )
 
 // Repository is a Set in an open repository. The caller closes it.

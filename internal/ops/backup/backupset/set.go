@@ -13,12 +13,12 @@ import (
 
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/lost"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/restore"
+	"dfs/internal/ops/recovery/extract"
+	"dfs/internal/ops/recovery/lost"
 )
 
 // Set is the backups in one target. It is not safe for concurrent use.

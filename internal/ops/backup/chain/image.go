@@ -10,8 +10,8 @@ import (
 
 	"dfs/internal/base/lru"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )
 

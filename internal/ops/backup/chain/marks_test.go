@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/selfcheck"
 )
 
 func TestNoBackupBuildsOnKnownDamage(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/fsck"
-	"dfs/internal/base/quota"
 	"dfs/internal/ops/backup/restore"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -18,7 +18,7 @@ import (
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/diskuse"
-	"dfs/internal/ops/snaprestore"
+	"dfs/internal/ops/recovery/snaprestore"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/targettest"

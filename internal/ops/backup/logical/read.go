@@ -7,10 +7,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/damage"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

@@ -6,12 +6,12 @@ import (
 	"dfs/admin"
 	"dfs/fs"
 	"dfs/fs/fsck"
-	"dfs/internal/base/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/node/maintenance"
-	"dfs/internal/ops/backup/lost"
-	"dfs/internal/zeroed"
+	"dfs/internal/ops/recovery/lost"
+	"dfs/internal/vocab/damage"
 )
 
 // RestoreLost checks the file system, and calls lost.Run for the files that lack data. Unless o.DryRun is set, it keeps

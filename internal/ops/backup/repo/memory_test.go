@@ -10,12 +10,12 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/repo/verify"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // flipping changes the caller's buffer when the first copy of an object in a directory is written.

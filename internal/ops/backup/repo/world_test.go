@@ -15,7 +15,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/selfcheck"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo"
@@ -28,6 +27,7 @@ import (
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/targettest"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/wal"
 )

@@ -7,10 +7,10 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/quota"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/logical"
+	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/repo/format"
+	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )
 

@@ -12,9 +12,9 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lru"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/extract"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
+	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )
 

@@ -1,0 +1,258 @@
+// Package extract copies files out of a backup, without a cluster.
+package extract
+
+import (
+	"cmp"
+	"context"
+	stderrors "errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/flow"
+	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/ops/recovery/destname"
+)
+
+// entriesAtOnce bounds the names of one directory that are in memory.
+const entriesAtOnce = 1 << 16
+
+// Result describes the result of Run.
+type Result struct {
+	Path  string // that was created
+	Files uint64 // names of any type
+	Bytes uint64 // of file data, without holes
+}
+
+// extraction is one call of Run.
+type extraction struct {
+	image   Image
+	tree    fstree.Tree
+	top     *os.Root // holds the path that is created
+	rules   destname.Rules
+	report  flow.Reporter
+	result  Result
+	linked  map[uint64]string // the first path below top of each file with several names
+	damaged int               // paths that could not be read
+	refused int               // paths that could not be written
+	refusal error             // the first of these failures
+	unkept  map[string]bool   // the notices about attributes so far
+}
+
+// Run copies a file or tree from a backup to the new path dest, or into dest if that is a directory. It keeps modes,
+// times, holes, hard and symbolic links and extended attributes, and owners if it runs as root.
+//
+// It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
+// backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
+// once the rest is done. A name of the backup that the destination does not take is changed and reported.
+func Run(ctx context.Context, im Image, source, dest string, report flow.Reporter) (Result, error) {
+	x := &extraction{image: im, tree: im.Tree(), report: report,
+		linked: map[uint64]string{}, unkept: map[string]bool{}}
+	source = path.Clean("/" + source)
+	in, err := x.resolve(ctx, source)
+	if err != nil {
+		return Result{}, err
+	}
+	info, err := os.Stat(dest)
+	keepsName := err == nil && info.IsDir() && source != "/"
+	if keepsName {
+		dest = filepath.Join(dest, path.Base(source))
+	}
+	if err := checkAbsent(dest); err != nil {
+		return Result{}, err
+	}
+	dest = filepath.Clean(dest)
+	if x.top, err = os.OpenRoot(filepath.Dir(dest)); err != nil {
+		return Result{}, err
+	}
+	defer func() { _ = x.top.Close() }()                 // a directory has nothing to flush
+	if rules, err := destname.Probe(x.top); err == nil { // otherwise the first file reports what is wrong
+		x.rules = rules
+	}
+	top := place{dir: x.top, path: filepath.Base(dest), original: filepath.Base(dest)}
+	if keepsName {
+		top.path = x.rules.Nearest(top.original)
+		dest = filepath.Join(filepath.Dir(dest), top.path)
+		if err := checkAbsent(dest); err != nil {
+			return Result{}, err
+		}
+	}
+	x.result.Path = dest
+	err = x.create(ctx, top, in)
+	err = cmp.Or(err, x.failures())
+	if err != nil && x.result.Files > 0 {
+		err = errors.New(errors.KindOf(err), "%w; %s is incomplete", err, dest)
+	}
+	return x.result, err
+}
+
+func checkAbsent(dest string) error {
+	if _, err := os.Lstat(dest); err == nil {
+		return errors.New(errors.KindExist, "%s exists and is not overwritten; give a new path", dest)
+	}
+	return nil
+}
+
+// resolve follows no symbolic links.
+func (x *extraction) resolve(ctx context.Context, source string) (*layout.Inode, error) {
+	in, err := x.tree.Root(ctx)
+	if err == nil && in == nil {
+		err = errors.New(errors.KindCorrupt, "the backup is damaged: it has no root directory")
+	}
+	for name := range strings.FieldsFuncSeq(source, func(r rune) bool { return r == '/' }) {
+		if err != nil {
+			break
+		}
+		if !in.IsDir() {
+			return nil, errors.New(errors.KindNotDir, "the backup has no %s: the name before %q is not a directory", source, name)
+		}
+		if in, err = x.tree.Lookup(ctx, in, name); errors.Is(err, errors.KindNotExist) {
+			return nil, errors.New(errors.KindNotExist, "the backup has no %s; give a path from the root of the file system", source)
+		}
+	}
+	return in, err
+}
+
+// place is a name to create.
+type place struct {
+	dir      *os.Root
+	path     string // relative to extraction.top; its last element is the name in dir
+	original string // path, with the names that the backup has
+}
+
+func (p place) name() string { return filepath.Base(p.path) }
+
+func (x *extraction) create(ctx context.Context, p place, in *layout.Inode) error {
+	err := x.createInode(ctx, p, in)
+	if err == nil && p.name() != path.Base(p.original) {
+		x.report.Noticef("%q is saved as %q, because the destination does not take its name", p.original, p.name())
+	}
+	return err
+}
+
+func (x *extraction) createInode(ctx context.Context, p place, in *layout.Inode) (err error) {
+	if first, ok := x.linked[in.Ino]; ok {
+		if err := x.top.Link(first, p.path); err == nil {
+			x.result.Files++
+			return nil
+		}
+		x.noteUnkept("some hard links could not be made, and are copies")
+	}
+	switch {
+	case in.IsDir():
+		err = x.createDir(ctx, p, in)
+	case in.IsRegular():
+		err = x.createFile(ctx, p, in)
+	default:
+		err = x.createSpecial(ctx, p, in)
+	}
+	if err == nil && !in.IsDir() && in.Nlink > 1 {
+		x.linked[in.Ino] = p.path
+	}
+	return err
+}
+
+// createDir sets the attributes last, so that the directory stays private and writable while it is filled.
+func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) error {
+	if err := p.dir.Mkdir(p.name(), 0o700); err != nil {
+		return err
+	}
+	x.result.Files++
+	x.removeInheritedACLs(p)
+	dir, err := p.dir.OpenRoot(p.name())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	names := x.rules.Assign(func(add func(layout.Entry)) {
+		_ = x.tree.Each(ctx, in, func(e layout.Entry) error { // the listing below reports the damage
+			add(e)
+			return nil
+		})
+	})
+	for cookie := uint64(0); ; {
+		entries, listErr := x.tree.Entries(ctx, in, cookie, entriesAtOnce)
+		if len(entries) > 0 {
+			cookie = entries[len(entries)-1].Cookie
+		}
+		// The blocks of a backup are in the order of inode numbers.
+		slices.SortFunc(entries, func(a, b layout.Entry) int { return cmp.Compare(a.Ino, b.Ino) })
+		for _, e := range entries {
+			child := place{dir: dir, path: p.path + "/" + names.OfCopy(e.Name), original: p.original + "/" + e.Name}
+			if err := x.skipFailed(child, x.createChild(ctx, child, in, e)); err != nil {
+				return err
+			}
+		}
+		if err := x.skipFailed(p, listErr); err != nil {
+			return err
+		}
+		if listErr != nil || len(entries) < entriesAtOnce {
+			break
+		}
+	}
+	self, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer self.Close()
+	return x.setAttributes(ctx, p, self, in)
+}
+
+func (x *extraction) createChild(ctx context.Context, p place, dir *layout.Inode, e layout.Entry) error {
+	inodes, err := x.tree.Children(ctx, dir, []layout.Entry{e})
+	if err != nil {
+		return err
+	}
+	return x.create(ctx, p, inodes[0])
+}
+
+// skipFailed reports a failure that concerns only p. It returns any other error, such as a wrong key.
+func (x *extraction) skipFailed(p place, err error) error {
+	errno, fromSystem := stderrors.AsType[syscall.Errno](err)
+	_, fromBackup := stderrors.AsType[*errors.Error](err)
+	switch {
+	case errors.Is(err, errors.KindCorrupt), fromSystem && fromBackup:
+		x.noteDamaged(p, err)
+	case fromSystem:
+		x.refused++
+		x.refusal = cmp.Or(x.refusal, err)
+		x.report.Noticef("%q is left out: the destination refuses it (%v)", p.original, errno)
+	default:
+		return err
+	}
+	return nil
+}
+
+func (x *extraction) noteDamaged(p place, err error) {
+	x.damaged++
+	x.report.Noticef("%q: %v", p.original, err)
+}
+
+// failures sums up the paths that were reported.
+func (x *extraction) failures() error {
+	const (
+		damaged = "the backup is damaged in %d of its paths"
+		refused = "the destination refused %d of the paths; extract these to another file system"
+	)
+	switch {
+	case x.damaged > 0 && x.refused > 0:
+		return errors.New(errors.KindCorrupt, damaged+", and "+refused, x.damaged, x.refused)
+	case x.damaged > 0:
+		return errors.New(errors.KindCorrupt, damaged, x.damaged)
+	case x.refused > 0:
+		return errors.New(errors.KindOf(x.refusal), refused, x.refused)
+	}
+	return nil
+}
+
+func (x *extraction) noteUnkept(text string) {
+	if !x.unkept[text] {
+		x.unkept[text] = true
+		x.report.Noticef("%s", text)
+	}
+}

@@ -1,0 +1,126 @@
+package snaprestore
+
+import (
+	"context"
+	stderrors "errors"
+	"math"
+	"path"
+
+	"dfs/fs"
+	"dfs/internal/base/errors"
+	"dfs/internal/vocab/rewind"
+)
+
+// plannedIno stands for a directory that a dry run would make.
+const plannedIno = math.MaxUint64
+
+// leavesAlone reports whether a present directory keeps its attributes, as one that only leads to the restored path does.
+func (r *Restorer) leavesAlone(d *directory) bool {
+	return d.now != nil && (d.isAbove || r.opt.OnlyMissing)
+}
+
+// hasLostQuota reports whether a directory's quota has ended with its inode. Another directory may have taken its place
+// already, as after an interrupted restore. A quota that was removed from the same inode is not lost.
+func (d *directory) hasLostQuota() bool {
+	isReplaced := d.now == nil || d.now.Ino != d.old.Ino && d.now.Quota.Limit.IsZero()
+	return isReplaced && !d.old.Quota.Limit.IsZero()
+}
+
+// makeDirs gives each directory its permissions before any file returns to it.
+func (r *Restorer) makeDirs(ctx context.Context) error {
+	for _, d := range r.plan.dirs {
+		if err := r.makeDir(ctx, d); err != nil {
+			d.live = 0 // its files might be less protected than they were
+			if err := r.failDir(d, err); err != nil {
+				return err
+			}
+		} else if d.hasLostQuota() {
+			r.report.MissingQuotas = append(r.report.MissingQuotas, Quota{Path: d.path, Limit: d.old.Quota.Limit})
+		}
+	}
+	return nil
+}
+
+func (r *Restorer) failDir(d *directory, err error) error {
+	if d.parent != nil {
+		d.parent.differs.Store(true)
+	}
+	switch errors.KindOf(err) {
+	case errors.KindExist, errors.KindNotExist, errors.KindNotEmpty, errors.KindNotDir, errors.KindStale:
+		err = rewind.ErrChanged
+	default:
+	}
+	if stderrors.Is(err, rewind.ErrInUse) {
+		err = rewind.ErrChanged
+	}
+	return r.fail(d.path, err)
+}
+
+func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
+	if r.leavesAlone(d) {
+		return nil
+	}
+	if d.now == nil {
+		if err := r.mkdir(ctx, d); err != nil {
+			return err
+		}
+	} else if same, err := r.sameAttributes(ctx, d.old, d.now); same || err != nil {
+		return err
+	}
+	if err := r.setDirAttributes(ctx, d, rewind.Step{KeepTimes: true}); err != nil {
+		return err
+	}
+	if d.now == nil {
+		r.note(Change{Action: Restore, Path: d.path, IsDir: true, cost: newDirCost})
+	} else {
+		r.note(Change{Action: Restore, Path: d.path, IsDir: true, Replaces: true, OnlyAttributes: true})
+	}
+	return nil
+}
+
+func (r *Restorer) mkdir(ctx context.Context, d *directory) error {
+	switch {
+	case d.parent.live == 0:
+		return errNoParent
+	case d.isTaken && !r.opt.Delete:
+		return errOtherType
+	case r.isDryRun():
+		d.live = plannedIno
+		return nil
+	}
+	made, err := r.server.Mkdir(ctx, nil, fs.Ino(d.parent.live), path.Base(d.path), 0o700)
+	d.live = uint64(made.Attr.Ino)
+	d.isChanged.Store(true)
+	d.parent.isChanged.Store(true)
+	return err
+}
+
+func (r *Restorer) setDirAttributes(ctx context.Context, d *directory, step rewind.Step) error {
+	if r.isDryRun() {
+		return nil
+	}
+	step.Old = d.old
+	if d.parent != nil {
+		step.At = rewind.Name{Dir: d.parent.live, Base: path.Base(d.path)}
+	}
+	return r.applyLast(ctx, rewind.Version{Ino: d.live}, step)
+}
+
+// finishDirs gives the old times to each directory that has just the old names. Programs take an unchanged mtime for an
+// unchanged listing, so any other keeps its times.
+func (r *Restorer) finishDirs(ctx context.Context) error {
+	for _, d := range r.plan.dirs {
+		if d.live == 0 || d.isAbove || r.leavesAlone(d) || d.differs.Load() {
+			continue
+		}
+		if hasOldTime := d.now != nil && d.now.Mtime == d.old.Mtime && !d.isChanged.Load(); hasOldTime {
+			continue
+		}
+		if err := r.setDirAttributes(ctx, d, rewind.Step{}); err != nil {
+			if err := r.failDir(d, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

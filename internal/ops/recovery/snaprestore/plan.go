@@ -1,0 +1,276 @@
+package snaprestore
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/snapdiff"
+	"dfs/internal/vocab/rewind"
+)
+
+// plan lists what may differ below the path. Its size follows the changes and the directories.
+type plan struct {
+	dirs      []*directory // of the old snapshot, each after its parent
+	files     []*file
+	strays    []*name      // of files, at paths where the old snapshot has no file
+	strayDirs []*directory // at paths where the old snapshot has no directory, each after its parent
+
+	byIno   map[uint64]*file
+	oldDirs map[uint64]bool // all below the path
+	stack   []*directory    // of the walk
+}
+
+// directory is a path that is a directory in at least one snapshot.
+type directory struct {
+	path     string
+	parent   *directory
+	old, now *layout.Inode // without their entries; either may be nil
+	isAbove  bool          // the restored path lies below it
+	isListed bool          // in plan.dirs
+	// inTheWay marks a stray where the old snapshot has a file, or one below such a stray.
+	inTheWay bool
+	isTaken  bool // a file has its name now
+
+	live      uint64      // its inode; 0 while it is missing
+	isChanged atomic.Bool // by this restore
+	differs   atomic.Bool // its names stay different from those in the old snapshot
+}
+
+// name is a path that is no directory in at least one snapshot.
+type name struct {
+	dir  *directory
+	base string
+	old  uint64 // the file that has the name in the old snapshot, or 0 for a stray
+	now  uint64 // the file that has the name now, or 0
+
+	inTheWay bool // of a stray: see directory.inTheWay
+	isTaken  bool // a directory has the name now
+	isGone   bool // the restore has moved or removed this stray
+}
+
+func (n *name) isStray() bool      { return n.old == 0 }
+func (n *name) path() string       { return path.Join(n.dir.path, n.base) }
+func (n *name) entry() rewind.Name { return rewind.Name{Dir: n.dir.live, Base: n.base} }
+
+// file is an inode of the old snapshot that is no directory.
+type file struct {
+	ino       uint64
+	names     []*name // in the old snapshot
+	elsewhere []*name // its present names below the path, other than those
+	choice    choice
+	hasFailed bool
+}
+
+func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error) {
+	p := &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}}
+	top := path.Join("/", opt.Path)
+	sides, err := p.descend(ctx, [2]snapshot{old, now}, top)
+	switch {
+	case err != nil:
+		return nil, err
+	case sides[0].Entry.Ino == 0 && sides[1].Entry.Ino == 0:
+		return nil, errors.New(errors.KindNotExist, "neither the snapshot nor the present has %q: give a path from the "+
+			"root of dfs, without the mount point or symbolic links", top)
+	case sides[0].Entry.Ino == 0 && !opt.Delete:
+		return nil, errors.New(errors.KindNotExist, "the snapshot lacks %q: choose another snapshot, or remove the "+
+			"path with --delete", top)
+	}
+	if err := snapdiff.Walk(ctx, opt.Store.Reader, opt.Old, opt.Now, top, sides, p.visit); err != nil {
+		return nil, err
+	}
+	p.connect()
+	if opt.OnlyMissing {
+		for _, f := range p.files {
+			f.elsewhere = nil // so that it does not move back
+		}
+	}
+	return p, nil
+}
+
+// descend returns both sides of a path, and puts the directories above it on the stack.
+func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]snapdiff.Side, err error) {
+	for i, s := range snapshots {
+		if sides[i].Inode, err = s.tree.Root(ctx); err != nil {
+			return sides, err
+		}
+		if sides[i].Inode == nil {
+			return sides, errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files")
+		}
+		sides[i].Entry = layout.Entry{Ino: layout.RootIno, Type: syscall.S_IFDIR}
+	}
+	at := "/"
+	for part := range strings.FieldsFuncSeq(top, func(r rune) bool { return r == '/' }) {
+		if isDir(sides[0]) && sides[1].Inode != nil && !isDir(sides[1]) {
+			return sides, errors.New(errors.KindNotDir, "%q is no directory now: restore that path, with --delete", at)
+		}
+		p.push(at, sides).isAbove = true
+		at = path.Join(at, part)
+		for i, s := range snapshots {
+			if sides[i], err = lookUp(ctx, s, sides[i], part); err != nil {
+				return sides, err
+			}
+		}
+	}
+	return sides, nil
+}
+
+func isDir(s snapdiff.Side) bool { return s.Entry.Type == syscall.S_IFDIR }
+
+func lookUp(ctx context.Context, s snapshot, dir snapdiff.Side, base string) (snapdiff.Side, error) {
+	if !isDir(dir) {
+		return snapdiff.Side{}, nil
+	}
+	in, err := s.tree.Lookup(ctx, dir.Inode, base)
+	if errors.Is(err, errors.KindNotExist) {
+		return snapdiff.Side{}, nil
+	} else if err != nil {
+		return snapdiff.Side{}, err
+	}
+	return snapdiff.Side{Entry: layout.Entry{Name: base, Ino: in.Ino, Type: in.Mode & syscall.S_IFMT}, Inode: in}, nil
+}
+
+func (p *plan) push(at string, s [2]snapdiff.Side) *directory {
+	header := func(s snapdiff.Side) *layout.Inode {
+		if !isDir(s) {
+			return nil
+		}
+		in := *s.Inode
+		in.Inline = nil
+		return &in
+	}
+	d := &directory{path: at, parent: p.parentOf(at), old: header(s[0]), now: header(s[1])}
+	if d.now != nil {
+		d.live = d.now.Ino
+	}
+	p.stack = append(p.stack, d)
+	return d
+}
+
+// parentOf leaves the directories that the walk has finished. It returns nil for the root.
+func (p *plan) parentOf(at string) *directory {
+	for ; len(p.stack) > 0; p.stack = p.stack[:len(p.stack)-1] {
+		if top := p.stack[len(p.stack)-1]; top.path == path.Dir(at) {
+			return top
+		}
+	}
+	return nil
+}
+
+// list puts a directory of the old snapshot into the plan, after the directories above it.
+func (p *plan) list(d *directory) {
+	if d == nil || d.isListed {
+		return
+	}
+	p.list(d.parent)
+	if d.old != nil {
+		d.isListed = true
+		p.dirs = append(p.dirs, d)
+	}
+}
+
+func (p *plan) visit(at string, s [2]snapdiff.Side) error {
+	if isDir(s[0]) || isDir(s[1]) {
+		p.visitDir(p.push(at, s))
+		return nil
+	}
+	old, now := s[0].Inode, s[1].Inode
+	isUnchanged := s[0].Entry.Ino == s[1].Entry.Ino && old.Ctime == now.Ctime
+	if isUnchanged && now.Nlink == 1 {
+		return nil
+	}
+	n := &name{dir: p.parentOf(at), base: path.Base(at), old: s[0].Entry.Ino, now: s[1].Entry.Ino}
+	p.list(n.dir)
+	if n.isStray() {
+		p.strays = append(p.strays, n)
+		return nil
+	}
+	f := p.byIno[n.old]
+	if f == nil {
+		f = &file{ino: n.old}
+		p.byIno[f.ino] = f
+		p.files = append(p.files, f)
+	}
+	f.names = append(f.names, n)
+	return nil
+}
+
+func (p *plan) visitDir(d *directory) {
+	if d.old == nil {
+		p.strayDirs = append(p.strayDirs, d)
+		p.list(d.parent)
+		return
+	}
+	p.oldDirs[d.old.Ino] = true
+	if d.now == nil || d.now.Ctime != d.old.Ctime {
+		p.list(d)
+	}
+}
+
+// connect joins the two visits of each path whose type has changed, and finds the present names of each file.
+func (p *plan) connect() {
+	wantedDirs, wantedNames := map[string]*directory{}, map[string]*name{}
+	for _, d := range p.dirs {
+		wantedDirs[d.path] = d
+	}
+	for _, f := range p.files {
+		for _, n := range f.names {
+			if n.now == 0 {
+				wantedNames[n.path()] = n
+			}
+		}
+	}
+	for _, d := range p.strayDirs {
+		d.inTheWay = d.parent.inTheWay
+		if n := wantedNames[d.path]; n != nil {
+			n.isTaken, d.inTheWay = true, true
+		}
+	}
+	strays := p.strays
+	p.strays = nil
+	for _, stray := range strays {
+		if n := wantedNames[stray.path()]; n != nil { // such as a symbolic link in place of a regular file
+			n.now = stray.now
+			continue
+		}
+		stray.inTheWay = stray.dir.inTheWay
+		if d := wantedDirs[stray.path()]; d != nil {
+			d.isTaken, stray.inTheWay = true, true
+		}
+		p.strays = append(p.strays, stray)
+		p.noteElsewhere(stray)
+	}
+	for _, f := range p.files {
+		for _, n := range f.names {
+			if n.now != f.ino {
+				p.noteElsewhere(n)
+			}
+		}
+	}
+}
+
+// forgetRun takes back what a dry run has noted in the plan, except for its choices.
+func (p *plan) forgetRun() {
+	for _, d := range slices.Concat(p.dirs, p.strayDirs) {
+		d.live = rewind.VersionOf(d.now).Ino
+		d.isChanged.Store(false)
+		d.differs.Store(false)
+	}
+	for _, f := range p.files {
+		f.hasFailed = false
+	}
+	for _, n := range p.strays {
+		n.isGone = false
+	}
+}
+
+func (p *plan) noteElsewhere(n *name) {
+	if f := p.byIno[n.now]; f != nil {
+		f.elsewhere = append(f.elsewhere, n)
+	}
+}
