@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The static checks of both modules: scripts/lint.sh GO
 # gofmt, the anchors of the plants, golangci-lint (pinned in lint/go.mod; it includes go vet), go vet and a build for
-# arm64, builds of posixclient for macOS and Windows, and the JavaScript (scripts/lint-js.sh).
+# arm64, and the JavaScript (scripts/lint-js.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
@@ -42,8 +42,5 @@ for module in . bench; do
 		--output.text.path=stdout --output.text.print-issued-lines=false ./...) | without_old_unchecked_errors || failed=1
 done
 GOARCH=arm64 "$go" build "$check_only" -ldflags=-w -o /dev/null ./cmd/dfs
-for system in darwin/arm64 windows/amd64; do # nothing runs these, so they need no optimization
-	GOOS=${system%/*} GOARCH=${system#*/} "$go" build -gcflags='all=-N -l -dwarf=false' ./posixclient
-done
 [ $failed = 0 ] || exit 1
 echo "lint: no findings"

@@ -53,7 +53,7 @@ func checkAccountsAreStored(t *testing.T, c *harness.Cluster, want bool) {
 func TestAccountsWaitForTheUpgrade(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	release, current := harness.Release03.Binary(t), harness.Binary(t)
+	release, current := binaryInTurn(t, harness.Release03), harness.Binary(t)
 	const isOld = "runs dfs 57b2533"
 	c := startWith(t, release, 3, smallLog...)
 	user := func(args ...string) []string {
@@ -111,7 +111,7 @@ func TestAccountsWaitForTheUpgrade(t *testing.T) {
 func TestReleasesBesideAccounts(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	release, current := harness.Release03.Binary(t), harness.Binary(t)
+	release, current := binaryInTurn(t, harness.Release03), harness.Binary(t)
 	s, key := newSite(t, release), keyFile(t)
 	s.found(harness.FreeAddress(t))
 	s.run("login --config guest --name guest " + s.run("token create --role client --uid 70001 --gid 70001"))
@@ -140,8 +140,10 @@ func TestReleasesBesideAccounts(t *testing.T) {
 		t.Errorf("the release lists:\n%s", list)
 	}
 	for _, r := range harness.Releases[1:] { // 0.1 has no TLS
-		s.binary = r.Binary(t)
-		s.run("cp --config guest file dfs:" + home + "/" + r.Version)
+		if hasItsTurn(r) {
+			s.binary = r.Binary(t)
+			s.run("cp --config guest file dfs:" + home + "/" + r.Version)
+		}
 	}
 
 	s.binary = current
@@ -157,6 +159,6 @@ func TestReleasesBesideAccounts(t *testing.T) {
 	if users := query[[]struct{ Quota admin.Quota }](target, "user ls"); len(users) != 1 || users[0].Quota.LimitBytes != 100<<20 {
 		t.Errorf("the quota is lost: %+v", users)
 	}
-	target.run("cp dfs:" + home + "/0.2 restored")
+	target.run("cp dfs:" + home + "/0.3 restored")
 	checkFile(t, target.path("restored"), filler)
 }

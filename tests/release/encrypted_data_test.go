@@ -193,7 +193,7 @@ func TestMixedUnlock(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.Encryption)
 	t.Parallel()
-	release := harness.Release05.Binary(t) // its build needs the checkout, which may lie in /tmp
+	release := binaryInTurn(t, harness.Release05) // its build needs the checkout, which may lie in /tmp
 	harness.InOwnTmp(t, func(t *testing.T) {
 		storedAddresses(t, encryptedSite)
 		s := openEncryptedSite(t)

@@ -12,7 +12,7 @@ import (
 func TestReleaseSucceedsMarkedNode(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	release := harness.Release06.Binary(t)
+	release := binaryInTurn(t, harness.Release06)
 	s := newSite(t, release)
 	s.run("init --no-start --config a --id a --listen " + harness.FreeAddress(t))
 	s.startNodes("a")

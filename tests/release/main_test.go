@@ -30,7 +30,8 @@ func recording(path string) bool {
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func releaseBinary(t *testing.T) string { return harness.ReleaseBinary(t) }
+// releaseBinary is binaryInTurn for the oldest release.
+func releaseBinary(t *testing.T) string { return binaryInTurn(t, harness.Release01) }
 
 // eachRelease runs a subtest for every release.
 func eachRelease(t *testing.T, test func(t *testing.T, r harness.Release)) {

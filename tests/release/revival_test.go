@@ -14,7 +14,7 @@ func TestOnlyItsFlagActivatesRevival(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const isOld = "runs dfs dfe29e1"
-	release, current := harness.Release06.Binary(t), harness.Binary(t)
+	release, current := binaryInTurn(t, harness.Release06), harness.Binary(t)
 	c := startWith(t, current, 1)
 	c.Run("upgrade", "finish")
 	c.UseBinary(release)

@@ -45,7 +45,7 @@ func cannotAnnounce(t *testing.T, c *harness.Cluster) []string {
 func TestWatchersThroughAnUpgrade(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	release, current := harness.Release04.Binary(t), harness.Binary(t)
+	release, current := binaryInTurn(t, harness.Release04), harness.Binary(t)
 	c := startWith(t, release, 1)
 	old := c.Mount()
 

@@ -40,7 +40,7 @@ func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, 
 
 // bothWaysWith is bothWays for one release.
 func bothWaysWith(t *testing.T, r harness.Release, test func(t *testing.T, b builds)) {
-	release, current := r.Binary(t), harness.Binary(t)
+	release, current := binaryInTurn(t, r), harness.Binary(t)
 	for name, b := range map[string]builds{
 		"release first": {release, release, current}, "this build first": {release, current, release},
 	} {
@@ -130,13 +130,9 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 
 // TestMixedCluster takes a cluster from the first build to the second, with a mount of each build attached.
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
-// The test is slow, so release 0.5 has the shorter TestMixedUnlock instead.
 func TestMixedCluster(t *testing.T) {
 	tier.Long(t)
-	releases := []harness.Release{
-		harness.Release01, harness.Release02, harness.Release03, harness.Release04, harness.Release06, harness.Release07,
-	}
-	bothWays(t, releases, func(t *testing.T, b builds) {
+	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
 			c.UseBinary(binary)

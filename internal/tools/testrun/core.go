@@ -42,6 +42,22 @@ func (p testPackage) otherShortTests() []string {
 	return slices.DeleteFunc(slices.Clone(p.short), p.isInCore)
 }
 
+// onlyUnderRace are slow trees outside the core whose code is the same under the race detector. That stage of make
+// test-long has their short tests already.
+var onlyUnderRace = []string{
+	"dfs/internal/serve", "dfs/internal/node/poolleader", "dfs/internal/node/storage", "dfs/internal/node/issuer",
+}
+
+// runsWholeUnderRace reports whether the race stage leaves nothing of a short test to do.
+func (p testPackage) runsWholeUnderRace(test string) bool {
+	return slices.ContainsFunc(onlyUnderRace, p.isInTree) && !p.readsShortFlag && !slices.Contains(p.slow, test)
+}
+
+// remainingShortTests returns the short tests that neither the core nor the race stage runs in full.
+func (p testPackage) remainingShortTests() []string {
+	return slices.DeleteFunc(p.otherShortTests(), p.runsWholeUnderRace)
+}
+
 // checkTables refuses an entry that names no test of the whole tree. Otherwise a renamed test would silently leave its run.
 func checkTables(packages []testPackage) error {
 	for _, tree := range coreTrees {

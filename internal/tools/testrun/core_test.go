@@ -1,6 +1,9 @@
 package main
 
 import (
+	"os"
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +23,7 @@ func thisTree(t *testing.T) ([]testPackage, groupTable) {
 }
 
 // countRuns works out from the jobs' command lines how often each test runs in full. The jobs for the race detector and
-// for arm64 have -short, and do not count.
+// for arm64 have -short. They count only for the tests that are left to the race detector.
 func countRuns(packages []testPackage, stages []stage) map[testID]int {
 	runs := map[testID]int{}
 	for _, s := range stages {
@@ -31,10 +34,40 @@ func countRuns(packages []testPackage, stages []stage) map[testID]int {
 						runs[testID{p.ImportPath, test}]++
 					}
 				}
+				if slices.Contains(j.flags, "-race") && slices.ContainsFunc(j.packages, p.matchesTree) {
+					for _, test := range selectedTests(j, p) {
+						if p.runsWholeUnderRace(test) {
+							runs[testID{p.ImportPath, test}]++
+						}
+					}
+				}
 			}
 		}
 	}
 	return runs
+}
+
+// matchesTree reports whether a pattern such as ./wal/... has the package.
+func (p testPackage) matchesTree(pattern string) bool {
+	tree, isTree := strings.CutSuffix(pattern, "/...")
+	return isTree && p.isInTree(path.Join("dfs", tree))
+}
+
+func TestATestThatShortChangesRunsWithoutTheRaceDetectorToo(t *testing.T) {
+	for source, want := range map[string][]string{
+		"func TestB(t *T) {}":                        nil,
+		"func TestB(t *T) { tier.Slow(t) }":          {"TestB"},
+		"func help(t *T) { tier.Slow(t) }":           {"TestA"},
+		"func TestB(t *T) { if testing.Short() {} }": {"TestA", "TestB"},
+	} {
+		file := filepath.Join(t.TempDir(), "a_test.go")
+		must(t, os.WriteFile(file, []byte("package a\nfunc TestA(t *T) {}\n"+source), 0o644))
+		p := testPackage{ImportPath: onlyUnderRace[0]}
+		must(t, p.readTests(file))
+		if got := p.remainingShortTests(); !slices.Equal(got, want) {
+			t.Errorf("with %s, these run outside the race stage: %q, want %q", source, got, want)
+		}
+	}
 }
 
 func selectedTests(j job, p testPackage) []string {

@@ -128,7 +128,7 @@ func planLong(packages []testPackage, wholeTree bool) []stage {
 		return []stage{long}
 	}
 	long.jobs = append(long.jobs, arm64Jobs(packages)...) // the last long tests leave processors idle
-	short := shortStage("the short tests outside the core", packages, testPackage.otherShortTests)
+	short := shortStage("the short tests outside the core", packages, testPackage.remainingShortTests)
 	for i := range short.jobs {
 		short.jobs[i].env = append(short.jobs[i].env, tier.SeedVariable+"=") // their seeds are fixed
 	}
@@ -145,9 +145,9 @@ func only(tests ...string) string { return "-run=^(" + strings.Join(tests, "|") 
 
 // concurrent are the packages that also run under the race detector, the slowest first.
 var concurrent = strings.Fields(`
-	./blockstore/device/... ./blockstore/raftstore/... ./fs ./internal/node/poolleader ./internal/serve/...
-	./internal/pool/poolrpc ./lockserver/... ./posixclient ./internal/pool/disk ./internal/node/storage
-	./blockstore/blockrpc/... ./internal/node/issuer ./fuse/... ./fs/filerpc/... ./fs/internal/... ./wal/...
+	./blockstore/device/... ./blockstore/raftstore/... ./fs ./internal/node/poolleader/... ./internal/serve/...
+	./internal/pool/poolrpc ./lockserver/... ./posixclient ./internal/pool/disk ./internal/node/storage/...
+	./blockstore/blockrpc/... ./internal/node/issuer/... ./fuse/... ./fs/filerpc/... ./fs/internal/... ./wal/...
 	./internal/net/... ./internal/client/enrol/... ./internal/client/fileconn ./internal/auth/roster ./internal/auth/token
 	./internal/base/fair ./internal/fileserver/router ./internal/ops/backup/target
 	./internal/vocab/feed ./internal/client/feedconn ./internal/replay`)

@@ -36,6 +36,8 @@ type testPackage struct {
 	slow   []string // the names of the short tests that call tier.Slow themselves
 	golden []string // the names of the short tests that use golden files
 
+	readsShortFlag bool // -short may change a test that is not in slow
+
 	turnSeconds int // the measured time of the long tests whose turn it is
 }
 
@@ -96,7 +98,9 @@ func (p *testPackage) readTests(path string) error {
 	markers := map[ast.Node]bool{}
 	for _, declaration := range file.Decls {
 		test, isFunc := declaration.(*ast.FuncDecl)
+		p.readsShortFlag = p.readsShortFlag || calls(declaration, "testing.Short")
 		if !isFunc || test.Recv != nil || !testName.MatchString(test.Name.Name) || test.Name.Name == "TestMain" {
+			p.readsShortFlag = p.readsShortFlag || calls(declaration, "tier.Slow")
 			continue
 		}
 		if first := firstExpression(test); isMarker(first) {
@@ -104,7 +108,7 @@ func (p *testPackage) readTests(path string) error {
 			p.long = append(p.long, test.Name.Name)
 		} else {
 			p.short = append(p.short, test.Name.Name)
-			if isSlow(test) {
+			if calls(test, "tier.Slow") {
 				p.slow = append(p.slow, test.Name.Name)
 			}
 			if usesGoldenFile(test) {
@@ -131,9 +135,9 @@ func firstExpression(f *ast.FuncDecl) ast.Node {
 	return nil
 }
 
-func isSlow(test *ast.FuncDecl) bool {
-	for node := range ast.Preorder(test) {
-		if isCallOf(node, "tier.Slow") {
+func calls(code ast.Node, function string) bool {
+	for node := range ast.Preorder(code) {
+		if isCallOf(node, function) {
 			return true
 		}
 	}

@@ -13,7 +13,8 @@ const turn = 5
 // the number and deal anew.
 const groupCount = 12
 
-// releaseSuite checks the compatibility promises, so all its tests run in every turn.
+// releaseSuite checks the compatibility promises, so all its tests start in every turn. It lets the older releases take
+// turns itself.
 const releaseSuite = suitePrefix + "release"
 
 // fixedStories names the test that a suite runs in every turn. The other suites have a short test as their story.
