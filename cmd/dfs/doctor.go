@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/cli/doctor"
 	"dfs/internal/client/config"
+	"dfs/internal/ops/containers"
 	"dfs/internal/ops/household"
 	"dfs/internal/ops/mountpoint"
 )
@@ -30,6 +31,7 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 	c.RunE = func(c *cobra.Command, args []string) error {
 		e := examined{Subject: doctor.Subject{Data: *data, Share: household.CheckHealth(c.Context())}}
 		e.Mounts = mountpoint.Inspect(mountpoint.Listed(c.Context()))
+		e.Containers = containers.Uses("/proc")
 		e.Config, e.ConfigErr = config.Find(configDir(c))
 		if preset, _ := presetCluster(c); preset == "" && len(args) == 0 && e.Config == nil {
 			return run(c, e)
@@ -56,8 +58,8 @@ func newDoctorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor [CLUSTER]", Short: "check this machine and its cluster, and say what to do",
 		Long: `Check the kernel, FUSE, the helpers of mount(8), the sync latency of the data disk, the certificates,
-the mounts, the service of dfs share, the cluster, its network and its clocks. Without a cluster,
-only this machine is checked.
+the mounts and the containers on them, the service of dfs share, the cluster, its network and its
+clocks. Without a cluster, only this machine is checked.
 
 The exit code is 4 if there is a problem, and 0 if there are at most warnings.`,
 		Example: "  dfs doctor\n  dfs doctor --data /srv/disk    # before dfs init\n  dfs doctor --json 127.0.0.1:7470",

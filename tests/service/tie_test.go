@@ -2,8 +2,10 @@ package service
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 )
@@ -19,7 +21,9 @@ Requires=engine.socket
 After=engine.socket
 [Service]
 ExecStartPre=sh -c "echo start $$(` + mountPID + `) >>/run/events"
-ExecStart=sh -c 'cd /mnt/dfs && exec sleep infinity'
+Type=notify
+NotifyAccess=all
+ExecStart=sh -c 'cd /mnt/dfs && systemd-notify --ready && exec sleep infinity'
 ExecStopPost=sh -c "[ ! -e /run/slow ] || sleep 3; echo stop $$(` + mountPID + `) >>/run/events"
 StartLimitBurst=2
 StartLimitInterval=1h
@@ -100,7 +104,7 @@ func (m tied) awaitEvents(old, before string) string {
 
 // comesLate fails more starts than systemd's default limit allows.
 func (m tied) comesLate() {
-	m.run(`for i in 1 2 3 4 5 6 7; do if systemctl start engine; then exit 1; fi; done; test ! -e /run/events`)
+	m.run(`for i in 1 2 3 4 5 6; do if systemctl start engine; then exit 1; fi; done; test ! -e /run/events`)
 	m.run("if journalctl | grep 'repeated too quickly'; then exit 1; fi")
 	m.run("ln -s '" + m.config + "' /etc/dfs")
 	m.awaitEvents("", "")
@@ -140,4 +144,31 @@ func (m tied) stopsFirst() {
 	if got := m.run("cat /run/events"); got != "stop "+pid {
 		m.Errorf("the engine has recorded %q, want a stop while process %s runs", got, pid)
 	}
+}
+
+// TestDoctorAdvisesTheTie follows the advice for a program that is named dockerd, and has a file open in the mount.
+func TestDoctorAdvisesTheTie(t *testing.T) {
+	tier.Long(t)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
+	m := boot(t, map[string]string{
+		"fstab": "none /mnt/my-dfs dfs _netdev,nofail 0 0\n",
+		"systemd/system/docker.service": "[Service]\nType=exec\nStandardOutput=append:/mnt/my-dfs/metadata.db\n" +
+			"ExecStart=/usr/bin/dockerd infinity\n[Install]\nWantedBy=multi-user.target\n",
+	})
+	m.run("ln -s '" + c.Nodes[0].Config + "' /etc/dfs && cp --remove-destination /usr/bin/sleep /usr/bin/dockerd")
+	m.await("systemctl start /mnt/my-dfs")
+	m.run("systemctl enable --now docker")
+	doctor := func() string {
+		return m.run("dfs doctor --data /run | grep -A1 '^[a-z]* *containers '")
+	}
+	advice := doctor()
+	expect.Contains(t, advice, "lacks the option end-on-fence", "docker.service is not tied")
+	m.run(regexp.MustCompile(`printf .*`).FindString(advice))
+	m.run("sed -i s/nofail/nofail,end-on-fence/ /etc/fstab && " + regexp.MustCompile(`systemctl daemon-reload .*`).FindString(advice))
+	m.await("systemctl is-active docker")
+	expect.Match(t, `^ok +containers +Docker uses /mnt/my-dfs, and is tied to it`, doctor())
+
+	m.run("sed -i s/end-on-fence/via/ /etc/fstab && systemctl daemon-reload && systemctl restart /mnt/my-dfs")
+	m.await("systemctl is-active docker")
+	expect.Contains(t, doctor(), "a thin mount")
 }

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
 	"dfs/internal/fileserver/mounting"
+	"dfs/internal/ops/containers"
 	"dfs/internal/ops/household"
 	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
@@ -62,6 +63,7 @@ type Subject struct {
 	Data       string // a directory on the data disk; the default is that of a configured node
 	Share      *household.Health
 	Mounts     []mountpoint.State
+	Containers []containers.Use
 	Plain      advice.Cluster // completes the suggested commands
 }
 
@@ -80,6 +82,7 @@ func Run(ctx context.Context, s Subject) *Report {
 	for _, state := range s.Mounts {
 		checkMount(r.check("mounts"), state)
 	}
+	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts)
 	isVault := checkDataDir(ctx, r.check("disk"), s.Data, configured)
 	if isVault || setup.IsEncrypted(s.Config) {
 		checkCipher(r.check("encryption"), vault.LacksAES())

@@ -19,7 +19,7 @@ import (
 func AwaitDeath(ctx context.Context, dir string) (dead bool, err error) {
 	for {
 		pids := helpersOf(dir) // before the probe, so that a death between the two is noticed
-		if dead := isDead(dir); dead || len(pids) == 0 {
+		if _, dead := probe(dir); dead || len(pids) == 0 {
 			return dead, nil
 		}
 		ended := make(chan error, 1)

@@ -1,7 +1,9 @@
 package mountpoint
 
 import (
+	"encoding/json"
 	"errors"
+	"os"
 	"slices"
 	"time"
 
@@ -9,10 +11,25 @@ import (
 
 	"dfs/fuse"
 	"dfs/internal/vocab/activity"
+	"dfs/internal/vocab/away"
 )
 
 // probeWait bounds the question to a mount. A dead one fails at once.
 const probeWait = 2 * time.Second
+
+// attributeBytesMax is the size of the largest extended attribute.
+const attributeBytesMax = 64 << 10
+
+// OnFence is what a mount does when the cluster has ended its session.
+type OnFence int
+
+// The values of OnFence.
+const (
+	Unknown OnFence = iota // the mount has not replied, or not to this user
+	Heals                  // it opens a new session
+	Ends                   // it has the option end-on-fence
+	Thin                   // it is thin, and cannot have that option
+)
 
 // State describes a mount point. Stray and Writable are zero if the caller cannot open the bare directory.
 type State struct {
@@ -21,6 +38,7 @@ type State struct {
 	Dead     bool   // it is mounted, but the mount's process has ended
 	Stray    string // the name of one of the files in the bare directory
 	Writable bool   // the bare directory is not immutable
+	OnFence  OnFence
 }
 
 // Inspect describes the listed points, and those of this machine's other dfs mounts.
@@ -38,7 +56,8 @@ func Inspect(listed []Point) (states []State) {
 }
 
 func inspect(p Point) State {
-	s := State{Point: p, Mounted: fuse.Mounted(p.Dir), Dead: isDead(p.Dir)}
+	s := State{Point: p, Mounted: fuse.Mounted(p.Dir)}
+	s.OnFence, s.Dead = probe(p.Dir)
 	if p.Unit == "" {
 		return s
 	}
@@ -50,20 +69,37 @@ func inspect(p Point) State {
 	return s
 }
 
-// isDead asks for an attribute that the kernel never caches, and that a mount knows without its cluster.
-func isDead(dir string) bool {
+// probe asks for an attribute that the kernel never caches, and that a mount knows without its cluster.
+func probe(dir string) (_ OnFence, dead bool) {
 	if !fuse.Mounted(dir) {
-		return false
+		return Unknown, false
 	}
+	value := make([]byte, attributeBytesMax)
 	reply := make(chan error, 1)
 	go func() {
-		_, err := unix.Getxattr(dir, activity.UnsavedAttribute, nil)
+		n, err := unix.Getxattr(dir, activity.UnsavedAttribute, value)
+		value = value[:max(n, 0)]
 		reply <- err
 	}()
 	select {
 	case err := <-reply:
-		return errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
+		return onFenceIn(value, err), errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
 	case <-time.After(probeWait):
-		return false
+		return Unknown, false
 	}
+}
+
+// onFenceIn reads a mount's reply for activity.UnsavedAttribute. A thin mount lacks that attribute. A full one hides it
+// from users in the same way.
+func onFenceIn(value []byte, err error) OnFence {
+	var unsaved away.Unsaved
+	switch {
+	case errors.Is(err, unix.ENOTSUP) && os.Geteuid() == 0:
+		return Thin
+	case json.Unmarshal(value, &unsaved) != nil:
+		return Unknown
+	case unsaved.EndsOnFence:
+		return Ends
+	}
+	return Heals
 }

@@ -1,0 +1,78 @@
+package doctor
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"dfs/internal/ops/containers"
+	"dfs/internal/ops/mountpoint"
+	"dfs/internal/ops/systemd"
+	"dfs/internal/testing/expect"
+)
+
+// showService makes systemctl print these properties.
+func showService(t *testing.T, properties string) {
+	m := machineWith(t, map[string]string{"systemctl": "#!/bin/sh\ncat <<'END'\n" + properties + "\nEND\n"})
+	t.Setenv("PATH", m.root+":"+os.Getenv("PATH"))
+}
+
+func dockerOn(t *testing.T, use containers.Use, mount mountpoint.State) func(check) {
+	use.Engine, use.Unit, use.Dir = "Docker", "docker.service", mount.Dir
+	return func(c check) { checkContainers(t.Context(), c, []containers.Use{use}, []mountpoint.State{mount}) }
+}
+
+func TestContainersNeedTheOption(t *testing.T) {
+	showService(t, "Requires=dfs-ready@mnt-dfs.target")
+	writer := containers.Use{Writes: true}
+	mount := func(unit string, onFence mountpoint.OnFence) mountpoint.State {
+		return mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/dfs", Unit: unit}, OnFence: onFence}
+	}
+	const fstab, unit = "mnt-dfs.mount", "dfs-mount@mnt-dfs.service"
+	want(t, OK, "Docker uses /mnt/dfs", dockerOn(t, writer, mount(fstab, mountpoint.Ends)))
+	want(t, OK, "Docker uses /mnt/dfs", dockerOn(t, containers.Use{}, mount(fstab, mountpoint.Heals)))
+	want(t, Warning, "add end-on-fence to the options of its line", dockerOn(t, writer, mount(fstab, mountpoint.Heals)))
+	want(t, Warning, `Environment="OPTIONS=--end-on-fence"`, dockerOn(t, writer, mount(unit, mountpoint.Heals)))
+	want(t, Warning, "a thin mount, which cannot have", dockerOn(t, writer, mount(unit, mountpoint.Thin)))
+	want(t, Warning, "systemd does not mount again", dockerOn(t, writer, mount("", mountpoint.Ends)))
+	want(t, Skipped, "only root", dockerOn(t, writer, mount(fstab, mountpoint.Unknown)))
+	writer.Followers = []string{"7", "9"}
+	want(t, Warning, "old instance of a service (process 7, 9)", dockerOn(t, writer, mount(fstab, mountpoint.Ends)))
+}
+
+func TestContainersNeedTheTie(t *testing.T) {
+	const (
+		target  = `"dfs-ready@mnt-a\\x20b.target"`
+		mount   = `"mnt-a\\x20b.mount"`
+		enabled = "UnitFileState=enabled\n"
+	)
+	check := dockerOn(t, containers.Use{Views: []string{"/srv/view"}},
+		mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/a b", Unit: `mnt-a\x20b.mount`}})
+	for _, tied := range []string{
+		enabled + "Requires=docker.socket " + target + "\nWantedBy=multi-user.target " + target,
+		enabled + "Requires=" + mount + "\nWantedBy=" + mount, // the with-dfs.conf of release 0.7
+		enabled + "BindsTo=srv-view.mount\nWantedBy=srv-view.mount",
+		"UnitFileState=disabled\nRequires=" + target,
+	} {
+		showService(t, tied)
+		want(t, OK, "is tied", check)
+	}
+	for _, untied := range []string{
+		enabled + "Requires=docker.socket\nWantedBy=" + target,
+		enabled + "Requires=" + target + "\nWantedBy=multi-user.target",
+		enabled + "Requires=dfs-ready@mnt-other.target\nWantedBy=dfs-ready@mnt-other.target",
+	} {
+		showService(t, untied)
+		want(t, Warning, `'Requires=dfs-ready@mnt-a\x20b.target'`, check)
+	}
+	t.Setenv("PATH", t.TempDir())
+	want(t, Skipped, "systemctl cannot show", check)
+}
+
+func TestAdvisedTieIsTheShippedOne(t *testing.T) {
+	shipped := regexp.MustCompile(`(?m)^[^#\n].*`).FindAllString(expect.ReadFile(t, "../../../packaging/examples/with-dfs.conf"), -1)
+	if advised := systemd.TieLines("/mnt/dfs"); !slices.Equal(advised, shipped) {
+		t.Errorf("doctor advises %q, but with-dfs.conf has %q", advised, shipped)
+	}
+}

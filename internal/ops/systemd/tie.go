@@ -1,0 +1,48 @@
+package systemd
+
+import (
+	"context"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-systemd/v22/unit"
+
+	"dfs/internal/base/errors"
+)
+
+// ReadyTarget returns the instance of dfs-ready@.target for dir.
+func ReadyTarget(dir string) string { return "dfs-ready@" + unit.UnitNamePathEscape(dir) + ".target" }
+
+// TieLines returns the lines of with-dfs.conf for the mount at dir.
+func TieLines(dir string) []string {
+	target := ReadyTarget(dir)
+	return []string{"[Unit]", "Requires=" + target, "After=" + target, "StartLimitIntervalSec=0", "[Install]", "WantedBy=" + target}
+}
+
+// ServiceIn returns the system service of a process, or "", given the text of its /proc/PID/cgroup.
+func ServiceIn(table string) string {
+	if group := groupIn(table); strings.HasPrefix(group, "/system.slice/") && path.Ext(group) == ".service" {
+		return path.Base(group)
+	}
+	return ""
+}
+
+// IsTied reports whether a service stops with one of the units of a mount and, if it is enabled, starts with one.
+func IsTied(ctx context.Context, service string, units []string) (bool, error) {
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property", "Requires,BindsTo,WantedBy,UnitFileState",
+		"--", service).Output()
+	if err != nil {
+		return false, errors.New(errors.KindIO, "systemctl cannot show %s: %w", service, err)
+	}
+	unquoter := strings.NewReplacer(`"`, "", `\\`, `\`) // systemctl quotes a name that has a backslash
+	isOfMount := func(name string) bool { return slices.Contains(units, unquoter.Replace(name)) }
+	names := map[string]bool{} // whether a property names one of the units
+	for line := range strings.Lines(string(out)) {
+		property, value, _ := strings.Cut(line, "=")
+		names[property] = slices.ContainsFunc(strings.Fields(value), isOfMount)
+	}
+	isEnabled := strings.Contains(string(out), "UnitFileState=enabled")
+	return (names["Requires"] || names["BindsTo"]) && (names["WantedBy"] || !isEnabled), nil
+}
