@@ -13,10 +13,10 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
 )
 

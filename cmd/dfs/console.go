@@ -6,6 +6,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/client/config"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/observe/console"
@@ -45,7 +46,11 @@ type pooledSizes struct {
 }
 
 func withPooledSizes(life context.Context, c console.Cluster, at *config.Target) console.Cluster {
-	return &pooledSizes{c, life, diskuse.SnapshotSizes{Connect: online.Connector(at)}}
+	connect := func(ctx context.Context) (logical.Store, func(), error) {
+		source, disconnect, err := online.Connector(at)(ctx)
+		return source.Logical(), disconnect, err
+	}
+	return &pooledSizes{c, life, diskuse.SnapshotSizes{Connect: connect}}
 }
 
 // Snapshots implements console.Cluster.

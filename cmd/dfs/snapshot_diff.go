@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/backup/snapdiff"
+	"dfs/internal/fsimage/diff"
 )
 
 func newSnapshotDiffCommand(wait *time.Duration) *cobra.Command {
@@ -48,7 +48,7 @@ removal and an addition.`,
 	return c
 }
 
-func (o *operator) diff(ctx context.Context, from, to string, yield func(snapdiff.Difference) error) error {
+func (o *operator) diff(ctx context.Context, from, to string, yield func(diff.Difference) error) error {
 	source, err := o.cluster().OpenSnapshots(ctx)
 	if err != nil {
 		return err
@@ -67,14 +67,14 @@ func (o *operator) diff(ctx context.Context, from, to string, yield func(snapdif
 	if err != nil {
 		return err
 	}
-	return snapdiff.Diff(ctx, source.Reader, fromView, toView, yield)
+	return diff.Diff(ctx, source.Reader, fromView, toView, yield)
 }
 
 // diffRow is one element in the output of dfs snapshot diff --json.
 type diffRow struct {
-	Change snapdiff.Kind `json:"change"`
-	Type   string        `json:"type"`
-	Path   string        `json:"path"`
+	Change diff.Kind `json:"change"`
+	Type   string    `json:"type"`
+	Path   string    `json:"path"`
 	// PathBase64 has the exact bytes of a path that is not UTF-8.
 	PathBase64 []byte `json:"path_base64,omitempty"`
 }
@@ -87,14 +87,14 @@ type diffPrinter struct {
 }
 
 var (
-	diffMarks = map[snapdiff.Kind]string{snapdiff.Added: "+", snapdiff.Removed: "-", snapdiff.Changed: "M"}
+	diffMarks = map[diff.Kind]string{diff.Added: "+", diff.Removed: "-", diff.Changed: "M"}
 	fileTypes = map[uint32]string{
 		syscall.S_IFREG: "file", syscall.S_IFDIR: "directory", syscall.S_IFLNK: "symlink", syscall.S_IFIFO: "fifo",
 		syscall.S_IFSOCK: "socket", syscall.S_IFCHR: "character device", syscall.S_IFBLK: "block device",
 	}
 )
 
-func (p *diffPrinter) print(d snapdiff.Difference) error {
+func (p *diffPrinter) print(d diff.Difference) error {
 	if !p.json {
 		if d.Type == syscall.S_IFDIR && d.Path != "/" {
 			d.Path += "/"

@@ -6,7 +6,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
@@ -132,7 +132,7 @@ func (c *checker) pastEnd(n *node, cur *regions, block uint64) error {
 	return nil
 }
 
-func (n *node) sizeInBlocks() uint64 { return blockcount.For(n.size) }
+func (n *node) sizeInBlocks() uint64 { return fsimage.BlocksFor(n.size) }
 
 // vanished returns how many blocks a file lacks by its count. A file without a hole has lost no data.
 func (n *node) vanished(r regions, stored uint64) uint64 {

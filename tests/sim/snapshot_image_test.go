@@ -12,7 +12,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -84,8 +84,8 @@ func snapshotImage(ctx context.Context, v blockstore.View, changes changesFunc, 
 }
 
 // tree is the file system in the image.
-func (m *image) tree() fstree.Tree {
-	return fstree.Tree{Read: func(ctx context.Context, spans []wal.Span) (out [][]byte, _ error) {
+func (m *image) tree() fsimage.Image {
+	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) (out [][]byte, _ error) {
 		for _, span := range spans {
 			data, _, err := m.Read(ctx, span)
 			if err != nil {

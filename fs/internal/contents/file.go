@@ -17,7 +17,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -92,9 +92,9 @@ func (f *File) span(first, end uint64) wal.Span {
 }
 
 // DataBlocks is how many of an inode's blocks hold file data, in the store or in the pool.
-func DataBlocks(in *layout.Inode) uint64 { return blockcount.Data(in) }
+func DataBlocks(in *layout.Inode) uint64 { return fsimage.DataBlocks(in) }
 
 func inline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
 
 // BlocksFor is the number of blocks that hold so many bytes.
-func BlocksFor(bytes uint64) uint64 { return blockcount.For(bytes) }
+func BlocksFor(bytes uint64) uint64 { return fsimage.BlocksFor(bytes) }

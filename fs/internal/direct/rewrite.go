@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -124,7 +124,7 @@ type rewriter struct {
 // rewrite changes one operation on the file, so that its states before and after both account for the slot.
 func (r *rewriter) rewrite(e *entry, f *File) {
 	oldDelta := contents.StoreDelta(&f.Old, &f.New)
-	allNew := blockcount.Stored(&f.New)-blockcount.Stored(&f.Old) == uint64(f.Changed.Count())
+	allNew := fsimage.StoredBlocks(&f.New)-fsimage.StoredBlocks(&f.Old) == uint64(f.Changed.Count())
 
 	r.amend(&f.Old)
 	r.followPage(e, f)

@@ -7,7 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -168,7 +168,7 @@ func (v View) readList(file *layout.Inode) (List, error) {
 		return decode(file.Inline)
 	}
 	var contents []byte
-	for block, end := uint64(0), blockcount.For(file.Size); block < end; block += readBlocksMax {
+	for block, end := uint64(0), fsimage.BlocksFor(file.Size); block < end; block += readBlocksMax {
 		data, err := v.Read(wal.Span{VDisk: file.Ino, Block: block, Count: min(readBlocksMax, end-block)})
 		if err != nil {
 			return nil, err
@@ -184,7 +184,7 @@ func (v View) isZeroed(ino uint64, e Entry) (bool, error) {
 		return false, err
 	}
 	for _, run := range e.Blocks {
-		for block, end := run.Block, min(run.Block+run.Count, blockcount.For(in.Size)); block < end; {
+		for block, end := run.Block, min(run.Block+run.Count, fsimage.BlocksFor(in.Size)); block < end; {
 			count := min(end-block, readBlocksMax-block%readBlocksMax)
 			if found, err := v.hasHole(wal.Span{VDisk: ino, Block: block, Count: count}); found || err != nil {
 				return found, err

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/diskuse"
@@ -50,7 +51,7 @@ func (s revivalSite) wantSizes(source backup.Cluster, sizes *diskuse.SnapshotSiz
 	remaining, err := source.Reader.Snapshots(ctx)
 	s.must(err)
 	for _, snapshot := range remaining {
-		h, err := source.Logical().Header(ctx, snapshot, archive.Header{})
+		h, err := source.Header(ctx, snapshot, archive.Header{})
 		s.must(err)
 		if want := h.UsedBlocks * wal.BlockSize; got[snapshot.Name] != want || want < slot.PieceBytes {
 			s.t.Errorf("%s has %d bytes, want %d", snapshot.Name, got[snapshot.Name], want)
@@ -71,8 +72,8 @@ func TestTheSizesOfAllSnapshotsCostOneWalk(t *testing.T) {
 				s.must(s.operator.RemoveSnapshot(s.t.Context(), "1-1"))
 			}
 		}}
-		sizes := diskuse.SnapshotSizes{Connect: func(context.Context) (backup.Cluster, func(), error) {
-			return watched, func() {}, nil
+		sizes := diskuse.SnapshotSizes{Connect: func(context.Context) (logical.Store, func(), error) {
+			return watched.Logical(), func() {}, nil
 		}}
 		for round, walksMax := range []int{1, 3} { // the removal costs the second round another walk
 			for i := range 3 {

@@ -6,10 +6,7 @@
 //	chain              the format of chains: a full backup and the incremental ones after it
 //	archive            headers, frames and keys; one archive is one backup of a chain
 //	online             connects to a running cluster
-//	logical, fstree    read a snapshot as blocks, and as files
-//	restore, extract   load a backup into a cluster; copy files out of a backup
-//	destname           chooses the names of such copies on a disk that refuses some
-//	lost               puts the lost data of a cluster's files back
-//	snapdiff           lists the files that differ between two snapshots
-//	flow               pipelines, caches and progress reports
+//	restore            loads a backup into a cluster
+//
+// Package fsimage reads the files in a snapshot or a backup, and ops/recovery brings files back.
 package backup

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/wire/snapshotpb"
 )
 

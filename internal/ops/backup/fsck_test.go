@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/wire/snapshotpb"
 )
 

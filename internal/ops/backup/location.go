@@ -14,9 +14,9 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/hostfile/fstab"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/wire/snapshotpb"
 )
 

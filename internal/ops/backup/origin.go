@@ -8,8 +8,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/wire/snapshotpb"
 )
 

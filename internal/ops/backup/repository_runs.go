@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 )
 
 // RecordRepositoryRun reports a run into a repository to the cluster. unfinished is the snapshot of a backup that is

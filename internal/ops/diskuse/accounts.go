@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/vocab/chunkdiff"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )

@@ -5,7 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/compat"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/vocab/chunkdiff"
 )
 

@@ -7,9 +7,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
@@ -17,7 +15,7 @@ import (
 // SnapshotSizes adds the pool's part to the sizes of snapshots. It counts each snapshot once, from the maps that have
 // changed since the one before. It is not safe for concurrent use.
 type SnapshotSizes struct {
-	Connect backup.Connector
+	Connect func(context.Context) (_ logical.Store, disconnect func(), _ error)
 	known   map[uint64]snapshotSize // by log index
 }
 
@@ -45,13 +43,13 @@ func (s *SnapshotSizes) Complete(ctx context.Context, list []admin.Snapshot) err
 }
 
 func (s *SnapshotSizes) count(ctx context.Context) error {
-	cluster, disconnect, err := s.Connect(ctx)
+	store, disconnect, err := s.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer disconnect()
 	for range countTries {
-		if err := s.countUnknown(ctx, cluster.Logical()); !errors.Is(err, errors.KindStale) {
+		if err := s.countUnknown(ctx, store); !errors.Is(err, errors.KindStale) {
 			return err
 		}
 	}
@@ -96,12 +94,10 @@ func (s *SnapshotSizes) add(ctx context.Context, store logical.Store, from block
 	}); err != nil {
 		return err
 	}
-	switch h, err := withoutPool(store).Header(ctx, snapshot, archive.Header{}); {
-	case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindBusy): // it has no file system
-	case err != nil:
+	if whyNot, err := withoutPool(store).Formatted(ctx, snapshot.View); err != nil {
 		return err
-	default:
-		size.usedBlocks = h.UsedBlocks + size.beyondStore
+	} else if whyNot == nil {
+		size.usedBlocks = snapshot.UsedBlocks + size.beyondStore
 	}
 	s.known[uint64(snapshot.View)] = size
 	return nil

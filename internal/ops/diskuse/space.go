@@ -18,8 +18,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"

@@ -10,9 +10,9 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/logical"
 )
 
 const (
@@ -95,7 +95,7 @@ func countTree(ctx context.Context, as *accounts, top Dir, views []blockstore.Vi
 	return s.dirs, err
 }
 
-func resolve(ctx context.Context, tree fstree.Tree, top string) (*Dir, error) {
+func resolve(ctx context.Context, tree fsimage.Image, top string) (*Dir, error) {
 	in, err := tree.Root(ctx)
 	if err != nil {
 		return nil, err
@@ -227,7 +227,7 @@ func (s *survey) add(l listing, past bool) {
 }
 
 // list gives a directory that the view lacks an empty listing.
-func list(ctx context.Context, tree fstree.Tree, dirs []*Dir) ([]listing, error) {
+func list(ctx context.Context, tree fsimage.Image, dirs []*Dir) ([]listing, error) {
 	inos, listings := make([]uint64, len(dirs)), make([]listing, len(dirs))
 	for i, d := range dirs {
 		inos[i], listings[i].dir = d.ino, d

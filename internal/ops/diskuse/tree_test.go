@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/diskuse"
 	"dfs/internal/testing/accounttest"

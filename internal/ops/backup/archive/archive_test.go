@@ -24,10 +24,10 @@ var sampleHeader = Header{Cluster: "0123456789abcdef", Name: "monday", Snapshot:
 func sampleFrames() [][]Extent {
 	return [][]Extent{
 		{
-			{Data, wal.Span{VDisk: 16, Block: 3, Count: 2}, bytes.Repeat([]byte("dfs!"), 2048)},
-			{Zero, wal.Span{VDisk: 16, Block: 5, Count: 1000}, nil},
+			{Kind: Data, Span: wal.Span{VDisk: 16, Block: 3, Count: 2}, Data: bytes.Repeat([]byte("dfs!"), 2048)},
+			{Kind: Zero, Span: wal.Span{VDisk: 16, Block: 5, Count: 1000}},
 		},
-		{{Trim, wal.Span{VDisk: 1 << 63, Block: 17, Count: ExtentBlocksMax}, nil}},
+		{{Kind: Trim, Span: wal.Span{VDisk: 1 << 63, Block: 17, Count: ExtentBlocksMax}}},
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -24,37 +25,18 @@ const (
 	contentLenMax = 4 + ExtentsMax*extentLen + DataBlocksMax*wal.BlockSize
 )
 
+// Extent is a run of blocks of one kind. The extents of an archive ascend and do not overlap.
+type Extent = fsimage.Extent
+
 // Kind is what an extent says about its blocks.
-type Kind uint8
+type Kind = fsimage.Kind
 
 // The kinds of extent.
 const (
-	Data Kind = iota + 1 // the blocks are present and have the given bytes
-	Zero                 // the blocks are present and hold zeros
-	Trim                 // the blocks are absent
+	Data = fsimage.Data
+	Zero = fsimage.Zero
+	Trim = fsimage.Trim
 )
-
-// Extent is a run of blocks of one kind. The extents of an archive ascend and do not overlap.
-type Extent struct {
-	Kind Kind
-	wal.Span
-	Data []byte // nil unless Kind is Data
-}
-
-// First returns the address of the first block.
-func (e Extent) First() wal.Addr { return wal.Addr{VDisk: e.VDisk, Block: e.Block} }
-
-// Last returns the address of the last block.
-func (e Extent) Last() wal.Addr { return wal.Addr{VDisk: e.VDisk, Block: e.Block + e.Count - 1} }
-
-// Slice returns count blocks of e, starting skip blocks into it.
-func (e Extent) Slice(skip, count uint64) Extent {
-	e.Block, e.Count = e.Block+skip, count
-	if e.Data != nil {
-		e.Data = e.Data[skip*wal.BlockSize : (skip+count)*wal.BlockSize]
-	}
-	return e
-}
 
 // Compare orders addresses by vdisk, then by block.
 func Compare(a, b wal.Addr) int {

@@ -11,9 +11,9 @@ import (
 	"context"
 	"time"
 
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/restore"

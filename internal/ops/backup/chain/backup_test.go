@@ -10,10 +10,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/testing/golden"
 	"dfs/internal/testing/smalldisk"
 )

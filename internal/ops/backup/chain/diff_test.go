@@ -9,13 +9,13 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/ops/backup/snapdiff"
+	"dfs/internal/fsimage/diff"
 )
 
-// The tests of package snapdiff are here because they share the fake cluster.
+// The tests of package diff are here because they share the fake cluster.
 
 func (w *world) diff(from, to blockstore.View) (lines []string) {
-	must(w.t, snapdiff.Diff(ctx, w, from, to, func(d snapdiff.Difference) error {
+	must(w.t, diff.Diff(ctx, w, from, to, func(d diff.Difference) error {
 		lines = append(lines, fmt.Sprint(d.Kind, " ", d.Path))
 		return nil
 	}))

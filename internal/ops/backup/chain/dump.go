@@ -6,9 +6,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 
@@ -51,18 +52,18 @@ func (d *dump) run(ctx context.Context) error {
 	return d.out.Finish()
 }
 
-func (d *dump) planFrames(ctx context.Context, emit func(logical.Plan) error) error {
+func (d *dump) planFrames(ctx context.Context, emit func(backup.Plan) error) error {
 	var after *blockstore.ChunkID
 	if last, ok := d.out.Last(); ok {
 		after = new(blockstore.ChunkOf(last))
 	}
-	var p logical.Plan
+	var p backup.Plan
 	err := d.snapshots.Changes(ctx, d.header.Base.View, d.header.Snapshot.View, after, func(c blockstore.Change) error {
 		if !p.Fits(c) {
 			if err := emit(p); err != nil {
 				return err
 			}
-			p = logical.Plan{}
+			p = backup.Plan{}
 		}
 		p.Add(c)
 		return nil
@@ -74,9 +75,9 @@ func (d *dump) planFrames(ctx context.Context, emit func(logical.Plan) error) er
 }
 
 // encode reads the blocks of a plan and makes its frame.
-func (d *dump) encode(ctx context.Context, p logical.Plan) (encodedFrame, error) {
+func (d *dump) encode(ctx context.Context, p backup.Plan) (encodedFrame, error) {
 	buffer := frameBuffers.Get().(*frameBuffer)
-	extents, err := d.snapshots.Fill(ctx, d.header.Snapshot.View, p.Extents, buffer[:])
+	extents, err := backup.Fill(ctx, d.snapshots, d.header.Snapshot.View, p.Extents, buffer[:])
 	if err != nil {
 		return encodedFrame{}, err
 	}

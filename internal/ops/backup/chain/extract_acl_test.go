@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/testing/permtest"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sort"
 
+	"dfs/internal/base/flow"
 	"dfs/internal/base/lru"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )

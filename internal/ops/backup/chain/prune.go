@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 )
 
 // PruneOptions are the options of Prune.

@@ -10,8 +10,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/load"
 	"dfs/internal/ops/backup/repo/save"
@@ -25,7 +25,7 @@ import (
 	"dfs/wal"
 )
 
-// These tests of backups, snapdiff and diskuse have inodes and slots that leave the live view and come back.
+// These tests of backups, diff and diskuse have inodes and slots that leave the live view and come back.
 
 func pointersOf(t testing.TB, blocks map[wal.Addr][]byte) map[slot.Ref]filemap.Pointer {
 	pointers := map[slot.Ref]filemap.Pointer{}

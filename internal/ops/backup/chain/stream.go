@@ -6,10 +6,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 
@@ -70,7 +70,7 @@ type job struct {
 
 // header returns the header of a full backup of s. earlier is any backup of this cluster, or zero.
 func (j *job) header(ctx context.Context, s blockstore.Snapshot, earlier archive.Header) (archive.Header, error) {
-	h, err := j.cluster.Logical().Header(ctx, s, earlier)
+	h, err := j.cluster.Header(ctx, s, earlier)
 	h.Cluster, h.Recipients = j.cluster.ID, j.options.Recipients.Digest()
 	return h, err
 }

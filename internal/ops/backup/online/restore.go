@@ -6,10 +6,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/pool/poolrpc"
 )

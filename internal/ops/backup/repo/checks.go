@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/repo/format"
 )
 

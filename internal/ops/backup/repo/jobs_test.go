@@ -8,11 +8,11 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo/prune"
 	"dfs/internal/ops/backup/repo/unattended"
 	"dfs/wal"

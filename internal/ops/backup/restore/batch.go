@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"
 	"dfs/wal"

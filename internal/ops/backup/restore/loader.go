@@ -5,9 +5,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
 	"dfs/internal/space"
 	"dfs/lockserver"

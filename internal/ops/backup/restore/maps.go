@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/flow"
 	"dfs/internal/base/retry"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"

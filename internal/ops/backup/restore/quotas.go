@@ -7,9 +7,9 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/vocab/quota"
 	"dfs/wal"
 )

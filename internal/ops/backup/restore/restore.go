@@ -6,10 +6,10 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/wal"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/wal"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"dfs/fs/layout"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"

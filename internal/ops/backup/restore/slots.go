@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/pool"
 	"dfs/internal/pool/grants"
 	"dfs/internal/pool/slot"

@@ -14,8 +14,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/recovery/destname"
 )
 
@@ -32,7 +32,7 @@ type Result struct {
 // extraction is one call of Run.
 type extraction struct {
 	image   Image
-	tree    fstree.Tree
+	tree    fsimage.Image
 	top     *os.Root // holds the path that is created
 	rules   destname.Rules
 	report  flow.Reporter

@@ -12,8 +12,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
-	"dfs/internal/ops/backup/archive"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -43,13 +42,13 @@ func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode
 	if err := f.Truncate(int64(in.Size)); err != nil {
 		return err
 	}
-	span := wal.Span{VDisk: in.Ino, Count: blockcount.For(in.Size)}
-	return x.image(ctx, span, func(e archive.Extent) error {
+	span := wal.Span{VDisk: in.Ino, Count: fsimage.BlocksFor(in.Size)}
+	return x.image(ctx, span, func(e fsimage.Extent) error {
 		offset := e.Block * wal.BlockSize
 		length := min(e.Count*wal.BlockSize, in.Size-offset)
 		x.result.Bytes += length
 		x.report.Advance(x.result.Bytes, 0)
-		if e.Kind == archive.Data {
+		if e.Kind == fsimage.Data {
 			_, err := f.WriteAt(e.Data[:length], int64(offset))
 			return err
 		}

@@ -5,13 +5,13 @@ import (
 	"os"
 
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 )
 
 // Single copies one inode at a time, for a caller that walks the tree itself. It is safe for concurrent use.
 type Single struct {
-	Tree fstree.Tree
+	Tree fsimage.Image
 	// Unkept hears which kinds of attribute the destination does not take. It may get a text repeatedly.
 	Unkept func(text string)
 }

@@ -7,7 +7,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/wal"
 )
@@ -69,7 +69,7 @@ func (j *refill) do(ctx context.Context, h fs.Handle) error {
 		defer c.spool.close(ctx)
 		wanted, read = c.wanted, c.spool.readBlocks
 	}
-	wanted = wanted.within(between(j.file.Ino, j.file.refilledEnd, blockcount.For(j.now.Size)))
+	wanted = wanted.within(between(j.file.Ino, j.file.refilledEnd, fsimage.BlocksFor(j.now.Size)))
 	if err := j.writeAll(ctx, wanted, read); err != nil {
 		return err
 	}
@@ -132,6 +132,6 @@ func (j *refill) write(ctx context.Context, step zeroed.Refill) (err error) {
 	}
 	offset := step.Block * wal.BlockSize
 	j.file.Refilled += min(uint64(len(step.Data)), j.now.Size-offset)
-	j.file.refilledEnd = step.Block + blockcount.For(uint64(len(step.Data)))
+	j.file.refilledEnd = step.Block + fsimage.BlocksFor(uint64(len(step.Data)))
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -58,7 +58,7 @@ func (r *run) presentBlocks(ctx context.Context, h fs.Handle, ino uint64) (prese
 		} else if err != nil {
 			return nil, err
 		}
-		present.add(between(ino, first/wal.BlockSize, blockcount.For(end)))
+		present.add(between(ino, first/wal.BlockSize, fsimage.BlocksFor(end)))
 	}
 }
 

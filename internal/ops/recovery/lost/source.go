@@ -9,10 +9,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/fstree"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -48,7 +46,7 @@ var zeroPiece [slot.PieceBytes]byte
 type source struct {
 	Backup
 	Blocks
-	tree     fstree.Tree
+	tree     fsimage.Image
 	root     *layout.Inode
 	noteRead func(bytes int)
 
@@ -99,7 +97,7 @@ func (s *source) checkNotZeroed(ctx context.Context, in *layout.Inode) error {
 	if _, isListed := s.zeroed[in.Ino]; isListed {
 		return flaw("it has zeros from a repair there")
 	}
-	if hasHoles := !isInline(in) && blockcount.Data(in) < blockcount.For(in.Size); hasHoles && s.hasLostZeroed {
+	if hasHoles := !isInline(in) && fsimage.DataBlocks(in) < fsimage.BlocksFor(in.Size); hasHoles && s.hasLostZeroed {
 		return flaw("it has holes there, and the list of zeroed files is unreadable")
 	}
 	return nil
@@ -116,7 +114,7 @@ func (s *source) loadZeroed(ctx context.Context) (zeroed.List, error) {
 		},
 		Presence: func(span wal.Span) ([]byte, error) {
 			bitmap := make([]byte, (span.Count+7)/8)
-			return bitmap, s.Outline(ctx, span, func(e archive.Extent) error {
+			return bitmap, s.Outline(ctx, span, func(e fsimage.Extent) error {
 				for i := e.Block - span.Block; i < endOf(e.Span)-span.Block; i++ {
 					bitmap[i/8] |= 1 << (i % 8)
 				}
@@ -135,11 +133,11 @@ type pieceFunc func(part wal.Span, data []byte) error
 // eachPiece calls f for the present blocks of a span, in order, and returns their number.
 func (s *source) eachPiece(ctx context.Context, span wal.Span, f pieceFunc) (present uint64, _ error) {
 	var stop error
-	err := s.Image(ctx, span, func(e archive.Extent) error {
+	err := s.Image(ctx, span, func(e fsimage.Extent) error {
 		present += e.Count
 		for part := range piecesOf(e.Span) {
 			data := zeroPiece[:part.Count*wal.BlockSize]
-			if e.Kind == archive.Data {
+			if e.Kind == fsimage.Data {
 				data = e.Slice(part.Block-e.Block, part.Count).Data
 			}
 			if s.HidesLosses && hasZeroBlock(data) {
@@ -180,16 +178,16 @@ func (s *source) readBlocks(ctx context.Context, span wal.Span, f pieceFunc) err
 // readFile is eachPiece for all blocks below a file's size. At the end it checks their number, because the cluster may
 // have lost blocks unnoticed before the backup.
 func (s *source) readFile(ctx context.Context, in *layout.Inode, f pieceFunc) error {
-	end := blockcount.For(in.Size)
+	end := fsimage.BlocksFor(in.Size)
 	present, err := s.eachPiece(ctx, between(in.Ino, 0, end), f)
 	if err != nil {
 		return err
 	}
-	err = s.Outline(ctx, between(in.Ino, end, layout.DataBlocksMax), func(allocated archive.Extent) error {
+	err = s.Outline(ctx, between(in.Ino, end, layout.DataBlocksMax), func(allocated fsimage.Extent) error {
 		present += allocated.Count
 		return nil
 	})
-	if err == nil && present < blockcount.Data(in) {
+	if err == nil && present < fsimage.DataBlocks(in) {
 		return errMissingBlocks
 	}
 	return ofBackup(err)

@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"dfs/fs"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -23,7 +23,7 @@ type spool struct {
 
 func (j *refill) openSpool(ctx context.Context, present spans) *spool {
 	s := &spool{run: j.run, from: j.from}
-	old := blockcount.Data(j.old)
+	old := fsimage.DataBlocks(j.old)
 	wanted := j.file.lost.count() + old - min(old, present.count())
 	if old <= cachedBlocksMax || j.run.checkRoom(ctx, fs.RootIno, 2*wanted) != nil {
 		return s

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 )
 
 // The limits of a batch. A crash loses two. Each directory in it has two open descriptors.

@@ -15,8 +15,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/recovery/extract"
 	"dfs/internal/ops/recovery/salvage/source"
 	"dfs/internal/pool/slot"
@@ -34,7 +33,7 @@ type copier struct {
 	slots  source.Slots // nil without pool disks
 }
 
-func newSingle(tree fstree.Tree, t *tally) extract.Single {
+func newSingle(tree fsimage.Image, t *tally) extract.Single {
 	return extract.Single{Tree: tree, Unkept: func(text string) { t.warnf("%s", text) }}
 }
 
@@ -82,7 +81,7 @@ func (f *file) write(ctx context.Context) (err error) {
 		f.draft = f.dest.newDraft()
 		err = f.single.Create(ctx, f.draft.dir.root, f.draft.name, f.inode, f.contents)
 	case f.pieces != nil:
-		err = f.contents(ctx, wal.Span{}, func(archive.Extent) error { return nil })
+		err = f.contents(ctx, wal.Span{}, func(fsimage.Extent) error { return nil })
 	}
 	f.failure = err
 	if reasonFor(err) != "" {
@@ -105,7 +104,7 @@ func isCopyOf(info os.FileInfo, in *layout.Inode) bool {
 }
 
 // contents is the file's extract.Image. It notes the lost blocks, and takes them from an earlier partial copy.
-func (f *file) contents(ctx context.Context, _ wal.Span, emit func(archive.Extent) error) error {
+func (f *file) contents(ctx context.Context, _ wal.Span, emit func(fsimage.Extent) error) error {
 	earlier, err := f.openEarlier()
 	if err != nil {
 		return err
@@ -132,16 +131,16 @@ func (f *file) contents(ctx context.Context, _ wal.Span, emit func(archive.Exten
 	return nil
 }
 
-func emitPiece(p source.Piece, emit func(archive.Extent) error) (err error) {
+func emitPiece(p source.Piece, emit func(fsimage.Extent) error) (err error) {
 	span := func(from, to int) wal.Span {
 		return wal.Span{Block: p.Number*slot.PieceBlocks + uint64(from), Count: uint64(to - from)}
 	}
 	for from, to := range runs(p.Good) {
 		data := p.Bytes[from*wal.BlockSize : to*wal.BlockSize]
-		err = cmp.Or(err, emit(archive.Extent{Kind: archive.Data, Span: span(from, to), Data: data}))
+		err = cmp.Or(err, emit(fsimage.Extent{Kind: fsimage.Data, Span: span(from, to), Data: data}))
 	}
 	for from, to := range runs(p.Zeros) {
-		err = cmp.Or(err, emit(archive.Extent{Kind: archive.Zero, Span: span(from, to)}))
+		err = cmp.Or(err, emit(fsimage.Extent{Kind: fsimage.Zero, Span: span(from, to)}))
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/recovery/salvage/source"
 	"dfs/internal/pool/slot"
 )
@@ -30,7 +30,7 @@ func (c *copier) preparePool(ctx context.Context, src *source.Source, _ Options)
 	for _, label := range src.Pool.Labels() {
 		from.Disks = append(from.Disks, label.ID.String())
 	}
-	c.single = newSingle(fstree.Tree{}, c.tally)
+	c.single = newSingle(fsimage.Image{}, c.tally)
 	c.tally.warnf(withoutStore)
 	return from, func(ctx context.Context, emit func(step) error) error {
 		dir, err := c.dest.enter(place{c.dest.top, byInodeName})

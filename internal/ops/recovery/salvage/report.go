@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 )
 
 // Report is the result of a run.

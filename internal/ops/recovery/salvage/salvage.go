@@ -27,7 +27,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/recovery/salvage/source"
 )
 
@@ -125,7 +125,7 @@ func (c *copier) prepareTree(ctx context.Context, src *source.Source, opt Option
 	if len(opt.Disks) == 0 {
 		c.slots = nil
 	}
-	c.single = newSingle(view.Tree, c.tally)
+	c.single = newSingle(view.Image, c.tally)
 	w := &treeWalk{copier: c, view: view, nextInode: store.State.NextInode(), links: map[uint64]*file{}}
 	if err := w.resolve(ctx, opt.Path); err != nil {
 		return origin{}, nil, err

@@ -11,7 +11,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/vocab/rewind"
 	"dfs/wal"
 )
@@ -274,7 +274,7 @@ func (j *fileJob) changeOf(m method) Change {
 	if !old.IsRegular() || m.keepsContents() {
 		return Change{Action: Restore}
 	}
-	bytes := uint64(len(old.Inline)) + blockcount.Stored(old)*wal.BlockSize
+	bytes := uint64(len(old.Inline)) + fsimage.StoredBlocks(old)*wal.BlockSize
 	if m != copyAnew || old.Pooled == 0 {
 		return Change{Action: Restore, Bytes: min(old.Size, bytes)}
 	}

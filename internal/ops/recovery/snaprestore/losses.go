@@ -9,7 +9,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/pool"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"

@@ -9,8 +9,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/report"

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/blockcount"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/rewind"
@@ -67,7 +67,7 @@ func (s snapshot) extentOf(ctx context.Context, in *layout.Inode) (e extent, err
 	}
 	if isInline(in) {
 		e.stored = map[uint64]slot.Mask{0: 1}
-	} else if blockcount.Stored(in) > 0 {
+	} else if fsimage.StoredBlocks(in) > 0 {
 		if e.stored, err = s.present(ctx, in.Ino, 0, layout.DataBlocksMax); err != nil {
 			return e, err
 		}

@@ -10,7 +10,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/snapdiff"
+	"dfs/internal/fsimage/diff"
 	"dfs/internal/vocab/rewind"
 )
 
@@ -81,7 +81,7 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 		return nil, errors.New(errors.KindNotExist, "the snapshot lacks %q: choose another snapshot, or remove the "+
 			"path with --delete", top)
 	}
-	if err := snapdiff.Walk(ctx, opt.Store.Reader, opt.Old, opt.Now, top, sides, p.visit); err != nil {
+	if err := diff.Walk(ctx, opt.Store.Reader, opt.Old, opt.Now, top, sides, p.visit); err != nil {
 		return nil, err
 	}
 	p.connect()
@@ -94,7 +94,7 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 }
 
 // descend returns both sides of a path, and puts the directories above it on the stack.
-func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]snapdiff.Side, err error) {
+func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]diff.Side, err error) {
 	for i, s := range snapshots {
 		if sides[i].Inode, err = s.tree.Root(ctx); err != nil {
 			return sides, err
@@ -120,23 +120,23 @@ func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (
 	return sides, nil
 }
 
-func isDir(s snapdiff.Side) bool { return s.Entry.Type == syscall.S_IFDIR }
+func isDir(s diff.Side) bool { return s.Entry.Type == syscall.S_IFDIR }
 
-func lookUp(ctx context.Context, s snapshot, dir snapdiff.Side, base string) (snapdiff.Side, error) {
+func lookUp(ctx context.Context, s snapshot, dir diff.Side, base string) (diff.Side, error) {
 	if !isDir(dir) {
-		return snapdiff.Side{}, nil
+		return diff.Side{}, nil
 	}
 	in, err := s.tree.Lookup(ctx, dir.Inode, base)
 	if errors.Is(err, errors.KindNotExist) {
-		return snapdiff.Side{}, nil
+		return diff.Side{}, nil
 	} else if err != nil {
-		return snapdiff.Side{}, err
+		return diff.Side{}, err
 	}
-	return snapdiff.Side{Entry: layout.Entry{Name: base, Ino: in.Ino, Type: in.Mode & syscall.S_IFMT}, Inode: in}, nil
+	return diff.Side{Entry: layout.Entry{Name: base, Ino: in.Ino, Type: in.Mode & syscall.S_IFMT}, Inode: in}, nil
 }
 
-func (p *plan) push(at string, s [2]snapdiff.Side) *directory {
-	header := func(s snapdiff.Side) *layout.Inode {
+func (p *plan) push(at string, s [2]diff.Side) *directory {
+	header := func(s diff.Side) *layout.Inode {
 		if !isDir(s) {
 			return nil
 		}
@@ -174,7 +174,7 @@ func (p *plan) list(d *directory) {
 	}
 }
 
-func (p *plan) visit(at string, s [2]snapdiff.Side) error {
+func (p *plan) visit(at string, s [2]diff.Side) error {
 	if isDir(s[0]) || isDir(s[1]) {
 		p.visitDir(p.push(at, s))
 		return nil

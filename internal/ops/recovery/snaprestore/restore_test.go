@@ -14,7 +14,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"

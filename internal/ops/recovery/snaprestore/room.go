@@ -12,7 +12,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/space"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/vocab/rewind"
@@ -82,7 +82,7 @@ func (j *fileJob) costOf(m method) (c cost) {
 	if m.keepsContents() {
 		return c
 	}
-	old, data := j.inode, blockcount.Stored(j.inode)
+	old, data := j.inode, fsimage.StoredBlocks(j.inode)
 	c.charge = old.Charge().Use
 	switch m {
 	case recreate:

@@ -7,11 +7,11 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/diff"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
-	"dfs/internal/ops/backup/logical"
-	"dfs/internal/ops/backup/snapdiff"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/rewind"
 	"dfs/wal"
@@ -21,11 +21,11 @@ import (
 type snapshot struct {
 	store logical.Store
 	view  blockstore.View
-	tree  fstree.Tree
+	tree  fsimage.Image
 }
 
 func newSnapshot(store logical.Store, view blockstore.View) snapshot {
-	return snapshot{store: store, view: view, tree: snapdiff.TreeOf(store.Reader.At(view))}
+	return snapshot{store: store, view: view, tree: diff.TreeOf(store.Reader.At(view))}
 }
 
 // inodeSet has inodes that were read together.

@@ -17,7 +17,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"

@@ -7,8 +7,8 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/wal"
 )
@@ -50,7 +50,7 @@ func (r *Restoration) ReportLosses(ctx context.Context, report flow.Reporter) er
 // lossSearch finds the paths of damaged files in the backup's own directories.
 type lossSearch struct {
 	*Restoration
-	tree   fstree.Tree
+	tree   fsimage.Image
 	report flow.Reporter
 }
 

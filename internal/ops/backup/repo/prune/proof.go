@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 )

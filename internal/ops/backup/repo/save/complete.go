@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/wal"
 )

@@ -7,8 +7,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/fsimage/logical"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo/format"
 )
 
@@ -49,7 +50,7 @@ func (e *encoder) encode(ctx context.Context, b *batch) (*batch, error) {
 		return nil, err
 	}
 	b.buffer = e.buffers.Get().(*frameBuffer)
-	read, err := e.store.Fill(ctx, e.view, planned, b.buffer[:])
+	read, err := backup.Fill(ctx, e.store, e.view, planned, b.buffer[:])
 	if err != nil {
 		return nil, err
 	}

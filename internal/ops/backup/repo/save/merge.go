@@ -6,8 +6,9 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/internal/fsimage/logical"
+	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/wal"
 )
@@ -59,7 +60,7 @@ func (m *merger) run(ctx context.Context, from blockstore.View) error {
 
 func (m *merger) apply(ctx context.Context, c blockstore.Change) error {
 	start := m.start
-	var plan logical.Plan
+	var plan backup.Plan
 	plan.Add(c)
 	for _, e := range plan.Extents {
 		if archive.Compare(e.Last(), start) < 0 {

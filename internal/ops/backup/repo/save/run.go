@@ -20,9 +20,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 )
@@ -223,7 +223,7 @@ func (r *run) add(ctx context.Context) error {
 		} else if r.newest.Number > 0 && !r.Full {
 			r.Noticef("%s, so this run reads and uploads everything", why)
 		}
-		if start.Header, err = r.cluster.Logical().Header(ctx, s, earlier); err != nil {
+		if start.Header, err = r.cluster.Header(ctx, s, earlier); err != nil {
 			// No run can resume this snapshot, and it would keep a restore out of an empty cluster.
 			return cmp.Or(err, r.cleanUp(ctx))
 		}

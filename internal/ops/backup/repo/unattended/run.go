@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/logical"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/repo/prune"
@@ -92,7 +91,7 @@ func (r *Run) save(ctx context.Context) error {
 			saved, err = save.Run(ctx, r.Cluster, r.Repo, options)
 		}
 	}
-	r.Outcome.Empty = stderrors.Is(err, logical.ErrNothingToBackUp) && errors.Is(err, errors.KindNotExist)
+	r.Outcome.Empty = stderrors.Is(err, backup.ErrNothingToBackUp) && errors.Is(err, errors.KindNotExist)
 	if errors.Is(err, errors.KindForeign) {
 		return fmt.Errorf("the settings of dfs backup job add do not allow this target: %w", err)
 	} else if err != nil {

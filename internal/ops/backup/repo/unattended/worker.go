@@ -12,10 +12,10 @@ import (
 
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/node"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/online"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/save"

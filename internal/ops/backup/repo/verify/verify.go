@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/blockcount"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -50,7 +50,7 @@ type Contents struct {
 
 // Contents prepares one pass over a file. pool is nil if there are no pool disks.
 func (v *View) Contents(in *layout.Inode, pool Slots) *Contents {
-	return &Contents{view: v, pool: pool, inode: in, unseen: blockcount.Data(in)}
+	return &Contents{view: v, pool: pool, inode: in, unseen: fsimage.DataBlocks(in)}
 }
 
 // Unplaced returns, after the pass, how many of the file's blocks were neither read nor listed as lost. They seem to be
@@ -120,7 +120,7 @@ func (c *Contents) read(n uint64, buffer *[slot.PieceBytes]byte) Piece {
 
 // WithinSize returns the blocks of a piece that begin before the end of a file.
 func WithinSize(size, piece uint64) slot.Mask {
-	blocks := blockcount.For(size)
+	blocks := fsimage.BlocksFor(size)
 	return slot.Run(0, int(min(slot.PieceBlocks, blocks-min(blocks, piece*slot.PieceBlocks))))
 }
 

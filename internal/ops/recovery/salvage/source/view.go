@@ -7,14 +7,14 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/fstree"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/logical"
 	"dfs/wal"
 )
 
 // View is the live file system, or a snapshot. It is safe for concurrent use.
 type View struct {
-	fstree.Tree
+	fsimage.Image
 	blocks blockstore.ViewReader
 }
 

@@ -1,8 +1,8 @@
-// Package snapdiff lists the paths that differ between two snapshots.
+// Package diff lists the paths that differ between two snapshots.
 //
 // Every change of a file rewrites its inode, so the changed blocks of the inode table name the changed files. An inode
 // does not record its names, so finding the paths takes a walk of all directories. No file data is read.
-package snapdiff
+package diff
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/fstree"
-	"dfs/internal/ops/backup/logical"
+	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/logical"
 	"dfs/wal"
 )
 
@@ -53,7 +53,7 @@ type Side struct {
 type Visitor func(path string, s [2]Side) error
 
 type differ struct {
-	trees   [2]fstree.Tree
+	trees   [2]fsimage.Image
 	touched []uint64 // ascending: the inodes whose blocks differ
 	visit   Visitor
 }
@@ -101,7 +101,7 @@ func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.
 }
 
 func newDiffer(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View) (d *differ, err error) {
-	d = &differ{trees: [2]fstree.Tree{TreeOf(r.At(from)), TreeOf(r.At(to))}}
+	d = &differ{trees: [2]fsimage.Image{TreeOf(r.At(from)), TreeOf(r.At(to))}}
 	if from != to {
 		d.touched, err = touchedInodes(ctx, r, min(from, to), max(from, to))
 	}
@@ -109,8 +109,8 @@ func newDiffer(ctx context.Context, r blockstore.SnapshotReader, from, to blocks
 }
 
 // TreeOf returns the file system that r reads, with its maps.
-func TreeOf(r blockstore.Reader) fstree.Tree {
-	return fstree.Tree{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
+func TreeOf(r blockstore.Reader) fsimage.Image {
+	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, clusterWait)
 		defer cancel()
 		results, _, err := r.Read(ctx, spans, 0)

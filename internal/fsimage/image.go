@@ -1,6 +1,6 @@
-// Package fstree reads the inodes and directories of a file system that does not change, without locks or a file
+// Package fsimage reads the inodes and directories of a file system that does not change, without locks or a file
 // server. It trusts none of the blocks: damage gives KindCorrupt, and no walk can loop or meet an unsafe name.
-package fstree
+package fsimage
 
 import (
 	"context"
@@ -19,14 +19,14 @@ const (
 	cachedBucketsMax = 4096
 )
 
-// Tree is a file system.
-type Tree struct {
+// Image is a file system.
+type Image struct {
 	// Read returns the bytes of each span, with zeros for absent blocks. The spans have at most 256 blocks in all.
 	Read func(ctx context.Context, spans []wal.Span) ([][]byte, error)
 }
 
 // Inodes returns the given inodes, with nil for a free one.
-func (t Tree) Inodes(ctx context.Context, inos []uint64) ([]*layout.Inode, error) {
+func (t Image) Inodes(ctx context.Context, inos []uint64) ([]*layout.Inode, error) {
 	inodes := make([]*layout.Inode, 0, len(inos))
 	for batch := range slices.Chunk(inos, readBlocksMax) {
 		spans := make([]wal.Span, len(batch))
@@ -52,7 +52,7 @@ func (t Tree) Inodes(ctx context.Context, inos []uint64) ([]*layout.Inode, error
 }
 
 // Root returns the root directory, or nil if the store has no file system.
-func (t Tree) Root(ctx context.Context) (*layout.Inode, error) {
+func (t Image) Root(ctx context.Context) (*layout.Inode, error) {
 	inodes, err := t.Inodes(ctx, []uint64{layout.RootIno})
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (t Tree) Root(ctx context.Context) (*layout.Inode, error) {
 }
 
 // Children returns the inodes of some entries of dir.
-func (t Tree) Children(ctx context.Context, dir *layout.Inode, entries []layout.Entry) ([]*layout.Inode, error) {
+func (t Image) Children(ctx context.Context, dir *layout.Inode, entries []layout.Entry) ([]*layout.Inode, error) {
 	inos := make([]uint64, len(entries))
 	for i, e := range entries {
 		if e.Name == "" || e.Name == "." || e.Name == ".." || strings.ContainsAny(e.Name, "/\x00") {
@@ -86,7 +86,7 @@ func (t Tree) Children(ctx context.Context, dir *layout.Inode, entries []layout.
 
 // Entries returns up to limit entries of dir, without "." and "..". The first call passes a cookie of 0, and each later
 // one the Cookie of the last entry so far.
-func (t Tree) Entries(ctx context.Context, dir *layout.Inode, cookie uint64, limit int) (entries []layout.Entry, err error) {
+func (t Image) Entries(ctx context.Context, dir *layout.Inode, cookie uint64, limit int) (entries []layout.Entry, err error) {
 	const cookieOfDotDot = 2
 	blocks := &vdisk{ctx: ctx, tree: t, in: dir}
 	if dir.Dir.Buckets <= cachedBucketsMax {
@@ -101,7 +101,7 @@ func (t Tree) Entries(ctx context.Context, dir *layout.Inode, cookie uint64, lim
 
 // Each calls f for the entries of dir, and keeps only some of them in memory. The first error ends it. In a damaged
 // directory, f still gets the entries before the damage.
-func (t Tree) Each(ctx context.Context, dir *layout.Inode, f func(layout.Entry) error) error {
+func (t Image) Each(ctx context.Context, dir *layout.Inode, f func(layout.Entry) error) error {
 	const entriesAtOnce = 1 << 16
 	for cookie := uint64(0); ; {
 		entries, err := t.Entries(ctx, dir, cookie, entriesAtOnce)
@@ -118,7 +118,7 @@ func (t Tree) Each(ctx context.Context, dir *layout.Inode, f func(layout.Entry) 
 }
 
 // Lookup returns the inode that a name in dir leads to.
-func (t Tree) Lookup(ctx context.Context, dir *layout.Inode, name string) (*layout.Inode, error) {
+func (t Image) Lookup(ctx context.Context, dir *layout.Inode, name string) (*layout.Inode, error) {
 	e, err := layout.OpenDir(dir, t.Blocks(ctx, dir)).Lookup(name)
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (t Tree) Lookup(ctx context.Context, dir *layout.Inode, name string) (*layo
 }
 
 // Readlink returns the target of a symbolic link.
-func (t Tree) Readlink(ctx context.Context, in *layout.Inode) (string, error) {
+func (t Image) Readlink(ctx context.Context, in *layout.Inode) (string, error) {
 	if in.Flags&layout.FlagInline != 0 {
 		return string(in.Inline), nil
 	}
@@ -143,13 +143,13 @@ func (t Tree) Readlink(ctx context.Context, in *layout.Inode) (string, error) {
 }
 
 // Blocks returns the inode's own blocks, for reading only.
-func (t Tree) Blocks(ctx context.Context, in *layout.Inode) layout.Blocks {
+func (t Image) Blocks(ctx context.Context, in *layout.Inode) layout.Blocks {
 	return &vdisk{ctx: ctx, tree: t, in: in}
 }
 
 type vdisk struct {
 	ctx    context.Context
-	tree   Tree
+	tree   Image
 	in     *layout.Inode
 	cached map[uint64][]byte // runs of buckets by their first block; nil turns caching off
 }

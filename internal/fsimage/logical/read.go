@@ -7,7 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/damage"

@@ -1,10 +1,11 @@
-package logical
+package backup
 
 import (
 	"bytes"
 	"context"
 
 	"dfs/blockstore"
+	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
 	"dfs/wal"
 )
@@ -18,7 +19,7 @@ type Plan struct {
 
 // Fits reports whether the frame has room for c.
 func (p *Plan) Fits(c blockstore.Change) bool {
-	return p.Written+CountBits(c.Written, 0, c.Span().Count) <= archive.DataBlocksMax &&
+	return p.Written+logical.CountBits(c.Written, 0, c.Span().Count) <= archive.DataBlocksMax &&
 		p.changed+blockstore.ChunkBlocks <= archive.ExtentsMax
 }
 
@@ -27,11 +28,11 @@ func (p *Plan) Add(c blockstore.Change) {
 	span := c.Span()
 	for i := range span.Count {
 		a, before := wal.Addr{VDisk: span.VDisk, Block: span.Block + i}, len(p.Extents)
-		if HasBit(c.Written, i) {
+		if logical.HasBit(c.Written, i) {
 			p.Extents = appendBlock(p.Extents, archive.Data, a, nil)
 			p.Written++
 			p.changed++
-		} else if HasBit(c.Trimmed, i) {
+		} else if logical.HasBit(c.Trimmed, i) {
 			p.Extents = appendBlock(p.Extents, archive.Trim, a, nil)
 			p.changed += uint64(len(p.Extents) - before)
 		}
@@ -39,7 +40,7 @@ func (p *Plan) Add(c blockstore.Change) {
 }
 
 // Fill reads the planned Data extents into buffer, and splits them into Data and Zero extents. Other extents pass.
-func (s Store) Fill(ctx context.Context, v blockstore.View, planned []archive.Extent, buffer []byte,
+func Fill(ctx context.Context, s logical.Store, v blockstore.View, planned []archive.Extent, buffer []byte,
 ) (extents []archive.Extent, err error) {
 	var spans []wal.Span
 	for _, e := range planned {

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
 
@@ -42,12 +43,13 @@ func (s Store) dropMoves(ctx context.Context, from, to blockstore.View, changes 
 
 // dropEqual leaves a chunk as it is if either view has lost a part of it.
 func (s Store) dropEqual(ctx context.Context, from, to blockstore.View, c chunkChange) error {
-	var plan Plan
-	plan.Add(blockstore.Change{ChunkID: c.ChunkID, Written: c.moved})
-	var spans []wal.Span
-	for _, e := range plan.Extents {
-		spans = append(spans, e.Span)
+	var plan readPlan
+	for i, a := range addrsOf([]wal.Span{c.Span()}) {
+		if HasBit(c.moved, uint64(i)) {
+			plan.add(a, filemap.Pointer{}, nil)
+		}
 	}
+	spans := plan.spans
 	old := readBuffers.Get().(*[ReadBlocksMax * wal.BlockSize]byte)
 	now := readBuffers.Get().(*[ReadBlocksMax * wal.BlockSize]byte)
 	err := s.Read(ctx, from, spans, old[:])

@@ -4,14 +4,12 @@ package logical
 
 import (
 	"context"
-	stderrors "errors"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool"
 	"dfs/wal"
 )
@@ -36,8 +34,8 @@ func (s Store) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 }
 
 // Tree returns the file system of a snapshot.
-func (s Store) Tree(v blockstore.View) fstree.Tree {
-	return fstree.Tree{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
+func (s Store) Tree(v blockstore.View) fsimage.Image {
+	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
 		data, parts := make([]byte, countBlocks(spans)*wal.BlockSize), make([][]byte, len(spans))
 		err := s.Read(ctx, v, spans, data)
 		for i, span := range spans {
@@ -60,38 +58,15 @@ func (s Store) Regular(ctx context.Context, v blockstore.View, inos []uint64) ([
 	})
 }
 
-// ErrNothingToBackUp is in the error for a store without a file system. That error has KindNotExist before the first
-// mount, and KindBusy during a restore.
-var ErrNothingToBackUp = stderrors.New("there is nothing to back up")
-
-// Header returns the header of a full backup, without Cluster and Recipients. It refuses a snapshot that holds no file
-// system. If earlier is the header of an older snapshot that still exists, only the changed maps are read.
-func (s Store) Header(ctx context.Context, of blockstore.Snapshot, earlier archive.Header) (archive.Header, error) {
+// Formatted returns why a snapshot has no file system: KindNotExist before the first mount, and KindBusy during a
+// restore. A damaged superblock counts as a file system.
+func (s Store) Formatted(ctx context.Context, v blockstore.View) (whyNot, err error) {
 	super := make([]byte, wal.BlockSize)
-	if err := s.Read(ctx, of.View, []wal.Span{{VDisk: layout.SuperVDisk, Count: 1}}, super); err != nil {
-		return archive.Header{}, err
+	if err := s.Read(ctx, v, []wal.Span{{VDisk: layout.SuperVDisk, Count: 1}}, super); err != nil {
+		return nil, err
 	}
 	if _, err := layout.DecodeSuper(super); errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindBusy) {
-		return archive.Header{}, errors.New(errors.KindOf(err), "%w: %v", ErrNothingToBackUp, err)
+		return err, nil
 	}
-	h := archive.Header{Name: of.Name, Snapshot: archive.PointOf(of), UsedBlocks: of.UsedBlocks, NextInode: of.NextInode}
-	if s.Pool == nil {
-		return h, nil
-	}
-	snapshots, err := s.Snapshots(ctx)
-	if err != nil {
-		return h, err
-	}
-	var from blockstore.View
-	for _, base := range snapshots {
-		if archive.PointOf(base) == earlier.Snapshot && base.View < of.View {
-			from = base.View
-			h.UsedBlocks += earlier.UsedBlocks - base.UsedBlocks
-		}
-	}
-	err = s.MapChanges(ctx, from, of.View, 0, func(old, now *Page) error {
-		h.UsedBlocks += now.BeyondStore() - old.BeyondStore()
-		return nil
-	})
-	return h, err
+	return nil, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/ops/backup/flow"
+	"dfs/internal/base/flow"
 	"dfs/wal"
 )
 

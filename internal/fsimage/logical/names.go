@@ -9,8 +9,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/ops/backup/flow"
-	"dfs/internal/ops/backup/fstree"
+	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -43,7 +43,7 @@ func (s Store) NameSkipped(ctx context.Context, v blockstore.View, skipped []wal
 }
 
 type nameSearch struct {
-	tree    fstree.Tree
+	tree    fsimage.Image
 	unnamed map[uint64]bool
 	to      flow.Reporter
 }
