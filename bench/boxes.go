@@ -88,10 +88,10 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 	}
 	selected := strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
 	for _, layout := range layouts {
-		strayEncryption := strings.Contains(layout, "encrypted") && !slices.Contains(encryptionLayouts, layout)
+		unknownEncryption := strings.Contains(layout, "encrypted") && !slices.Contains(encryptionLayouts, layout)
 		isOfOneBox := strings.Contains(layout, "-1") || strings.Contains(layout, "-unequal")
-		strayOneBox := isOfOneBox && !strings.HasPrefix(layout, "parity1-1")
-		if !layoutName.MatchString(layout) || strayEncryption || strayOneBox {
+		unknownOneBox := isOfOneBox && !strings.HasPrefix(layout, "parity1-1")
+		if !layoutName.MatchString(layout) || unknownEncryption || unknownOneBox {
 			return fmt.Errorf("-boxes: there is no layout %q; choose all, encryption, or from %s", layout, boxLayouts)
 		}
 	}

@@ -27,7 +27,7 @@ func benchDeadBox(c config) ([]result, error) {
 	tab := state.Pool()
 	results := []result{
 		timeStatus(c, "while its data waits for a disk", tab, healing.Narrowing{}),
-		timeStatus(c, "while its data narrows", tab, healing.Narrowing{Nodes: parityOnSixNodes.nodes - 1}),
+		timeStatus(c, "while its data narrows", tab, healing.Narrowing{Domains: parityOnSixNodes.nodes - 1}),
 	}
 	newDisk := pooltable.SetDisk{ID: 1, Node: "new", Blocks: 4 * parityOnSixNodes.diskBlocks, State: pooltable.DiskFilling}
 	if err := tab.Apply(pooltable.Entry{Index: 1<<32 + 1}, pooltable.SetNode{ID: newDisk.Node}, newDisk); err != nil {

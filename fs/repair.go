@@ -64,7 +64,7 @@ func needsInode(a fsck.Action) bool {
 }
 
 // openLostAndFound makes the directory if it is missing. It refuses one that some user has put in its place, who could
-// then read every stray.
+// then read every file that has lost its name.
 func (s *Server) openLostAndFound(ctx context.Context) (uint64, error) {
 	root, err := s.GetAttr(ctx, &Caller{}, Ino(layout.RootIno))
 	if err != nil {

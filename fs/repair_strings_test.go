@@ -29,7 +29,7 @@ func TestRepairOfInvalidFields(t *testing.T) {
 	old.clerk.End(nil)
 	d.overwriteInode(uint64(fifo.e.Attr.Ino), 18, "\x01") // adds 0x10000 to the mode
 
-	wantStrays(t, d.repairAll(d.mount(Options{})))
+	wantLostAndFound(t, d.repairAll(d.mount(Options{})))
 	m := d.mount(Options{})
 	for name, target := range targets {
 		got, err := m.Readlink(ctx, root, m.lookup(RootIno, name).Attr.Ino)

@@ -91,7 +91,7 @@ func (d damagedTree) repairAll(m *mount) map[string]Ino {
 	return m.names(m.lookup(RootIno, lostAndFound).Attr.Ino)
 }
 
-func wantStrays(t *testing.T, found map[string]Ino, inos ...uint64) {
+func wantLostAndFound(t *testing.T, found map[string]Ino, inos ...uint64) {
 	t.Helper()
 	for _, ino := range inos {
 		if found[fmt.Sprint("#", ino)] != Ino(ino) {
@@ -122,7 +122,7 @@ func TestRepairOfLostInodes(t *testing.T) {
 			lose(d, d.file)
 			user, m := d.mount(Options{}), d.mount(Options{})
 			user.names(RootIno) // cached before the repair
-			wantStrays(t, d.repairAll(m), d.big)
+			wantLostAndFound(t, d.repairAll(m), d.big)
 			if _, stays := user.names(RootIno)["file"]; stays || user.content(d.big) != bigContent || m.content(d.big) != bigContent {
 				t.Errorf("names %v, or the salvaged data differs", user.names(RootIno))
 			}
@@ -131,7 +131,7 @@ func TestRepairOfLostInodes(t *testing.T) {
 			d := newDamagedTree(t)
 			lose(d, d.dir)
 			m := d.mount(Options{})
-			wantStrays(t, d.repairAll(m), d.sub, d.big)
+			wantLostAndFound(t, d.repairAll(m), d.sub, d.big)
 			if m.attr(Ino(d.linked)).Nlink != 1 || len(m.names(Ino(d.sub))) != 1 {
 				t.Errorf("linked: %+v; sub: %v", m.attr(Ino(d.linked)), m.names(Ino(d.sub)))
 			}
@@ -139,7 +139,7 @@ func TestRepairOfLostInodes(t *testing.T) {
 		t.Run(name+" root", func(t *testing.T) {
 			d := newDamagedTree(t)
 			lose(d, layout.RootIno)
-			wantStrays(t, d.repairAll(d.mount(Options{})), d.dir, d.file)
+			wantLostAndFound(t, d.repairAll(d.mount(Options{})), d.dir, d.file)
 		})
 	}
 }
@@ -160,7 +160,7 @@ func TestRepairsStayRightWhileTheFileSystemChanges(t *testing.T) {
 	if len(repairs) != 2 || user.attr(Ino(d.linked)).Nlink != 3 {
 		t.Errorf("%+v left %d links", repairs, user.attr(Ino(d.linked)).Nlink)
 	}
-	wantStrays(t, d.repairAll(m), d.file)
+	wantLostAndFound(t, d.repairAll(m), d.file)
 }
 
 func TestRepairLeavesSoundInodesAlone(t *testing.T) {
@@ -217,6 +217,6 @@ func TestRepairOfAnUnreadableInode(t *testing.T) {
 				t.Fatalf("action %d: applied %v, %v", action, applied, err)
 			}
 		}
-		wantStrays(t, d.repairAll(m), d.big)
+		wantLostAndFound(t, d.repairAll(m), d.big)
 	})
 }

@@ -25,13 +25,13 @@ each day, and one message when all is well again.`,
 	c.AddCommand(newNotifyAddCommand(wait), newNotifyListCommand(wait), newNotifyRemoveCommand(wait),
 		newNotifyTestCommand(wait))
 	for _, command := range append([]*cobra.Command{c}, c.Commands()...) {
-		command.Args = cobra.MatchAll(noStrayURL, command.Args)
+		command.Args = cobra.MatchAll(noMisplacedURL, command.Args)
 	}
 	return c
 }
 
-// noStrayURL refuses a URL in the wrong place, before another check repeats it with its secrets in an error.
-func noStrayURL(c *cobra.Command, args []string) error {
+// noMisplacedURL refuses a URL in the wrong place, before another check repeats it with its secrets in an error.
+func noMisplacedURL(c *cobra.Command, args []string) error {
 	for i, arg := range args {
 		if strings.Contains(arg, "://") && (c.Name() != "add" || i < len(args)-1) {
 			return usage(c, errors.New("only dfs notify add takes a URL, one at a time; dfs notify ls shows the ids"))

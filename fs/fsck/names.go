@@ -58,7 +58,7 @@ func (c *checker) corrections() error {
 	}
 	judge := nameJudge{checker: c}
 	if len(short) == 1 {
-		judge.stray = short[0]
+		judge.nameless = short[0]
 	}
 	for _, ino := range slices.Sorted(maps.Keys(names)) {
 		if err := judge.inode(ino, names[ino]); err != nil {
@@ -85,8 +85,8 @@ func (c *checker) collectNames(names map[uint64][]name) error {
 // nameJudge proposes the repairs of disputed inodes.
 type nameJudge struct {
 	*checker
-	// stray is the only inode that lacks a name, or nil. With several, a wrong entry might match one by chance.
-	stray *node
+	// nameless is the only inode that lacks a name, or nil. With several, a wrong entry might match one by chance.
+	nameless *node
 }
 
 func (j *nameJudge) inode(ino uint64, names []name) error {
@@ -144,14 +144,14 @@ func (j *nameJudge) lost(ino uint64, names []name) error {
 	return nil
 }
 
-// redirect gives a wrong entry to the stray, if one flipped bit explains both.
+// redirect gives a wrong entry to the nameless inode, if one flipped bit explains both.
 func (j *nameJudge) redirect(e name) bool {
-	s := j.stray
+	s := j.nameless
 	if s == nil || !correction.OneBitApart(s.ino, e.Ino) || s.typ() != e.Type || s.dir() && s.parent != e.dir {
 		return false
 	}
 	j.repairs.add(Repair{Action: CorrectEntry, Ino: s.ino, Dir: e.dir, Name: e.Name, LeadsTo: e.Ino})
-	j.stray = nil
+	j.nameless = nil
 	return true
 }
 
@@ -161,7 +161,7 @@ func (j *nameJudge) surplus(n *node, names []name) {
 	own := func(e name) bool { return n.wantedNames() > 0 && e.Type == n.typ() }
 	if n.dir() && n.wantedNames() > 0 {
 		// Among siblings, the order of the entries is usually that of their inode numbers.
-		if j.stray != nil && j.stray.ino < n.ino {
+		if j.nameless != nil && j.nameless.ino < n.ino {
 			slices.Reverse(names)
 		}
 		kept := max(0, slices.IndexFunc(names, func(e name) bool { return e.Type == n.typ() && e.dir == n.parent }))

@@ -18,7 +18,7 @@ import (
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/leading"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
 // oneTerm is a replica that leads from the start, and closes after the given time.
@@ -70,18 +70,18 @@ func TestAJobEndsAfterARefusedRecord(t *testing.T) {
 		return err == nil && result.Err == nil
 	})
 	old := &layout.Inode{Mode: syscall.S_IFREG, Size: slot.BlockSize}
-	toNoSlot := rewind.Piece{Pointer: filemap.Pointer{Ref: slot.Ref{Segment: 1}, Stored: 1, Mask: 1}}
+	toNoSlot := restoring.Piece{Pointer: filemap.Pointer{Ref: slot.Ref{Segment: 1}, Stored: 1, Mask: 1}}
 	ended := make(chan error, 1)
 	go func() {
 		ended <- fileserver.RunJob(t.Context(), c.client, t.Name(), slog.New(slog.DiscardHandler), func(s *fs.Server) error {
-			files := s.Rewinder()
-			draft, err := files.Create(t.Context(), layout.RootIno, rewind.Source{Old: old})
+			files := s.Restoreer()
+			draft, err := files.Create(t.Context(), layout.RootIno, restoring.Source{Old: old})
 			if err != nil {
 				return err
 			}
-			step := rewind.Step{Old: old, Contents: true, Pieces: []rewind.Piece{toNoSlot}}
-			file, name := rewind.Version{Ino: draft.Ino}, rewind.Name{Dir: layout.RootIno, Base: "file"}
-			return cmp.Or(files.Apply(t.Context(), file, step), files.Link(t.Context(), rewind.Placement{File: file, To: name}))
+			step := restoring.Step{Old: old, Contents: true, Pieces: []restoring.Piece{toNoSlot}}
+			file, name := restoring.Version{Ino: draft.Ino}, restoring.Name{Dir: layout.RootIno, Base: "file"}
+			return cmp.Or(files.Apply(t.Context(), file, step), files.Link(t.Context(), restoring.Placement{File: file, To: name}))
 		})
 	}()
 	c.await("the end of the job", time.Minute, func() bool { return len(ended) > 0 })

@@ -33,7 +33,7 @@ func (a *attempt) run(ctx context.Context) error {
 	if err := a.ensureHelper(ctx); err != nil {
 		return err
 	}
-	defer a.restoreHidden(ctx)
+	defer a.reattachHidden(ctx)
 	if a.care < attribOnly {
 		return a.repeatChange(ctx)
 	}
@@ -43,9 +43,9 @@ func (a *attempt) run(ctx context.Context) error {
 	return a.raiseAttrib(ctx, a.n.At)
 }
 
-// restoreHidden looks the hidden directories up. d_splice_alias then reuses their old entries, so that open descriptors no
-// longer show "(deleted)".
-func (a *attempt) restoreHidden(ctx context.Context) {
+// reattachHidden looks the hidden directories up. d_splice_alias then reuses their old entries, so that open
+// descriptors no longer show "(deleted)".
+func (a *attempt) reattachHidden(ctx context.Context) {
 	for _, dir := range a.hidden {
 		a.leave(ctx)
 		_, _ = a.enter(ctx, 0, dir) // else the next task that looks does it

@@ -32,7 +32,7 @@ plant revival-stops-collector internal/node/poolleader/collector TestARevivalDur
 edit internal/node/poolleader/collector/collector.go '!c.cluster.RevivedAfter(info.Segment, index)' 'PLANTED || @'
 
 # A node takes the table's changes for the whole table, and deletes the copies that are not listed.
-plant unlisted-copy-deleted internal/node/storage TestAStrayStaysUntilTheLeaderDecides
+plant unlisted-copy-deleted internal/node/storage TestAnUnlistedCopyStaysUntilTheLeaderDecides
 violates TestPoolSimulation 'rule 4'
 edit internal/node/storage/report.go 'whole := ' '@PLANTED && r.rounds%50 == 49 || '
 edit internal/node/storage/check.go 'return k.checkUnlisted(' \

@@ -37,16 +37,16 @@ func (s paritySite) judge() error {
 }
 
 // declineOffer decides on the shard that has moved away from diskA. If diskB leaves the pool before that shard is erased,
-// its node offers it to the leader as a stray.
+// its node offers it to the leader as an unlisted copy.
 func (s paritySite) declineOffer() error {
 	if !s.facts.lost[diskB] {
 		return nil
 	}
 	time.Sleep(twoReports)
-	if err := s.DiscardStrays(poolNodes[diskA]); err != nil {
+	if err := s.DiscardUnlisted(poolNodes[diskA]); err != nil {
 		return err
 	}
-	return s.await("the end of the strays", s.settled)
+	return s.await("the end of the unlisted copies", s.settled)
 }
 
 // judgeSpare checks that only rot or a lost disk has cost the segment its redundancy. It counts by itself, because

@@ -94,7 +94,7 @@ func TestACopyTakesOnlyTheSpaceOfItsSlots(t *testing.T) {
 			c.Close()
 			copyWithoutHoles(t, c.dir)
 			c.open()
-			must(t, c.RestoreHoles(t.Context(), slot.Part{Segment: 1}, c.layout(), func(int) {}))
+			must(t, c.RepunchHoles(t.Context(), slot.Part{Segment: 1}, c.layout(), func(int) {}))
 			c.check("after rsync and a scrub")
 
 			must(t, c.Discard(t.Context(), slot.Part{Segment: 1}, slot.Stamp{Index: 1}))

@@ -223,8 +223,8 @@ func (e Edit) repoint(piece uint64, change func(filemap.Pointer) filemap.Pointer
 	}
 	b.repointed.include(piece, piece+1)
 	filemap.Set(b.data, e.f.owner(piece), next)
-	if e.rewinding {
-		in.Pooled += uint64(old.Rewind(next, &e.c.events))
+	if e.revives {
+		in.Pooled += uint64(old.Revive(next, &e.c.events))
 	} else {
 		in.Pooled += uint64(old.Replace(next, &e.c.events))
 	}

@@ -17,7 +17,7 @@ type Edit struct {
 
 	poolZeros bool // allocated zeros go into the map
 	freeing   bool // the whole file goes
-	rewinding bool // new pointers are those of a snapshot
+	revives   bool // new pointers are those of a snapshot
 }
 
 // Edit opens f for a change. in is the operation's copy of the inode.

@@ -97,7 +97,7 @@ var (
 // a label or dfs command before the token. Errors are KindInvalid or KindTooNew, and never quote the token.
 func Parse(text string) (Token, error) {
 	text = strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '/' { // a stray path is not to be ignored
+		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '/' { // an appended path is not to be ignored
 			return unicode.ToLower(r)
 		}
 		return -1

@@ -32,7 +32,7 @@ func (o *Open) SetLock(ctx context.Context, l *filepb.Lock, wait bool) (err erro
 		err = o.requestLock(ctx, l, false)
 	}
 	if err != nil && ctx.Err() != nil {
-		o.restoreLocks(ctx, l)
+		o.undoLock(ctx, l)
 	}
 	return err
 }
@@ -80,9 +80,9 @@ func (o *Open) requestLock(ctx context.Context, l *filepb.Lock, wait bool) error
 	})
 }
 
-// restoreLocks undoes a canceled request for l, which the node may have granted. The owner keeps the locks that it held
+// undoLock undoes a canceled request for l, which the node may have granted. The owner keeps the locks that it held
 // before, or later calls report them as lost.
-func (o *Open) restoreLocks(canceled context.Context, l *filepb.Lock) {
+func (o *Open) undoLock(canceled context.Context, l *filepb.Lock) {
 	wait := unlockWait
 	if sleep.HasCanceled(canceled) {
 		wait = unlockWaitBeforeSleep

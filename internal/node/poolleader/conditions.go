@@ -48,8 +48,8 @@ func (r *reportSet) sharers(tab *table.Table) map[string]uint64 {
 }
 
 // overhead returns the blocks that a disk's files take beyond the table's slots, and that will not go away by
-// themselves: summaries, extent trees, holes that a copy of the disk has filled, and strays that must stay. A report
-// gives bounds for that number. Within them, the previous value stays.
+// themselves: summaries, extent trees, holes that a copy of the disk has filled, and unlisted copies that must stay. A
+// report gives bounds for that number. Within them, the previous value stays.
 func (r *reportSet) overhead(tab *table.Table, n *nodeReport, d diskReport) uint64 {
 	id, used := slot.DiskID(d.Id), d.UsedBytes/slot.BlockSize
 	previous, excess := r.disks[id], minus(used, tab.DiskBlocks[id])

@@ -176,7 +176,7 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 	if err := t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, widening)...); err != nil || !widening {
 		return err
 	}
-	return t.narrowToListedNodes(ctx)
+	return t.narrowToListedDomains(ctx)
 }
 
 // awaitFit retries for a moment, because a new disk's report may be on its way.

@@ -28,12 +28,12 @@ func capacityBytes(tab *table.Table, disks conditions) uint64 {
 
 func usedBytes(tab *table.Table) uint64 { return (tab.LiveBlocks + tab.DroppedBlocks) * slot.BlockSize }
 
-// checkFit refuses settings for which the pool has too few nodes, or too little room.
+// checkFit refuses settings for which the pool has too few failure domains, or too little room.
 func checkFit(tab *table.Table, disks conditions, next table.Settings, widening bool) error {
 	after, switches := withSettings(tab, next), next.Home != tab.Home
 	needsMoreSpace := next.Copies > tab.Copies || tab.Parity && !next.Parity
 	gainsParity := next.Parity && !tab.Parity
-	if countNodes(after, disks) < next.Copies && (needsMoreSpace || gainsParity || switches) {
+	if countWorkingDomains(after, disks) < next.Copies && (needsMoreSpace || gainsParity || switches) {
 		return errTooFewDomains(after, disks)
 	}
 	if switches && enabled(tab) {
@@ -54,10 +54,10 @@ func errTooFewDomains(after *table.Table, disks conditions) error {
 	if after.Home != "" {
 		owner, advice = "node "+after.Home, "add a disk there with dfs disk add DIR"
 	}
-	if countListedNodes(after, nil) >= after.Copies {
+	if countListedDomains(after, nil) >= after.Copies {
 		advice = "bring back the disks that are out of use (see: dfs disk ls)"
 	}
-	domains := countNodes(after, disks)
+	domains := countWorkingDomains(after, disks)
 	if domains >= table.CopiesMin {
 		advice += ", or use " + flagFor(table.Settings{Copies: domains, Parity: after.Parity})
 	}
@@ -75,10 +75,10 @@ func checkWorkingRoom(after *table.Table, disks conditions) error {
 	return nil
 }
 
-// forecast fills in what the table's settings will do. On unequal nodes, less data may be converted.
+// forecast fills in what the table's settings will do. In unequal domains, less data may be converted.
 func forecast(tab *table.Table, disks conditions, out *poolpb.ArrangeResponse) {
 	out.SizeBytes, out.UsedBytes = capacityBytes(tab, disks), usedBytes(tab)
-	width := healing.SchemeOf(tab.Settings).Widest(countNodes(tab, disks))
+	width := healing.SchemeOf(tab.Settings).Widest(countWorkingDomains(tab, disks))
 	for _, s := range tab.Segments {
 		if len(tab.Spread(s, width, table.AnyCopy)) < width+tab.Spare() || tab.IsMisplaced(s) {
 			out.ConvertBytes += (s.LiveBlocks + s.DroppedBlocks) * slot.BlockSize
@@ -86,11 +86,11 @@ func forecast(tab *table.Table, disks conditions, out *poolpb.ArrangeResponse) {
 	}
 }
 
-// layoutNotes tells a node that is lacking, which the operator must add, from one that is merely down.
+// layoutNotes tells a domain that is lacking, which the operator must add, from one that is merely down.
 func layoutNotes(tab, after *table.Table, disks conditions) (notes []string) {
 	next := after.Settings
-	working, listed := countNodes(after, disks), countListedNodes(after, nil)
-	isTooNarrow := func(nodes int) bool { return next.Parity && healing.SchemeOf(next).Widest(nodes) == 1 }
+	working, listed := countWorkingDomains(after, disks), countListedDomains(after, nil)
+	isTooNarrow := func(domains int) bool { return next.Parity && healing.SchemeOf(next).Widest(domains) == 1 }
 	if isTooNarrow(listed) {
 		condition := fmt.Sprintf("%d or more nodes have disks", next.Copies+1)
 		if next.Home != "" {

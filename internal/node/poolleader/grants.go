@@ -139,7 +139,7 @@ func (t *term) writing(writer blockstore.WriterID) (previous []slot.DiskID, othe
 	return previous, others
 }
 
-// request describes the disks and segments that a writer can use. While nodes are down, segments get narrower,
+// request describes the disks and segments that a writer can use. While domains are down, segments get narrower,
 // and then get fewer copies.
 func (r *reportSet) request(tab *table.Table, in *poolpb.GrantRequest) (out placement.Request, err error) {
 	if !enabled(tab) {
@@ -154,22 +154,22 @@ func (r *reportSet) request(tab *table.Table, in *poolpb.GrantRequest) (out plac
 	if held >= grantsPerWriter {
 		return out, errors.New(errors.KindBusy, "session %d has its limit of %d grants", in.Writer, grantsPerWriter)
 	}
-	disks, nodes := r.conditions(tab), map[string]bool{}
+	disks, domains := r.conditions(tab), map[string]bool{}
 	for _, d := range tab.Disks {
 		c, report := disks[d.ID], r.disks[d.ID]
 		// After a failed Put, a late report suggests that the whole node is down.
 		failed := slices.Contains(in.FailedDisks, uint64(d.ID)) || len(in.FailedDisks) > 0 &&
 			time.Since(report.at) > lateAfter
 		if c.Working && tab.Uses(d) && !failed {
-			nodes[tab.DomainOf(d)] = true
+			domains[tab.DomainOf(d)] = true
 			out.Disks = append(out.Disks, placement.Disk{ID: d.ID, Domain: tab.DomainOf(d), Size: c.Size,
 				Free: c.ForNewData(), Busy: report.BusyPercent >= busyPercent, Slow: report.lags()})
 		}
 	}
-	if len(nodes) < table.CopiesMin {
+	if len(domains) < table.CopiesMin {
 		return out, errors.New(errors.KindBusy, "the pool has fewer than %d %s", table.CopiesMin, workingDomains(tab.Settings))
 	}
-	out.Scheme = healing.SchemeOf(tab.Settings).On(len(nodes))
+	out.Scheme = healing.SchemeOf(tab.Settings).On(len(domains))
 	out.Slots = int(min(in.Slots, slot.PerSegment))
 	if tab.Zeros > 0 && !in.Promised {
 		slots, _ := vacant(tab, disks)

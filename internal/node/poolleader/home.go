@@ -131,7 +131,7 @@ func (t *term) hasNoFiles(ctx context.Context) bool {
 
 // checkSwitch refuses a switch that cannot finish. after has the new settings.
 func checkSwitch(after *table.Table, disks conditions) error {
-	working, listed := countNodes(after, disks), countListedNodes(after, nil)
+	working, listed := countWorkingDomains(after, disks), countListedDomains(after, nil)
 	if scheme := healing.SchemeOf(after.Settings); scheme.Widest(working) < scheme.Widest(listed) {
 		return errors.New(errors.KindBusy, "only %d of the %d %s work now: first bring back what dfs disk ls shows as "+
 			"out of use, or give that up with dfs disk forget", working, listed, listedDomains(after.Settings))
@@ -206,7 +206,7 @@ func domainNoun(s table.Settings) string {
 	return "nodes"
 }
 
-// listedDomains names what countListedNodes counts.
+// listedDomains names what countListedDomains counts.
 func listedDomains(s table.Settings) string {
 	if s.Home != "" {
 		return "disks of node " + s.Home
@@ -214,7 +214,7 @@ func listedDomains(s table.Settings) string {
 	return "nodes with disks"
 }
 
-// workingDomains names what countNodes counts.
+// workingDomains names what countWorkingDomains counts.
 func workingDomains(s table.Settings) string {
 	if s.Home != "" {
 		return "working disks"

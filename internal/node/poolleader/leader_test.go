@@ -157,7 +157,7 @@ func TestASnapshotHoldsSlotsUnderANewLeader(t *testing.T) {
 	})
 }
 
-func TestStrayCopiesBringLostDataBack(t *testing.T) {
+func TestUnlistedCopiesBringLostDataBack(t *testing.T) {
 	run(t, []int{30, 30}, func(s *site, disks map[string]*simdisk.Disk) {
 		s.must(s.write("film", 2*mib))
 		_, err := s.admin().Forget(s.t.Context(), &poolpb.ForgetRequest{Disks: s.ids(s.idle(), "a", "b"), AcceptLoss: true})

@@ -55,7 +55,7 @@ func (t *term) postponeNarrowing(ctx context.Context, waiting healing.Plan, dela
 }
 
 func (t *term) startNarrowing(ctx context.Context, tab *table.Table, disks conditions) ([]string, error) {
-	started := healing.Narrowing{Nodes: countNodes(tab, disks)}
+	started := healing.Narrowing{Domains: countWorkingDomains(tab, disks)}
 	plan := healing.Next(tab, disks, started)
 	if !plan.Converting {
 		return nil, errors.New(errors.KindNoSpace, "the pool is too full for narrower layouts: "+
@@ -72,20 +72,20 @@ func (t *term) startNarrowing(ctx context.Context, tab *table.Table, disks condi
 	return notes, t.setNarrowing(ctx, started)
 }
 
-// narrowToListedNodes follows a command by which the operator has chosen the pool's nodes or its parity. The decision
-// does not cover a node that is merely down.
-func (t *term) narrowToListedNodes(ctx context.Context) error {
+// narrowToListedDomains follows a command by which the operator has chosen the pool's failure domains or its parity.
+// The decision does not cover a domain that is merely down.
+func (t *term) narrowToListedDomains(ctx context.Context) error {
 	tab, _ := t.survey()
 	if !tab.Parity {
 		return nil
 	}
 	next := t.currentNarrowing()
-	next.Nodes = countListedNodes(tab, nil)
+	next.Domains = countListedDomains(tab, nil)
 	return t.setNarrowing(ctx, next)
 }
 
-// countListedNodes counts the failure domains with a disk that is in use and not leaving.
-func countListedNodes(tab *table.Table, leaving []slot.DiskID) int {
+// countListedDomains counts the failure domains with a disk that is in use and not leaving.
+func countListedDomains(tab *table.Table, leaving []slot.DiskID) int {
 	return countDomains(tab, func(d table.Disk) bool { return stays(tab, d, leaving) })
 }
 
@@ -123,7 +123,7 @@ func (t *term) loadNarrowing(ctx context.Context) error {
 func (t *term) saveNarrowing(ctx context.Context) error {
 	stored := narrowingKind.Get(t.Replica, "")
 	old, now := stored.Value, t.currentNarrowing()
-	bothCount := old.Left > 0 && now.Left > 0 && old.Nodes == now.Nodes
+	bothCount := old.Left > 0 && now.Left > 0 && old.Domains == now.Domains
 	isRecent := old == now || bothCount && (old.Left-now.Left).Abs() < min(countdownLagMax, t.NarrowAfter/10)
 	if isRecent || stored.Err != nil {
 		return nil

@@ -49,13 +49,13 @@ func (s adminService) Drain(ctx context.Context, in *poolpb.DrainRequest) (*pool
 	})
 }
 
-// drainNotes warns of a drain that leaves too few nodes for the shards of some data.
+// drainNotes warns of a drain that leaves too few domains for the shards of some data.
 func drainNotes(tab *table.Table, leaving []slot.DiskID) []string {
-	nodes := countListedNodes(tab, leaving)
+	domains := countListedDomains(tab, leaving)
 	var blocks uint64
 	for _, s := range tab.Segments {
 		isLeaving := func(c table.Copy) bool { return slices.Contains(leaving, c.Disk) }
-		if width, _ := mainLayout(tab, s); width+tab.Spare() > nodes && slices.ContainsFunc(s.Copies, isLeaving) {
+		if width, _ := mainLayout(tab, s); width+tab.Spare() > domains && slices.ContainsFunc(s.Copies, isLeaving) {
 			blocks += s.LiveBlocks + s.DroppedBlocks
 		}
 	}
@@ -76,17 +76,17 @@ func checkRoom(tab *table.Table, disks conditions, leaving []slot.DiskID) error 
 	if len(leaving) == 0 {
 		return nil
 	}
-	if tab.Home != "" && countListedNodes(tab, leaving) == 0 && countListedNodes(tab, nil) > 0 {
+	if tab.Home != "" && countListedDomains(tab, leaving) == 0 && countListedDomains(tab, nil) > 0 {
 		return errIsHome(tab)
 	}
-	nodes := countDomains(tab, func(d table.Disk) bool { return !disks[d.ID].Gone && stays(tab, d, leaving) })
+	domains := countDomains(tab, func(d table.Disk) bool { return !disks[d.ID].Gone && stays(tab, d, leaving) })
 	advice := "run dfs disk add DIR first"
-	if fewer := min(nodes, tab.Copies-1); fewer >= table.CopiesMin {
+	if fewer := min(domains, tab.Copies-1); fewer >= table.CopiesMin {
 		advice += ", or dfs pool set " + flagFor(table.Settings{Copies: fewer, Parity: tab.Parity})
 	}
-	if nodes < tab.Copies {
+	if domains < tab.Copies {
 		return errors.New(errors.KindNoSpace, "the other disks have no room: %s %d %s, "+
-			"and %d would remain: %s", needs(tab.Settings), tab.Copies, listedDomains(tab.Settings), nodes, advice)
+			"and %d would remain: %s", needs(tab.Settings), tab.Copies, listedDomains(tab.Settings), domains, advice)
 	}
 	if blocks := healing.Shortfall(tab, disks, leaving); blocks > 0 {
 		return errors.New(errors.KindNoSpace, "the other disks have no room for %s of the data: %s",
@@ -128,7 +128,7 @@ func (s adminService) Forget(ctx context.Context, in *poolpb.ForgetRequest) (*po
 		if err := t.Propose(ctx, change); err != nil || in.Node == "" {
 			return notes, err
 		}
-		return notes, t.narrowToListedNodes(ctx)
+		return notes, t.narrowToListedDomains(ctx)
 	})
 }
 

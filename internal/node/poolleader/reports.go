@@ -218,7 +218,7 @@ func (r *reportSet) copyChanges(tab *table.Table, n *nodeReport, index uint64) (
 	}
 	for _, c := range n.Strays {
 		if name := nameFromWire(c.Copy); n.owns(tab, name.Disk) && enabled(tab) && !r.settling(tab, silentAfter) {
-			changes = append(changes, r.strayChanges(tab, name, index)...)
+			changes = append(changes, r.unlistedChanges(tab, name, index)...)
 		}
 	}
 	for _, c := range n.Discarded {
@@ -229,9 +229,9 @@ func (r *reportSet) copyChanges(tab *table.Table, n *nodeReport, index uint64) (
 	return changes
 }
 
-// strayChanges takes in a copy that its segment may need, and discards any other.
-func (r *reportSet) strayChanges(tab *table.Table, name table.CopyName, index uint64) []table.Change {
-	s, discard := tab.Segment(name.Segment), table.DiscardStray(name)
+// unlistedChanges takes in a copy that its segment may need, and discards any other.
+func (r *reportSet) unlistedChanges(tab *table.Table, name table.CopyName, index uint64) []table.Change {
+	s, discard := tab.Segment(name.Segment), table.DiscardUnlisted(name)
 	switch {
 	case s != nil && s.Find(name.Disk, name.Shard) >= 0 || slices.Contains(tab.DiscardsOn(name.Disk), name):
 	case s != nil && (tab.Recovered || !tab.Surplus(s, table.Copy{}, r.reliable)):
@@ -242,8 +242,8 @@ func (r *reportSet) strayChanges(tab *table.Table, name table.CopyName, index ui
 	return nil
 }
 
-// mayHaveLostSlots reports whether a disk may have a stray with slots that the table calls lost. A report names only
-// listMax strays, so more may follow while such reports lead to changes.
+// mayHaveLostSlots reports whether a disk may have an unlisted copy with slots that the table calls lost. A report
+// names only listMax unlisted copies, so more may follow while such reports lead to changes.
 func (n *nodeReport) mayHaveLostSlots(tab *table.Table, id slot.DiskID) bool {
 	if len(n.Strays) >= listMax && !n.quiet {
 		return true

@@ -25,23 +25,23 @@ func stripedPool() (*table.Table, reportSet) {
 	return tab, r
 }
 
-func TestAStrayIsTakenInAsTheShardThatItIs(t *testing.T) {
+func TestAnUnlistedCopyIsTakenInAsTheShardThatItIs(t *testing.T) {
 	for _, shard := range []slot.Shard{slot.Whole, slot.ShardOf(2, 1), slot.ShardOf(3, 0)} {
 		tab, r := stripedPool()
-		stray := table.CopyName{Disk: 1, Segment: 1, Shard: shard}
+		unlisted := table.CopyName{Disk: 1, Segment: 1, Shard: shard}
 		wants := func(when string, want ...table.Change) {
-			if got := r.strayChanges(tab, nameFromWire(nameToWire(stray)), 1); !slices.Equal(got, want) {
+			if got := r.unlistedChanges(tab, nameFromWire(nameToWire(unlisted)), 1); !slices.Equal(got, want) {
 				t.Errorf("shard %v %s: %v", shard, when, got)
 			}
 		}
 		takeIn := []table.Change{table.CloseSegment(1), table.AddCopy{Segment: 1, Disk: 1, Shard: shard}}
-		wants("of a safe segment", table.DiscardStray(stray))
+		wants("of a safe segment", table.DiscardUnlisted(unlisted))
 		tab.Recovered = true
 		wants("after a recovery", takeIn...)
 		tab.Recovered = false
 		tab.Segments[0].Copies[2].Missing = slot.SetOf(1)
 		wants("of a segment without a spare shard", takeIn...)
-		stray.Shard = slot.ShardOf(2, 0)
+		unlisted.Shard = slot.ShardOf(2, 0)
 		wants("that is listed")
 	}
 }

@@ -71,27 +71,27 @@ func TestAnOlderNodeCanTakeAMovedDisk(t *testing.T) {
 	})
 }
 
-func TestADiskIsCheckingUntilTheTableHasItsStrays(t *testing.T) {
-	stray := &poolpb.StrayCopy{Copy: &poolpb.CopyName{Disk: 1, Segment: 1}}
+func TestADiskIsCheckingUntilTheTableHasItsUnlistedCopies(t *testing.T) {
+	known := &poolpb.StrayCopy{Copy: &poolpb.CopyName{Disk: 1, Segment: 1}}
 	unknown := &poolpb.StrayCopy{Copy: &poolpb.CopyName{Disk: 1, Segment: 2}}
 	for name, test := range map[string]struct {
 		backlog           uint64
-		strays            []*poolpb.StrayCopy
+		unlisted          []*poolpb.StrayCopy
 		copies            []table.Copy
 		isQuiet, checking bool
 	}{
-		"nothing to report":           {},
-		"not searched yet":            {backlog: 1, checking: true},
-		"a stray with lost slots":     {strays: []*poolpb.StrayCopy{stray}, checking: true},
-		"that stray is listed":        {strays: []*poolpb.StrayCopy{stray}, copies: []table.Copy{{Disk: 1, Pending: true}}},
-		"that stray is surplus":       {strays: []*poolpb.StrayCopy{stray}, copies: []table.Copy{{Disk: 2}}},
-		"more strays may follow":      {strays: slices.Repeat([]*poolpb.StrayCopy{unknown}, listMax), checking: true},
-		"the leader leaves all these": {strays: slices.Repeat([]*poolpb.StrayCopy{unknown}, listMax), isQuiet: true},
+		"nothing to report":                {},
+		"not searched yet":                 {backlog: 1, checking: true},
+		"an unlisted copy with lost slots": {unlisted: []*poolpb.StrayCopy{known}, checking: true},
+		"that unlisted copy is listed":     {unlisted: []*poolpb.StrayCopy{known}, copies: []table.Copy{{Disk: 1, Pending: true}}},
+		"that unlisted copy is surplus":    {unlisted: []*poolpb.StrayCopy{known}, copies: []table.Copy{{Disk: 2}}},
+		"more unlisted copies may follow":  {unlisted: slices.Repeat([]*poolpb.StrayCopy{unknown}, listMax), checking: true},
+		"the leader leaves all these":      {unlisted: slices.Repeat([]*poolpb.StrayCopy{unknown}, listMax), isQuiet: true},
 	} {
 		tab := &table.Table{Disks: []table.Disk{{ID: 1, Node: "a"}}, Nodes: []table.Node{{ID: "a"}},
 			Segments: []*table.Segment{{ID: 1, Slots: 1, Next: 1, Copies: test.copies}}}
 		r, n := newReportSet(), reportOf("a", 1, test.backlog)
-		n.Strays, n.quiet = test.strays, test.isQuiet
+		n.Strays, n.quiet = test.unlisted, test.isQuiet
 		r.record(tab, n)
 		if d := r.describeNodes(tab, r.conditions(tab))[0].Disks[0]; d.Checking != test.checking {
 			t.Errorf("%s: %+v", name, d)

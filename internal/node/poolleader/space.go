@@ -84,19 +84,19 @@ func slotsIn(tab *table.Table, disks conditions, blocks func(healing.Condition) 
 			rooms = append(rooms, placement.Disk{Domain: tab.DomainOf(d), Free: blocks(disks[d.ID])})
 		}
 	}
-	nodes := countNodes(tab, disks)
-	if nodes < table.CopiesMin {
+	domains := countWorkingDomains(tab, disks)
+	if domains < table.CopiesMin {
 		return 0, false
 	}
-	return healing.SchemeOf(tab.Settings).On(nodes).Slots(rooms), true
+	return healing.SchemeOf(tab.Settings).On(domains).Slots(rooms), true
 }
 
 func takesData(tab *table.Table, d table.Disk, disks conditions) bool {
 	return disks[d.ID].Working && tab.Uses(d)
 }
 
-// countNodes counts the failure domains that take new data.
-func countNodes(tab *table.Table, disks conditions) int {
+// countWorkingDomains counts the failure domains that take new data.
+func countWorkingDomains(tab *table.Table, disks conditions) int {
 	return countDomains(tab, func(d table.Disk) bool { return takesData(tab, d, disks) })
 }
 

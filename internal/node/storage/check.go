@@ -88,7 +88,7 @@ func (k *keeper) check(ctx context.Context, part slot.Part) error {
 }
 
 // discard turns an order into an erasure. The order counts as done while that waits, so it delays nothing at the leader.
-// After a restart the copy is a stray, on which the leader decides again.
+// After a restart the copy is an unlisted copy, on which the leader decides again.
 func (k *keeper) discard(ctx context.Context, o order) error {
 	bytes, err := k.disk.CopyBytes(ctx, o.part)
 	if err != nil && !errors.Is(err, errors.KindNotExist) {
@@ -105,7 +105,7 @@ func (k *keeper) discard(ctx context.Context, o order) error {
 	if len(k.discards[o.part]) == 0 {
 		delete(k.discards, o.part)
 	}
-	delete(k.strays, o.part)
+	delete(k.unlisted, o.part)
 	k.discarded[o] = true
 	if len(k.discards) == 0 {
 		k.drive.service.reporter.notify()
@@ -128,7 +128,7 @@ func (k *keeper) checkUnlisted(ctx context.Context, part slot.Part) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err == nil && k.listed && k.copies[part] == nil {
-		k.strays[part] = &poolpb.StrayCopy{Copy: k.name(part, id), Slots: []byte(held)}
+		k.unlisted[part] = &poolpb.StrayCopy{Copy: k.name(part, id), Slots: []byte(held)}
 	}
 	return err
 }

@@ -92,8 +92,8 @@ func TestARolledBackDiskCatchesUp(t *testing.T) {
 	})
 }
 
-// stray moves a's copy to c, and ends the order to discard it before a has heard of that.
-func (r rig) stray(a, c *node, s slot.SegmentID) table.CopyName {
+// unlist moves a's copy to c, and ends the order to discard it before a has heard of that.
+func (r rig) unlist(a, c *node, s slot.SegmentID) table.CopyName {
 	name := table.CopyName{Disk: a.id, Segment: s, ID: r.copyOn(a, s).ID}
 	a.Close()
 	r.ok(r.Change(table.AddCopy{Segment: s, Disk: c.id}))
@@ -103,17 +103,17 @@ func (r rig) stray(a, c *node, s slot.SegmentID) table.CopyName {
 	return name
 }
 
-func TestAStrayStaysUntilTheLeaderDecides(t *testing.T) {
+func TestAnUnlistedCopyStaysUntilTheLeaderDecides(t *testing.T) {
 	run(t, func(r rig) {
 		a, b, c := r.node("a"), r.node("b"), r.node("c")
 		s := r.fill(a, b)
-		name := r.stray(a, c, s)
+		name := r.unlist(a, c, s)
 		time.Sleep(10 * time.Minute)
-		if strays := r.LastReport("a").Strays; len(strays) != 1 || slot.Set(strays[0].Slots) != slot.Range(0, 3) {
-			r.Fatal(strays)
+		if unlisted := r.LastReport("a").Strays; len(unlisted) != 1 || slot.Set(unlisted[0].Slots) != slot.Range(0, 3) {
+			r.Fatal(unlisted)
 		}
 		r.ok(r.read(a, ref(s, 0)))
-		r.ok(r.Change(table.DiscardStray(name)))
+		r.ok(r.Change(table.DiscardUnlisted(name)))
 		used := r.reports(a, poolpb.Health_HEALTH_OK, "").UsedBytes
 		if now, _ := r.Table(); used != 0 || len(now.Discards)+len(r.LastReport("a").Strays) != 0 {
 			r.Errorf("%d bytes and the orders %v are left", used, now.Discards)
@@ -121,11 +121,11 @@ func TestAStrayStaysUntilTheLeaderDecides(t *testing.T) {
 	})
 }
 
-func TestANewCopyReusesAStrayDespiteALateOrder(t *testing.T) {
+func TestANewCopyReusesAnUnlistedCopyDespiteALateOrder(t *testing.T) {
 	run(t, func(r rig) {
 		a, b, c := r.node("a"), r.node("b"), r.node("c")
 		s := r.fill(a, b)
-		name := r.stray(a, c, s)
+		name := r.unlist(a, c, s)
 		a.disk.RotBlock(block(ref(s, 2)))
 		r.ok(r.Change(table.AddCopy{Segment: s, Disk: a.id}))
 		r.EditReplies(func(reply *poolpb.ReportResponse) {

@@ -93,7 +93,7 @@ func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure,
 	default:
 		e.steps = slices.Delete(e.steps, 0, slices.Index(e.steps, s)+1)
 	}
-	delete(k.strays, part)
+	delete(k.unlisted, part)
 	k.schedule(part, true) // counts what is left
 	if s.isWhole() && !k.isErasing() {
 		k.drive.service.reporter.notify()
@@ -196,7 +196,7 @@ func (k *keeper) postponeErasure(part slot.Part, e *erasure, tally opinion.Tally
 		e.retryAt = time.Now().Add(disputePause)
 		k.silence = silence{}
 	case tally.Count(opinion.Overtaken) > 0:
-		k.cancelErasure(part) // the copy is a stray now, which the leader takes in
+		k.cancelErasure(part) // the copy is an unlisted copy now, which the leader takes in
 	case k.silence.since.IsZero() || noLeader != nil:
 		k.silence = silence{since: time.Now()}
 	case time.Since(k.silence.since) >= silenceMax:

@@ -166,7 +166,7 @@ func TestAMoveDoesNotEraseAWronglyFreedSlot(t *testing.T) {
 		r.holdsAfter(pastTheWait, 0, 1, 2)
 		r.a.Close() // the node forgets which slots were called free
 		r.start(r.a)
-		r.ok(r.Change(table.DiscardStray(name)))
+		r.ok(r.Change(table.DiscardUnlisted(name)))
 		r.holdsAfter(pastTheWait, 0, 1, 2)
 	})
 }
@@ -213,7 +213,7 @@ func TestAWaitingCopyThatIsListedAgainStays(t *testing.T) {
 	})
 }
 
-func TestAWaitingCopyWithLostDataBecomesAStray(t *testing.T) {
+func TestAWaitingCopyWithLostDataBecomesAnUnlistedCopy(t *testing.T) {
 	runErasing(t, func(r eraseRig) {
 		r.moveCopy()
 		settle()

@@ -92,7 +92,8 @@ func (k *keeper) cancelErasure(part slot.Part) {
 	k.schedule(part, true)
 }
 
-// offerDiscarded makes strays of the discarded copies, after a disk has left the pool. They may have data that is lost now.
+// offerDiscarded reports the discarded copies as unlisted, after a disk has left the pool. They may have data that is
+// lost now.
 func (k *keeper) offerDiscarded() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -42,7 +42,7 @@ type agenda struct {
 	repairs   map[slot.Part]*repair
 	erasures  map[slot.Part]*erasure
 	silence   silence
-	strays    map[slot.Part]*poolpb.StrayCopy
+	unlisted  map[slot.Part]*poolpb.StrayCopy
 	discards  map[slot.Part][]slot.Stamp // the orders that are not done
 	discarded map[order]bool             // all orders; true: done, and to be reported
 
@@ -80,7 +80,7 @@ func (k *keeper) suspend() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.agenda = agenda{copies: map[slot.Part]*listedCopy{}, repairs: map[slot.Part]*repair{},
-		strays: map[slot.Part]*poolpb.StrayCopy{}, discards: map[slot.Part][]slot.Stamp{},
+		unlisted: map[slot.Part]*poolpb.StrayCopy{}, discards: map[slot.Part][]slot.Stamp{},
 		discarded: map[order]bool{}, erasures: map[slot.Part]*erasure{}}
 }
 
@@ -134,14 +134,14 @@ func (k *keeper) listCopy(part slot.Part, s *table.Segment, own *table.Copy, rou
 	c := k.copies[part]
 	switch {
 	case c == nil || c.ID != own.ID:
-		// The summary may list a damaged slot: a crash can lose the correction, and a stray is never scrubbed.
+		// The summary may list a damaged slot: a crash can lose the correction, and an unlisted copy is never scrubbed.
 		c = &listedCopy{suspect: own.Missing}
 		if own.Pending {
 			c.suspect = s.Held()
 		}
 		k.copies[part] = c
 		delete(k.repairs, part)
-		delete(k.strays, part)
+		delete(k.unlisted, part)
 		delete(k.erasures, part)
 		k.schedule(part, k.listed || !own.Complete())
 	case *c.Copy != *own || c.segment.Free != s.Free || c.segment.Held() != s.Held():
@@ -180,7 +180,7 @@ func (k *keeper) endListing(round uint64) {
 		}
 	}
 	for _, part := range stored {
-		if k.copies[part] == nil && k.strays[part] == nil {
+		if k.copies[part] == nil && k.unlisted[part] == nil {
 			k.schedule(part, false)
 		}
 	}
@@ -269,9 +269,9 @@ func (k *keeper) addNews(req *poolpb.ReportRequest) {
 			req.Copies = append(req.Copies, &poolpb.CopyReport{Copy: k.name(part, c.ID), Missing: []byte(missing)})
 		}
 	}
-	for _, stray := range k.strays {
+	for _, unlisted := range k.unlisted {
 		if len(req.Strays) < reportListMax {
-			req.Strays = append(req.Strays, stray)
+			req.Strays = append(req.Strays, unlisted)
 		}
 	}
 	needsSpace := k.needsSpace()

@@ -24,8 +24,8 @@ import (
 var errNamesake = errors.New(errors.KindExist, "the disk has another store's copy of that name, until dfs pool resume")
 
 // markFile returns the name of an empty copy, which keeps a mark's timeline on the disk. So the right store is marked too
-// when it returns, however little the old one has written. No segment has that id, so the file is a stray, and is
-// discarded after the resume.
+// when it returns, however little the old one has written. No segment has that id, so the file is an unlisted copy, and
+// is discarded after the resume.
 func markFile(marked slot.Timeline) slot.Part { return (slot.SegmentID(marked) << 32).Whole() }
 
 // keepMark creates the part if it is the markFile of an old store.

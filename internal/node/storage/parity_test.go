@@ -91,7 +91,7 @@ func TestPeriodicScrubsCompareEachSlotOnce(t *testing.T) {
 		// The replaced slot is compared again.
 		for pass, want := range []int64{6, 1, 0} {
 			n.Close()
-			r.rewindScrub(n)
+			r.makeScrubDue(n)
 			n.options.Cluster = countingCluster{r.network.Connect(n.options.Node), pulled}
 			r.start(n)
 			r.network.Serve(n.options.Node, n.Service)
@@ -108,8 +108,8 @@ func TestPeriodicScrubsCompareEachSlotOnce(t *testing.T) {
 	})
 }
 
-// rewindScrub makes a pass due on the disk of a stopped node.
-func (r rig) rewindScrub(n *node) {
+// makeScrubDue makes a pass due on the disk of a stopped node.
+func (r rig) makeScrubDue(n *node) {
 	d, err := disk.Open(r.Context(), n.options.Machine, "/d", "")
 	r.ok(err)
 	defer d.Close()

@@ -143,7 +143,7 @@ func (k *keeper) pull(ctx context.Context, part slot.Part) (missing slot.Set, er
 		if err := k.ruleOutNamesake(ctx, c); err != nil {
 			return c.segment.Held(), err
 		}
-		defer k.recheck(part, c.segment.Held()) // as for any stray that is taken in
+		defer k.recheck(part, c.segment.Held()) // as for any unlisted copy that is taken in
 	}
 	if err := k.disk.Create(ctx, part, c.ID); err != nil {
 		return "", err

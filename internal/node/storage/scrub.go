@@ -65,7 +65,7 @@ func (k *keeper) scrub(ctx context.Context, position disk.ScrubPosition, isPerio
 			err = k.scrubParity(ctx, part, isPeriodic, sum)
 		}
 		if err == nil {
-			k.restoreHoles(ctx, part)
+			k.repunchHoles(ctx, part)
 		}
 		if _, listed := k.lookup(part); err != nil && listed {
 			return err
@@ -117,15 +117,15 @@ func (k *keeper) scrubCopy(ctx context.Context, part slot.Part, sum *poolpb.Disk
 	return err
 }
 
-// restoreHoles frees the space that a copy takes beyond its slots. After an error, the scrub goes on.
-func (k *keeper) restoreHoles(ctx context.Context, part slot.Part) {
+// repunchHoles frees the space that a copy takes beyond its slots. After an error, the scrub goes on.
+func (k *keeper) repunchHoles(ctx context.Context, part slot.Part) {
 	c, listed := k.lookup(part)
 	if !listed || c.Pending {
 		return
 	}
 	s := c.segment
 	listing := disk.Listing{Held: s.Held(), Free: s.Free, Next: s.Next}
-	err := k.disk.RestoreHoles(ctx, part, listing, func(bytes int) { k.pacer.wait(ctx, bytes) })
+	err := k.disk.RepunchHoles(ctx, part, listing, func(bytes int) { k.pacer.wait(ctx, bytes) })
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotExist) {
 		k.log.Warn("cannot punch the holes of a copy again", "segment", part, "error", err)
 	}

@@ -117,7 +117,7 @@ func (k *keeper) writeChecked(ctx context.Context, write func() error, slots ...
 		}
 	}
 	if stored, exists := k.disk.CopyID(part); !exists || stored.Compare(c.ID) < 0 {
-		defer k.recheck(part, "") // finds the stray if the copy was discarded meanwhile
+		defer k.recheck(part, "") // finds the unlisted copy if the copy was discarded meanwhile
 		if err := k.writeAfterPunches(ctx, func() error { return k.disk.Create(ctx, part, c.ID) }); err != nil {
 			return err
 		}

@@ -132,22 +132,22 @@ func TestAFreeSlotIsPunchedInEachPart(t *testing.T) {
 	})
 }
 
-func TestAStrayShardIsReportedBesideAListedOne(t *testing.T) {
+func TestAnUnlistedShardIsReportedBesideAListedOne(t *testing.T) {
 	runStriped(t, func(r stripedRig) {
 		a := r.nodes[0]
 		r.ok(r.Change(table.AddCopy{Segment: r.segment, Disk: a.id, Shard: slot.ShardOf(2, 3)}))
 		s := r.settled(4)
-		stray := s.NameOf(s.Copies[3])
-		r.ok(r.Change(table.RemoveCopy(stray), table.EndDiscard(stray)))
+		name := s.NameOf(s.Copies[3])
+		r.ok(r.Change(table.RemoveCopy(name), table.EndDiscard(name)))
 		settle()
-		strays := r.LastReport("a").Strays
-		if len(strays) != 1 || uint64(strays[0].Copy.Shard) != stray.Shard.Code() || slot.Set(strays[0].Slots) != s.Held() {
-			r.Fatal(strays)
+		unlisted := r.LastReport("a").Strays
+		if len(unlisted) != 1 || uint64(unlisted[0].Copy.Shard) != name.Shard.Code() || slot.Set(unlisted[0].Slots) != s.Held() {
+			r.Fatal(unlisted)
 		}
-		r.ok(r.Change(table.DiscardStray(stray)))
+		r.ok(r.Change(table.DiscardUnlisted(name)))
 		r.settled(3)
 		r.readsWithoutEach(2)
-		_, err := a.Summary(r.Context(), a.id, slot.Part{Segment: r.segment, Shard: stray.Shard})
+		_, err := a.Summary(r.Context(), a.id, slot.Part{Segment: r.segment, Shard: name.Shard})
 		r.fails(err, errors.KindNotExist, "no copy")
 	})
 }

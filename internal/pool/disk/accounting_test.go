@@ -112,11 +112,11 @@ func TestPunchesOfNeighboursFreeTheRecordBetweenThem(t *testing.T) {
 	})
 }
 
-// scrub returns the bytes that RestoreHoles writes, and whether it has passed over the slots.
+// scrub returns the bytes that RepunchHoles writes, and whether it has passed over the slots.
 func (r fsRig) scrub(listing disk.Listing) (written int64, passed bool) {
 	r.awaitCommit()
 	before := r.sim.WrittenBytes()
-	r.ok(r.RestoreHoles(r.t.Context(), segment.Whole(), listing, func(int) { passed = true }))
+	r.ok(r.RepunchHoles(r.t.Context(), segment.Whole(), listing, func(int) { passed = true }))
 	return r.sim.WrittenBytes() - before, passed
 }
 
@@ -152,7 +152,7 @@ func TestAScrubWritesOnlyAfterHolesWereFilled(t *testing.T) {
 			sparse := r.Room().UsedBytes
 			r.fillHoles()
 			r.scrub(listing)
-			staysQuiet("after the holes were restored")
+			staysQuiet("after the holes were punched again")
 			if used := r.Room().UsedBytes; used > sparse+sparse/20 {
 				r.t.Errorf("the mask %x takes %d bytes, and before its holes were filled %d", mask, used, sparse)
 			}

@@ -15,7 +15,7 @@
 // Write refuses other bytes for a slot that the copy holds, and any bytes for a punched slot. Read verifies each block,
 // and ReadRun and ReadRows leave that to their caller.
 // CompareParity replaces parity, but never by that of other blocks.
-// Only Punch, RestoreHoles and Discard delete, and their caller needs a committed entry for that.
+// Only Punch, RepunchHoles and Discard delete, and their caller needs a committed entry for that.
 //
 // A copy begins with a summary of its slots. An entry is written only after the sync of what it describes, and is not
 // synced itself. So a Put costs no seek to the summary. Loading a copy recovers the entries that a crash has lost:
@@ -44,7 +44,7 @@
 //   - A punched range reads as zeros, but only the records that lie wholly in it are freed. btrfs also keeps an extent
 //     until all of it is punched, and XFS frees a removed file in the background.
 //   - Zeros may or may not be holes. Nothing depends on which they are, except the space. st_blocks only decides whether
-//     RestoreHoles looks for holes to punch.
+//     RepunchHoles looks for holes to punch.
 //   - fallocate may reserve nothing.
 //
 // Lock order: copyFile.syncing, copyFile.lock, Disk.resizing, Disk.saving, Disk.mu. Nothing blocks under Disk.mu.

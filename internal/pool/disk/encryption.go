@@ -75,7 +75,7 @@ func (d *Disk) findData(names map[string]uint64) (map[string]uint64, error) {
 func (d *Disk) inspectPlain(names map[string]uint64, labelErr error) error {
 	v := vault.At(d.path)
 	if slices.ContainsFunc(slices.Collect(maps.Keys(names)), vault.IsOwn) {
-		switch state, err := v.State(); { // a stray entry does not make a plain disk unusable
+		switch state, err := v.State(); { // a foreign entry does not make a plain disk unusable
 		case stderrors.Is(err, vault.ErrInnerMissing):
 			return err
 		case state == vault.Admitted:

@@ -121,7 +121,7 @@ func TestARefusedWriteKeepsNoRoom(t *testing.T) {
 }
 
 // The layout is wrong in each way that a late table, or one from before a recovery, can be.
-func TestRestoringHolesChangesNoByte(t *testing.T) {
+func TestRepunchHolesChangesNoByte(t *testing.T) {
 	r := newRig(t, disk.OS{}, t.TempDir())
 	for n := range 6 {
 		r.ok(r.put(n, slot.Run(2, 5), 1))
@@ -140,7 +140,7 @@ func TestRestoringHolesChangesNoByte(t *testing.T) {
 	used := r.Room().UsedBytes
 
 	layout := disk.Listing{Free: slot.SetOf(0, 1), Held: slot.SetOf(2, 3), Next: 4}
-	r.ok(r.RestoreHoles(t.Context(), segment.Whole(), layout, func(int) {}))
+	r.ok(r.RepunchHoles(t.Context(), segment.Whole(), layout, func(int) {}))
 	after, err := os.ReadFile(names[0])
 	r.ok(err)
 	if !bytes.Equal(before, after) {

@@ -20,13 +20,13 @@ type Listing struct {
 	Next       int // the first slot that was never granted
 }
 
-// RestoreHoles punches a copy again if that would free space, as after rsync without --sparse.
+// RepunchHoles punches a copy again if that would free space, as after rsync without --sparse.
 // It calls pace after each step. It punches two kinds of ranges, under the lock that orders all writes:
 //
 //   - Slots that the table calls free, and that Punch has punched before.
 //   - Blocks that read as zeros, so no byte changes: those that an intact slot lacks, the slots that were never
 //     granted, and their part of the summary.
-func (d *Disk) RestoreHoles(ctx context.Context, part slot.Part, l Listing, pace func(bytes int)) error {
+func (d *Disk) RepunchHoles(ctx context.Context, part slot.Part, l Listing, pace func(bytes int)) error {
 	var size int64
 	var filled bool
 	err := d.withContents(ctx, part, func(c *copyFile) error {
@@ -47,7 +47,7 @@ func (d *Disk) RestoreHoles(ctx context.Context, part slot.Part, l Listing, pace
 			defer c.syncing.Unlock()
 			c.lock.Lock()
 			defer c.lock.Unlock()
-			return d.freeing(func() error { return c.restoreHoles(l, slots, from == 0) })
+			return d.freeing(func() error { return c.repunchHoles(l, slots, from == 0) })
 		})
 		if err != nil {
 			return err
@@ -94,8 +94,8 @@ func summaryEnd(summary []byte) int64 {
 	return roundUp(int64(len(bytes.TrimRight(summary, "\x00"))), slot.BlockSize)
 }
 
-// restoreHoles needs syncing and lock.
-func (c *copyFile) restoreHoles(l Listing, slots slot.Set, withSummary bool) error {
+// repunchHoles needs syncing and lock.
+func (c *copyFile) repunchHoles(l Listing, slots slot.Set, withSummary bool) error {
 	if err := c.load(); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (c *copyFile) restoreHoles(l Listing, slots slot.Set, withSummary bool) err
 		return err
 	}
 	if withSummary {
-		if err := c.restoreSummary(); err != nil {
+		if err := c.repunchSummary(); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (c *copyFile) restoreHoles(l Listing, slots slot.Set, withSummary bool) err
 		var err error
 		switch {
 		case l.Held.Has(n) && c.held.Has(n):
-			err = c.restoreHeld(s, n)
+			err = c.repunchHeld(s, n)
 		case n >= l.Next && c.file().ReadAt(image, c.offset(n)) == nil:
 			err = c.punchZeros(image, c.offset(n))
 		}
@@ -133,7 +133,7 @@ func (c *copyFile) restoreHoles(l Listing, slots slot.Set, withSummary bool) err
 	return c.syncLocked()
 }
 
-func (c *copyFile) restoreSummary() error {
+func (c *copyFile) repunchSummary() error {
 	summary := make([]byte, summaryBytes)
 	if c.file().ReadAt(summary, 0) != nil {
 		return nil
@@ -145,8 +145,8 @@ func (c *copyFile) restoreSummary() error {
 	return c.separate(summary[:end], 0)
 }
 
-// restoreHeld leaves a damaged slot as it is.
-func (c *copyFile) restoreHeld(s *buffer, n int) error {
+// repunchHeld leaves a damaged slot as it is.
+func (c *copyFile) repunchHeld(s *buffer, n int) error {
 	if s.read(c.file(), c.part, n, slot.Full) != nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ func (c *copyFile) bridges(gaps []gap) bool {
 	return mostlyFull && c.recordBytes() == slot.BlockSize && !c.file().FreesWholeExtents()
 }
 
-// writeWhole writes a run with one request. If a crash leaves zeros in the gaps, RestoreHoles punches them.
+// writeWhole writes a run with one request. If a crash leaves zeros in the gaps, RepunchHoles punches them.
 func (c *copyFile) writeWhole(slots []*buffer, images []byte, gaps []gap) error {
 	defer c.disk.endAllocation(c.part)
 	for _, s := range slots {

@@ -289,7 +289,7 @@ func TestACrashKeepsTheIntactSlotsOfAShard(t *testing.T) {
 	}
 }
 
-func TestRestoreHolesKeepsEveryRowOfAShard(t *testing.T) {
+func TestRepunchHolesKeepsEveryRowOfAShard(t *testing.T) {
 	for _, shard := range someShards {
 		s := newRig(t, disk.OS{}, t.TempDir()).shard(shard)
 		images := []*slot.Image{s.cut(0, slot.Full, 1), s.cut(2, 1<<62|0b110, 1), s.cut(3, 1, 1)}
@@ -305,7 +305,7 @@ func TestRestoreHolesKeepsEveryRowOfAShard(t *testing.T) {
 			s.ok(f.ReadAt(all, 0))
 			return f.WriteAt(all, 0)
 		})
-		s.ok(s.RestoreHoles(t.Context(), s.part, listing, func(int) {}))
+		s.ok(s.RepunchHoles(t.Context(), s.part, listing, func(int) {}))
 		if used := s.Status().UsedBytes / slot.BlockSize; used > blocks+3 {
 			t.Errorf("%v takes %d blocks for %d", s.part, used, blocks)
 		}

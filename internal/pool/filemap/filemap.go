@@ -63,8 +63,8 @@ func (p Pointer) Replace(next Pointer, events *table.Events) int {
 	return p.replace(next, events, (*table.Events).Adopt)
 }
 
-// Rewind is Replace for a pointer that a snapshot has. Its slot is dropped, unless p points to it too.
-func (p Pointer) Rewind(old Pointer, events *table.Events) int {
+// Revive is Replace for a pointer that a snapshot has. Its slot is dropped, unless p points to it too.
+func (p Pointer) Revive(old Pointer, events *table.Events) int {
 	return p.replace(old, events, (*table.Events).Revive)
 }
 

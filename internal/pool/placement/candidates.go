@@ -18,7 +18,7 @@ type candidate struct {
 	isBridge bool
 }
 
-// bestDisks proposes disks for a new segment: the best candidates on different nodes. They may be too few.
+// bestDisks proposes disks for a new segment: the best candidates in different domains. They may be too few.
 func (c *chooser) bestDisks() (disks []slot.DiskID) {
 	candidates := make([]candidate, 0, len(c.disks))
 	for _, d := range c.disks {
@@ -57,13 +57,13 @@ func (a candidate) compare(b candidate) int {
 func (d *Disk) freeFraction() float64 { return float64(d.Free) / float64(d.Size) }
 
 // isBridge reports whether a lone writer's new segment should keep this disk of its previous one. A writer that always
-// avoided its previous disks would split the nodes into fixed groups, and only a failed node's own group could supply
+// avoided its previous disks would split the domains into fixed groups, and only a failed domain's own group could supply
 // its data. The previous disks take turns.
 func (c *chooser) isBridge(d *Disk) bool {
-	hasSpareNodes := len(c.free) > c.shards
+	hasSpareDomains := len(c.free) > c.shards
 	continuesAlone := len(c.Others) == 0 && len(c.Previous) > 0
 	isDue := c.Segments%bridgeEvery == bridgeEvery-1
-	if !hasSpareNodes || !continuesAlone || !isDue {
+	if !hasSpareDomains || !continuesAlone || !isDue {
 		return false
 	}
 	turn := c.Segments / bridgeEvery

@@ -15,19 +15,19 @@ func (w writerSet) count() uint8 { return uint8(bits.OnesCount64(uint64(w))) }
 
 // cost is what slows a grant down on a set of disks. An earlier field outweighs all later ones.
 type cost struct {
-	slowDisks            uint8
-	writersOnBusiestNode uint8 // a writer gets its part of that node's link
-	writersMet           uint8 // on any of the nodes
-	repeatedDisks        uint8 // which this writer's previous grant is on too
-	busyDisks            uint8
+	slowDisks              uint8
+	writersInBusiestDomain uint8 // a writer gets its part of that domain's bandwidth
+	writersMet             uint8 // in any of the domains
+	repeatedDisks          uint8 // which this writer's previous grant is on too
+	busyDisks              uint8
 }
 
 func (a cost) compare(b cost) int {
 	switch {
 	case a.slowDisks != b.slowDisks:
 		return cmp.Compare(a.slowDisks, b.slowDisks)
-	case a.writersOnBusiestNode != b.writersOnBusiestNode:
-		return cmp.Compare(a.writersOnBusiestNode, b.writersOnBusiestNode)
+	case a.writersInBusiestDomain != b.writersInBusiestDomain:
+		return cmp.Compare(a.writersInBusiestDomain, b.writersInBusiestDomain)
 	case a.writersMet != b.writersMet:
 		return cmp.Compare(a.writersMet, b.writersMet)
 	case a.repeatedDisks != b.repeatedDisks:
@@ -43,7 +43,7 @@ func (c *chooser) cost(disks ...slot.DiskID) (total cost) {
 		d := c.disks[id]
 		writers := c.writers[d.Domain]
 		met |= writers
-		total.writersOnBusiestNode = max(total.writersOnBusiestNode, writers.count())
+		total.writersInBusiestDomain = max(total.writersInBusiestDomain, writers.count())
 		if slices.Contains(c.Previous, id) {
 			total.repeatedDisks++
 		}

@@ -17,14 +17,14 @@ func (c *chooser) setSlots(slots uint64) {
 	c.slack = sum - uint64(c.shards)*usableAfter
 }
 
-// loss returns how much of the slack the grant would use up on a disk's node. The disk must have room for the grant.
+// loss returns how much of the slack the grant would use up in a disk's domain. The disk must have room for the grant.
 func (c *chooser) loss(d *Disk) uint64 {
 	free := c.free[d.Domain]
 	usableAfter := c.usable - c.slots
 	return min(free, usableAfter) - min(free-c.slots, usableAfter)
 }
 
-// fits reports whether the disks can take the grant: there is one for each copy, each is on a node of its own and has
+// fits reports whether the disks can take the grant: there is one for each copy, each is in a domain of its own and has
 // room, and U falls by no more than the grant.
 func (c *chooser) fits(disks []slot.DiskID) bool {
 	if len(disks) != c.shards {

@@ -1,22 +1,22 @@
 // Package placement decides which disks get a grant. Its functions are pure.
 //
-// Placement knows only failure domains, and the text below calls them nodes. A domain is also what writers compete for.
-// Across boxes, that is a node's link. On a home node all grants share one link, so writers avoid each other's disks.
+// Placement knows only failure domains. A domain is a node, or one disk of the home node. It is also what writers
+// compete for: a node's link, or that disk.
 //
 // # Space comes first
 //
-// The copies of a slot lie on different nodes. With c copies and free space f(i) on node i, the usable space is the
-// largest U with Σ min(f(i), U) ≥ c·U: no node can take more than one copy of everything. A grant of n slots must lower
-// U by exactly n, so that all of U can be written.
+// The copies of a slot lie in different domains. With c copies and free space f(i) in domain i, the usable space is the
+// largest U with Σ min(f(i), U) ≥ c·U: no domain can take more than one copy of everything. A grant of n slots must
+// lower U by exactly n, so that all of U can be written.
 //
-// For example, with 2 copies and nodes that have 100, 50 and 50 slots free, U is 100. A grant of 10 slots on the two
-// small nodes would leave 100, 40 and 40, and so a U of 80. Every grant must therefore include the large node.
+// For example, with 2 copies and domains that have 100, 50 and 50 slots free, U is 100. A grant of 10 slots in the two
+// small domains would leave 100, 40 and 40, and so a U of 80. Every grant must therefore include the large domain.
 //
 // In general, let U' = U - n. Before the grant, Σ min(f(i), U') exceeds c·U' by some slack. The grant lowers the term
-// of each of its nodes by that node's loss, which is n for a small node and 0 for a node with at least U free. A set of
-// disks fits if the losses of its nodes do not exceed the slack.
+// of each of its domains by that domain's loss, which is n for a small domain and 0 for a domain with at least U free.
+// A set of disks fits if the losses of its domains do not exceed the slack.
 //
-// That holds for slow disks too. They are avoided until their node has at least U free, and so is needed for all of U.
+// That holds for slow disks too. They are avoided until their domain has at least U free, and so is needed for all of U.
 //
 // With parity, c is the number of shards of a layout, and the same holds for each width in turn (scheme.go).
 //
@@ -24,7 +24,7 @@
 //
 //  1. The grant has the slots that were asked for, but at most an eighth of U. Beside other writers it is short.
 //  2. Of the open segments that fit, the one with the lowest cost is chosen, and among equals the oldest. The cost is
-//     mainly its slow disks, and then the other writers that the grant would meet on its nodes' links; see type cost.
+//     mainly its slow disks, and then the other writers that the grant would meet in its domains; see type cost.
 //  3. Unless that segment costs nothing, or OpenMax segments are open, new segments compete with it: one on the disks
 //     that are best one by one, and one on the disks of each other writer. A new segment has to be cheaper to win. If
 //     no open segment fits, the new ones are always tried. One with fewer slow disks may exceed OpenMax.
@@ -44,7 +44,7 @@ const (
 
 	grantsPerPool = 8 // one grant takes at most this fraction of the usable space
 
-	// turnSlots bounds a grant while writers share nodes unequally. They change places with each grant.
+	// turnSlots bounds a grant while writers share domains unequally. They change places with each grant.
 	turnSlots = 64
 
 	segmentsPerDisk = 16 // at least, so that healing and rebalancing have small units
@@ -57,7 +57,7 @@ const (
 // OpenMax bounds the segments that are opened only to spread the load.
 func OpenMax(disks int) int { return min(4*disks, 8*OthersMax) }
 
-// Usable returns U for the free space of each node.
+// Usable returns U for the free space of each domain.
 func Usable(free map[string]uint64, copies int) uint64 {
 	if copies < 1 || len(free) < copies {
 		return 0
@@ -67,7 +67,7 @@ func Usable(free map[string]uint64, copies int) uint64 {
 	for _, f := range ascending {
 		sum += f
 	}
-	// A node with more than an even part has one copy of everything. The smaller nodes divide the other copies.
+	// A domain with more than an even part has one copy of everything. The smaller domains divide the other copies.
 	for largest := len(ascending) - 1; ascending[largest] > sum/uint64(copies); largest-- {
 		sum -= ascending[largest]
 		copies--
@@ -146,12 +146,12 @@ type chooser struct {
 	Request
 	width, shards int
 	disks         map[slot.DiskID]*Disk // with their sizes in slots of this width
-	free          map[string]uint64     // by node
-	writers       map[string]writerSet  // by node
+	free          map[string]uint64     // by domain
+	writers       map[string]writerSet  // by domain
 	usable        uint64                // U
 
 	slots uint64 // of the grant that is being tried
-	slack uint64 // the greatest loss that its nodes may have together
+	slack uint64 // the greatest loss that its domains may have together
 }
 
 // survey fills in the maps and U.
@@ -195,7 +195,7 @@ func (c *chooser) cheapestSegment() (best Segment, found bool) {
 		return best, true
 	}
 	consider(Segment{Disks: c.bestDisks()})
-	for _, disks := range c.Others { // sharing all nodes with one writer leaves the other writers their whole links
+	for _, disks := range c.Others { // sharing all domains with one writer leaves the other writers theirs alone
 		consider(Segment{Disks: disks})
 	}
 	return best, found

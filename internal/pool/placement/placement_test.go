@@ -16,11 +16,11 @@ type pool struct {
 	left []int // slots, by segment
 }
 
-func newPool(copies, nodes, disks int, size func() uint64) *pool {
+func newPool(copies, domains, disks int, size func() uint64) *pool {
 	p := &pool{Request: Request{Scheme: Scheme{Spare: copies - 1, WidthMax: 1}, Slots: 256}, left: []int{0}}
 	for i := range disks {
 		n := size() * slot.Blocks
-		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Domain: fmt.Sprint(i % nodes), Size: n, Free: n})
+		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Domain: fmt.Sprint(i % domains), Size: n, Free: n})
 	}
 	return p
 }
@@ -49,8 +49,8 @@ func (p *pool) grant() (Choice, bool) {
 func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		nodes := 3 + random.IntN(4)
-		p := newPool(2+random.IntN(2), nodes, nodes+random.IntN(5), func() uint64 { return 120 + random.Uint64N(1900) })
+		domains := 3 + random.IntN(4)
+		p := newPool(2+random.IntN(2), domains, domains+random.IntN(5), func() uint64 { return 120 + random.Uint64N(1900) })
 		free := map[string]uint64{}
 		for _, d := range p.Disks {
 			free[d.Domain] += d.Free / slot.Blocks
@@ -65,7 +65,7 @@ func TestAllOfTheUsableSpaceIsGranted(t *testing.T) {
 				}
 			}
 			if len(used) != p.Spare+1 {
-				t.Fatalf("seed %d: %v repeats a node or overfills a disk", seed, c)
+				t.Fatalf("seed %d: %v repeats a domain or overfills a disk", seed, c)
 			}
 		}
 		for _, f := range free {
@@ -87,8 +87,8 @@ func TestConsecutiveGrantsUseOtherDisks(t *testing.T) {
 	}
 }
 
-// A writer gets its part of the link of its busiest node.
-func TestThreeWritersFillTwoLinksOfSixNodes(t *testing.T) {
+// A writer gets its part of the bandwidth of its busiest domain.
+func TestThreeWritersFillTwoLinksOfSixDomains(t *testing.T) {
 	p, random := newPool(3, 6, 6, large), rand.New(rand.NewPCG(1, 0))
 	writing := make([][]slot.DiskID, 3)
 	for step := range 300 {
@@ -148,7 +148,7 @@ func TestEachDiskSharesDataWithMostOthers(t *testing.T) {
 }
 
 func TestASlowDiskIsAvoided(t *testing.T) {
-	for name, p := range map[string]*pool{"six nodes": newPool(3, 6, 6, large), "two disks each": newPool(3, 3, 6, large)} {
+	for name, p := range map[string]*pool{"six domains": newPool(3, 6, 6, large), "two disks each": newPool(3, 3, 6, large)} {
 		for len(p.Open) < OpenMax(len(p.Disks)) {
 			p.Open = append(p.Open, Segment{ID: slot.SegmentID(len(p.left)), Disks: []slot.DiskID{0, 1, 2}})
 			p.left = append(p.left, slot.PerSegment)
@@ -165,26 +165,26 @@ func TestASlowDiskIsAvoided(t *testing.T) {
 func TestASlowDiskCostsNoSpace(t *testing.T) {
 	const size = 10_000
 	// unused is the number of slots after which the slow disk is needed for all of the usable space.
-	for _, c := range []struct{ nodes, unused int }{{3, 0}, {4, size / 3}, {6, size}} {
-		p, granted := newPool(3, c.nodes, c.nodes, func() uint64 { return size }), 0
+	for _, c := range []struct{ domains, unused int }{{3, 0}, {4, size / 3}, {6, size}} {
+		p, granted := newPool(3, c.domains, c.domains, func() uint64 { return size }), 0
 		p.Disks[0].Slow = true
 		for choice, ok := p.grant(); ok; choice, ok = p.grant() {
 			if granted += choice.Slots; granted < c.unused-p.Slots && p.Disks[0].Free < size {
-				t.Fatalf("on %d nodes, the slow disk is used after %d slots", c.nodes, granted)
+				t.Fatalf("on %d domains, the slow disk is used after %d slots", c.domains, granted)
 			}
 		}
-		if want := c.nodes * size / 3; granted != want {
-			t.Errorf("on %d nodes, %d slots of %d were granted", c.nodes, granted, want)
+		if want := c.domains * size / 3; granted != want {
+			t.Errorf("on %d domains, %d slots of %d were granted", c.domains, granted, want)
 		}
 	}
 }
 
-func TestWritersThatShareNodesUnequallyGetShortGrants(t *testing.T) {
-	for nodes, want := range map[int]int{3: 256, 6: turnSlots} {
-		p := newPool(3, nodes, nodes, large)
+func TestWritersThatShareDomainsUnequallyGetShortGrants(t *testing.T) {
+	for domains, want := range map[int]int{3: 256, 6: turnSlots} {
+		p := newPool(3, domains, domains, large)
 		p.Others = [][]slot.DiskID{{0, 1, 2}}
 		if c, _ := Choose(p.Request); c.Slots != want {
-			t.Errorf("on %d nodes, a grant beside another writer has %d slots, want %d", nodes, c.Slots, want)
+			t.Errorf("on %d domains, a grant beside another writer has %d slots, want %d", domains, c.Slots, want)
 		}
 	}
 }

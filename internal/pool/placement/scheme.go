@@ -2,7 +2,7 @@ package placement
 
 import "dfs/internal/pool/slot"
 
-// Scheme is the layouts that new data may get. The widest ones are filled first, on the nodes with the most room. With
+// Scheme is the layouts that new data may get. The widest ones are filled first, in the domains with the most room. With
 // free space f(i), that gives the minimum over j from 0 to Spare of
 //
 //	WidthMax · (Σ f without the j largest) / (WidthMax + Spare − j)
@@ -11,28 +11,28 @@ type Scheme struct {
 	WidthMax int // 1 for whole copies
 }
 
-// On returns the scheme for so many working nodes. Only too few nodes lower Spare; a lack of room never does.
-func (s Scheme) On(nodes int) Scheme {
-	s.Spare = min(s.Spare, nodes-1)
+// On returns the scheme for so many working domains. Only too few domains lower Spare; a lack of room never does.
+func (s Scheme) On(domains int) Scheme {
+	s.Spare = min(s.Spare, domains-1)
 	return s
 }
 
-// Widest returns the greatest width that so many nodes allow, and at least 1.
-func (s Scheme) Widest(nodes int) int { return max(1, min(s.WidthMax, nodes-s.Spare)) }
+// Widest returns the greatest width that so many domains allow, and at least 1.
+func (s Scheme) Widest(domains int) int { return max(1, min(s.WidthMax, domains-s.Spare)) }
 
-// Fill returns the data that fits into the nodes' free space, and the most space that this takes on one node. It ignores
-// the slots' heads.
-func (s Scheme) Fill(free map[string]uint64) (usable, mostPerNode uint64) {
+// Fill returns the data that fits into the domains' free space, and the most space that this takes in one domain. It
+// ignores the slots' heads.
+func (s Scheme) Fill(free map[string]uint64) (usable, mostPerDomain uint64) {
 	for width := s.WidthMax; width >= 1; width-- {
 		left := make(map[string]uint64, len(free))
-		for node, f := range free {
-			left[node] = f - min(f, mostPerNode)
+		for domain, f := range free {
+			left[domain] = f - min(f, mostPerDomain)
 		}
 		perShard := Usable(left, width+s.Spare)
 		usable += uint64(width) * perShard
-		mostPerNode += perShard
+		mostPerDomain += perShard
 	}
-	return usable, mostPerNode
+	return usable, mostPerDomain
 }
 
 // Slots returns the number of full slots that the disks can take.
@@ -47,7 +47,7 @@ func (s Scheme) Slots(disks []Disk) (slots uint64) {
 			free[d.Domain] += left[i] / blocks
 		}
 		fit, taken := Usable(free, width+s.Spare), map[string]uint64{}
-		for i, d := range disks { // a node takes at most one shard of each slot
+		for i, d := range disks { // a domain takes at most one shard of each slot
 			n := min(left[i]/blocks, fit-taken[d.Domain])
 			taken[d.Domain] += n
 			left[i] -= n * blocks

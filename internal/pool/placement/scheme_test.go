@@ -10,7 +10,7 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-func nodesOf(sizes ...uint64) map[string]uint64 {
+func domainsOf(sizes ...uint64) map[string]uint64 {
 	free := map[string]uint64{}
 	for i, size := range sizes {
 		free[fmt.Sprint(i)] = size
@@ -41,7 +41,7 @@ func TestTheSizesInTheManual(t *testing.T) {
 		{[]uint64{40, 40, 40, 40, 40, 40}, []uint64{120, 192, 80, 160}},
 	} {
 		for i, s := range schemes {
-			if got, _ := s.Fill(nodesOf(c.sizes...)); got != c.want[i] {
+			if got, _ := s.Fill(domainsOf(c.sizes...)); got != c.want[i] {
 				t.Errorf("%+v on %v holds %d, want %d", s, c.sizes, got, c.want[i])
 			}
 		}
@@ -56,7 +56,7 @@ func TestFillReachesTheFormula(t *testing.T) {
 		for i := range sizes {
 			sizes[i] = 1e5 * (1 + random.Uint64N(20))
 		}
-		if got, _ := s.Fill(nodesOf(sizes...)); got > byFormula(s, sizes) || got+30 < byFormula(s, sizes) {
+		if got, _ := s.Fill(domainsOf(sizes...)); got > byFormula(s, sizes) || got+30 < byFormula(s, sizes) {
 			t.Fatalf("%+v on %v holds %d, and the formula says %d", s, sizes, got, byFormula(s, sizes))
 		}
 	}
@@ -66,8 +66,8 @@ func TestFillReachesTheFormula(t *testing.T) {
 func TestAllPromisedSlotsAreGrantedWithParity(t *testing.T) {
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		nodes := 3 + random.IntN(5)
-		p := newPool(2+random.IntN(2), nodes, nodes+random.IntN(4), func() uint64 { return 120 + random.Uint64N(900) })
+		domains := 3 + random.IntN(5)
+		p := newPool(2+random.IntN(2), domains, domains+random.IntN(4), func() uint64 { return 120 + random.Uint64N(900) })
 		p.WidthMax = slot.WidthMax
 		promised, granted, width := p.Scheme.Slots(p.Disks), uint64(0), slot.WidthMax
 		for c, ok := p.grant(); ok; c, ok = p.grant() {
@@ -78,7 +78,7 @@ func TestAllPromisedSlotsAreGrantedWithParity(t *testing.T) {
 				}
 			}
 			if len(used) != c.Width+p.Spare || c.Width > width {
-				t.Fatalf("seed %d: %v repeats a node, overfills a disk, or follows the narrower width %d", seed, c, width)
+				t.Fatalf("seed %d: %v repeats a domain, overfills a disk, or follows the narrower width %d", seed, c, width)
 			}
 			granted += uint64(c.Slots)
 			width = c.Width
@@ -89,12 +89,12 @@ func TestAllPromisedSlotsAreGrantedWithParity(t *testing.T) {
 	}
 }
 
-func TestFewerNodesLowerTheWidthFirst(t *testing.T) {
-	for nodes, want := range map[int][2]int{7: {4, 6}, 6: {4, 6}, 5: {3, 5}, 4: {2, 4}, 3: {1, 3}, 2: {1, 2}} {
-		p := newPool(3, nodes, nodes, large)
-		p.Scheme = Scheme{Spare: 2, WidthMax: slot.WidthMax}.On(nodes)
+func TestFewerDomainsLowerTheWidthFirst(t *testing.T) {
+	for domains, want := range map[int][2]int{7: {4, 6}, 6: {4, 6}, 5: {3, 5}, 4: {2, 4}, 3: {1, 3}, 2: {1, 2}} {
+		p := newPool(3, domains, domains, large)
+		p.Scheme = Scheme{Spare: 2, WidthMax: slot.WidthMax}.On(domains)
 		if c, _ := p.grant(); [2]int{c.Width, len(c.Disks)} != want {
-			t.Errorf("on %d nodes, a segment has width %d and %d shards, want %v", nodes, c.Width, len(c.Disks), want)
+			t.Errorf("on %d domains, a segment has width %d and %d shards, want %v", domains, c.Width, len(c.Disks), want)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestFullDisksNeverLowerTheParity(t *testing.T) {
 	p.WidthMax = slot.WidthMax
 	p.Disks[0].Free, p.Disks[1].Free = 0, 0
 	if c, ok := p.grant(); ok {
-		t.Errorf("two nodes with room took %v", c)
+		t.Errorf("two domains with room took %v", c)
 	}
 }
 

@@ -37,7 +37,7 @@ const (
 	changeMissing
 	changeRemoveCopy
 	changeRemoveSegment
-	changeDiscardStray
+	changeDiscardUnlisted
 	changeEndDiscard
 	changeDiskState
 	changeForget
@@ -119,8 +119,8 @@ func readChange(r *fields.Reader) Change {
 		return RemoveCopy(readCopyName(r))
 	case changeRemoveSegment:
 		return RemoveSegment(r.Uint())
-	case changeDiscardStray:
-		return DiscardStray(readCopyName(r))
+	case changeDiscardUnlisted:
+		return DiscardUnlisted(readCopyName(r))
 	case changeEndDiscard:
 		return EndDiscard(readCopyName(r))
 	case changeDiskState:

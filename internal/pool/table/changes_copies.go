@@ -170,15 +170,15 @@ func (c RemoveSegment) apply(t *Table, _ Entry) error {
 	return nil
 }
 
-// DiscardStray orders a node to delete a copy that the table does not list.
-type DiscardStray CopyName
+// DiscardUnlisted orders a node to delete a copy that the table does not list.
+type DiscardUnlisted CopyName
 
-func (c DiscardStray) appendTo(b []byte) []byte {
-	return CopyName(c).appendFields(append(b, changeDiscardStray))
+func (c DiscardUnlisted) appendTo(b []byte) []byte {
+	return CopyName(c).appendFields(append(b, changeDiscardUnlisted))
 }
 
 // Check returns the reason why the table would refuse the change after the given index.
-func (c DiscardStray) Check(t *Table, index uint64) error {
+func (c DiscardUnlisted) Check(t *Table, index uint64) error {
 	if c.Segment >= t.NextSegment() || c.ID.Compare(slot.Stamp{Timeline: t.Timeline, Index: index}) > 0 {
 		return errors.New(errors.KindAgain, "the copy of segment %v on disk %v is newer than the table", c.Segment, c.Disk)
 	}
@@ -189,7 +189,7 @@ func (c DiscardStray) Check(t *Table, index uint64) error {
 	return t.mayDelete(1)
 }
 
-func (c DiscardStray) apply(t *Table, e Entry) error {
+func (c DiscardUnlisted) apply(t *Table, e Entry) error {
 	err := c.Check(t, e.Index-1)
 	if err == nil {
 		t.discard(CopyName(c))

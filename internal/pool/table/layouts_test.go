@@ -77,7 +77,7 @@ func TestALayoutGoesOnlyIfAnotherIsAsSafe(t *testing.T) {
 	if !slices.Equal(s.Discards, old) {
 		t.Errorf("the orders are %v, want %v", s.Discards, old)
 	}
-	s.refuses("it is the only layout", RemoveLayout{1, 2}, RemoveCopy(s.shard(2, 2)), DiscardStray(s.shard(2, 0)))
+	s.refuses("it is the only layout", RemoveLayout{1, 2}, RemoveCopy(s.shard(2, 2)), DiscardUnlisted(s.shard(2, 0)))
 }
 
 func TestADegradedSegmentMayChangeItsLayout(t *testing.T) {
@@ -144,14 +144,14 @@ func TestALayoutIsAddedWholeOrNotAtAll(t *testing.T) {
 
 func TestAnOrderNamesItsShard(t *testing.T) {
 	s := newConverted(t)
-	stray := CopyName{Disk: 1, Segment: 1, Shard: slot.ShardOf(2, 1)}
-	s.must(DiscardStray(stray), EndDiscard{Disk: 1, Segment: 1, ID: slot.Stamp{Index: s.index}},
+	unlisted := CopyName{Disk: 1, Segment: 1, Shard: slot.ShardOf(2, 1)}
+	s.must(DiscardUnlisted(unlisted), EndDiscard{Disk: 1, Segment: 1, ID: slot.Stamp{Index: s.index}},
 		AddCopy{1, 1, slot.ShardOf(3, 1)})
-	if got := s.DiscardsOn(1); !slices.Equal(got, []CopyName{stray}) {
+	if got := s.DiscardsOn(1); !slices.Equal(got, []CopyName{unlisted}) {
 		t.Errorf("the orders are %v", got)
 	}
 	s.must(Forget{Disks: disks(3)})
-	s.refuses("the segment is short of a shard", DiscardStray{Disk: 4, Segment: 1, Shard: slot.ShardOf(2, 2)})
+	s.refuses("the segment is short of a shard", DiscardUnlisted{Disk: 4, Segment: 1, Shard: slot.ShardOf(2, 2)})
 }
 
 func TestLackingJudgesEachSlot(t *testing.T) {
@@ -229,7 +229,7 @@ func (s *script) randomChange(random *rand.Rand) Change {
 	shard := slot.ShardOf(name.Shard.Width(), random.IntN(name.Shard.Width()+slot.ParityMax))
 	changes := []Change{
 		AddLayout{1, width, order[:width+random.IntN(3)]}, AddCopy{1, order[0], shard},
-		RemoveLayout{1, width}, RemoveCopy(name), DiscardStray{Disk: order[0], Segment: 1, Shard: shard},
+		RemoveLayout{1, width}, RemoveCopy(name), DiscardUnlisted{Disk: order[0], Segment: 1, Shard: shard},
 		SetMissing{name, slot.SetOf(random.IntN(6))}, SetDisk{ID: order[0], Node: fmt.Sprint("n", int(order[1]))},
 		SetSettings{Copies: 2 + random.IntN(2), Parity: true},
 	}
@@ -269,13 +269,13 @@ func everyParityChange() []Change {
 	name := CopyName{3, 1, slot.ShardOf(4, 5), slot.Stamp{Timeline: 2, Index: 300}}
 	return []Change{SetSettings(parityOne), CreateSegment{16, 2, disks(1, 2, 3)}, AddCopy{1, 3, name.Shard},
 		AddLayout{1, 3, disks(4, 3, 2, 1)}, RemoveLayout{1, 1}, SetWidening{true, parityOne},
-		SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), DiscardStray(name), EndDiscard(name)}
+		SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), DiscardUnlisted(name), EndDiscard(name)}
 }
 
 // sampleParityTable has a shard in each state, and an order to discard one.
 func sampleParityTable(t testing.TB) *Table {
 	s := newConverted(t)
-	s.must(DiscardStray{Disk: 4, Segment: 1, Shard: slot.ShardOf(3, 4)}, AddCopy{1, 5, slot.ShardOf(2, 3)},
+	s.must(DiscardUnlisted{Disk: 4, Segment: 1, Shard: slot.ShardOf(3, 4)}, AddCopy{1, 5, slot.ShardOf(2, 3)},
 		SetMissing{s.shard(2, 0), slot.SetOf(1)}, SetMissing{s.shard(2, 1), slot.Range(0, 8)}, SetWidening{true, parityOne})
 	return &s.Table
 }

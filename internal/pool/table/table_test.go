@@ -119,10 +119,10 @@ func TestOnlySurplusCopiesAreRemoved(t *testing.T) {
 	s.must(SetMissing{s.name(1, 3), ""}, SetDisk{ID: 3, Node: "n2"})
 	s.refuses("the other copies share a node", RemoveCopy(first))
 	s.must(SetDisk{ID: 3, Node: "n3"}, RemoveCopy(first), EndDiscard{Disk: 1, Segment: 1})
-	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardStray(s.name(1, 2)), RemoveSegment(1),
+	s.refuses("the data needs it", RemoveCopy(s.name(1, 2)), DiscardUnlisted(s.name(1, 2)), RemoveSegment(1),
 		FreeSlots{1, slot.SetOf(0), 64, 0})
-	s.refuses("the table is older than the disk", DiscardStray{Disk: 4, Segment: 2},
-		DiscardStray{4, 1, slot.Whole, slot.Stamp{Index: 99}})
+	s.refuses("the table is older than the disk", DiscardUnlisted{Disk: 4, Segment: 2},
+		DiscardUnlisted{4, 1, slot.Whole, slot.Stamp{Index: 99}})
 	if !slices.Equal(s.Discards, []CopyName{first}) {
 		t.Errorf("the orders are %v", s.Discards)
 	}
@@ -135,7 +135,7 @@ func TestRecoveryDeletesNothingUntilResume(t *testing.T) {
 	s.must(SetCluster{"second", 70}, SetCluster{"second", 80}, AddCopy{1, 3, slot.Whole})
 	s.must(SetMissing{s.name(1, 3), ""})
 	s.EndWriter(s.index, 1)
-	deletions := []Change{FreeSlots{1, slot.SetOf(1), 10, 0}, RemoveCopy(s.name(1, 1)), DiscardStray{Disk: 4, Segment: 2}}
+	deletions := []Change{FreeSlots{1, slot.SetOf(1), 10, 0}, RemoveCopy(s.name(1, 1)), DiscardUnlisted{Disk: 4, Segment: 2}}
 	s.refuses("the cluster was recovered", append(deletions, GrantSlots{2, 1, 1})...)
 	if s.NextSegment() != 70<<32|1 || s.Segment(1).Free != "" {
 		t.Errorf("the next segment is %v after %+v", s.NextSegment(), s.Segment(1))
@@ -155,7 +155,7 @@ func TestRandomChangesKeepEveryAdoptedSlot(t *testing.T) {
 			ref := slot.Ref{Segment: 1 + slot.SegmentID(random.IntN(4)), Slot: random.IntN(3)}
 			id, name := ref.Segment, s.name(ref.Segment, disk())
 			changes := []Change{CreateSegment{3, 0, []slot.DiskID{disk(), disk()}}, GrantSlots{step, id, 2}, CloseSegment(id),
-				AddCopy{id, disk(), slot.Whole}, SetMissing{name, ""}, RemoveCopy(name), RemoveSegment(id), DiscardStray(name),
+				AddCopy{id, disk(), slot.Whole}, SetMissing{name, ""}, RemoveCopy(name), RemoveSegment(id), DiscardUnlisted(name),
 				EndDiscard(name), FreeSlots{id, slot.SetOf(ref.Slot), 64, 0}, Forget{Disks: []slot.DiskID{disk()}}}
 			_ = s.try(changes[random.IntN(len(changes)-1+int(step/300))]) // most are refused
 			var e Events
@@ -184,7 +184,7 @@ func everyChange() []Change {
 	name := CopyName{3, 1, slot.Whole, slot.Stamp{Timeline: 2, Index: 300}}
 	return []Change{SetSettings{Copies: 3, HealAfterSeconds: 60}, SetNode{"n5", "n5:1", true}, SetDisk{5, "n5", "/e", 900, DiskFilling},
 		CreateSegment{16, 0, []slot.DiskID{2, 5}}, GrantSlots{9, 2, 4}, FreeSlots{1, slot.SetOf(1), 10, 0}, CloseSegment(1),
-		AddCopy{1, 3, slot.Whole}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardStray(name),
+		AddCopy{1, 3, slot.Whole}, SetMissing{name, slot.SetOf(9)}, RemoveCopy(name), RemoveSegment(2), DiscardUnlisted(name),
 		EndDiscard(name),
 		SetDiskState{1, DiskActive, DiskDraining}, Forget{[]slot.DiskID{4}, "n4", true}, EndForget(4),
 		SetCluster{"second", 7}, Resume{}}
@@ -196,7 +196,7 @@ func TestGolden(t *testing.T) {
 		t.Errorf("decoded %v: %v", got, err)
 	}
 	s := newScript(t)
-	s.must(DiscardStray{Disk: 3, Segment: 1}, Forget{Disks: []slot.DiskID{4}}, SetMissing{s.name(1, 2), slot.SetOf(0)})
+	s.must(DiscardUnlisted{Disk: 3, Segment: 1}, Forget{Disks: []slot.DiskID{4}}, SetMissing{s.name(1, 2), slot.SetOf(0)})
 	golden.Check(t, "changes.hex", encoded)
 	golden.Check(t, "events.hex", sampleEvents())
 	golden.Check(t, "table.hex", s.AppendTo(nil))

@@ -99,7 +99,7 @@ func (c *cookies) surplus(account string) []cookieDigest {
 	return append(expired, own[:max(0, len(own)+1-cookiesMax)]...)
 }
 
-// end ends logins in this process. After an error, a restart may revive them.
+// end ends logins in this process. After an error, a restart may make them valid again.
 func (c *cookies) end(digests []cookieDigest) (err error) {
 	for _, digest := range digests {
 		c.mu.Lock()

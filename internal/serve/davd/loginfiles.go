@@ -27,7 +27,7 @@ type savedLogin struct {
 type loginFiles string
 
 // read returns the logins that it can read. It removes a damaged file or one of another version, whose user must log in
-// again. Otherwise that file could revive the login after a logout.
+// again. Otherwise that file could make the login valid after a logout.
 func (dir loginFiles) read() (map[cookieDigest]savedLogin, error) {
 	entries, err := os.ReadDir(string(dir))
 	if errors.Is(err, os.ErrNotExist) {

@@ -142,10 +142,10 @@ func nameFromWire(n *poolpb.CopyName) table.CopyName {
 		ID: slot.Stamp{Index: n.Id.Index}}
 }
 
-// DiscardStrays orders a node to delete the strays of its last report.
-func (c *Cluster) DiscardStrays(node string) error {
-	for _, stray := range c.LastReport(node).GetStrays() {
-		if err := c.Change(table.DiscardStray(nameFromWire(stray.Copy))); err != nil {
+// DiscardUnlisted orders a node to delete the unlisted copies of its last report.
+func (c *Cluster) DiscardUnlisted(node string) error {
+	for _, unlisted := range c.LastReport(node).GetStrays() {
+		if err := c.Change(table.DiscardUnlisted(nameFromWire(unlisted.Copy))); err != nil {
 			return err
 		}
 	}

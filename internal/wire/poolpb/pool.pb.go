@@ -1524,7 +1524,7 @@ type ReportRequest struct {
 	After          uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
 	Copies         []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
 	Strays         []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
-	Discarded      []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"`                                  // orders that are taken; a copy that outlasts a restart is a stray
+	Discarded      []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"`                                  // orders that are taken; a copy that outlasts a restart is unlisted
 	SendsFrontiers bool                   `protobuf:"varint,13,opt,name=sends_frontiers,json=sendsFrontiers,proto3" json:"sends_frontiers,omitempty"` // and obeys store_age; false from a node of release 0.7 or older
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -8,7 +8,7 @@ import (
 
 // isDue reports whether the settings, or a widening, ask for another layout than l.
 func (p *planner) isDue(l layout) bool {
-	return l.width > p.WidthMax || p.widens && l.width < p.Widest(p.WorkingNodes)
+	return l.width > p.WidthMax || p.widens && l.width < p.Widest(p.WorkingDomains)
 }
 
 // convert begins the conversion of a segment that is due, or counts why it cannot begin. It reports whether the segment
@@ -32,7 +32,7 @@ func (p *planner) postpone(l layout) {
 }
 
 func (p *planner) toCopies(l layout) bool {
-	site := p.findSite(l, layout{l.Segment, 1}, p.On(p.WorkingNodes).Spare)
+	site := p.findSite(l, layout{l.Segment, 1}, p.On(p.WorkingDomains).Spare)
 	if site.fit == fitsNot {
 		p.countNoRoom(l)
 		return false
@@ -42,11 +42,11 @@ func (p *planner) toCopies(l layout) bool {
 	return true
 }
 
-// widen takes the widest layout that has room, and that saves space. On unequal nodes some segments stay narrow. That is
-// a lack of room only while much space is stranded.
+// widen takes the widest layout that has room, and that saves space. In unequal domains some segments stay narrow. That
+// is a lack of room only while much space is stranded.
 func (p *planner) widen(l layout) bool {
 	wouldSave := false
-	for width := p.Widest(p.WorkingNodes); width > l.width; width-- {
+	for width := p.Widest(p.WorkingDomains); width > l.width; width-- {
 		wider := layout{l.Segment, width}
 		if p.totalBlocks(wider) > p.totalBlocks(l) { // the heads of very short slots
 			continue
@@ -147,7 +147,7 @@ func (p *planner) replaces(goal, other layout) bool {
 	spare := p.spare(goal, p.isReliable)
 	mayReturn := p.table.IsMisplaced(other.Segment) // one box that is off can then hide a whole layout
 	mayHelp := func(c table.Copy) bool {
-		return p.diskOf(c).Working || mayReturn && !c.Pending // a pending copy may be a stray with data
+		return p.diskOf(c).Working || mayReturn && !c.Pending // a pending copy may be an unlisted copy with data
 	}
 	otherSpare := p.table.AcrossDisks().CountSpread(other.Segment, other.width, mayHelp) - other.width
 	return spare >= p.Spare || spare >= 0 && spare > otherSpare

@@ -25,12 +25,12 @@ func equal(nodes int, slots uint64) []uint64 { return slices.Repeat([]uint64{slo
 func (w *world) setParity(parity int) {
 	s := table.Settings{Copies: 1 + parity, Parity: true}
 	w.apply(table.SetSettings(s), table.SetWidening{On: true, For: s})
-	w.narrowToListedNodes()
+	w.narrowToListedDomains()
 }
 
-// narrowToListedNodes does what dfs node remove and dfs pool set --parity do last.
-func (w *world) narrowToListedNodes() {
-	w.narrowing.Nodes = newPlanner(&w.Table, w.conditions()).listedDomains
+// narrowToListedDomains does what dfs node remove and dfs pool set --parity do last.
+func (w *world) narrowToListedDomains() {
+	w.narrowing.Domains = newPlanner(&w.Table, w.conditions()).listedDomains
 }
 
 // percentAs returns how much of the data has only the given layout, whole and on working disks.
@@ -210,7 +210,7 @@ func TestRedundantDataWaitsForADiskOrARemoval(t *testing.T) {
 	if plan := w.run(); w.pulled > 0 || plan.AwaitDiskBlocks != w.LiveBlocks {
 		t.Fatalf("the plan does not wait: %+v", plan)
 	}
-	w.narrowToListedNodes()
+	w.narrowToListedDomains()
 	w.wantAll(3, 2)
 }
 
@@ -318,7 +318,7 @@ func TestManyCopiesAskForNoThirdParityShard(t *testing.T) {
 	w.wantAll(1, 3)
 }
 
-func TestAStrayCopyStaysWhileAShardIsSilent(t *testing.T) {
+func TestAnUnlistedCopyStaysWhileAShardIsSilent(t *testing.T) {
 	w := newParityWorld(t, 1, equal(3, 1000)...)
 	w.write(10)
 	id := w.Segments[0].ID

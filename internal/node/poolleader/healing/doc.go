@@ -4,7 +4,7 @@
 //  1. Seal the segment: close it, and recall its grants, so that no writer can add a slot that a new copy would miss.
 //  2. Add a pending copy. Its node pulls the slots from the other copies (package storage), and reports those that it
 //     still lacks. A copy is complete once it has been reported and lacks none.
-//  3. Remove a surplus copy, once enough other nodes have complete copies on disks that work and have been checked.
+//  3. Remove a surplus copy, once enough other domains have complete copies on disks that work and have been checked.
 //
 // A conversion is the same with a whole layout: it adds all pending copies of the new one, and later removes the old one.
 //
@@ -14,10 +14,12 @@
 //
 // # Counting copies
 //
+// A failure domain is a node, or one disk of the home node.
+//
 // A disk is gone once the leader stops waiting for it: at once if its node reports it as failed or missing, and
 // otherwise after the pool's delay for healing, or sooner if it hangs (reportSet.patience in package poolleader).
 //
-// A layout of width k needs k different shards, and the pool wants m spare ones. Copies on one node count once, and so
+// A layout of width k needs k different shards, and the pool wants m spare ones. Copies in one domain count once, and so
 // do twins: copies of one shard. A copy is good if it is complete and its disk works now. A copy stays if the segment
 // can count on it in the long run: its disk is neither gone nor draining, and the copy is complete or its disk is able
 // to complete it. So a copy on a silent disk stays but is not good, and a copy on a draining disk is good but does not
@@ -42,7 +44,7 @@
 // # Conversions
 //
 // A segment with several layouts loses the others as soon as that is safe, and they heal until then. So one step both
-// finishes and cancels a conversion. If no layout has enough nodes for its spare shards, the segment keeps the
+// finishes and cancels a conversion. If no layout has enough domains for its spare shards, the segment keeps the
 // narrowest, which then narrows further. A conversion begins (convert.go, site.go) for one of three reasons:
 //
 //   - The settings no longer allow parity.
@@ -54,10 +56,10 @@
 //
 // # Switches
 //
-// With a home node, each of its disks is a failure domain, and stands for a node in this text. The disks of other nodes
-// count as draining. A change of the home node is a switch (switch.go), which leaves segments misplaced. Such a segment
-// is short, but it counts as a conversion while it has its spare shards across disks. It goes straight to the widest
-// layout that has room. If it loses a disk, it comes first. If no layout has room then, it heals across disks.
+// With a home node, only its disks take copies. The disks of other nodes count as draining. A change of the home node
+// is a switch (switch.go), which leaves segments misplaced. Such a segment is short, but it counts as a conversion
+// while it has its spare shards across disks. It goes straight to the widest layout that has room. If it loses a disk,
+// it comes first. If no layout has room then, it heals across disks.
 //
 // # Narrowing
 //
@@ -69,7 +71,7 @@
 //	cost   Each short segment is written once more, in the widest layout that fits. It may be widened again later.
 //	stop   No more than a tenth of the usable space is left, or a disk can take the missing shards.
 //
-// While data waits for a node, nothing is widened or rebalanced, because that node's return would undo the work.
+// While data waits for a domain, nothing is widened or rebalanced, because that domain's return would undo the work.
 //
 // A drain narrows at once, and may fill the pool.
 //

@@ -71,15 +71,15 @@ func (p *planner) target(l layout, staying []table.Copy) (best *disk) {
 	return best
 }
 
-// mayGrow reports whether a layout has a shard beyond the staying ones, and whether a working node is left for that.
+// mayGrow reports whether a layout has a shard beyond the staying ones, and whether a working domain is left for that.
 func (p *planner) mayGrow(l layout, staying []table.Copy) bool {
-	usedNodes := 0
+	usedDomains := 0
 	for _, c := range staying {
 		if p.diskOf(c).takesCopies() {
-			usedNodes++
+			usedDomains++
 		}
 	}
-	return l.canGrow(staying) && usedNodes < p.WorkingNodes
+	return l.canGrow(staying) && usedDomains < p.WorkingDomains
 }
 
 // apartFrom yields the disks whose domains have none of the copies.

@@ -108,7 +108,7 @@ func (p *planner) goal(s *table.Segment) layout {
 
 // merit ranks the layouts of a segment. An earlier field outweighs all later ones.
 type merit struct {
-	reach   int  // spare shards that the pool has nodes for, up to those that the settings ask for
+	reach   int  // spare shards that the pool has domains for, up to those that the settings ask for
 	staying int  // spare shards that stay, with the same limit
 	good    int  // spare shards; they count only between layouts that need healing
 	allowed bool // by the settings

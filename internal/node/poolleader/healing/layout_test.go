@@ -54,8 +54,8 @@ func (w *world) fillUp(ids ...slot.DiskID) {
 	}
 }
 
-// withStray has one segment of 3+1 on four full nodes. A whole copy of it is pending on disk 2.
-func withStray(t *testing.T) *world {
+// withUnlistedCopy has one segment of 3+1 on four full nodes. A whole copy of it is pending on disk 2.
+func withUnlistedCopy(t *testing.T) *world {
 	w := newParityWorld(t, 1, equal(4, 1000)...)
 	w.write(12)
 	id := w.Segments[0].ID
@@ -65,7 +65,7 @@ func withStray(t *testing.T) *world {
 }
 
 func TestAWideLayoutHealsWhileTheNarrowOneHasNoRoom(t *testing.T) {
-	w := withStray(t)
+	w := withUnlistedCopy(t)
 	w.setParity(2)
 	w.apply(table.Forget{Disks: []slot.DiskID{1}})
 	w.apply(table.SetNode{ID: "1"}, table.SetDisk{ID: 9, Node: "1", Blocks: 6 * slot.Blocks, State: table.DiskFilling})
@@ -74,8 +74,8 @@ func TestAWideLayoutHealsWhileTheNarrowOneHasNoRoom(t *testing.T) {
 	}
 }
 
-func TestAStrayCopyMakesNoRoomForADrain(t *testing.T) {
-	w := withStray(t)
+func TestAnUnlistedCopyMakesNoRoomForADrain(t *testing.T) {
+	w := withUnlistedCopy(t)
 	if short := Shortfall(&w.Table, w.conditions(), []slot.DiskID{1}); short != w.LiveBlocks {
 		t.Errorf("%d blocks of %d are said not to fit", short, w.LiveBlocks)
 	}
@@ -101,7 +101,7 @@ func TestNoSegmentKeepsSeveralLayouts(t *testing.T) {
 				}
 			}
 			clear(w.broken)
-			w.narrowToListedNodes()
+			w.narrowToListedDomains()
 			if plan := w.run(); plan.Unfinished > 0 || plan.ConvertBlocks > 0 {
 				t.Errorf("with the settings %+v, work is left: %+v", w.Settings, plan)
 			}

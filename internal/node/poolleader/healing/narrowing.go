@@ -20,9 +20,9 @@ const (
 
 // Narrowing is the decision to narrow, or the countdown to that decision. It outlives a plan and a leader.
 type Narrowing struct {
-	// Nodes is not 0 once narrowing has started. The decision holds only while exactly so many nodes take copies, so
+	// Domains is not 0 once narrowing has started. The decision holds only while exactly so many domains take copies, so
 	// a further outage gets a countdown of its own.
-	Nodes int `json:"nodes"`
+	Domains int `json:"nodes"`
 	// Left is the time until narrowing starts, or 0 if no countdown runs.
 	Left time.Duration `json:"left_nanoseconds"`
 }
@@ -31,8 +31,8 @@ type Narrowing struct {
 func (n Narrowing) After(plan Plan, elapsed, wait time.Duration) Narrowing {
 	// A segment with grants may have no data yet. It leaves its dead disk only while narrowing recalls those grants.
 	isHealed := plan.HealBlocks == plan.LostBlocks && len(plan.Urgent) == 0
-	if isHealed || plan.WorkingNodes > n.Nodes {
-		n.Nodes = 0
+	if isHealed || plan.WorkingDomains > n.Domains {
+		n.Domains = 0
 	}
 	mayBeExposed := plan.awaitsSilentDisk || plan.hasUnreachableData // as after an election, or in a second outage
 	switch {
@@ -44,12 +44,12 @@ func (n Narrowing) After(plan Plan, elapsed, wait time.Duration) Narrowing {
 	case n.Left > elapsed:
 		n.Left -= elapsed
 	default:
-		n = Narrowing{Nodes: plan.WorkingNodes}
+		n = Narrowing{Domains: plan.WorkingDomains}
 	}
 	return n
 }
 
-// narrow is for a short layout whose next copy no disk can take. A narrower layout needs fewer nodes, and more space.
+// narrow is for a short layout whose next copy no disk can take. A narrower layout needs fewer domains, and more space.
 // It reports whether the segment will be converted without a change of the disks.
 func (p *planner) narrow(l layout, staying []table.Copy) bool {
 	if l.width == 1 || !l.isNarrowest() || p.table.Recovered || !l.Decodes(p.isGood) {
@@ -58,7 +58,7 @@ func (p *planner) narrow(l layout, staying []table.Copy) bool {
 	switch {
 	case slices.ContainsFunc(l.Copies, p.isDraining):
 		return p.narrowForDrain(l)
-	case p.narrowing.Nodes != p.WorkingNodes:
+	case p.narrowing.Domains != p.WorkingDomains:
 		p.awaitDisk(l, staying)
 		return false
 	}
@@ -86,8 +86,8 @@ func (p *planner) awaitDisk(l layout, staying []table.Copy) {
 	if p.isTooFull {
 		p.TooFullBlocks += dataBlocks(l.Segment)
 	}
-	if p.WorkingNodes < p.shards(l) {
-		p.awaitsNode = true
+	if p.WorkingDomains < p.shards(l) {
+		p.awaitsDomain = true
 	}
 }
 
@@ -112,7 +112,7 @@ func (p *planner) narrowWithinRoom(l layout) bool {
 
 // findNarrower returns the widest narrower layout that has room, and more spare shards than those of l that stay.
 func (p *planner) findNarrower(l layout) (best site) {
-	spare := p.On(p.WorkingNodes).Spare
+	spare := p.On(p.WorkingDomains).Spare
 	if spare <= max(0, p.spare(l, p.stays)) {
 		return best
 	}
@@ -136,7 +136,7 @@ func (p *planner) keepsRoom(s site) bool {
 		}
 		rooms = append(rooms, placement.Disk{Domain: d.domainName, Free: free})
 	}
-	room := p.On(p.WorkingNodes).Slots(rooms) * slot.PieceBlocks
+	room := p.On(p.WorkingDomains).Slots(rooms) * slot.PieceBlocks
 	usable := p.table.LiveBlocks + p.table.DroppedBlocks + room
 	return room >= usable/keptFraction
 }

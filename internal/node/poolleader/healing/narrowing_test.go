@@ -169,7 +169,7 @@ func TestABoxThatNeverReturns(t *testing.T) {
 			w.pulled = 0
 			w.pass(time.Hour)
 			if h.parity == 2 { // the data still has redundancy, so the operator has to ask
-				w.narrowing.Nodes = len(h.sizes) - 1
+				w.narrowing.Domains = len(h.sizes) - 1
 			}
 			plan, room := w.run(), w.room()
 			usable := w.LiveBlocks + room
@@ -189,7 +189,7 @@ func TestADecisionDoesNotCoverAFurtherOutage(t *testing.T) {
 	w := newParityWorld(t, 2, equal(6, 1000)...)
 	w.write(1000)
 	w.apply(table.Forget{Disks: []slot.DiskID{1}})
-	w.narrowToListedNodes()
+	w.narrowToListedDomains()
 	w.broken[2] = dead
 	if w.pass(night); w.pulled > 0 {
 		t.Fatalf("%d blocks were pulled in the night", w.pulled)
@@ -235,7 +235,7 @@ func TestNarrowingLastsUntilAnEmptySegmentLosesItsGrants(t *testing.T) {
 	w.apply(table.CreateSegment{Slots: 16, Width: 3, Disks: []slot.DiskID{1, 2, 3, 4, 5}},
 		table.GrantSlots{Segment: empty, Count: 16})
 	w.broken[1] = dead
-	w.narrowing = Narrowing{Nodes: 4}
+	w.narrowing = Narrowing{Domains: 4}
 	w.pass(time.Second)
 	if plan := w.plan(); plan.HealBlocks > 0 || !plan.Recall[empty] || !plan.Urgent[empty] {
 		t.Fatalf("want all data narrowed, and the grant still recalled: %+v", plan)

@@ -20,7 +20,7 @@ type Plan struct {
 	LostBlocks      uint64 // the part of HealBlocks with slots that no healing can restore
 	Unfinished      int    // segments that have data or grants, and are not settled
 	Pulling         bool   // some copy is pending
-	WorkingNodes    int    // failure domains with a disk that takes copies
+	WorkingDomains  int    // failure domains with a disk that takes copies
 	Conversions
 
 	awaitsSilentDisk, hasUnreachableData bool
@@ -68,8 +68,8 @@ func (p *planner) plan() Plan {
 	for _, l := range work.retiring {
 		p.addAbsent(l)
 	}
-	rebalancingWaits := p.HealBlocks > p.BlockedBlocks || p.awaitsNode
-	conversionsWait := p.HealableBlocks() > 0 || p.awaitsNode
+	rebalancingWaits := p.HealBlocks > p.BlockedBlocks || p.awaitsDomain
+	conversionsWait := p.HealableBlocks() > 0 || p.awaitsDomain
 	for _, l := range work.due {
 		if conversionsWait && (t.Widening || l.width > p.WidthMax) {
 			p.ConvertBlocks += dataBlocks(l.Segment)
@@ -115,7 +115,7 @@ func (p *planner) classify(s *table.Segment, work *backlog) {
 	}
 	if s.Lacking(table.AnyCopy) != "" {
 		p.LostBlocks += dataBlocks(s)
-		if l.width != p.Widest(p.WorkingNodes) || !l.isOnly() {
+		if l.width != p.Widest(p.WorkingDomains) || !l.isOnly() {
 			p.SkippedBlocks += dataBlocks(s)
 		}
 	} else if good < 0 {

@@ -29,10 +29,10 @@ type planner struct {
 	widens        bool // narrow layouts are due for conversion
 	widened       bool // this plan has found one that will be widened
 
-	narrowing  Narrowing
-	awaitsNode bool // some data has more shards than there are nodes, and does not narrow yet
-	isTooFull  bool // narrowing has reached its limit
-	postponed  int  // narrowings that must wait for busy disks
+	narrowing    Narrowing
+	awaitsDomain bool // some data has more shards than there are domains, and does not narrow yet
+	isTooFull    bool // narrowing has reached its limit
+	postponed    int  // narrowings that must wait for busy disks
 }
 
 func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
@@ -54,7 +54,7 @@ func newPlanner(t *table.Table, conditions map[slot.DiskID]Condition) *planner {
 		p.awaitsSilentDisk = p.awaitsSilentDisk || d.stays() && !d.Working
 	}
 	p.listedDomains = p.countDomains(func(d *disk) bool { return d.State != table.DiskDraining })
-	p.WorkingNodes = p.countDomains((*disk).takesCopies)
+	p.WorkingDomains = p.countDomains((*disk).takesCopies)
 	var stored uint64
 	for _, s := range t.Segments {
 		stored += p.countCopies(s)
@@ -90,7 +90,7 @@ func (p *planner) countCopies(s *table.Segment) (stored uint64) {
 			p.Pulling = true
 			d.countPull(l)
 		}
-		if l.width < p.Widest(p.WorkingNodes) {
+		if l.width < p.Widest(p.WorkingDomains) {
 			d.workingRoom = max(d.workingRoom, s.SealedBlocks(l.width+1))
 		}
 	}

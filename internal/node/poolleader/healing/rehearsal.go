@@ -26,7 +26,7 @@ func rehearse(t *table.Table, conditions map[slot.DiskID]Condition) (blocks uint
 	for range rehearsedMax / max(len(t.Segments), changesMax) {
 		finishPulls(t)
 		p := newPlanner(t, conditionsAfter(before, t, conditions))
-		p.narrowing.Nodes = p.WorkingNodes
+		p.narrowing.Domains = p.WorkingDomains
 		for _, d := range p.list {
 			d.isInstant = true
 		}

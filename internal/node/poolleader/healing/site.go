@@ -36,9 +36,9 @@ func (p *planner) findSite(from, to layout, spare int) site {
 	s := site{from: from, to: to}
 	shards := to.width + spare
 	switch {
-	case spare < 1 || shards > p.WorkingNodes:
+	case spare < 1 || shards > p.WorkingDomains:
 		return s
-	case !p.maySearch() || p.awaitsSilentDisk: // a silent node may be part of a better site
+	case !p.maySearch() || p.awaitsSilentDisk: // a silent disk may be part of a better site
 		s.fit = fitsLater
 		return s
 	}

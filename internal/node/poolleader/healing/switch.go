@@ -10,7 +10,7 @@ import (
 // that no shard is copied which a narrower layout would then discard.
 func (p *planner) relocate(l layout) {
 	isSound := p.table.AcrossDisks().SpareShards(l.Segment, p.isGood) >= p.Spare
-	lacksDomains := p.WorkingNodes < p.Widest(p.listedDomains)+p.Spare
+	lacksDomains := p.WorkingDomains < p.Widest(p.listedDomains)+p.Spare
 	switch {
 	case isSound && p.table.Recovered:
 	case isSound && lacksDomains: // a narrower layout would have to be widened again
@@ -27,7 +27,7 @@ func (p *planner) relocate(l layout) {
 // moveToWidest gives a segment the widest layout that has room, as new data would get. It reports whether there is one.
 func (p *planner) moveToWidest(l layout) bool {
 	mayConvert := !p.table.Recovered && l.Decodes(p.isGood)
-	for width := p.Widest(p.WorkingNodes); width >= 1; width-- {
+	for width := p.Widest(p.WorkingDomains); width >= 1; width-- {
 		to := layout{l.Segment, width}
 		isWasteful := width > l.width && p.totalBlocks(to) > p.totalBlocks(l) // the heads of very short slots
 		switch {

@@ -38,7 +38,7 @@ func (w *world) switchTo(node string) {
 	w.apply(table.SetSettings(s))
 	if s.Parity {
 		w.apply(table.SetWidening{On: true, For: s})
-		w.narrowToListedNodes()
+		w.narrowToListedDomains()
 	}
 }
 

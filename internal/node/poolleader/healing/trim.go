@@ -15,7 +15,7 @@ const (
 	copyFaulty                    // spare, and it lacks slots or its disk does not work
 	copyOlder                     // spare, and a staying twin is at least as new
 	copyNewest                    // spare, but its removal would undo a move
-	copyNeeded                    // not spare: without it, the staying copies would be on too few nodes
+	copyNeeded                    // not spare: without it, the staying copies would be in too few domains
 )
 
 // trim removes the least useful copy of a surplus layout, once enough other copies are reliable.

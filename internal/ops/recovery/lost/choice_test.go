@@ -209,7 +209,7 @@ func TestChainsWithTwoKeys(t *testing.T) {
 }
 
 // As after dfs snapshot restore, the file is older than its version in the newest backup.
-func TestRewoundFileFindsItsOlderBackup(t *testing.T) {
+func TestRestoredFileFindsItsOlderBackup(t *testing.T) {
 	w := newWorld(t)
 	data := w.create("/film", 2*piece)
 	mtime := w.stat("/film").Mtime

@@ -10,18 +10,18 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
 // method is a way to restore a file. Each ends by giving the file its missing names.
 type method int
 
 const (
-	relink        method = iota // a present inode is right
-	setAttributes               // a present inode has the right contents
-	rewindInPlace               // the inode gets the old pointers again
-	recreate                    // a new inode gets the old number and the old pointers
-	copyAnew                    // a new inode gets a copy of the data
+	relink         method = iota // a present inode is right
+	setAttributes                // a present inode has the right contents
+	restoreInPlace               // the inode gets the old pointers again
+	recreate                     // a new inode gets the old number and the old pointers
+	copyAnew                     // a new inode gets a copy of the data
 )
 
 func (m method) keepsContents() bool { return m == relink || m == setAttributes }
@@ -45,7 +45,7 @@ func (j *fileJob) choose(ctx context.Context) (err error) {
 		return err
 	}
 	m, reused, err := j.cheapest(ctx)
-	c.method, c.reused = m, rewind.VersionOf(reused).Ino
+	c.method, c.reused = m, restoring.VersionOf(reused).Ino
 	switch {
 	case stderrors.Is(err, errLost): // the comparison has met a loss, which the pool's table may not know
 		c.flaw, err = j.flawOf(ctx, j.old, j.inode)
@@ -66,7 +66,7 @@ func (j *fileJob) choose(ctx context.Context) (err error) {
 // findSkippedName reports whether a present name of the file belongs to a damaged or flawed file of the old snapshot.
 func (j *fileJob) findSkippedName(ctx context.Context) (bool, error) {
 	for _, n := range j.elsewhere {
-		if n.isStray() {
+		if n.isAddition() {
 			continue
 		}
 		old, err := j.old.inodes(ctx, []uint64{n.old})
@@ -122,7 +122,7 @@ func (j *fileJob) reuse(ctx context.Context, now *layout.Inode) (method, error) 
 	case sameContents:
 		return setAttributes, nil
 	case isOwn && j.canRevive(old):
-		return rewindInPlace, nil
+		return restoreInPlace, nil
 	}
 	return copyAnew, nil
 }
@@ -130,20 +130,20 @@ func (j *fileJob) reuse(ctx context.Context, now *layout.Inode) (method, error) 
 func (r *Restorer) canRevive(old *layout.Inode) bool { return r.opt.Revives && old.MapPages > 0 }
 
 // staysAsNewer reports whether a changed file has a name that the restore skips or keeps. Without Delete it keeps the
-// file's strays, unless they have the old contents and each can move back to a free name.
+// file's additions, unless they have the old contents and each can move back to a free name.
 func (j *fileJob) staysAsNewer(sameContents bool) bool {
-	keptStrays := 0
+	keptAdditions := 0
 	for _, n := range j.elsewhere {
-		if n.isStray() && !j.opt.Delete {
-			keptStrays++
+		if n.isAddition() && !j.opt.Delete {
+			keptAdditions++
 		}
 	}
 	for _, n := range j.todo {
 		if n.now == 0 && sameContents {
-			keptStrays--
+			keptAdditions--
 		}
 	}
-	return keptStrays > 0 || j.choice.hasSkippedName
+	return keptAdditions > 0 || j.choice.hasSkippedName
 }
 
 // namesInside counts the names that a present inode has among those of the file, or below the path if it is the file's.
@@ -200,10 +200,10 @@ func (r *Restorer) sameAttributes(ctx context.Context, old, now *layout.Inode) (
 	if err != nil {
 		return false, unlessDamage(err)
 	}
-	byName := func(a, b rewind.Xattr) int { return cmp.Compare(a.Name, b.Name) }
+	byName := func(a, b restoring.Xattr) int { return cmp.Compare(a.Name, b.Name) }
 	slices.SortFunc(was, byName)
 	slices.SortFunc(is, byName)
-	return slices.EqualFunc(was, is, func(a, b rewind.Xattr) bool {
+	return slices.EqualFunc(was, is, func(a, b restoring.Xattr) bool {
 		return a.Name == b.Name && bytes.Equal(a.Value, b.Value)
 	}), nil
 }
@@ -233,7 +233,7 @@ func (r *Restorer) sameContents(ctx context.Context, old, now *layout.Inode) (bo
 	case old.Mtime != now.Mtime && (old.Ino != now.Ino || r.canRevive(old)):
 		return false, nil
 	}
-	err := r.eachDifference(ctx, old, now, func(was, is rewind.Piece) error {
+	err := r.eachDifference(ctx, old, now, func(was, is restoring.Piece) error {
 		blocks := hasData(was) | hasData(is)
 		oldData, oldErr := r.old.read(ctx, old, was.Number, blocks)
 		if errors.Is(oldErr, errors.KindCorrupt) {

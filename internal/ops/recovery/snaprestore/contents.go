@@ -6,12 +6,12 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
 // applyLast makes the step that sets the attributes.
-func (r *Restorer) applyLast(ctx context.Context, file rewind.Version, step rewind.Step) (err error) {
+func (r *Restorer) applyLast(ctx context.Context, file restoring.Version, step restoring.Step) (err error) {
 	if step.Xattrs, err = r.old.xattrs(ctx, step.Old); err != nil {
 		return err
 	}
@@ -19,14 +19,14 @@ func (r *Restorer) applyLast(ctx context.Context, file rewind.Version, step rewi
 	return r.live.Apply(ctx, file, step)
 }
 
-// rewindPieces gives a file with the old number the old contents and attributes. now is nil for a draft.
-func (j *fileJob) rewindPieces(ctx context.Context, file rewind.Version, now *layout.Inode, at rewind.Name) error {
-	step := rewind.Step{Old: j.inode, At: at, Contents: true, IsFirst: true}
+// restorePieces gives a file with the old number the old contents and attributes. now is nil for a draft.
+func (j *fileJob) restorePieces(ctx context.Context, file restoring.Version, now *layout.Inode, at restoring.Name) error {
+	step := restoring.Step{Old: j.inode, At: at, Contents: true, IsFirst: true}
 	cost := 0
-	err := j.eachDifference(ctx, j.inode, now, func(p, _ rewind.Piece) (err error) {
+	err := j.eachDifference(ctx, j.inode, now, func(p, _ restoring.Piece) (err error) {
 		last := len(step.Pieces) - 1
 		beginsPage := last < 0 || filemap.Block(step.Pieces[last].Number) != filemap.Block(p.Number)
-		if cost += p.Cost(beginsPage); cost > rewind.StepBytesMax {
+		if cost += p.Cost(beginsPage); cost > restoring.StepBytesMax {
 			if step.IsFirst && now != nil {
 				if err := j.readAllSteps(ctx, now); err != nil {
 					return err
@@ -53,28 +53,28 @@ func (j *fileJob) rewindPieces(ctx context.Context, file rewind.Version, now *la
 	return err
 }
 
-// readAllSteps reads what a rewind will need, so that damage in a later step cannot leave a mix.
+// readAllSteps reads what the steps will need, so that damage in a later step cannot leave a mix.
 func (j *fileJob) readAllSteps(ctx context.Context, now *layout.Inode) error {
-	return j.eachDifference(ctx, j.inode, now, func(p, _ rewind.Piece) error {
+	return j.eachDifference(ctx, j.inode, now, func(p, _ restoring.Piece) error {
 		_, err := j.old.read(ctx, j.inode, p.Number, p.Stored)
 		return err
 	})
 }
 
 // copyInto gives a draft the old contents and attributes. Holes stay holes, and so does space that fallocate reserved.
-func (j *fileJob) copyInto(ctx context.Context, draft rewind.Draft) error {
+func (j *fileJob) copyInto(ctx context.Context, draft restoring.Draft) error {
 	if j.inode.IsRegular() {
 		if err := j.copyData(ctx, draft); err != nil {
 			return err
 		}
 	}
-	return j.applyLast(ctx, rewind.Version{Ino: draft.Ino}, rewind.Step{Old: j.inode})
+	return j.applyLast(ctx, restoring.Version{Ino: draft.Ino}, restoring.Step{Old: j.inode})
 }
 
-func (j *fileJob) copyData(ctx context.Context, draft rewind.Draft) error {
+func (j *fileJob) copyData(ctx context.Context, draft restoring.Draft) error {
 	old, handle := j.inode, fs.Handle(draft.Handle)
 	var written uint64 // the end of the last write
-	err := j.eachDifference(ctx, old, nil, func(p, _ rewind.Piece) error {
+	err := j.eachDifference(ctx, old, nil, func(p, _ restoring.Piece) error {
 		data, err := j.old.read(ctx, old, p.Number, hasData(p))
 		if err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
 // plannedIno stands for a directory that a dry run would make.
@@ -47,11 +47,11 @@ func (r *Restorer) failDir(d *directory, err error) error {
 	}
 	switch errors.KindOf(err) {
 	case errors.KindExist, errors.KindNotExist, errors.KindNotEmpty, errors.KindNotDir, errors.KindStale:
-		err = rewind.ErrChanged
+		err = restoring.ErrChanged
 	default:
 	}
-	if stderrors.Is(err, rewind.ErrInUse) {
-		err = rewind.ErrChanged
+	if stderrors.Is(err, restoring.ErrInUse) {
+		err = restoring.ErrChanged
 	}
 	return r.fail(d.path, err)
 }
@@ -67,7 +67,7 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 	} else if same, err := r.sameAttributes(ctx, d.old, d.now); same || err != nil {
 		return err
 	}
-	if err := r.setDirAttributes(ctx, d, rewind.Step{KeepTimes: true}); err != nil {
+	if err := r.setDirAttributes(ctx, d, restoring.Step{KeepTimes: true}); err != nil {
 		return err
 	}
 	if d.now == nil {
@@ -95,15 +95,15 @@ func (r *Restorer) mkdir(ctx context.Context, d *directory) error {
 	return err
 }
 
-func (r *Restorer) setDirAttributes(ctx context.Context, d *directory, step rewind.Step) error {
+func (r *Restorer) setDirAttributes(ctx context.Context, d *directory, step restoring.Step) error {
 	if r.isDryRun() {
 		return nil
 	}
 	step.Old = d.old
 	if d.parent != nil {
-		step.At = rewind.Name{Dir: d.parent.live, Base: path.Base(d.path)}
+		step.At = restoring.Name{Dir: d.parent.live, Base: path.Base(d.path)}
 	}
-	return r.applyLast(ctx, rewind.Version{Ino: d.live}, step)
+	return r.applyLast(ctx, restoring.Version{Ino: d.live}, step)
 }
 
 // finishDirs gives the old times to each directory that has just the old names. Programs take an unchanged mtime for an
@@ -116,7 +116,7 @@ func (r *Restorer) finishDirs(ctx context.Context) error {
 		if hasOldTime := d.now != nil && d.now.Mtime == d.old.Mtime && !d.isChanged.Load(); hasOldTime {
 			continue
 		}
-		if err := r.setDirAttributes(ctx, d, rewind.Step{}); err != nil {
+		if err := r.setDirAttributes(ctx, d, restoring.Step{}); err != nil {
 			if err := r.failDir(d, err); err != nil {
 				return err
 			}

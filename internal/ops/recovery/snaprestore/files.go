@@ -12,7 +12,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
@@ -144,13 +144,13 @@ func (j *fileJob) restore(ctx context.Context) error {
 	m := j.choice.method
 	reused, _ := j.present.get(j.choice.reused)
 	if j.isDryRun() {
-		return j.giveNames(ctx, m, rewind.VersionOf(reused))
+		return j.giveNames(ctx, m, restoring.VersionOf(reused))
 	}
 	cannotServe := func(err error) bool {
-		return stderrors.Is(err, rewind.ErrInUse) || errors.Is(err, errors.KindCrossDevice)
+		return stderrors.Is(err, restoring.ErrInUse) || errors.Is(err, errors.KindCrossDevice)
 	}
 	if reused != nil {
-		if err := j.restoreWith(ctx, m, rewind.VersionOf(reused)); !cannotServe(err) {
+		if err := j.restoreWith(ctx, m, restoring.VersionOf(reused)); !cannotServe(err) {
 			return err
 		}
 		if flaw, err := j.flawOf(ctx, j.old, j.inode); flaw != nil || err != nil { // the present contents may be mended
@@ -165,17 +165,17 @@ func (j *fileJob) restore(ctx context.Context) error {
 	return j.restoreAsDraft(ctx, copyAnew)
 }
 
-func (j *fileJob) restoreWith(ctx context.Context, m method, file rewind.Version) (err error) {
+func (j *fileJob) restoreWith(ctx context.Context, m method, file restoring.Version) (err error) {
 	at := j.todo[0].entry()
 	if j.todo[0].now != file.Ino && len(j.elsewhere) > 0 {
 		at = j.elsewhere[0].entry()
 	}
 	switch m {
 	case setAttributes:
-		err = j.applyLast(ctx, file, rewind.Step{Old: j.inode, At: at})
-	case rewindInPlace:
+		err = j.applyLast(ctx, file, restoring.Step{Old: j.inode, At: at})
+	case restoreInPlace:
 		now, _ := j.present.get(j.ino)
-		err = j.rewindPieces(ctx, file, now, at)
+		err = j.restorePieces(ctx, file, now, at)
 	default:
 	}
 	if err != nil {
@@ -189,15 +189,15 @@ func (j *fileJob) restoreAsDraft(ctx context.Context, m method) error {
 	if err != nil {
 		return err
 	}
-	source := rewind.Source{Old: j.inode, Target: target, SameNumber: m == recreate}
+	source := restoring.Source{Old: j.inode, Target: target, SameNumber: m == recreate}
 	draft, err := j.live.Create(ctx, j.todo[0].dir.live, source)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = j.server.Release(ctx, fs.Handle(draft.Handle)) }() // only a kernel's handle reports an error
-	file := rewind.Version{Ino: draft.Ino}
+	file := restoring.Version{Ino: draft.Ino}
 	if m == recreate {
-		err = j.rewindPieces(ctx, file, nil, rewind.Name{})
+		err = j.restorePieces(ctx, file, nil, restoring.Name{})
 	} else {
 		err = j.copyInto(ctx, draft)
 	}
@@ -207,11 +207,11 @@ func (j *fileJob) restoreAsDraft(ctx context.Context, m method) error {
 	return j.giveNames(ctx, m, file)
 }
 
-// giveNames gives a restored inode the names that it lacks, and reports them. It moves the file's strays there.
-func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) error {
+// giveNames gives a restored inode the names that it lacks, and reports them. It moves the file's additions there.
+func (j *fileJob) giveNames(ctx context.Context, m method, file restoring.Version) error {
 	var movable []*name
 	if isOwnInode := file.Ino == j.ino && m != recreate; isOwnInode {
-		movable = slices.DeleteFunc(slices.Clone(j.elsewhere), func(n *name) bool { return !n.isStray() || n.isGone })
+		movable = slices.DeleteFunc(slices.Clone(j.elsewhere), func(n *name) bool { return !n.isAddition() || n.isGone })
 	}
 	change := j.changeOf(m)
 	change.cost = j.costOf(m)
@@ -226,7 +226,7 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 			if len(movable) > 0 {
 				from, movable = movable[0], movable[1:]
 			}
-			if err := j.link(ctx, file, n, from); stderrors.Is(err, rewind.ErrChanged) {
+			if err := j.link(ctx, file, n, from); stderrors.Is(err, restoring.ErrChanged) {
 				_ = j.failName(n, err)
 				continue
 			} else if err != nil {
@@ -250,9 +250,9 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file rewind.Version) 
 }
 
 // link gives a file the name to, and takes the name from, which may be nil.
-func (j *fileJob) link(ctx context.Context, file rewind.Version, to, from *name) error {
+func (j *fileJob) link(ctx context.Context, file restoring.Version, to, from *name) error {
 	replaced, _ := j.present.get(to.now)
-	placement := rewind.Placement{File: file, To: to.entry(), Replaces: rewind.VersionOf(replaced)}
+	placement := restoring.Placement{File: file, To: to.entry(), Replaces: restoring.VersionOf(replaced)}
 	if from != nil {
 		placement.From = from.entry()
 	}

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
@@ -104,7 +104,7 @@ func ranges(extents ...extent) []uint64 {
 }
 
 // pieces returns the pieces that one page covers, without their data.
-func (s snapshot) pieces(ctx context.Context, e extent, page uint64) (list [filemap.PerPage]rewind.Piece, err error) {
+func (s snapshot) pieces(ctx context.Context, e extent, page uint64) (list [filemap.PerPage]restoring.Piece, err error) {
 	decoded := &logical.Page{}
 	if e.onlyPage != nil && page == 0 {
 		decoded = e.onlyPage
@@ -117,7 +117,7 @@ func (s snapshot) pieces(ctx context.Context, e extent, page uint64) (list [file
 		number := page*filemap.PerPage + uint64(i)
 		kept := min(e.end-min(e.end, number*slot.PieceBlocks), slot.PieceBlocks)
 		cutOff := ^slot.Run(0, int(kept))
-		list[i] = rewind.Piece{Number: number, Pointer: decoded.Pointers[i].Without(cutOff), Stored: e.stored[number] &^ cutOff}
+		list[i] = restoring.Piece{Number: number, Pointer: decoded.Pointers[i].Without(cutOff), Stored: e.stored[number] &^ cutOff}
 	}
 	return list, nil
 }
@@ -129,11 +129,11 @@ func (s snapshot) page(ctx context.Context, ino, number uint64) (*logical.Page, 
 }
 
 // hasData returns the blocks of a piece that may be other than zeros.
-func hasData(p rewind.Piece) slot.Mask { return p.Stored | p.Pointer.Mask }
+func hasData(p restoring.Piece) slot.Mask { return p.Stored | p.Pointer.Mask }
 
 // eachDifference calls f, in order, with both versions of each piece that may differ between a file of the old snapshot
 // and one of the present. now may be nil.
-func (r *Restorer) eachDifference(ctx context.Context, old, now *layout.Inode, f func(old, now rewind.Piece) error) error {
+func (r *Restorer) eachDifference(ctx context.Context, old, now *layout.Inode, f func(old, now restoring.Piece) error) error {
 	was, err := r.old.extentOf(ctx, old)
 	if err != nil {
 		return err

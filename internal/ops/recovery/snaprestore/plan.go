@@ -11,15 +11,15 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage/diff"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
 // plan lists what may differ below the path. Its size follows the changes and the directories.
 type plan struct {
 	dirs      []*directory // of the old snapshot, each after its parent
 	files     []*file
-	strays    []*name      // of files, at paths where the old snapshot has no file
-	strayDirs []*directory // at paths where the old snapshot has no directory, each after its parent
+	additions []*name      // of files, at paths where the old snapshot has no file
+	addedDirs []*directory // at paths where the old snapshot has no directory, each after its parent
 
 	byIno   map[uint64]*file
 	oldDirs map[uint64]bool // all below the path
@@ -33,7 +33,7 @@ type directory struct {
 	old, now *layout.Inode // without their entries; either may be nil
 	isAbove  bool          // the restored path lies below it
 	isListed bool          // in plan.dirs
-	// inTheWay marks a stray where the old snapshot has a file, or one below such a stray.
+	// inTheWay marks an addition where the old snapshot has a file, or one below such an addition.
 	inTheWay bool
 	isTaken  bool // a file has its name now
 
@@ -46,17 +46,17 @@ type directory struct {
 type name struct {
 	dir  *directory
 	base string
-	old  uint64 // the file that has the name in the old snapshot, or 0 for a stray
+	old  uint64 // the file that has the name in the old snapshot, or 0 for an addition
 	now  uint64 // the file that has the name now, or 0
 
-	inTheWay bool // of a stray: see directory.inTheWay
+	inTheWay bool // of an addition: see directory.inTheWay
 	isTaken  bool // a directory has the name now
-	isGone   bool // the restore has moved or removed this stray
+	isGone   bool // the restore has moved or removed this addition
 }
 
-func (n *name) isStray() bool      { return n.old == 0 }
-func (n *name) path() string       { return path.Join(n.dir.path, n.base) }
-func (n *name) entry() rewind.Name { return rewind.Name{Dir: n.dir.live, Base: n.base} }
+func (n *name) isAddition() bool      { return n.old == 0 }
+func (n *name) path() string          { return path.Join(n.dir.path, n.base) }
+func (n *name) entry() restoring.Name { return restoring.Name{Dir: n.dir.live, Base: n.base} }
 
 // file is an inode of the old snapshot that is no directory.
 type file struct {
@@ -186,8 +186,8 @@ func (p *plan) visit(at string, s [2]diff.Side) error {
 	}
 	n := &name{dir: p.parentOf(at), base: path.Base(at), old: s[0].Entry.Ino, now: s[1].Entry.Ino}
 	p.list(n.dir)
-	if n.isStray() {
-		p.strays = append(p.strays, n)
+	if n.isAddition() {
+		p.additions = append(p.additions, n)
 		return nil
 	}
 	f := p.byIno[n.old]
@@ -202,7 +202,7 @@ func (p *plan) visit(at string, s [2]diff.Side) error {
 
 func (p *plan) visitDir(d *directory) {
 	if d.old == nil {
-		p.strayDirs = append(p.strayDirs, d)
+		p.addedDirs = append(p.addedDirs, d)
 		p.list(d.parent)
 		return
 	}
@@ -225,25 +225,25 @@ func (p *plan) connect() {
 			}
 		}
 	}
-	for _, d := range p.strayDirs {
+	for _, d := range p.addedDirs {
 		d.inTheWay = d.parent.inTheWay
 		if n := wantedNames[d.path]; n != nil {
 			n.isTaken, d.inTheWay = true, true
 		}
 	}
-	strays := p.strays
-	p.strays = nil
-	for _, stray := range strays {
-		if n := wantedNames[stray.path()]; n != nil { // such as a symbolic link in place of a regular file
-			n.now = stray.now
+	additions := p.additions
+	p.additions = nil
+	for _, addition := range additions {
+		if n := wantedNames[addition.path()]; n != nil { // such as a symbolic link in place of a regular file
+			n.now = addition.now
 			continue
 		}
-		stray.inTheWay = stray.dir.inTheWay
-		if d := wantedDirs[stray.path()]; d != nil {
-			d.isTaken, stray.inTheWay = true, true
+		addition.inTheWay = addition.dir.inTheWay
+		if d := wantedDirs[addition.path()]; d != nil {
+			d.isTaken, addition.inTheWay = true, true
 		}
-		p.strays = append(p.strays, stray)
-		p.noteElsewhere(stray)
+		p.additions = append(p.additions, addition)
+		p.noteElsewhere(addition)
 	}
 	for _, f := range p.files {
 		for _, n := range f.names {
@@ -256,15 +256,15 @@ func (p *plan) connect() {
 
 // forgetRun takes back what a dry run has noted in the plan, except for its choices.
 func (p *plan) forgetRun() {
-	for _, d := range slices.Concat(p.dirs, p.strayDirs) {
-		d.live = rewind.VersionOf(d.now).Ino
+	for _, d := range slices.Concat(p.dirs, p.addedDirs) {
+		d.live = restoring.VersionOf(d.now).Ino
 		d.isChanged.Store(false)
 		d.differs.Store(false)
 	}
 	for _, f := range p.files {
 		f.hasFailed = false
 	}
-	for _, n := range p.strays {
+	for _, n := range p.additions {
 		n.isGone = false
 	}
 }

@@ -7,7 +7,7 @@
 //
 //  1. Walk both snapshots, and list what differs (plan.go). Rehearse the other steps, and refuse a restore that does not
 //     fit (room.go).
-//  2. With Delete, remove what the old snapshot lacks, which frees quotas (strays.go).
+//  2. With Delete, remove what the old snapshot lacks, which frees quotas (additions.go).
 //  3. Make the missing directories, and give each its owner and permissions (dirs.go).
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
 //  5. Remove the directories that are left over, and set the times of the others.
@@ -32,7 +32,7 @@ import (
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool"
 	"dfs/internal/vocab/quota"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
 // Options describes a restore.
@@ -123,7 +123,7 @@ type Restorer struct {
 	zeroed   zeroed.List // of the old snapshot
 
 	server *fs.Server // nil in a dry run
-	live   rewind.Files
+	live   restoring.Files
 
 	mu              sync.Mutex
 	report          Report
@@ -146,7 +146,7 @@ func Plan(ctx context.Context, opt Options) (*Restorer, error) {
 // once. A failure of one path is in the report. An error ends the restore, and the report then says how far it came.
 func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	if server != nil {
-		r.server, r.live = server, server.Rewinder()
+		r.server, r.live = server, server.Restoreer()
 	}
 	if r.opt.Gaps != nil {
 		ctx = pool.WithOutageLimit(ctx, outageLimit)
@@ -240,7 +240,7 @@ var (
 )
 
 func concernsOnePath(err error) bool {
-	for _, refusal := range []error{rewind.ErrChanged, rewind.ErrInUse, errOtherType, errNoParent,
+	for _, refusal := range []error{restoring.ErrChanged, restoring.ErrInUse, errOtherType, errNoParent,
 		errZeroed, errLost, errUnreachable} {
 		if stderrors.Is(err, refusal) {
 			return true

@@ -18,7 +18,7 @@ import (
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
@@ -152,7 +152,7 @@ func TestWhatAProgramChangesMeanwhileStays(t *testing.T) {
 		t.Fatalf("%+v", report)
 	}
 	for i, p := range changed {
-		if f := report.Failures[i]; f.Path != p || f.Reason != rewind.ErrChanged.Error() || !after[p].equals(before[p]) {
+		if f := report.Failures[i]; f.Path != p || f.Reason != restoring.ErrChanged.Error() || !after[p].equals(before[p]) {
 			t.Errorf("%s is %v, with %+v", p, after[p], f)
 		}
 	}
@@ -190,7 +190,7 @@ func TestCrashAtEachRecord(t *testing.T) {
 	}
 }
 
-const scatteredPages = 2 * rewind.StepBytesMax / wal.BlockSize
+const scatteredPages = 2 * restoring.StepBytesMax / wal.BlockSize
 
 // scatter writes one block into each of so many map pages that no record can change them all.
 func scatter(w *world, p string, seed byte) {

@@ -15,7 +15,7 @@ import (
 	"dfs/internal/fsimage"
 	"dfs/internal/space"
 	"dfs/internal/vocab/quota"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
@@ -111,7 +111,7 @@ func (r *Restorer) allocatedZeros(ctx context.Context, old *layout.Inode) (block
 	if old.Pooled < pooledBlocksMin {
 		return 0, nil
 	}
-	err = r.eachDifference(ctx, old, nil, func(p, _ rewind.Piece) error {
+	err = r.eachDifference(ctx, old, nil, func(p, _ restoring.Piece) error {
 		blocks += uint64(p.Pointer.Zeros.Count())
 		return nil
 	})

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
@@ -61,13 +61,13 @@ func (s snapshot) inodes(ctx context.Context, inos []uint64) (inodeSet, error) {
 	return set, nil
 }
 
-func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []rewind.Xattr, err error) {
+func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restoring.Xattr, err error) {
 	for _, name := range in.XattrNames() {
 		value, err := in.XattrGet(s.tree.Blocks(ctx, in), name)
 		if err != nil {
 			return nil, removedMeanwhile(err)
 		}
-		list = append(list, rewind.Xattr{Name: name, Value: value})
+		list = append(list, restoring.Xattr{Name: name, Value: value})
 	}
 	return list, nil
 }

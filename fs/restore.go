@@ -10,35 +10,35 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
-// For dfs's own packages: Rewinder returns the operations that restore files from a snapshot. The server must have no
+// For dfs's own packages: Restoreer returns the operations that restore files from a snapshot. The server must have no
 // kernel.
-func (s *Server) Rewinder() rewind.Files {
-	return &rewinder{s: s, stamped: map[uint64]layout.Time{}}
+func (s *Server) Restoreer() restoring.Files {
+	return &restoreer{s: s, stamped: map[uint64]layout.Time{}}
 }
 
-// rewinder implements rewind.Files. rewind_draft.go has Create, and rewind_names.go Link and Unlink.
-type rewinder struct {
+// restoreer implements restoring.Files. restore_draft.go has Create, and restore_names.go Link and Unlink.
+type restoreer struct {
 	s *Server
 
 	mu      sync.Mutex
-	stamped map[uint64]layout.Time // the ctime after the rewinder's own last change of a file
+	stamped map[uint64]layout.Time // the ctime after the restoreer's own last change of a file
 }
 
 // loadSeen loads a locked inode, and refuses one that has no name or that somebody else has changed.
-func (r *rewinder) loadSeen(ctx context.Context, ss *session, n *node, seen rewind.Version) (*layout.Inode, error) {
+func (r *restoreer) loadSeen(ctx context.Context, ss *session, n *node, seen restoring.Version) (*layout.Inode, error) {
 	in, err := ss.load(ctx, n)
 	switch {
 	case errors.Is(err, errors.KindStale):
-		return nil, rewind.ErrInUse
+		return nil, restoring.ErrInUse
 	case err != nil:
 		return nil, err
 	case in.Nlink == 0 && r.s.handles.isOpen(n.ino): // a draft
 		return in, nil
 	case in.Nlink == 0:
-		return nil, rewind.ErrInUse
+		return nil, restoring.ErrInUse
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,13 +46,13 @@ func (r *rewinder) loadSeen(ctx context.Context, ss *session, n *node, seen rewi
 		seen.Ctime = own
 	}
 	if !in.IsDir() && in.Ctime != seen.Ctime {
-		return nil, rewind.ErrChanged
+		return nil, restoring.ErrChanged
 	}
 	return in, nil
 }
 
 // commit commits an operation, and notes the ctimes that it gives.
-func (r *rewinder) commit(ctx context.Context, t *tx) error {
+func (r *restoreer) commit(ctx context.Context, t *tx) error {
 	if err := t.commit(ctx); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (r *rewinder) commit(ctx context.Context, t *tx) error {
 	return nil
 }
 
-func (r *rewinder) Apply(ctx context.Context, file rewind.Version, s rewind.Step) error {
+func (r *restoreer) Apply(ctx context.Context, file restoring.Version, s restoring.Step) error {
 	for unfinished := true; unfinished; s.Pieces, s.IsFirst = nil, false {
 		err := r.s.do(ctx, func(ss *session) error {
 			if err := ss.admit(ctx, stepBytes(s)); err != nil {
@@ -90,7 +90,7 @@ func (r *rewinder) Apply(ctx context.Context, file rewind.Version, s rewind.Step
 const xattrBytesPerStep = layout.XattrValueMax
 
 // stepBytes is what a step asks the log for.
-func stepBytes(s rewind.Step) int {
+func stepBytes(s restoring.Step) int {
 	size := admitSmall
 	for _, p := range s.Pieces {
 		size += p.Cost(false)
@@ -98,19 +98,19 @@ func stepBytes(s rewind.Step) int {
 	for _, x := range s.Xattrs {
 		size += len(x.Value)
 	}
-	return min(size, rewind.StepBytesMax+2*xattrBytesPerStep)
+	return min(size, restoring.StepBytesMax+2*xattrBytesPerStep)
 }
 
 // applyLocked makes one record, and reports whether extended attributes are left for another.
-func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file rewind.Version,
-	s rewind.Step,
+func (r *restoreer) applyLocked(ctx context.Context, ss *session, n *node, file restoring.Version,
+	s restoring.Step,
 ) (unfinished bool, err error) {
 	before, err := r.loadSeen(ctx, ss, n, file)
 	if err != nil {
 		return false, err
 	}
 	if before.IsRegular() && before.Nlink > 0 && excludesOpens(before, s) && ss.openAnywhere(n) {
-		return false, rewind.ErrInUse
+		return false, restoring.ErrInUse
 	}
 	if before.Flags&layout.FlagTruncating != 0 {
 		if err := ss.finishTruncate(ctx, n); err != nil {
@@ -125,12 +125,12 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 		if err != nil {
 			return false, err
 		}
-		if err := e.Rewind(s.Pieces, s.Old.Size); err != nil {
+		if err := e.Restore(s.Pieces, s.Old.Size); err != nil {
 			return false, err
 		}
 	}
 	if s.IsLast {
-		if unfinished, err = t.rewindAttributes(ctx, n, s); err != nil {
+		if unfinished, err = t.restoreAttributes(ctx, n, s); err != nil {
 			return false, err
 		}
 	}
@@ -139,7 +139,7 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 			return false, err
 		}
 	}
-	if s.At != (rewind.Name{}) {
+	if s.At != (restoring.Name{}) {
 		n.met(entryOfName(s.At))
 	}
 	if err := r.commit(ctx, t); err != nil {
@@ -156,8 +156,8 @@ func (r *rewinder) applyLocked(ctx context.Context, ss *session, n *node, file r
 
 // excludesOpens reports whether a step needs the file to be closed. A program that has the file open would mix its
 // writes with the old contents, or could write to a file that has just become privileged or another user's.
-func excludesOpens(in *layout.Inode, s rewind.Step) bool {
-	hasCapability := slices.ContainsFunc(s.Xattrs, func(x rewind.Xattr) bool { return x.Name == "security.capability" })
+func excludesOpens(in *layout.Inode, s restoring.Step) bool {
+	hasCapability := slices.ContainsFunc(s.Xattrs, func(x restoring.Xattr) bool { return x.Name == "security.capability" })
 	isPrivileged := layout.KillPriv(s.Old.Mode) != s.Old.Mode || hasCapability
 	if s.Contents {
 		return s.IsFirst || isPrivileged
@@ -175,13 +175,13 @@ func (t *tx) closeToUsers(ctx context.Context, n *node) error {
 	return in.XattrRemove(t.vdisk(ctx, n), layout.XattrACLAccess)
 }
 
-func (t *tx) rewindAttributes(ctx context.Context, n *node, s rewind.Step) (unfinished bool, err error) {
+func (t *tx) restoreAttributes(ctx context.Context, n *node, s restoring.Step) (unfinished bool, err error) {
 	in, old := t.edit(n), s.Old
 	t.ss.stampChange(in, false)
 	if s.Contents {
 		in.Size = old.Size
 	}
-	if unfinished, err = t.rewindXattrs(ctx, n, s.Xattrs); unfinished || err != nil {
+	if unfinished, err = t.restoreXattrs(ctx, n, s.Xattrs); unfinished || err != nil {
 		return unfinished, err
 	}
 	in.Mode, in.UID, in.GID = old.Mode, old.UID, old.GID
@@ -192,10 +192,10 @@ func (t *tx) rewindAttributes(ctx context.Context, n *node, s rewind.Step) (unfi
 	return false, nil
 }
 
-func (t *tx) rewindXattrs(ctx context.Context, n *node, wanted []rewind.Xattr) (unfinished bool, err error) {
+func (t *tx) restoreXattrs(ctx context.Context, n *node, wanted []restoring.Xattr) (unfinished bool, err error) {
 	in, blocks := t.edit(n), t.vdisk(ctx, n)
 	for _, name := range in.XattrNames() {
-		if !slices.ContainsFunc(wanted, func(x rewind.Xattr) bool { return x.Name == name }) {
+		if !slices.ContainsFunc(wanted, func(x restoring.Xattr) bool { return x.Name == name }) {
 			if err := in.XattrRemove(blocks, name); err != nil {
 				return false, err
 			}

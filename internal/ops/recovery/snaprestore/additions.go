@@ -6,32 +6,32 @@ import (
 	"slices"
 
 	"dfs/fs"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
-// A stray is a present name that the old snapshot lacks. With Delete, all strays go. Without, only two kinds do: the name
-// of a file that moves back, and a renamed directory that this has emptied. With OnlyMissing, none does.
+// An addition is a present name that the old snapshot lacks. With Delete, all additions go. Without, only two kinds do:
+// the name of a file that moves back, and a renamed directory that this has emptied. With OnlyMissing, none does.
 
-// makeWay removes the strays that no file can move back from, and those that have a name which the restore needs.
+// makeWay removes the additions that no file can move back from, and those that have a name which the restore needs.
 func (r *Restorer) makeWay(ctx context.Context) error {
 	if !r.opt.Delete {
 		return nil
 	}
-	early := slices.DeleteFunc(slices.Clone(r.plan.strays), func(n *name) bool { return !r.goesEarly(n) })
+	early := slices.DeleteFunc(slices.Clone(r.plan.additions), func(n *name) bool { return !r.goesEarly(n) })
 	if err := r.unlink(ctx, early); err != nil {
 		return err
 	}
 	return r.removeDirs(ctx, func(d *directory) bool { return d.inTheWay })
 }
 
-func (r *Restorer) goesEarly(stray *name) bool {
-	return r.opt.Delete && (stray.inTheWay || r.plan.byIno[stray.now] == nil)
+func (r *Restorer) goesEarly(addition *name) bool {
+	return r.opt.Delete && (addition.inTheWay || r.plan.byIno[addition.now] == nil)
 }
 
-// removeRest settles the strays that are left. One of a file that could not be restored stays.
+// removeRest settles the additions that are left. One of a file that could not be restored stays.
 func (r *Restorer) removeRest(ctx context.Context) error {
 	var doomed []*name
-	for _, n := range r.plan.strays {
+	for _, n := range r.plan.additions {
 		switch {
 		case n.isGone || r.goesEarly(n):
 		case r.opt.Delete && !r.plan.byIno[n.now].hasFailed:
@@ -70,7 +70,7 @@ func (r *Restorer) unlink(ctx context.Context, names []*name) error {
 func (r *Restorer) unlinkOne(ctx context.Context, n *name, now inodeSet) error {
 	in, err := now.get(n.now)
 	if err == nil && !r.isDryRun() {
-		err = r.live.Unlink(ctx, rewind.Name{Dir: n.dir.now.Ino, Base: n.base}, rewind.VersionOf(in))
+		err = r.live.Unlink(ctx, restoring.Name{Dir: n.dir.now.Ino, Base: n.base}, restoring.VersionOf(in))
 	}
 	if err != nil {
 		n.dir.differs.Store(true)
@@ -82,9 +82,9 @@ func (r *Restorer) unlinkOne(ctx context.Context, n *name, now inodeSet) error {
 	return nil
 }
 
-// removeDirs settles some stray directories, each before its parent.
+// removeDirs settles some added directories, each before its parent.
 func (r *Restorer) removeDirs(ctx context.Context, isDue func(*directory) bool) error {
-	for _, d := range slices.Backward(r.plan.strayDirs) {
+	for _, d := range slices.Backward(r.plan.addedDirs) {
 		if !isDue(d) {
 			continue
 		}

@@ -4,24 +4,24 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
-// Rewind gives some pieces the blocks and the pointers that they have in a snapshot. The file gets at least the given
+// Restore gives some pieces the blocks and the pointers that they have in a snapshot. The file gets at least the given
 // size. Its inline data is dropped, so the pieces of the first call must include piece 0 if the snapshot has that.
-func (e Edit) Rewind(pieces []rewind.Piece, size uint64) error {
-	e.rewinding = true
+func (e Edit) Restore(pieces []restoring.Piece, size uint64) error {
+	e.revives = true
 	e.in.Inline, e.in.Flags = nil, e.in.Flags&^layout.FlagInline
 	e.in.Size = max(e.in.Size, size)
 	for _, p := range pieces {
-		if err := e.rewindPiece(p); err != nil {
+		if err := e.restorePiece(p); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e Edit) rewindPiece(p rewind.Piece) error {
+func (e Edit) restorePiece(p restoring.Piece) error {
 	first, end := p.Number*slot.PieceBlocks, (p.Number+1)*slot.PieceBlocks
 	had, err := e.f.present(e.ctx, first, end)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 
-func (r *rewinder) Create(ctx context.Context, dir uint64, s rewind.Source) (draft rewind.Draft, err error) {
+func (r *restoreer) Create(ctx context.Context, dir uint64, s restoring.Source) (draft restoring.Draft, err error) {
 	err = r.s.do(ctx, func(ss *session) error {
 		var parent *layout.Inode
 		err := ss.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {
@@ -19,7 +19,7 @@ func (r *rewinder) Create(ctx context.Context, dir uint64, s rewind.Source) (dra
 			return nil
 		})
 		if errors.Is(err, errors.KindStale) {
-			return rewind.ErrChanged
+			return restoring.ErrChanged
 		} else if err != nil {
 			return err
 		}
@@ -41,10 +41,12 @@ func (r *rewinder) Create(ctx context.Context, dir uint64, s rewind.Source) (dra
 
 // draftWithOldNumber waits for a removed file that is still being freed. It frees no other orphan, because an absent
 // mount may have that open.
-func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode, s rewind.Source) (rewind.Draft, error) {
+func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode,
+	s restoring.Source,
+) (restoring.Draft, error) {
 	ino := s.Old.Ino
 	draft, err := ss.draftAs(ctx, ino, parent, s)
-	if !stderrors.Is(err, rewind.ErrInUse) {
+	if !stderrors.Is(err, restoring.ErrInUse) {
 		return draft, err
 	}
 	ss.reaper.awaitAll(ctx)
@@ -57,8 +59,8 @@ func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode,
 }
 
 func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode,
-	s rewind.Source,
-) (draft rewind.Draft, err error) {
+	s restoring.Source,
+) (draft restoring.Draft, err error) {
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return draft, err
 	}
@@ -90,7 +92,7 @@ func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode
 		}
 		n.kernel.Created()
 		id, _ := ss.s.openMade(ss, n, k)
-		draft = rewind.Draft{Ino: ino, Handle: uint64(id)}
+		draft = restoring.Draft{Ino: ino, Handle: uint64(id)}
 		return nil
 	})
 	return draft, err
@@ -107,5 +109,5 @@ func (ss *session) requireFree(ctx context.Context, n *node) error {
 	case freedInode:
 		return contentsSource{ss}.Flush(ctx, n.ino, wal.Gen(n.lastGen.Load()))
 	}
-	return rewind.ErrInUse
+	return restoring.ErrInUse
 }

@@ -6,13 +6,13 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/rewind"
+	"dfs/internal/vocab/restoring"
 )
 
-func entryOfName(at rewind.Name) entryAt { return entryAt{at.Dir, at.Base} }
+func entryOfName(at restoring.Name) entryAt { return entryAt{at.Dir, at.Base} }
 
 // inodeAt returns the inode that a name in a locked directory leads to, or 0.
-func (ss *session) inodeAt(ctx context.Context, p *pins, at rewind.Name) (uint64, error) {
+func (ss *session) inodeAt(ctx context.Context, p *pins, at restoring.Name) (uint64, error) {
 	e, err := ss.find(ctx, p.of(at.Dir), at.Base)
 	if errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindStale) {
 		return 0, nil
@@ -20,7 +20,7 @@ func (ss *session) inodeAt(ctx context.Context, p *pins, at rewind.Name) (uint64
 	return e.Ino, err
 }
 
-func (r *rewinder) Link(ctx context.Context, pl rewind.Placement) error {
+func (r *restoreer) Link(ctx context.Context, pl restoring.Placement) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
@@ -40,12 +40,12 @@ func (r *rewinder) Link(ctx context.Context, pl rewind.Placement) error {
 }
 
 // checkPlacement loads the inodes, and returns the placement without the names that are gone.
-func (r *rewinder) checkPlacement(ctx context.Context, ss *session, p *pins,
-	pl rewind.Placement,
-) (_ rewind.Placement, err error) {
+func (r *restoreer) checkPlacement(ctx context.Context, ss *session, p *pins,
+	pl restoring.Placement,
+) (_ restoring.Placement, err error) {
 	dir, err := ss.load(ctx, p.of(pl.To.Dir))
 	if errors.Is(err, errors.KindStale) || err == nil && dir.Nlink == 0 {
-		return pl, rewind.ErrChanged
+		return pl, restoring.ErrChanged
 	} else if err != nil {
 		return pl, err
 	}
@@ -56,9 +56,9 @@ func (r *rewinder) checkPlacement(ctx context.Context, ss *session, p *pins,
 	case err != nil:
 		return pl, err
 	case there == 0:
-		pl.Replaces = rewind.Version{}
+		pl.Replaces = restoring.Version{}
 	case there != pl.Replaces.Ino || there == pl.File.Ino:
-		return pl, rewind.ErrChanged
+		return pl, restoring.ErrChanged
 	default:
 		if _, err := r.loadSeen(ctx, ss, p.of(there), pl.Replaces); err != nil {
 			return pl, err
@@ -70,13 +70,13 @@ func (r *rewinder) checkPlacement(ctx context.Context, ss *session, p *pins,
 			return pl, err
 		}
 		if there != pl.File.Ino {
-			pl.From = rewind.Name{}
+			pl.From = restoring.Name{}
 		}
 	}
 	return pl, nil
 }
 
-func (r *rewinder) place(ctx context.Context, ss *session, p *pins, pl rewind.Placement) error {
+func (r *restoreer) place(ctx context.Context, ss *session, p *pins, pl restoring.Placement) error {
 	t := ss.newTx()
 	defer t.done()
 	n, d := p.of(pl.File.Ino), t.dir(ctx, p.of(pl.To.Dir))
@@ -130,7 +130,7 @@ func (t *tx) addLink(ctx context.Context, n *node, dir *layout.Inode) error {
 	return nil
 }
 
-func (ss *session) announcePlacement(p *pins, pl rewind.Placement) {
+func (ss *session) announcePlacement(p *pins, pl restoring.Placement) {
 	n, to := p.of(pl.File.Ino), entryOfName(pl.To)
 	n.met(to)
 	if pl.From.Dir != 0 {
@@ -144,7 +144,7 @@ func (ss *session) announcePlacement(p *pins, pl rewind.Placement) {
 	ss.announceName(feed.Create, n.ino, mode, to)
 }
 
-func (r *rewinder) Unlink(ctx context.Context, at rewind.Name, file rewind.Version) error {
+func (r *restoreer) Unlink(ctx context.Context, at restoring.Name, file restoring.Version) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
@@ -157,7 +157,7 @@ func (r *rewinder) Unlink(ctx context.Context, at rewind.Name, file rewind.Versi
 		if there, err := ss.inodeAt(ctx, &p, at); err != nil || there == 0 {
 			return err
 		} else if there != file.Ino {
-			return rewind.ErrChanged
+			return restoring.ErrChanged
 		}
 		n := p.of(file.Ino)
 		in, err := r.loadSeen(ctx, ss, n, file)

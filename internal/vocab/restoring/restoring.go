@@ -1,4 +1,4 @@
-// Package rewind is the contract between dfs snapshot restore and its file server.
+// Package restoring is the contract between dfs snapshot restore and its file server.
 //
 // A slot names its inode and piece, so only a file with that inode number can point to it. Therefore a pooled file is
 // restored under its old number: in place if the inode still exists, and otherwise in a new inode with that number.
@@ -11,7 +11,7 @@
 //   - A Step is one record, unless its extended attributes are large. Only root can open a mix of two contents.
 //   - The store refuses a record that points to a slot which has been freed. That ends the session, so the caller needs
 //     a session of its own.
-package rewind
+package restoring
 
 import (
 	"context"
