@@ -78,7 +78,7 @@ func (w *sweeper) adoptPages(ctx context.Context, writer blockstore.WriterID, id
 	}
 	t := w.ss.newTx()
 	defer t.done()
-	t.raw = true
+	t.kind = txUnchecked
 	t.op.Trims = append(t.op.Trims, orphanPages(writer, pages))
 	t.delta -= int64(pages)
 	return all, pages, t.commit(ctx)

@@ -5,12 +5,11 @@ import (
 
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
-	"dfs/fs/internal/stock"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
 
-// Package direct describes a bulk write. This file has the way into its queue, and move.go the calls from the mover.
+// Package direct describes a bulk write. This file prepares one for tx.submit, and move.go has the calls from the mover.
 
 // DirectWrites describes the live session's writes to the pool.
 //
@@ -34,11 +33,8 @@ func (ss *session) admitWrite(ctx context.Context, ino, off uint64, bytes int) e
 // streams reports whether a write to n, which is locked exclusive, should wait in q for the pool. w is zero if the file
 // may not move.
 func (n *node) streams(q *direct.Queue, w mover.Write) bool {
-	if w.Ino == 0 {
-		return false
-	}
 	previous := direct.Previous{WriteEnd: n.readHints.WriteEnd.Load(), Gen: wal.Gen(n.lastGen.Load())}
-	return q.Streams(&n.run, w, previous) && !n.kernel.Revoking()
+	return w.Ino != 0 && q.Streams(&n.run, w, previous) && !n.kernel.Revoking()
 }
 
 // streamStep describes the bytes [off, end) of the write w, which lie in one piece.
@@ -46,20 +42,6 @@ func streamStep(ctx context.Context, n *node, w mover.Write, off, end uint64) (d
 	p, err := n.data.Pointer(ctx, off/slot.PieceBytes)
 	w.Off, w.End = off, end
 	return direct.Write{Streams: true, Movable: w, Pointer: p, NextBy: n.run.NextWriteBy()}, err
-}
-
-// submit commits the assembled operation, under commitMu. Its space is settled when it reaches the log.
-func (t *tx) submit(reserved int64) (wal.Gen, error) {
-	ss := t.ss
-	taken := stock.Taken{Blocks: reserved, Overwrite: t.overwrite}
-	if mustQueue := t.stream.Streams || ss.queue.Bytes() > 0; mustQueue {
-		return ss.queue.Add(direct.Operation{Op: t.op, Write: t.stream, Files: t.regularFiles(), Taken: taken})
-	}
-	gen, err := ss.be.Log.Commit(&t.op)
-	if err == nil {
-		ss.space.Committed(ss.queue.LastSent(), &t.op, taken)
-	}
-	return gen, err
 }
 
 // regularFiles returns what the operation does to each regular file.

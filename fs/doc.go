@@ -19,7 +19,8 @@
 //
 // # Where to start
 //
-// Package fuse turns each request of the kernel into a call of Server; see fuse/ops_file.go. docs/reference/glossary.md
+// Package fuse turns each request of the kernel into a call of Server (fuse/ops_file.go), by way of the router, which adds
+// the directory .dfs. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
 // and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
@@ -31,11 +32,11 @@
 //  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
-//  4. write.go: WriteIO, write, writePiece (up to 4 MiB), writeLocked, writeLoaded, writeSteps. At first follow only:
-//     lockWrite locks the inode, and LoadForWrite reads it. p.room.take decides whether the file may use the pool; one
-//     under 64 KiB does not. For each 256 KiB, e.Write puts the bytes into a tx, and t.commit ends that tx.
-//  5. tx.go: a tx holds private copies of inodes and blocks. commit reserves space, calls hand through handWithinQuota,
-//     and swaps the copies into the caches. hand calls submit (direct.go), where the write leaves this package.
+//  4. write.go: write cuts the data into pieces of 4 MiB, and guardWrite stops a piece after a dropout or a loss. writePiece
+//     does the waits that need the file unlocked. writeLocked locks and loads the inode. writeLoaded finds the offset, and
+//     whether the data may go to the pool. writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx.
+//  5. tx.go: a tx holds private copies of inodes and blocks. commit encodes them, reserves space, hands the operation to
+//     the log, and swaps the copies into the caches. The write leaves this package in submit.
 //  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
 //     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
 //     the local disk. At an unmount, ending.run of internal/fileserver/mounting calls SyncAll, then Close through

@@ -54,7 +54,7 @@ func (ss *session) format(ctx context.Context) (err error) {
 	t := ss.newTx()
 	defer t.done()
 	t.create(p.of(layout.RootIno), root)
-	t.raw = true
+	t.kind = txUnchecked
 	t.delta++
 	t.op.Ranges = append(t.op.Ranges, wal.Range{Addr: layout.SuperAddr(), Data: super.Encode()})
 	if err := t.commit(bctx); err != nil {

@@ -25,7 +25,8 @@ type knownTable struct {
 
 // note adds ino if the tx, committed, left it to the kernel. The inode is locked exclusive.
 func (k *knownTable) note(t *tx, ino uint64) {
-	if !t.known {
+	i := slices.IndexFunc(t.inodes, func(ti txInode) bool { return ti.n.ino == ino && ti.leftToKernel })
+	if i < 0 {
 		return
 	}
 	k.mu.Lock()
@@ -35,8 +36,7 @@ func (k *knownTable) note(t *tx, ino uint64) {
 		k.awaited = map[uint64]struct{}{}
 	}
 	k.set[ino] = struct{}{}
-	hasData := func(ti txInode) bool { return ti.n.ino == ino && ti.new.IsRegular() && ti.new.Blocks > 0 }
-	if slices.ContainsFunc(t.inodes, hasData) {
+	if in := t.inodes[i].new; in.IsRegular() && in.Blocks > 0 {
 		k.awaited[ino] = struct{}{}
 	}
 }

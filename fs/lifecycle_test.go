@@ -148,7 +148,7 @@ func TestNoChangeIsAcknowledgedAfterSaveUnsent(t *testing.T) {
 }
 
 // A session that took no calls knows nothing of the mapped files, even if it has left stateStarting by a lapse.
-func TestStoresOutlastASessionThatLapsesWhileStarting(t *testing.T) {
+func TestDirtyPagesOutlastASessionThatLapsesWhileStarting(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
 		s.fence()
 		s.away.onReclaim = func() {

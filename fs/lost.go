@@ -108,7 +108,7 @@ func (h *handle) takeLostWrite() error { return h.tellLost(lossAtWrite, lossAtWr
 //
 // A copy never ends the report, because libraries fall back to write(2) when copy_file_range fails.
 func (h *handle) tellLostWrite(off uint64, w writing) error {
-	if w.copied > 0 {
+	if w.isCopy() {
 		return h.tellLost(lossAtWrite, lossNone)
 	}
 	first := h.tellLost(lossAtSplit, lossAtSplit)

@@ -150,18 +150,18 @@ func (o *orphans) list() []layout.Orphan {
 //
 // With keep it is left to the kernel (if there is one) until that forgets it; one that is open is so in any case.
 func (t *tx) dropInode(n *node, c *Caller, keep bool) (later bool) {
-	in := t.edit(n)
-	in.Nlink = 0
+	ti := t.entry(n)
+	ti.new.Nlink = 0
 	open := t.ss.openAnywhere(n)
-	t.known = c != nil && c.Kernel && (keep || open)
-	open = open || t.known
-	if !open && contents.FreesAtOnce(in) {
+	ti.leftToKernel = c != nil && c.Kernel && (keep || open)
+	open = open || ti.leftToKernel
+	if !open && contents.FreesAtOnce(ti.new) {
 		t.free(n)
 		t.clearOrphan(n.ino, layout.OrphanUnlinked)
 		t.clearOrphan(n.ino, layout.OrphanTruncating)
 		return false
 	}
-	in.Flags |= layout.FlagOrphan
+	ti.new.Flags |= layout.FlagOrphan
 	t.addOrphan(n.ino, layout.OrphanUnlinked)
 	return !open
 }

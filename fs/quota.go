@@ -25,18 +25,6 @@ func (t *tx) assembleBill() {
 	t.bill.Assemble(&t.op)
 }
 
-// handWithinQuota is hand, which it repeats with a new allowance if needed. KindQuota.
-func (t *tx) handWithinQuota(ctx context.Context, delta, taken int64) (missing int64, err error) {
-	for {
-		if missing, err = t.hand(delta, taken); err != errNoAllowance {
-			return missing, err
-		}
-		if err := t.ss.quotas.cover(ctx, &t.bill); err != nil {
-			return 0, err
-		}
-	}
-}
-
 // relabel puts an inode within a tree, with a limit of its own or none. The walk later does a directory's entries.
 func relabel(in *layout.Inode, within uint64, limit quota.Amount) {
 	before := in.Tree()

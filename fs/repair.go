@@ -120,8 +120,8 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 	}
 	r.t = ss.newTx()
 	defer r.t.done()
-	r.t.raw = true
-	r.t.needed = true // damage may be what keeps the owner from removing files
+	r.t.kind = txUnchecked
+	r.t.mayOverdraw = true // damage may be what keeps the owner from removing files
 	return r.apply(ctx)
 }
 

@@ -97,7 +97,7 @@ func (r *repair) putBuckets(ctx context.Context, present correction.Runs, change
 	for _, write := range []func(*tx, uint64){toSpare, inPlace} {
 		for step := range slices.Chunk(blocks, rebuildStep) {
 			t := r.ss.newTx()
-			t.raw = true
+			t.kind = txUnchecked
 			for _, block := range step {
 				write(t, block)
 			}

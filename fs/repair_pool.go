@@ -69,7 +69,7 @@ func (t *tx) clearDamage(ctx context.Context, n *node, keep uint64) (cleared boo
 			return false, err
 		}
 	}
-	t.needed = true
+	t.mayOverdraw = true
 	in := t.edit(n)
 	if changed, err := t.blocks.Edit(ctx, &n.data, in).ClearDamage(keep); err != nil || !changed {
 		return false, err

@@ -287,7 +287,7 @@ func (c replyCache) create(ctx context.Context, who [16]byte) (*node, uint64, er
 			Size: layout.ClientTableSize, Inline: layout.NewClientTable(layout.ClientHead{Who: who, Generation: 1}),
 			Atime: now, Mtime: now, Ctime: now, Btime: now})
 		t.addOrphan(ino, layout.OrphanUnlinked)
-		t.needed = true // the client may want to remove files from a full store
+		t.mayOverdraw = true // the client may want to remove files from a full store
 		return t.commit(ctx)
 	})
 	if err != nil {

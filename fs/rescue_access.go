@@ -74,7 +74,7 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 	return ss.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
 		t := ss.newTx()
 		defer t.done()
-		t.needed = true
+		t.mayOverdraw = true
 		now, err := rescue.AccessOf(in, t.vdisk(ctx, n))
 		if err != nil {
 			return err

@@ -62,14 +62,6 @@ func (ss *session) interlockBytes(ino, off, end uint64) error {
 	return nil
 }
 
-// interlockWrite lets a write-back pass, because the kernel would not repeat it. The copy then gets a mark.
-func (ss *session) interlockWrite(ino, off uint64, length int, w *writing) error {
-	if w.atEnd || w.kind == IOWriteBack {
-		return nil
-	}
-	return ss.interlockBytes(ino, off, off+uint64(length))
-}
-
 // interlockSetAttr is for a truncation by name, or through h.
 func (ss *session) interlockSetAttr(ctx context.Context, ino uint64, h *handle, a SetAttr) error {
 	switch {

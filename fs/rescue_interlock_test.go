@@ -279,7 +279,7 @@ func TestFileThatLostContentsReplacesNoOther(t *testing.T) {
 	}
 }
 
-func TestFileThatLostStoresReplacesNoOther(t *testing.T) {
+func TestFileThatLostPagesReplacesNoOther(t *testing.T) {
 	withLaptop(t, roomy, Options{}, func(t *testing.T, l *laptop) {
 		l.saveAs(root, RootIno, "doc", "old")
 		l.withOpen(l.saveAs(root, RootIno, "doc.tmp", blocks(".")), func(h Handle) {

@@ -12,9 +12,9 @@ import (
 // next one takes calls, it decides about each open file:
 //
 //   - File locks go on if the leader has kept them (away.Clerk.Reclaim).
-//   - Stores through a mapping are written back if the file's ctime shows that nobody has changed the file (oldStores).
+//   - The dirty pages of a mapping are written back if the file's ctime shows that nobody has changed the file (oldPages).
 //
-// A descriptor with a file lock fails from then on if its file has lost a lock, a change or such stores.
+// A descriptor with a file lock fails from then on if its file has lost a lock, a change or such pages.
 
 // suspendOpen runs at the end of a session, before the kernel's pages are voided. It returns the open files whose
 // locked descriptors may go on. The caller holds s.resuming.
@@ -30,7 +30,7 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool, t
 		return intact
 	}
 	s.forgetIdleOwners(ss)
-	stores := map[uint64]storedFile{}
+	mapped := map[uint64]mappedFile{}
 	hasLostNeighbour := ss.neighboursOfLost(open, lost)
 	for _, ino := range open {
 		n := ss.nodes.peek(ino)
@@ -39,13 +39,13 @@ func (s *Server) suspendOpen(ss *session, open []uint64, lost map[uint64]bool, t
 		}
 		in := n.in.Load()
 		hasOldPages := s.kernel.RefusesWriteBack(ino) || s.deferred.hasOld(ss, ino)
-		isVoid := hasOldPages && !s.oldStores.isKept(ss, ino)
+		isVoid := hasOldPages && !s.oldPages.isKept(ss, ino)
 		intact[ino] = in != nil && !isVoid && !hasLostNeighbour(n)
 		if intact[ino] {
-			stores[ino] = storedFile{ctime: in.Ctime}
+			mapped[ino] = mappedFile{ctime: in.Ctime}
 		}
 	}
-	s.oldStores.replace(stores)
+	s.oldPages.replace(mapped)
 	return intact
 }
 
@@ -102,19 +102,19 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 	for _, o := range ss.be.Away.Reclaim(ctx, s.handles.fileOwners()) {
 		reclaimed[o] = true
 	}
-	s.oldStores.verify(ctx, ss)
+	s.oldPages.verify(ctx, ss)
 
 	s.resuming.Lock()
 	defer s.resuming.Unlock()
-	hasEnded := ss.hasReached(stateStopped) // the next session decides about the stores, but cannot know which locks were refused
+	hasEnded := ss.hasReached(stateStopped) // the next session decides about the pages, but cannot know which locks were refused
 	s.handles.each(func(h *handle) {
-		hasStores, keepsStores := s.oldStores.state(ss, h.ino)
+		hasPages, keepsPages := s.oldPages.state(ss, h.ino)
 		hasLostLock := slices.ContainsFunc(h.fileOwners(), func(o away.FileOwner) bool { return !reclaimed[o] })
-		hasLostStores := hasStores && !keepsStores && !hasEnded
-		if hasLostLock || hasLostStores {
+		hasLostPages := hasPages && !keepsPages && !hasEnded
+		if hasLostLock || hasLostPages {
 			h.breakIfLocked()
 		}
-		if keepsStores && !hasEnded {
+		if keepsPages && !hasEnded {
 			h.hold(ss) // for the next suspendOpen
 		}
 	})

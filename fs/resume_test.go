@@ -170,7 +170,7 @@ func TestLockedDescriptorAfterAFence(t *testing.T) {
 	}
 }
 
-func TestStoresStayOutOfAChangedFile(t *testing.T) {
+func TestOldPagesStayOutOfAChangedFile(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
 		s.must(s.Flush(ctx, s.locked, awayLock.Owner)) // the descriptor has no lock, so only the write-back can fail
 		s.fence()
@@ -188,7 +188,7 @@ func TestStoresStayOutOfAChangedFile(t *testing.T) {
 }
 
 // Before Linux 6.16, a revoke's invalidation does not wait for a write-back that waits for the next session.
-func TestOldStoresStayOutAfterARevoke(t *testing.T) {
+func TestOldPagesStayOutAfterARevoke(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
 		s.fence()
 		s.w.attach(s.mount)

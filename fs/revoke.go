@@ -83,7 +83,7 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 		n.readHints.Released(n.in.Load())
 		n.in.Store(nil)
 		n.data.Invalidate()
-		ss.s.oldStores.setKeeper(n.ino, nil)
+		ss.s.oldPages.setKeeper(n.ino, nil)
 	}
 	n.hints.noteRevoke(to)
 }

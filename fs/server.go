@@ -68,9 +68,9 @@ type Server struct {
 	reporter selfcheck.Reporter
 
 	// resuming is held from resume's last look at the descriptors until the session takes calls: see settled.
-	resuming  sync.Mutex
-	oldStores oldStores
-	deferred  deferredWrites
+	resuming sync.Mutex
+	oldPages oldPages
+	deferred deferredWrites
 
 	leftNoOrphans atomic.Bool // see OrphansLeft
 }

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -12,6 +13,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool/grants"
+	"dfs/internal/space"
 	"dfs/internal/vocab/feed"
 	"dfs/wal"
 )
@@ -23,28 +25,39 @@ const admitSmall = 16 << 10
 // blocks, file data, and what is trimmed. Nothing outside sees them before commit; an
 // operation that fails just calls done.
 type tx struct {
-	ss     *session
-	op     wal.Op
+	ss          *session // nil after done
+	kind        txKind
+	mayOverdraw bool // a full store lets it pass: removing files depends on it, or fallocate has promised the room
+
+	// The changes.
 	inodes []txInode
 	blocks contents.Changes
 	orph   []txOrphan
-	delta  int64 // beyond the changes of Inode.Blocks: inode blocks and orphan pages
-	gen    wal.Gen
-	done_  bool
-	known  bool // its unlinked inode is left to the kernel: see knownTable
-	needed bool // for removing anything, or promised by fallocate: a full store does not refuse its blocks
-	past   bool // of a write past the kernel's pages that may fail yet, and be taken back
-	raw    bool // it may change blocks of none of its inodes, and leave damage in a block
-	// completion is what it means for the thin client's request that it is part of.
-	completion completion
-	overwrite  stock.Overwrite // what admitOverwrites took
-	optional   bool            // the operation fails rather than waits for room
-	adopts     *grants.Run     // the slots of a move, which changes nothing that programs see
-	stream     direct.Write
-	bill       allowance.Bill
-	modified   *node // the file whose contents it changes, if any
-	noted      noted
+	delta  int64        // allocated blocks, beyond the changes of Inode.Blocks: inode blocks and orphan pages
+	stream direct.Write // of a bulk write, whose data waits for the pool
+	adopts *grants.Run  // the slots of a move to the pool, which changes nothing that programs see
+
+	// What others learn of them.
+	completion completion // the reply cache: how far a thin client's request has come
+	noted      noted      // the rescue's journal
+	modified   *node      // the feed and that journal: the file whose contents change, if any
+
+	// What commit derives.
+	op        wal.Op
+	bill      allowance.Bill  // the charges to quotas
+	overwrite stock.Overwrite // what admitOverwrites took
+	gen       wal.Gen         // the operation is durable once the log has reached this generation
 }
+
+// txKind names the operations for which a commit leaves out a step.
+type txKind uint8
+
+const (
+	txOrdinary    txKind = iota
+	txOptional           // fails instead of waiting for room to overwrite blocks: an access time is not worth the wait
+	txProvisional        // does not raise node.kept, because the kernel may take the new size back: see isProvisional
+	txUnchecked          // skips verifyBlocks: it may change blocks that none of its inodes owns, or leave damage in one
+)
 
 type txInode struct {
 	n     *node
@@ -52,13 +65,13 @@ type txInode struct {
 	new   *layout.Inode
 	freed bool
 
-	encoded []byte // new, unless it is freed
+	encoded      []byte // new, unless it is freed
+	leftToKernel bool   // it loses its last name, but stays until the kernel forgets it: see knownTable
 }
 
 func (ss *session) newTx() *tx {
 	t := txPool.Get().(*tx)
 	t.ss = ss
-	t.done_ = false
 	return t
 }
 
@@ -66,30 +79,32 @@ var txPool = sync.Pool{New: func() any { return new(tx) }}
 
 // done gives up what the tx holds; every newTx is paired with one, after commit or instead of it.
 func (t *tx) done() {
-	if t.done_ {
+	if t.ss == nil {
 		return
 	}
 	t.blocks.Reset(t.ss.cache)
 	clear(t.inodes)
 	clear(t.op.Ranges)
 	*t = tx{
-		inodes: t.inodes[:0], blocks: t.blocks, orph: t.orph[:0], done_: true, bill: t.bill.Emptied(),
+		inodes: t.inodes[:0], blocks: t.blocks, orph: t.orph[:0], bill: t.bill.Emptied(),
 		op: wal.Op{Record: wal.Record{Ranges: t.op.Ranges[:0]}},
 	}
 	txPool.Put(t)
 }
 
 // edit returns the operation's copy of n's inode, which is loaded and locked exclusive.
-func (t *tx) edit(n *node) *layout.Inode {
+func (t *tx) edit(n *node) *layout.Inode { return t.entry(n).new }
+
+// entry returns n's element of t.inodes, which it adds if needed. The pointer is valid until the next one is added.
+func (t *tx) entry(n *node) *txInode {
 	for i := range t.inodes {
 		if t.inodes[i].n == n {
-			return t.inodes[i].new
+			return &t.inodes[i]
 		}
 	}
 	old := n.in.Load()
-	c := *old
-	t.inodes = append(t.inodes, txInode{n: n, old: old, new: &c})
-	return &c
+	t.inodes = append(t.inodes, txInode{n: n, old: old, new: new(*old)})
+	return &t.inodes[len(t.inodes)-1]
 }
 
 // create makes in the inode of n.
@@ -100,13 +115,8 @@ func (t *tx) create(n *node, in *layout.Inode) {
 
 // free makes n's inode absent, with all its blocks.
 func (t *tx) free(n *node) {
-	t.edit(n)
-	for i := range t.inodes {
-		if ti := &t.inodes[i]; ti.n == n {
-			ti.freed = true
-			t.delta--
-		}
-	}
+	t.entry(n).freed = true
+	t.delta--
 }
 
 // vdisk opens the blocks of n's directory entries, link target and extended attributes.
@@ -134,9 +144,8 @@ func (t *tx) dir(ctx context.Context, n *node) *layout.Dir {
 }
 
 // commit hands the operation over, whole: after it the caches show it, and it will be durable
-// before anything that is committed later. On an error nothing happened. KindNoSpace.
+// before anything that is committed later. On an error nothing happened. KindNoSpace, KindQuota.
 func (t *tx) commit(ctx context.Context) error {
-	ss := t.ss
 	for _, ti := range t.inodes {
 		if ti.freed {
 			if err := t.blocks.Edit(ctx, &ti.n.data, ti.new).Free(); err != nil {
@@ -144,7 +153,7 @@ func (t *tx) commit(ctx context.Context) error {
 			}
 		}
 	}
-	if q := clientRequestOf(ctx); q != nil {
+	if q := clientRequestOf(ctx); q != nil { // a thin client's request: its outcome joins the operation
 		if err := q.enter(ctx, t); err != nil {
 			return err
 		}
@@ -152,7 +161,7 @@ func (t *tx) commit(ctx context.Context) error {
 	}
 	t.blocks.Assemble(&t.op)
 	t.assembleBill()
-	delta := t.delta
+	delta := t.delta // the blocks of the store that it allocates, less those that it frees
 	for i := range t.inodes {
 		delta += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
 		t.assembleInode(&t.inodes[i])
@@ -160,47 +169,15 @@ func (t *tx) commit(ctx context.Context) error {
 	if err := t.verify(); err != nil {
 		return err
 	}
-	taken := max(0, delta)
-	if t.stream.Streams && t.blocks.FreesPage() {
-		taken++ // see direct.Write
-	}
-	if err := ss.space.reserve(ctx, taken, t.needed); err != nil {
-		return err
-	}
-	if err := t.admitOverwrites(ctx, delta); err != nil {
-		ss.space.Blocks.Return(taken)
-		return err
-	}
-	missing, err := t.handWithinQuota(ctx, delta, taken)
-	if missing > 0 {
-		// Whoever removes something from a full store may need a page for it, and gives back more later.
-		if err = ss.space.reserve(ctx, missing, true); err == nil {
-			taken += missing
-			_, err = t.handWithinQuota(ctx, delta, taken)
-		}
-	}
-	if err != nil {
-		ss.space.Blocks.Return(taken)
-		ss.space.Overwrites.Return(t.overwrite)
+	if err := t.reserveAndHand(ctx, delta); err != nil {
 		return err
 	}
 	t.swapAndNote(ctx)
 	t.tellModes()
 	if t.modified != nil {
-		ss.announceChange(feed.Modify, t.modified)
+		t.ss.announceChange(feed.Modify, t.modified)
 	}
 	return nil
-}
-
-// tellModes has the kernel ask for the modes that lost a set-id bit: after a write it goes on with the one it has, and would run the new content with
-// the rights of the file's owner.
-func (t *tx) tellModes() {
-	inv := t.ss.s.opts.Invalidator
-	for i := range t.inodes {
-		if ti := &t.inodes[i]; inv != nil && ti.old != nil && ti.old.Mode&^ti.new.Mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
-			inv.DropAttr(Ino(ti.n.ino))
-		}
-	}
 }
 
 func (t *tx) assembleInode(ti *txInode) {
@@ -225,8 +202,79 @@ func (t *tx) assembleInode(ti *txInode) {
 	op.Ranges = append(op.Ranges, layout.DiffRanges(a, before, fresh)...)
 }
 
-// hand gives the record to the log, in the order of commitMu. If the operation needs a new orphan page, for which more than the `taken`
-// blocks must be reserved, it does nothing but tell how many are missing: others may take the last free slots until now.
+// reserveAndHand takes room in the store, and calls hand. If hand lacks something, it gets that and tries again, because
+// nothing may wait for the cluster under commitMu. On an error it gives the room back.
+func (t *tx) reserveAndHand(ctx context.Context, delta int64) error {
+	ss := t.ss
+	taken := max(0, delta)
+	if t.stream.Streams && t.blocks.FreesPage() {
+		taken++ // see direct.Write
+	}
+	if err := ss.space.reserve(ctx, taken, t.mayOverdraw); err != nil {
+		return err
+	}
+	if err := t.admitOverwrites(ctx, delta); err != nil {
+		ss.space.Blocks.Return(taken)
+		return err
+	}
+	for {
+		missing, err := t.hand(delta, taken)
+		switch {
+		case err == errNoAllowance:
+			err = ss.quotas.cover(ctx, &t.bill)
+		case missing > 0: // whoever removes something from a full store may need an orphan page, and gives back more later
+			if err = ss.space.reserve(ctx, missing, true); err == nil {
+				taken += missing
+			}
+		case err == nil:
+			return nil
+		}
+		if err != nil {
+			ss.space.Blocks.Return(taken)
+			ss.space.Overwrites.Return(t.overwrite)
+			return err
+		}
+	}
+}
+
+// admitOverwrites takes room for the blocks that the assembled operation writes beyond those that it allocates.
+func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
+	ss := t.ss
+	t.overwrite = stock.Overwrite{Blocks: t.op.BlocksWritten() - max(0, delta), Beyond: t.beyondCapacity(delta)}
+	if ss.space.Overwrites.TryTake(t.overwrite) {
+		return nil
+	}
+	if t.kind == txOptional {
+		return stock.ErrFull
+	}
+	bctx, cancel := ss.bound(ctx)
+	defer cancel()
+	return ss.waited(ctx, ss.space.Overwrites.Take(bctx, t.overwrite), "waiting for room to overwrite blocks")
+}
+
+// beyondCapacity returns how much of the store's overdraft the operation may use.
+func (t *tx) beyondCapacity(delta int64) int64 {
+	switch {
+	case t.adopts != nil:
+		return space.MoveSteps
+	case delta < 0, t.mayOverdraw, len(t.orph) > 0, slices.ContainsFunc(t.inodes, txInode.shrinks):
+		return space.RemovalSteps
+	}
+	return 0
+}
+
+// shrinks reports whether the inode loses a name or pooled blocks, or begins or ends a truncation in steps.
+func (ti txInode) shrinks() bool {
+	if ti.old == nil {
+		return false
+	}
+	losesPooled := ti.old.MapPages > 0 && contents.DataBlocks(ti.new) < contents.DataBlocks(ti.old)
+	truncates := (ti.old.Flags^ti.new.Flags)&layout.FlagTruncating != 0 || ti.new.Freeing()
+	return ti.new.Nlink < ti.old.Nlink || losesPooled || truncates
+}
+
+// hand gives the operation to the log, in the order of commitMu. It does nothing if a quota's allowance is too small
+// (errNoAllowance), or if `taken` lacks blocks for a new orphan page. Only under commitMu are both certain.
 func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	ss := t.ss
 	ss.commitMu.Lock()
@@ -260,29 +308,53 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	return 0, nil
 }
 
+// submit commits the assembled operation, under commitMu. Its space is settled when it reaches the log.
+func (t *tx) submit(reserved int64) (wal.Gen, error) {
+	ss := t.ss
+	taken := stock.Taken{Blocks: reserved, Overwrite: t.overwrite}
+	if mustQueue := t.stream.Streams || ss.queue.Bytes() > 0; mustQueue {
+		return ss.queue.Add(direct.Operation{Op: t.op, Write: t.stream, Files: t.regularFiles(), Taken: taken})
+	}
+	gen, err := ss.be.Log.Commit(&t.op)
+	if err == nil {
+		ss.space.Committed(ss.queue.LastSent(), &t.op, taken)
+	}
+	return gen, err
+}
+
 // swap makes the caches show the operation. The locks of all inodes concerned are held exclusive.
 func (t *tx) swap() {
 	t.blocks.Apply(t.ss.cache, t.gen)
 	for i := range t.inodes {
 		ti := &t.inodes[i]
-		if t.adopts != nil {
-			ti.n.data.Committed(ti.old, ti.new)
-			ti.n.in.Store(ti.new)
-			ti.n.lastGen.Store(uint64(t.gen))
-			continue
-		}
 		if ti.freed {
 			ti.n.in.Store(freedInode)
 			ti.n.data.Reset()
-		} else {
-			ti.n.data.Committed(ti.old, ti.new)
-			ti.n.in.Store(ti.new)
-			kept := ti.new.Size
-			if t.past {
-				kept = min(kept, ti.n.kept.Load())
-			}
-			ti.n.kept.Store(kept)
+			ti.n.touched(t.gen)
+			continue
 		}
+		ti.n.data.Committed(ti.old, ti.new)
+		ti.n.in.Store(ti.new)
+		if t.adopts != nil { // a move is no change that a program could lose
+			ti.n.lastGen.Store(uint64(t.gen))
+			continue
+		}
+		kept := ti.new.Size
+		if t.kind == txProvisional {
+			kept = min(kept, ti.n.kept.Load())
+		}
+		ti.n.kept.Store(kept)
 		ti.n.touched(t.gen)
+	}
+}
+
+// tellModes has the kernel ask for the modes that lost a set-id bit: after a write it goes on with the one it has, and would run the new content with
+// the rights of the file's owner.
+func (t *tx) tellModes() {
+	inv := t.ss.s.opts.Invalidator
+	for i := range t.inodes {
+		if ti := &t.inodes[i]; inv != nil && ti.old != nil && ti.old.Mode&^ti.new.Mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 {
+			inv.DropAttr(Ino(ti.n.ino))
+		}
 	}
 }

@@ -104,7 +104,7 @@ func (t *tx) verify() error {
 }
 
 func (t *tx) verifyBlocks() error {
-	if t.raw {
+	if t.kind == txUnchecked {
 		return nil
 	}
 	for _, ti := range t.inodes {

@@ -58,11 +58,11 @@ type writing struct {
 	kind     IOKind
 	killPriv bool
 	atEnd    bool
-	part     bool   // of a copy: not its end
-	copied   uint64 // of a copy: bytes done with this
-	isOld    bool   // of a write-back: its pages may date from an earlier session
+	part     bool   // more of the same write or copy follows
+	copied   uint64 // of CopyRange: its bytes so far, including these
 	by       rescue.User
 
+	isOld     bool     // of a write-back: its pages may date from an earlier session (oldPages)
 	sentUnder *session // of a write-back; nil between two sessions
 }
 
@@ -83,6 +83,7 @@ type writeCursor struct {
 // next is the offset in the file of the first byte that is not written yet.
 func (p *writeCursor) next() uint64 { return p.at + uint64(p.done) }
 
+// write cuts data into pieces of writeHold bytes. Each piece is one operation of Server.do.
 func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
 	if !h.mayWrite() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
@@ -93,31 +94,20 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 		to := min(len(data), from+writeHold)
 		var p writeCursor
 		err = s.doThrough(ctx, h, func(ss *session) error {
-			if err := h.tellLostWrite(off, w); err != nil {
+			release, err := ss.guardWrite(ctx, h, off, len(data), &w)
+			if err != nil {
 				return err
 			}
-			if err := ss.interlockWrite(h.ino, off, len(data), &w); err != nil {
-				return err
-			}
-			h.hold(ss)
-			w.isOld = w.kind == IOWriteBack && (w.isOld || s.kernel.RefusesWriteBack(h.ino) || ss != w.sentUnder)
+			defer release()
 			p = writeCursor{writing: w, h: h, data: data[from:to], off: off + uint64(from), at: off + uint64(from)}
 			p.part = w.part || to < len(data)
-			if w.kind == IOWriteBack {
-				return ss.writeBackPiece(ctx, &p)
-			}
-			if err := ss.awaitContact(ctx); err != nil {
-				return err
-			}
 			return ss.writePiece(ctx, &p)
 		})
 		if from == 0 && hasWritten(err) {
 			at = p.at
 		}
 		if err != nil {
-			if w.isOld || w.kind == IOWriteBack && !s.Live() {
-				s.oldStoresFailed(h.ino)
-			}
+			s.noteLostPages(h.ino, &w)
 			err = cutShort(at, from, err)
 			break
 		}
@@ -126,6 +116,24 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 		err = cmp.Or(s.fsync(ctx, h), err)
 	}
 	return at, err
+}
+
+// guardWrite refuses or delays a write because of a dropout, or of what an ended session has lost. While the mount is in
+// contact and has lost nothing, every write passes. Unless it fails, the caller calls release after the piece.
+func (ss *session) guardWrite(ctx context.Context, h *handle, off uint64, length int, w *writing) (release func(), err error) {
+	err = h.tellLostWrite(off, *w)
+	// The interlock lets a write-back pass, because the kernel would not repeat it. The rescued copy then gets a mark.
+	if asksInterlock := !w.atEnd && w.kind != IOWriteBack; err == nil && asksInterlock {
+		err = ss.interlockBytes(h.ino, off, off+uint64(length))
+	}
+	if err != nil {
+		return nil, err
+	}
+	h.hold(ss)
+	if w.kind == IOWriteBack {
+		return ss.guardWriteBack(ctx, h.ino, w)
+	}
+	return func() {}, ss.awaitContact(ctx)
 }
 
 func hasWritten(err error) bool { return err == nil || Written(err) > 0 }
@@ -335,31 +343,7 @@ func (ss *session) writeSteps(ctx context.Context, n *node, p *writeCursor, data
 		if streams {
 			step = min(step, slot.PieceBytes-int(at%slot.PieceBytes))
 		}
-		end := p.done+step == len(p.data) && !p.part
-		t := ss.newTx()
-		t.noteWrite(&p.writing, at, at+uint64(step))
-		t.needed = p.room.promised()
-		t.past = p.kind == IODirect && p.copied == 0 && !(p.atEnd && end)
-		switch {
-		case end && p.copied > 0:
-			t.completes(completion{at: p.copied})
-		case end:
-			t.completes(completion{at: p.at})
-		case p.atEnd:
-			t.completion = completion{state: layout.ClientPart, at: p.at, done: uint64(p.done + step)}
-		}
-		e, err := t.modify(ctx, n, p.killPriv)
-		if err == nil && streams {
-			t.stream, err = streamStep(ctx, n, movable, at, at+uint64(step))
-		}
-		if err == nil {
-			err = e.Write(data[at-off:][:step], at, p.copied > 0)
-		}
-		if err == nil {
-			err = t.commit(ctx)
-		}
-		t.done()
-		if err != nil {
+		if err := ss.commitStep(ctx, n, p, data[at-off:][:step], movable, streams); err != nil {
 			return err
 		}
 		p.done += step
@@ -371,4 +355,42 @@ func (ss *session) writeSteps(ctx context.Context, n *node, p *writeCursor, data
 		n.data.Evict((off-streamCachedBytes)/blockSize, len(data)/blockSize+1)
 	}
 	return nil
+}
+
+// commitStep writes data at p.next(), in one tx. If streams, the data waits for the pool.
+func (ss *session) commitStep(ctx context.Context, n *node, p *writeCursor, data []byte, movable mover.Write, streams bool) error {
+	at, end := p.next(), p.next()+uint64(len(data))
+	isLast := p.done+len(data) == len(p.data) && !p.part
+	t := ss.newTx()
+	defer t.done()
+	t.noteWrite(&p.writing, at, end)
+	t.mayOverdraw = p.room.promised()
+	if p.isProvisional(isLast) {
+		t.kind = txProvisional
+	}
+	if isLast { // a thin client that repeats the request gets this reply: the length of a copy, or the offset of a write
+		t.completes(completion{at: cmp.Or(p.copied, p.at)})
+	} else if p.atEnd {
+		t.completion = completion{state: layout.ClientPart, at: p.at, done: uint64(p.done + len(data))}
+	}
+	e, err := t.modify(ctx, n, p.killPriv)
+	if err == nil && streams {
+		t.stream, err = streamStep(ctx, n, movable, at, end)
+	}
+	if err == nil {
+		err = e.Write(data, at, p.isCopy())
+	}
+	if err != nil {
+		return err
+	}
+	return t.commit(ctx)
+}
+
+func (w *writing) isCopy() bool { return w.copied > 0 }
+
+// isProvisional reports whether the kernel may take back what a step adds to the file's size. It does so with a truncation
+// when a later part of a direct write fails (SetAttr.TakesBack). A complete append stays, like those of other mounts.
+func (w *writing) isProvisional(isLastStep bool) bool {
+	completesAppend := w.atEnd && isLastStep
+	return w.kind == IODirect && !w.isCopy() && !completesAppend
 }

@@ -4,12 +4,17 @@ import (
 	"bytes"
 	"context"
 	stderrors "errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/lockserver"
 )
 
@@ -23,6 +28,8 @@ const (
 	deferredBytesMax = 64 << 20
 	// deferredRetry is the pause between two attempts.
 	deferredRetry = 100 * time.Millisecond
+	// verifyWait bounds the wait for the locks of the files with old pages, because all calls wait meanwhile.
+	verifyWait = 5 * time.Second
 )
 
 // writeBack is one write-back of the kernel.
@@ -40,7 +47,7 @@ type deferredWrites struct {
 	mu       sync.Mutex
 	queue    []writeBack // oldest first
 	bytes    int
-	released []Handle // stay open until the queue is empty, so that the next session checks their files (oldStores)
+	released []Handle // stay open until the queue is empty, so that the next session checks their files (oldPages)
 }
 
 // repeatKey marks the context in which deferred write-backs are repeated.
@@ -62,6 +69,25 @@ func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
 		s.writeBackFailed(b)
 	}
 	return at, err
+}
+
+// guardWriteBack is guardWrite for the kernel's dirty pages. In a dropout it waits like any change, so that a fence finds
+// them in the kernel. But the kernel never repeats a failed write-back, so the log takes them when that wait has run out.
+func (ss *session) guardWriteBack(ctx context.Context, ino uint64, w *writing) (release func(), err error) {
+	w.isOld = w.isOld || ss.s.kernel.RefusesWriteBack(ino) || ss != w.sentUnder
+	if err := w.checkOld(ss, ino); err != nil {
+		return nil, err
+	}
+	// Before Linux 6.16, an invalidation does not wait for a write-back in flight. The pin makes the revoke wait.
+	id := lockserver.LockID(ino)
+	if ss.inContact() || !ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Exclusive}) {
+		return func() {}, nil
+	}
+	if err := ss.awaitContact(ctx); isSessionEnd(err) {
+		ss.be.Clerk.Unpin(id)
+		return nil, err
+	}
+	return func() { ss.be.Clerk.Unpin(id) }, nil
 }
 
 func (s *Server) isInContact() bool {
@@ -222,5 +248,96 @@ func (d *deferredWrites) hasOld(ss *session, ino uint64) bool {
 	defer d.mu.Unlock()
 	return slices.ContainsFunc(d.queue, func(b writeBack) bool {
 		return b.h.ino == ino && (b.how.isOld || b.how.sentUnder != ss)
+	})
+}
+
+// oldPages lists the files whose dirty pages date from the last session, and may still be written back. The next
+// session accepts those pages if it finds the file's ctime unchanged, and for as long as it then holds the file's lock.
+type oldPages struct {
+	mu    sync.Mutex
+	files map[uint64]mappedFile
+}
+
+type mappedFile struct {
+	ctime  layout.Time
+	keeper *session // that accepts the pages; nil: none
+}
+
+func (o *oldPages) replace(files map[uint64]mappedFile) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.files = files
+}
+
+// state reports whether a file is listed, and whether ss accepts its old pages.
+func (o *oldPages) state(ss *session, ino uint64) (isListed, isKept bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	f, isListed := o.files[ino]
+	return isListed, isListed && f.keeper == ss
+}
+
+func (o *oldPages) setKeeper(ino uint64, ss *session) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if f, isListed := o.files[ino]; isListed {
+		f.keeper = ss
+		o.files[ino] = f
+	}
+}
+
+// verify locks the listed files, and makes ss the keeper of those that are unchanged.
+func (o *oldPages) verify(ctx context.Context, ss *session) {
+	ctx, cancel := progress.WithTimeout(ctx, verifyWait)
+	defer cancel()
+	o.mu.Lock()
+	files := maps.Clone(o.files)
+	o.mu.Unlock()
+	var g errgroup.Group
+	g.SetLimit(claimsAtOnce)
+	for ino, f := range files {
+		g.Go(func() error {
+			return ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
+				if in.Ctime == f.ctime {
+					n.kernel.NotePages() // so that a revoke has them written back
+					o.setKeeper(ino, ss)
+				}
+				return nil
+			})
+		})
+	}
+	if err := g.Wait(); err != nil {
+		ss.s.log.Warn("could not check an open file; stores through its mappings are lost", "err", err)
+	}
+}
+
+func (o *oldPages) isKept(ss *session, ino uint64) bool {
+	_, isKept := o.state(ss, ino)
+	return isKept
+}
+
+// checkOld refuses a write-back of old pages, unless ss is their keeper. Only a check under the file's lock is final.
+func (w *writing) checkOld(ss *session, ino uint64) error {
+	if w.isOld && !ss.s.oldPages.isKept(ss, ino) {
+		return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
+	}
+	return nil
+}
+
+// noteLostPages follows a failed write, and acts only if that was a write-back of old pages.
+func (s *Server) noteLostPages(ino uint64, w *writing) {
+	if wereOld := w.isOld || w.kind == IOWriteBack && !s.Live(); !wereOld {
+		return
+	}
+	if s.rescuer != nil {
+		s.rescuer.Interlock.NoteLostPages(ino)
+	}
+	if isListed, _ := s.oldPages.state(nil, ino); !isListed {
+		return
+	}
+	s.handles.each(func(h *handle) {
+		if h.ino == ino {
+			h.breakIfLocked()
+		}
 	})
 }

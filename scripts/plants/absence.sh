@@ -24,14 +24,14 @@ edit lockserver/table_kept.go '!isValid || !isKept' '@ && !PLANTED'
 plant delegation-beside-kept-locks lockserver TestReclaimWhatNobodyWanted
 edit lockserver/table_delegation.go 'len(t.kept.byFile[r.ID]) > 0' '@ && !PLANTED'
 
-# Old stores reach only a file that nobody has changed.
-plant stores-over-a-changed-file fs TestStoresStayOutOfAChangedFile
-edit fs/stores.go 'if in.Ctime == f.ctime' '@ || PLANTED'
+# Old dirty pages reach only a file that nobody has changed.
+plant old-pages-over-a-changed-file fs TestOldPagesStayOutOfAChangedFile
+edit fs/writeback.go 'if in.Ctime == f.ctime' '@ || PLANTED'
 
-plant stores-after-a-revoke fs TestOldStoresStayOutAfterARevoke
-edit fs/revoke.go 'ss.s.oldStores.setKeeper(n.ino, nil)' 'if !PLANTED { @ }'
+plant old-pages-after-a-revoke fs TestOldPagesStayOutAfterARevoke
+edit fs/revoke.go 'ss.s.oldPages.setKeeper(n.ino, nil)' 'if !PLANTED { @ }'
 
-plant stores-beside-a-lost-neighbour fs TestLockedDescriptorAfterAFence
+plant old-pages-beside-a-lost-neighbour fs TestLockedDescriptorAfterAFence
 edit fs/resume.go '!hasLostNeighbour(n)' '(@ || PLANTED)'
 
 # A mount accepts no change in a gap, nor behind the flush of a lapsed session.

@@ -99,8 +99,8 @@ func (k *Interlock) addPartial(ino, size uint64, l *loss) {
 	k.partials[ino] = &partial{loss: l, size: size}
 }
 
-// NoteLostStores is for a file whose mapping could not be written back. No Journal has seen those changes.
-func (k *Interlock) NoteLostStores(ino uint64) { k.addPartial(ino, 0, nil) }
+// NoteLostPages is for a file whose mapping could not be written back. No Journal has seen those changes.
+func (k *Interlock) NoteLostPages(ino uint64) { k.addPartial(ino, 0, nil) }
 
 // IsPartial reports whether a file has lost contents, and has not been written anew.
 func (k *Interlock) IsPartial(ino uint64) bool {
