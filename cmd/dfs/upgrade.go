@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/version"
+	"dfs/internal/vocab/feature"
 )
 
 func newUpgradeCommand() *cobra.Command {
@@ -43,7 +44,8 @@ Afterwards nodes and full mounts without them are refused. Older thin clients ke
 		Example: "  dfs upgrade finish 127.0.0.1:7470\n  dfs upgrade finish --revival",
 	}
 	revival := c.Flags().Bool("revival", false,
-		"also activate revival, with which dfs snapshot restore copies no pooled data; releases up to 0.6 lack it")
+		"also activate revival, with which dfs snapshot restore copies no pooled data; "+
+			feature.ShutOut(blockstore.FeatureRevival)+" lack it")
 	finish := func(client *admin.Client, ctx context.Context) (*admin.UpgradeStatus, error) {
 		return client.FinishUpgradeWith(ctx, version.Optional{Revival: *revival})
 	}

@@ -5,7 +5,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/node/encryption"
-	"dfs/internal/node/upgrade"
 )
 
 // openEncryption registers the service behind dfs encryption. It follows the opening of the replica, which has checked
@@ -19,9 +18,7 @@ func (g *group) openEncryption(opt *Options, h *host) {
 		Peers: g.peers, Followed: func() blockstore.NodeID { return g.replica.Leadership().Leader },
 		CheckStorageNodes: func(ctx context.Context) error { return g.pool.leader.CheckStorageNodes(ctx) }, // opens later
 		LatestDiskDate:    func(ctx context.Context) (int64, error) { return g.pool.leader.LatestWrapDate(ctx) },
-		Activate: func(ctx context.Context) error {
-			return upgrade.Activate(ctx, g.replica, g.locks, blockstore.FeatureEncryption)
-		},
+		Activate:          g.activate(blockstore.FeatureEncryption),
 	})
 	opt.Unlocker.Attach(g.encryption.Roster)
 }

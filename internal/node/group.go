@@ -143,18 +143,29 @@ func (g *group) register(opt *Options, server *host) (err error) {
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
 		DriveSharer: func(dir string) string { return g.disks.DriveSharer(dir) }})
 	g.jobs.Register(server)
-	upgrade.Register(server, g.replica, g.locks, g.log)
+	upgrade.Register(server, g.activator())
 	g.openPool(opt, server)
 	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
-	g.quotas = quotas.Register(server, g.replica, g.locks, g.peers, g.log)
-	accounts.Register(server,
-		accounts.Options{Replica: g.replica, Locks: g.locks, Peers: g.peers, Quotas: g.quotas, Log: g.log})
+	g.quotas = quotas.Register(server, g.replica, g.locks, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
+	accounts.Register(server, accounts.Options{Replica: g.replica, Activate: g.activate(blockstore.FeatureAccounts),
+		Peers: g.peers, Quotas: g.quotas, Log: g.log})
 	server.logins.Replica = g.replica
 	g.openAutoCheck(opt, server)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil
+}
+
+func (g *group) activator() upgrade.Activator {
+	return upgrade.Activator{Replica: g.replica, Locks: g.locks, Log: g.log}
+}
+
+// activate returns the activation of a service's own feature. The lock service need not exist yet.
+func (g *group) activate(feature blockstore.Features) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return g.activator().Activate(ctx, upgrade.Request{Features: feature})
+	}
 }
 
 // Recall implements blockrpc.ServerOptions.Sessions. It is called when the store is full.

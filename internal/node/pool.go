@@ -23,7 +23,7 @@ func (g *group) openPool(opt *Options, h *host) {
 	g.pool.mover = fileserver.NewMover(g.replica, g.device, g.peers, string(opt.ID), g.log)
 	g.pool.leader = poolleader.New(poolleader.Options{
 		Replica: g.replica, Sessions: g.locks, Orphans: g.locks.KeptOrphans(), Log: g.log,
-		Inspector: g.pool.client, Readable: g.pool.client.Readable,
+		Activator: g.activator(), Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g}, Peers: g.peers, Failed: h.checks.Report,
 		HasBackupJob: func() bool { return len(jobs.In(g.replica)) > 0 },

@@ -24,11 +24,9 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/catalog"
 	"dfs/internal/node/quotas"
-	"dfs/internal/node/upgrade"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/quotapb"
 	"dfs/internal/wire/watchpb"
-	"dfs/lockserver"
 )
 
 // accountKind has an entry for each account, under its account.ID.
@@ -41,11 +39,11 @@ type entry = catalog.Entry[account.Account]
 
 // Options names the parts of a node that the service uses.
 type Options struct {
-	Replica *raftstore.Node
-	Locks   *lockserver.Server
-	Peers   *cluster.Cluster
-	Quotas  *quotas.Service
-	Log     *slog.Logger
+	Replica  *raftstore.Node
+	Activate func(context.Context) error // activates the feature accounts
+	Peers    *cluster.Cluster
+	Quotas   *quotas.Service
+	Log      *slog.Logger
 }
 
 // replica is the part of raftstore.Node that the service uses.
@@ -79,10 +77,7 @@ func newService(n node) *service {
 
 // Register adds the Accounts service to a gRPC server that was made with cluster.ServerOptions.
 func Register(to grpc.ServiceRegistrar, opt Options) {
-	n := node{replica: opt.Replica, setQuota: opt.Quotas.Set, log: opt.Log}
-	n.activate = func(ctx context.Context) error {
-		return upgrade.Activate(ctx, opt.Replica, opt.Locks, blockstore.FeatureAccounts)
-	}
+	n := node{replica: opt.Replica, activate: opt.Activate, setQuota: opt.Quotas.Set, log: opt.Log}
 	n.withFiles = func(ctx context.Context, work func(fs.FileSystem) error) error {
 		return fileserver.RunJob(ctx, opt.Peers, "dfs user", opt.Log, func(files *fs.Server) error { return work(files) })
 	}

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/node/upgrade"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -143,8 +144,8 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 	if err != nil {
 		return err
 	}
-	features := t.inactive(next)
-	if err := t.checkNodes(ctx, features); err != nil {
+	activation := upgrade.Request{Features: featuresFor(next), StorageNodes: t.storageNodes(), DryRun: in.DryRun}
+	if err := t.Activator.CheckNodes(ctx, activation); err != nil { // an old or silent node may be why nothing fits
 		return err
 	}
 	widening := in.Parity != 0 || next.Parity && next.Home != tab.Home
@@ -167,12 +168,10 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 	out.Notes = slices.Concat(out.Notes, t.settingsNotes(next, in.Settings.GetEnable()), layoutNotes(tab, after, disks))
 	if in.DryRun {
 		out.Notes = append(reports.moveInNotes(after, disks), out.Notes...)
-		return t.checkSessions(ctx, features)
 	}
-	if err := t.activate(ctx, features); err != nil {
+	if err := t.Activator.Activate(ctx, activation); err != nil || in.DryRun {
 		return err
 	}
-	t.addRevival(ctx)
 	if err := t.commit(ctx, blockstore.Session{}, t.settingsChanges(next, widening)...); err != nil || !widening {
 		return err
 	}

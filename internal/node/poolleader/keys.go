@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/node/catalog"
+	"dfs/internal/node/upgrade"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -178,8 +179,7 @@ func (l *Leader) CheckStorageNodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.view(func(tab *table.Table, _ uint64) { err = t.reports.checkStorageNodes(tab, blockstore.FeatureEncryption) })
-	return err
+	return upgrade.CheckSupport(t.storageNodes(), blockstore.FeatureEncryption)
 }
 
 // LatestWrapDate returns the highest date that a disk has reported for its recovery key. It needs the leader.

@@ -27,13 +27,13 @@ import (
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/node/poolleader/remains"
+	"dfs/internal/node/upgrade"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/poolpb"
-	"dfs/lockserver"
 )
 
 // changesPerEntry bounds an entry's size, and the time that it takes to apply.
@@ -42,7 +42,6 @@ const changesPerEntry = 64
 // Sessions is the part of lockserver.Server that the pool uses.
 type Sessions interface {
 	away.Fencer
-	Sessions() ([]lockserver.SessionInfo, error)
 	RecallGrants(writers []blockstore.WriterID) error
 	Barrier(ctx context.Context) error
 }
@@ -53,6 +52,7 @@ type Options struct {
 	Peers     *cluster.Cluster
 	Failed    selfcheck.Reporter
 	Sessions  Sessions
+	Activator upgrade.Activator
 	Orphans   away.KeptOrphans // may be nil
 	Inspector pool.Inspector
 	// Readable is poolrpc.Client.Readable.

@@ -37,8 +37,7 @@ func (t *term) runHealing(ctx context.Context) {
 			return
 		}
 		t.recallFromLagging(ctx)
-		t.admitShards(ctx)
-		t.addRevival(ctx)
+		t.activateDue(ctx)
 		began := time.Now()
 		plan := t.planRound(began.Sub(previous))
 		previous = began

@@ -22,10 +22,11 @@ import (
 // Service implements quotapb.QuotasServer.
 type Service struct {
 	quotapb.UnimplementedQuotasServer
-	replica *raftstore.Node
-	locks   *lockserver.Server
-	peers   *cluster.Cluster
-	log     *slog.Logger
+	replica  *raftstore.Node
+	locks    *lockserver.Server
+	peers    *cluster.Cluster
+	log      *slog.Logger
+	activate func(context.Context) error // the feature quotas
 
 	changing *semaphore.Weighted // one Set at a time
 	wake     chan struct{}       // a walk may be due
@@ -35,10 +36,11 @@ type Service struct {
 }
 
 // Register adds the service to a gRPC server. The caller starts RunWalks.
-func Register(r grpc.ServiceRegistrar, replica *raftstore.Node, locks *lockserver.Server, peers *cluster.Cluster,
-	log *slog.Logger) *Service {
-	s := &Service{replica: replica, locks: locks, peers: peers, log: log, listing: semaphore.NewWeighted(1),
-		changing: semaphore.NewWeighted(1), wake: make(chan struct{}, 1), paths: map[uint64]knownPath{}}
+func Register(r grpc.ServiceRegistrar, replica *raftstore.Node, locks *lockserver.Server,
+	activate func(context.Context) error, peers *cluster.Cluster, log *slog.Logger) *Service {
+	s := &Service{replica: replica, locks: locks, activate: activate, peers: peers, log: log,
+		listing: semaphore.NewWeighted(1), changing: semaphore.NewWeighted(1),
+		wake: make(chan struct{}, 1), paths: map[uint64]knownPath{}}
 	quotapb.RegisterQuotasServer(r, s)
 	return s
 }

@@ -6,14 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver"
 	"dfs/internal/fileserver/router"
-	"dfs/internal/node/upgrade"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
@@ -85,7 +83,7 @@ func (s *Service) change(ctx context.Context, files *fs.Server, dir fs.Ino, in *
 		if err := s.checkBounds(ctx, files, dir); err != nil {
 			return err
 		}
-		if _, err := s.Activate(ctx, nil); err != nil {
+		if err := s.activate(ctx); err != nil {
 			return err
 		}
 	}
@@ -115,5 +113,5 @@ func (s *Service) checkBounds(ctx context.Context, files *fs.Server, dir fs.Ino)
 
 // Activate implements quotapb.QuotasServer.
 func (s *Service) Activate(ctx context.Context, _ *quotapb.Empty) (*quotapb.Empty, error) {
-	return &quotapb.Empty{}, upgrade.Activate(ctx, s.replica, s.locks, blockstore.FeatureQuotas)
+	return &quotapb.Empty{}, s.activate(ctx)
 }

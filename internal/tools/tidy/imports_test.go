@@ -19,13 +19,13 @@ type direction struct {
 }
 
 // levels lists the parts of dfs from the top down. A package imports only from its own level and from lower ones.
-// The first match counts, so the two parts of vocab that use a layer's types lie on that layer's level.
+// The first match counts, so the parts of vocab that use a layer's types lie on that layer's level.
 var levels = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
 	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"),
 	{"dfs/fs", "dfs/internal/fsimage", "dfs/internal/vocab/restoring"}, {"dfs/lockserver"},
-	{"dfs/blockstore", "dfs/internal/vocab/chunkdiff"},
+	{"dfs/blockstore", "dfs/internal/vocab/chunkdiff", "dfs/internal/vocab/feature"},
 	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
 	internal("space"), internal("vocab"), internal("base"),
 }
