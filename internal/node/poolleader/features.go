@@ -11,10 +11,8 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-func (t *term) hasParity() bool { return t.isActive(blockstore.FeatureParity) }
-
-func (t *term) isActive(feature blockstore.Features) (active bool) {
-	t.Replica.View(func(s *blockstore.State, _ uint64) { active = s.Features().Has(feature) })
+func (t *term) features() (active blockstore.Features) {
+	t.Replica.View(func(s *blockstore.State, _ uint64) { active = s.Features() })
 	return active
 }
 
@@ -51,7 +49,7 @@ func (t *term) storageNodes() (nodes []raftstore.MemberFeatures) {
 // state back to before the first --parity. Their node keeps them, and reports them again.
 func (t *term) holdBackShards(in *poolpb.ReportRequest) {
 	isShard := func(c *poolpb.StrayCopy) bool { return c.Copy.GetShard() != 0 }
-	if slices.ContainsFunc(in.Strays, isShard) && !t.hasParity() {
+	if slices.ContainsFunc(in.Strays, isShard) && !t.features().Has(blockstore.FeatureParity) {
 		t.shardsFound.Store(true)
 		in.Strays = slices.DeleteFunc(in.Strays, isShard)
 	}

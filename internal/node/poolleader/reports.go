@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
+	"dfs/internal/vocab/feature"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -96,14 +97,9 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 		slices.ContainsFunc(in.Disks, malformed) {
 		return errors.New(errors.KindInvalid, "the report of the pool disks is malformed")
 	}
-	if !blockstore.Features(in.Features).Has(blockstore.FeaturePool) {
-		return errors.New(errors.KindTooNew, "node %q does not support the pool: upgrade it", in.Node)
-	}
-	if t.hasParity() && !blockstore.Features(in.Features).Has(blockstore.FeatureParity) {
-		return errors.New(errors.KindTooNew, "node %q does not support the pool's parity: upgrade it", in.Node)
-	}
-	if t.isActive(blockstore.FeatureOneBox) && !blockstore.Features(in.Features).Has(blockstore.FeatureOneBox) {
-		return errors.New(errors.KindTooNew, "node %q does not support a pool across disks: upgrade it", in.Node)
+	needed := blockstore.FeaturePool | t.features()&(blockstore.FeatureParity|blockstore.FeatureOneBox)
+	if lacks := needed &^ blockstore.Features(in.Features); lacks != 0 {
+		return errors.New(errors.KindTooNew, "node %q does not support %s: upgrade it", in.Node, feature.Of(lacks).Purpose)
 	}
 	if in.Storage && slices.ContainsFunc(t.Replica.Members(),
 		func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {

@@ -63,6 +63,9 @@ func (a Activator) Activate(ctx context.Context, r Request) error {
 		if err == nil && !r.DryRun {
 			err = a.Replica.ActivateFeatures(ctx, missing, last)
 		}
+		if err == nil && !r.DryRun {
+			a.Log.Info("activated features", "features", missing.String())
+		}
 		if !errors.Is(err, errors.KindAgain) || time.Since(began) > sessionWait || retry.Sleep(ctx, pollPause) != nil {
 			return err
 		}

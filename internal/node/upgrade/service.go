@@ -47,11 +47,7 @@ func (s *service) Finish(ctx context.Context, in *upgradepb.FinishRequest) (*upg
 	if in.GetRevival() {
 		features |= blockstore.FeatureRevival
 	}
-	wasFinished := s.active().Has(features)
 	refusal := s.Activate(ctx, Request{Features: features})
-	if refusal == nil && !wasFinished {
-		s.Log.Info("the upgrade is finished", "features", features.String())
-	}
 	status, err := s.Status(ctx, nil)
 	lacks := func(p *upgradepb.Participant) bool { return !blockstore.Features(p.Features).Has(features) }
 	if err != nil || slices.ContainsFunc(slices.Concat(status.Nodes, status.Sessions), lacks) {
