@@ -20,7 +20,7 @@ import (
 // exitUmountFailed is the exit code of umount(8) for a failed unmount. umount(8) passes its helper's code on.
 const exitUmountFailed = 32
 
-// helperPath replaces the PATH that mount(8) and umount(8) remove. A helper runs systemctl and busctl.
+// helperPath replaces the PATH that mount(8) and umount(8) remove. A helper runs systemctl.
 const helperPath = "/usr/local/bin:/usr/bin:/bin"
 
 // commandFor returns the command that this program is when it is called by name.

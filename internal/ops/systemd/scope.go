@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -9,6 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	sdbus "github.com/coreos/go-systemd/v22/dbus"
+	"github.com/godbus/dbus/v5"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -22,13 +26,13 @@ const (
 	scopeStopWait = 150 * time.Second
 )
 
-// manager is an instance of systemd, as busctl's flag.
+// manager is an instance of systemd, by the name of its bus.
 type manager string
 
 const (
 	noManager     manager = ""
-	systemManager manager = "--system"
-	userManager   manager = "--user"
+	systemManager manager = "system"
+	userManager   manager = "user"
 )
 
 // LeaveLogin moves the process of the mount at dir from its login or terminal into a scope of its own. logind does
@@ -42,8 +46,8 @@ func LeaveLogin(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, scopeWait)
 	defer cancel()
 	scope := fmt.Sprintf("dfs-mount-%d.scope", os.Getpid())
-	if err := run(ctx, startScope(to, scope, dir)...); err != nil {
-		return err
+	if err := to.startScope(ctx, scope, dir); err != nil {
+		return errors.New(errors.KindIO, "cannot start %s through the %s bus: %w", scope, to, cmp.Or(ctx.Err(), err))
 	}
 	for path.Base(ownGroup()) != scope {
 		if retry.Sleep(ctx, scopePoll) != nil {
@@ -71,25 +75,39 @@ func managerAfterLogin(group string, isRoot, lingers bool) manager {
 	return noManager
 }
 
-// startScope returns the command that puts this process into a new scope. A shutdown stops root's scope as it does
+// startScope asks a manager to put this process into a new scope. A shutdown stops root's scope as it does
 // dfs-mount@.service: after the logins, and before the network and the node.
-func startScope(m manager, scope, dir string) []string {
-	properties := [][]string{
-		{"PIDs", "au", "1", strconv.Itoa(os.Getpid())},
-		{"Description", "s", "dfs mount at " + escape.Line(dir)},
-		{"CollectMode", "s", "inactive-or-failed"},
-		{"TimeoutStopUSec", "t", fmt.Sprint(scopeStopWait.Microseconds())},
-		{"After", "as", "5", "local-fs.target", "network.target", "network-online.target", "remote-fs-pre.target", Unit},
-		{"Before", "as", "3", "remote-fs.target", "systemd-user-sessions.service", "systemd-logind.service"},
+func (m manager) startScope(ctx context.Context, scope, dir string) error {
+	conn, err := sdbus.NewConnection(func() (*dbus.Conn, error) { return m.connect(ctx) })
+	if err != nil {
+		return err
 	}
+	defer conn.Close()
 	// With ignore-dependencies, the scope does not wait for a node that is still starting.
-	words := []string{"busctl", string(m), "call", "--", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
-		"org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "ignore-dependencies",
-		strconv.Itoa(len(properties))}
-	for _, property := range properties {
-		words = append(words, property...)
+	_, err = conn.StartTransientUnitContext(ctx, scope, "ignore-dependencies", []sdbus.Property{
+		sdbus.PropPids(uint32(os.Getpid())),
+		sdbus.PropDescription("dfs mount at " + escape.Line(dir)),
+		{Name: "CollectMode", Value: dbus.MakeVariant("inactive-or-failed")},
+		{Name: "TimeoutStopUSec", Value: dbus.MakeVariant(uint64(scopeStopWait.Microseconds()))},
+		sdbus.PropAfter("local-fs.target", "network.target", "network-online.target", "remote-fs-pre.target", Unit),
+		sdbus.PropBefore("remote-fs.target", "systemd-user-sessions.service", "systemd-logind.service"),
+	}, nil)
+	return err
+}
+
+// connect opens the manager's bus until ctx ends. Unlike go-systemd's own call, it never runs dbus-launch.
+func (m manager) connect(ctx context.Context) (*dbus.Conn, error) {
+	if m == systemManager {
+		return dbus.ConnectSystemBus(dbus.WithContext(ctx))
 	}
-	return append(words, "0")
+	bus, err := dbus.SessionBusPrivateNoAutoStartup(dbus.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if err := bus.Auth(nil); err != nil {
+		return nil, err
+	}
+	return bus, bus.Hello()
 }
 
 // ownGroup returns the control group in which systemd keeps this process, or "".

@@ -68,6 +68,15 @@ func (b *Bus) connect() *dbus.Conn {
 	return conn
 }
 
+// Serve offers some methods of an interface under a name, until the bus or the test ends.
+func (b *Bus) Serve(name string, object dbus.ObjectPath, iface string, methods map[string]any) *dbus.Conn {
+	conn := b.connect()
+	expect.NoError(b.t, conn.ExportMethodTable(methods, object, iface))
+	_, err := conn.RequestName(name, 0)
+	expect.NoError(b.t, err)
+	return conn
+}
+
 // AnnounceAsStranger sends the signal for a sleep to a lock's holder, from a connection that is not logind's.
 func (b *Bus) AnnounceAsStranger(to Lock) {
 	conn := b.connect()
@@ -106,11 +115,9 @@ type Lock struct {
 
 // StartLogind runs a Logind until the bus or the test ends.
 func (b *Bus) StartLogind(policy Policy) *Logind {
-	l := &Logind{t: b.t, conn: b.connect(), policy: policy,
+	l := &Logind{t: b.t, policy: policy,
 		locks: map[string]chan Lock{"sleep": make(chan Lock, 64), "shutdown": make(chan Lock, 64)}}
-	expect.NoError(b.t, l.conn.ExportMethodTable(map[string]any{"Inhibit": l.inhibit}, objectPath, manager))
-	_, err := l.conn.RequestName(busName, 0)
-	expect.NoError(b.t, err)
+	l.conn = b.Serve(busName, objectPath, manager, map[string]any{"Inhibit": l.inhibit})
 	return l
 }
 
