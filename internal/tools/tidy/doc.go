@@ -1,5 +1,5 @@
 // Package tidy holds no code of dfs: its tests read the tree and say where it
-// strays from the habits of the house. What was too long when a limit was set stands in
+// departs from the habits of the house. What was too long when a limit was set stands in
 // testdata/allowance.txt, whose numbers may only go down.
 //
 // # What is held
