@@ -219,10 +219,10 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 	err := node.AwaitVote(c.Context(), func(p setup.Progress) {
 		switch p.Step {
 		case admin.StepCopying:
-			o.progress.show("copying %s %s of %s",
-				barText(p.CatchUp.Bytes, p.StoredBytes), parse.SizeText(p.CatchUp.Bytes), parse.SizeText(p.StoredBytes))
+			o.progress.show("copying %s of %s (%.0f%%)", parse.SizeText(p.CatchUp.Bytes), parse.SizeText(p.StoredBytes),
+				percentDone(p.CatchUp.Bytes, p.StoredBytes))
 		case admin.StepApplying:
-			o.progress.show("copying %s %d of %d log entries", barText(p.Applied, p.Target), p.Applied, p.Target)
+			o.progress.show("copying %d of %d log entries (%.0f%%)", p.Applied, p.Target, percentDone(p.Applied, p.Target))
 		default:
 			o.showEvent(p.Event)
 		}
@@ -236,11 +236,9 @@ func awaitVote(c *cobra.Command, node *setup.Node) error {
 	return cmp.Or(err, o.printErr)
 }
 
-// barText draws a progress bar. done may exceed total, which is an estimate.
-func barText(done, total uint64) string {
-	const width = 30
-	part := min(float64(done)/float64(max(total, 1)), 1)
-	return fmt.Sprintf("[%-*s] %3.0f%%", width, strings.Repeat("#", int(part*width)), part*100)
+// percentDone returns at most 100. done may exceed total, which is an estimate.
+func percentDone(done, total uint64) float64 {
+	return min(100*float64(done)/float64(max(total, 1)), 100)
 }
 
 // nodeText describes a node, and says how to start it if it does not run.
