@@ -1,10 +1,12 @@
 package fsck
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/wal"
 )
@@ -42,21 +44,20 @@ func (c *checker) addLoss(k Kind, ino uint64, text string) {
 
 // zeroedFiles is the step that names the files which earlier repairs have zeroed.
 func (c *checker) zeroedFiles() error {
-	view := zeroed.View{
-		Read: func(span wal.Span) ([]byte, error) {
-			data, _, err := c.r.Read(c.ctx, span)
-			return data, err
-		},
-		Presence: func(span wal.Span) ([]byte, error) { return c.r.Presence(c.ctx, span) },
-	}
+	image := fsimage.OfSpans(func(ctx context.Context, span wal.Span) ([]byte, error) {
+		data, _, err := c.r.Read(ctx, span)
+		return data, err
+	})
+	image.Presence = c.r.Presence
+	view := zeroed.In(c.ctx, image)
 	file, err := view.Find()
-	if zeroed.IsUnreadable(err) { // an earlier step has reported that
+	if fsimage.IsUnreadable(err) { // an earlier step has reported that
 		return nil
 	} else if err != nil {
 		return err
 	}
 	list, err := view.Load(file)
-	if zeroed.IsUnreadable(err) {
+	if fsimage.IsUnreadable(err) {
 		c.addLoss(BadList, file.Ino, err.Error())
 		return nil
 	}

@@ -1,6 +1,11 @@
 package fsimage
 
-import "dfs/wal"
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/wal"
+)
 
 // Kind is what an extent says about its blocks.
 type Kind uint8
@@ -32,4 +37,42 @@ func (e Extent) Slice(skip, count uint64) Extent {
 		e.Data = e.Data[skip*wal.BlockSize : (skip+count)*wal.BlockSize]
 	}
 	return e
+}
+
+// Extents is the store that a backup restores. It calls f for the runs of present blocks in span, in order. Damage
+// gives KindCorrupt.
+type Extents func(ctx context.Context, span wal.Span, f func(Extent) error) error
+
+// Read returns a span as a block store does.
+func (each Extents) Read(ctx context.Context, span wal.Span) (blockstore.ReadResult, error) {
+	r := blockstore.ReadResult{Data: make([]byte, span.Count*wal.BlockSize), Present: make([]byte, (span.Count+7)/8)}
+	return r, each(ctx, span, func(e Extent) error {
+		copy(r.Data[(e.Block-span.Block)*wal.BlockSize:], e.Data)
+		markPresent(r.Present, span, e.Span)
+		return nil
+	})
+}
+
+// Presence is Read without the bytes.
+func (each Extents) Presence(ctx context.Context, span wal.Span) ([]byte, error) {
+	bitmap := make([]byte, (span.Count+7)/8)
+	return bitmap, each(ctx, span, func(e Extent) error {
+		markPresent(bitmap, span, e.Span)
+		return nil
+	})
+}
+
+// markPresent sets the bits of part in the bitmap of whole.
+func markPresent(bitmap []byte, whole, part wal.Span) {
+	for i := part.Block - whole.Block; i < part.Block-whole.Block+part.Count; i++ {
+		bitmap[i/8] |= 1 << (i % 8)
+	}
+}
+
+// OfExtents returns the file system in a backup. It has no Presence, for which a backup's index is cheaper.
+func OfExtents(each Extents) Image {
+	return OfSpans(func(ctx context.Context, span wal.Span) ([]byte, error) {
+		r, err := each.Read(ctx, span)
+		return r.Data, err
+	})
 }

@@ -85,16 +85,10 @@ func snapshotImage(ctx context.Context, v blockstore.View, changes changesFunc, 
 
 // tree is the file system in the image.
 func (m *image) tree() fsimage.Image {
-	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) (out [][]byte, _ error) {
-		for _, span := range spans {
-			data, _, err := m.Read(ctx, span)
-			if err != nil {
-				return nil, err
-			}
-			out = append(out, data)
-		}
-		return out, nil
-	}}
+	return fsimage.OfSpans(func(ctx context.Context, span wal.Span) ([]byte, error) {
+		data, _, err := m.Read(ctx, span)
+		return data, err
+	})
 }
 
 func (m *image) inode(ctx context.Context, ino fs.Ino) (*layout.Inode, error) {
@@ -153,8 +147,8 @@ func (sp *space) readsOf(ctx context.Context, img *image) (reads []op, _ error) 
 			return nil, err
 		}
 		lookup := op{kind: opLookup, obj: "names", slot: slot}
-		if in, err := img.tree().Lookup(ctx, dir, slotName(slot)); err == nil {
-			lookup.found, lookup.val = true, in.Ino
+		if way, err := img.tree().Resolve(ctx, dir, slotName(slot)); err == nil {
+			lookup.found, lookup.val = true, way.Last().Inode.Ino
 		} else if !errors.Is(err, errors.KindNotExist) {
 			return nil, err
 		}

@@ -94,7 +94,7 @@ func (f *File) span(first, end uint64) wal.Span {
 // DataBlocks is how many of an inode's blocks hold file data, in the store or in the pool.
 func DataBlocks(in *layout.Inode) uint64 { return fsimage.DataBlocks(in) }
 
-func inline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
+func inline(in *layout.Inode) bool { return fsimage.IsInline(in) }
 
 // BlocksFor is the number of blocks that hold so many bytes.
 func BlocksFor(bytes uint64) uint64 { return fsimage.BlocksFor(bytes) }

@@ -58,7 +58,7 @@ type Scanner struct {
 
 // Scan calls due for each piece that is due, in order. It skips damaged files.
 func (sc *Scanner) Scan(ctx context.Context, device Device, policy Policy, due func(slot.Owner) error) (Totals, error) {
-	s := scan{reader: reader{device: device}, policy: policy, due: due}
+	s := scan{reader: newReader(device), policy: policy, due: due}
 	changed, began := device.Touched(sc.began)
 	for c, err := range fileChunks(ctx, device, changed.Union(sc.large), nil) {
 		if err == nil {

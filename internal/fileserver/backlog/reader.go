@@ -7,10 +7,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/touched"
-	"dfs/wal"
 )
 
 // pageChunks is how many chunks are listed at a time.
@@ -70,46 +70,30 @@ func skipTo(files touched.Set, after *blockstore.ChunkID) (_ *blockstore.ChunkID
 // reader reads inodes and map pages, and keeps the last of each. It hides damage, which a mover reports.
 type reader struct {
 	device Device
+	image  fsimage.Image
+	pieces *fsimage.Pieces
 
-	ino      uint64
-	in       *layout.Inode
-	pageAddr filemap.PageAddr
+	ino uint64
+	in  *layout.Inode
+}
 
-	block, page [wal.BlockSize]byte
+// newReader takes no context, because nothing can cancel the read of a device.
+func newReader(device Device) reader {
+	image := fsimage.OfDevice(device.Read)
+	return reader{device: device, image: image, pieces: image.Pieces(context.Background())}
 }
 
 // inode returns nil for a free or damaged inode.
 func (r *reader) inode(ino uint64) *layout.Inode {
 	if ino != r.ino {
-		r.ino, r.in = ino, nil
-		if r.read(layout.InodeAddr(ino), r.block[:]) {
-			if in, err := layout.DecodeInode(ino, r.block[:]); err == nil {
-				r.in = in
-			}
-		}
+		r.ino = ino
+		r.in, _ = r.image.Inode(context.Background(), ino)
 	}
 	return r.in
 }
 
-// pageAt returns an empty page in place of a damaged one. The result is valid until the next page is read.
-func (r *reader) pageAt(at filemap.PageAddr) []byte {
-	if at != r.pageAddr {
-		r.pageAddr = at
-		if !r.read(at.Addr, r.page[:]) {
-			clear(r.page[:])
-		}
-	}
-	return r.page[:]
-}
-
 // pointer returns the zero Pointer in place of a damaged one.
 func (r *reader) pointer(o slot.Owner) filemap.Pointer {
-	p, _ := filemap.Get(r.pageAt(filemap.PageOf(o)), o)
+	p, _ := r.pieces.Pointer(o)
 	return p
-}
-
-func (r *reader) read(a wal.Addr, dst []byte) bool {
-	var present [1]byte
-	bad, err := r.device.Read(wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, dst, present[:])
-	return err == nil && len(bad) == 0 && present[0] != 0
 }

@@ -43,7 +43,7 @@ func (w *Sweep) Step(ctx context.Context, device Device, lastWrite uint64) ([]sl
 		w.found = map[blockstore.ChunkID]bool{}
 		w.addFiles(device)
 	}
-	step := sweepStep{reader: reader{device: device}}
+	step := sweepStep{reader: newReader(device)}
 	for c, err := range fileChunks(ctx, device, w.files, w.after) {
 		if err != nil {
 			return nil, err
@@ -83,7 +83,7 @@ func (w *Sweep) addFiles(device Device) {
 // are trimmed, and the pointer is still the old one. A needless rewrite would take the lock from the file's writer,
 // and so empty that writer's caches.
 func StillHollow(device Device, pieces []slot.Owner) ([]slot.Owner, error) {
-	step := sweepStep{reader: reader{device: device}}
+	step := sweepStep{reader: newReader(device)}
 	for _, o := range pieces {
 		if err := step.piece(o, step.pointer(o)); err != nil {
 			return nil, err
@@ -106,7 +106,11 @@ func (s *sweepStep) chunk(span wal.Span) error {
 	}
 	for at := range filemap.Pages(span, present[:]) {
 		s.pages++
-		for e, err := range at.Entries(s.pageAt(at)) {
+		page, err := s.pieces.Page(at)
+		if err != nil {
+			continue
+		}
+		for e, err := range at.Entries(page) {
 			if err != nil {
 				continue
 			}

@@ -5,26 +5,21 @@
 package diff
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"math"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/logical"
-	"dfs/wal"
 )
 
-const (
-	clusterWait = time.Minute // bounds each read from the cluster
-	batchSize   = 256         // names whose inodes are read together
-)
+// batchSize is the number of names whose inodes are read together.
+const batchSize = 256
 
 // Kind is what happened to a path.
 type Kind string
@@ -43,14 +38,8 @@ type Difference struct {
 	Type uint32 // the S_IFMT bits of the mode
 }
 
-// Side is a file in one snapshot. The zero Side is a file that does not exist there.
-type Side struct {
-	Entry layout.Entry
-	Inode *layout.Inode // set for a directory, and for a file that both sides have
-}
-
-// Visitor gets a path in two snapshots.
-type Visitor func(path string, s [2]Side) error
+// Visitor gets a path in two snapshots. Inode is set for a directory, and for a file that both sides have.
+type Visitor func(path string, s [2]fsimage.File) error
 
 type differ struct {
 	trees   [2]fsimage.Image
@@ -68,16 +57,15 @@ func Diff(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.
 	if err != nil || len(d.touched) == 0 {
 		return err
 	}
-	var roots [2]Side
+	var roots [2]fsimage.File
 	for i, t := range d.trees {
-		if roots[i].Inode, err = t.Root(ctx); err != nil {
+		root, err := t.Root(ctx, nil)
+		if err != nil {
 			return err
 		}
-		if roots[i].Inode != nil {
-			roots[i].Entry = layout.Entry{Ino: layout.RootIno, Type: syscall.S_IFDIR}
-		}
+		roots[i] = fsimage.Top(root)
 	}
-	d.visit = func(path string, s [2]Side) error {
+	d.visit = func(path string, s [2]fsimage.File) error {
 		kind, err := d.kindOf(ctx, s)
 		if kind == "" {
 			return err
@@ -89,7 +77,7 @@ func Diff(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.
 
 // Walk visits a path, every directory below it, and each other file that may differ, in the order of Diff. A path whose
 // type has changed is visited twice, with one side each time.
-func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, path string, s [2]Side,
+func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, path string, s [2]fsimage.File,
 	visit Visitor,
 ) error {
 	d, err := newDiffer(ctx, r, from, to)
@@ -101,25 +89,11 @@ func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.
 }
 
 func newDiffer(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View) (d *differ, err error) {
-	d = &differ{trees: [2]fsimage.Image{TreeOf(r.At(from)), TreeOf(r.At(to))}}
+	d = &differ{trees: [2]fsimage.Image{fsimage.OfCluster(r.At(from), 0), fsimage.OfCluster(r.At(to), 0)}}
 	if from != to {
 		d.touched, err = touchedInodes(ctx, r, min(from, to), max(from, to))
 	}
 	return d, err
-}
-
-// TreeOf returns the file system that r reads, with its maps.
-func TreeOf(r blockstore.Reader) fsimage.Image {
-	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, clusterWait)
-		defer cancel()
-		results, _, err := r.Read(ctx, spans, 0)
-		blocks := make([][]byte, len(results))
-		for i, result := range results {
-			blocks[i] = result.Data
-		}
-		return blocks, err
-	}}
 }
 
 func touchedInodes(ctx context.Context, r blockstore.SnapshotReader, older, newer blockstore.View) (inos []uint64, err error) {
@@ -138,16 +112,16 @@ func (d *differ) isTouched(ino uint64) bool {
 }
 
 // compare visits one path and everything below it.
-func (d *differ) compare(ctx context.Context, path string, s [2]Side) error {
+func (d *differ) compare(ctx context.Context, path string, s [2]fsimage.File) error {
 	old, now := s[0].Entry, s[1].Entry
 	if old.Ino == 0 && now.Ino == 0 {
 		return nil
 	}
 	if old.Ino != 0 && now.Ino != 0 && old.Type != now.Type {
-		if err := d.compare(ctx, path, [2]Side{s[0], {}}); err != nil {
+		if err := d.compare(ctx, path, [2]fsimage.File{s[0], {}}); err != nil {
 			return err
 		}
-		return d.compare(ctx, path, [2]Side{{}, s[1]})
+		return d.compare(ctx, path, [2]fsimage.File{{}, s[1]})
 	}
 	if err := d.visit(cmp.Or(path, "/"), s); err != nil || cmp.Or(old.Type, now.Type) != syscall.S_IFDIR {
 		return err
@@ -156,7 +130,7 @@ func (d *differ) compare(ctx context.Context, path string, s [2]Side) error {
 }
 
 // kindOf returns "" for a path that has not changed.
-func (d *differ) kindOf(ctx context.Context, s [2]Side) (Kind, error) {
+func (d *differ) kindOf(ctx context.Context, s [2]fsimage.File) (Kind, error) {
 	switch {
 	case s[0].Entry.Ino == 0:
 		return Added, nil
@@ -170,7 +144,7 @@ func (d *differ) kindOf(ctx context.Context, s [2]Side) (Kind, error) {
 }
 
 // changed compares two files of one type.
-func (d *differ) changed(ctx context.Context, s [2]Side) (bool, error) {
+func (d *differ) changed(ctx context.Context, s [2]fsimage.File) (bool, error) {
 	old, now := s[0].Inode, s[1].Inode
 	switch {
 	case old == now:
@@ -180,23 +154,16 @@ func (d *differ) changed(ctx context.Context, s [2]Side) (bool, error) {
 	case old.Mode != now.Mode || old.UID != now.UID || old.GID != now.GID:
 		return true, nil
 	}
-	names := slices.Sorted(slices.Values(old.XattrNames()))
-	if !slices.Equal(names, slices.Sorted(slices.Values(now.XattrNames()))) {
-		return true, nil
-	}
-	for _, name := range names {
-		var values [2][]byte
-		for i, t := range d.trees {
-			var err error
-			if values[i], err = s[i].Inode.XattrGet(t.Blocks(ctx, s[i].Inode), name); err != nil {
+	values := [2]map[string]string{{}, {}}
+	for i, t := range d.trees {
+		for x, err := range t.Xattrs(ctx, s[i].Inode) {
+			if err != nil {
 				return false, err
 			}
-		}
-		if !bytes.Equal(values[0], values[1]) {
-			return true, nil
+			values[i][x.Name] = string(x.Value)
 		}
 	}
-	return false, nil
+	return !maps.Equal(values[0], values[1]), nil
 }
 
 // compareDirs compares the names of two directories. Either may be nil.
@@ -206,8 +173,10 @@ func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.I
 		if i == 1 && dir == dirs[0] {
 			lists[1] = lists[0]
 		} else if dir != nil {
-			var err error
-			if lists[i], err = d.trees[i].Entries(ctx, dir, 0, math.MaxInt); err != nil {
+			if err := d.trees[i].List(ctx, dir)(func(e layout.Entry) error {
+				lists[i] = append(lists[i], e)
+				return nil
+			}); err != nil {
 				return err
 			}
 			slices.SortFunc(lists[i], func(a, b layout.Entry) int { return cmp.Compare(a.Name, b.Name) })
@@ -227,9 +196,9 @@ func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.I
 }
 
 // candidates pairs sorted entries by name, and leaves out the files that cannot differ.
-func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]Side) {
+func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]fsimage.File) {
 	for old, now := lists[0], lists[1]; len(old)+len(now) > 0; {
-		var s [2]Side
+		var s [2]fsimage.File
 		takeOld := len(now) == 0 || len(old) > 0 && old[0].Name <= now[0].Name
 		takeNow := len(old) == 0 || len(now) > 0 && now[0].Name <= old[0].Name
 		if takeOld {
@@ -246,10 +215,10 @@ func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]Side) {
 }
 
 // load reads the inodes of directories, and of files that both sides have. An untouched inode is read once and shared.
-func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]Side) error {
+func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]fsimage.File) error {
 	for i, t := range d.trees {
 		var entries []layout.Entry
-		var wanting []*Side
+		var wanting []*fsimage.File
 		for p := range pairs {
 			s := &pairs[p]
 			e, same := s[i].Entry, s[0].Entry.Ino == s[1].Entry.Ino

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -137,12 +137,12 @@ var errNextFile = stderrors.New("the listing has passed the file")
 
 // padFile returns the damaged pages of a file, with the missing blocks at the first places where they may have been.
 func (s Store) padFile(ctx context.Context, v blockstore.View, ino uint64) (damaged []*Page, err error) {
-	block, err := ReadBlock(ctx, s.Reader.At(v), layout.InodeAddr(ino), 0)
-	if err != nil {
+	in, err := fsimage.OfCluster(s.Reader.At(v), 0).Inode(ctx, ino)
+	if err != nil && !fsimage.IsUnreadable(err) {
 		return nil, err
 	}
 	var missing uint64
-	if in, err := layout.DecodeInode(ino, block); err == nil {
+	if in != nil {
 		missing = in.Pooled
 	}
 	err = s.ChangedPages(ctx, 0, v, ino, func(addrs []wal.Addr) error {

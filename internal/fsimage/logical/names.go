@@ -1,16 +1,13 @@
 package logical
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"syscall"
 
 	"dfs/blockstore"
-	"dfs/fs/layout"
 	"dfs/internal/base/flow"
-	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -22,52 +19,21 @@ func (s Store) NameSkipped(ctx context.Context, v blockstore.View, skipped []wal
 	if len(skipped) == 0 {
 		return
 	}
-	search := nameSearch{tree: s.Tree(v), unnamed: map[uint64]bool{}, to: to}
+	unnamed := map[uint64]bool{}
 	for _, span := range skipped {
-		if len(search.unnamed) == namedFilesMax && !search.unnamed[span.VDisk] {
+		if len(unnamed) == namedFilesMax && !unnamed[span.VDisk] {
 			to.Noticef("more than %d files are damaged, and only so many are named", namedFilesMax)
 			break
 		}
-		search.unnamed[span.VDisk] = true
+		unnamed[span.VDisk] = true
 	}
-	root, err := search.tree.Root(ctx)
-	if root != nil {
-		err = search.walk(ctx, root, "")
-	}
-	if err != nil && !errors.Is(err, errAllNamed) {
+	name := func(path string) { to.Noticef("%q is damaged in the cluster, and the backup lacks a part of it", path) }
+	var damage error // the first
+	err := s.Image(v).PathsOf(ctx, unnamed, name, func(_ string, err error) { damage = cmp.Or(damage, err) })
+	if err = cmp.Or(err, damage); err != nil && len(unnamed) > 0 {
 		to.Noticef("not all damaged files could be named: %v", err)
 	}
-	for _, ino := range slices.Sorted(maps.Keys(search.unnamed)) {
+	for _, ino := range slices.Sorted(maps.Keys(unnamed)) {
 		to.Noticef("inode %d is damaged in the cluster, and the backup lacks a part of it", ino)
 	}
-}
-
-type nameSearch struct {
-	tree    fsimage.Image
-	unnamed map[uint64]bool
-	to      flow.Reporter
-}
-
-// errAllNamed ends a walk early.
-var errAllNamed = errors.New("all damaged files are named")
-
-func (s nameSearch) walk(ctx context.Context, dir *layout.Inode, dirPath string) error {
-	return s.tree.Each(ctx, dir, func(e layout.Entry) error {
-		path := dirPath + "/" + e.Name
-		if s.unnamed[e.Ino] {
-			delete(s.unnamed, e.Ino)
-			s.to.Noticef("%q is damaged in the cluster, and the backup lacks a part of it", path)
-		}
-		if len(s.unnamed) == 0 {
-			return errAllNamed
-		}
-		if e.Type != syscall.S_IFDIR {
-			return nil
-		}
-		inodes, err := s.tree.Children(ctx, dir, []layout.Entry{e})
-		if err != nil {
-			return err
-		}
-		return s.walk(ctx, inodes[0], path)
-	})
 }

@@ -159,15 +159,3 @@ func countBlocks(spans []wal.Span) (n uint64) {
 	}
 	return n
 }
-
-// ReadBlock returns one stored block.
-func ReadBlock(ctx context.Context, r blockstore.Reader, a wal.Addr, minIndex uint64) (block []byte, err error) {
-	err = flow.Bounded(ctx, func(ctx context.Context) error {
-		results, _, err := r.Read(ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, minIndex)
-		if err == nil {
-			block = results[0].Data
-		}
-		return err
-	})
-	return block, err
-}

@@ -33,8 +33,8 @@ func (s Store) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 	return flow.Fetch(ctx, s.Reader.Snapshots)
 }
 
-// Tree returns the file system of a snapshot.
-func (s Store) Tree(v blockstore.View) fsimage.Image {
+// Image returns the file system of a snapshot.
+func (s Store) Image(v blockstore.View) fsimage.Image {
 	return fsimage.Image{Read: func(ctx context.Context, spans []wal.Span) ([][]byte, error) {
 		data, parts := make([]byte, countBlocks(spans)*wal.BlockSize), make([][]byte, len(spans))
 		err := s.Read(ctx, v, spans, data)
@@ -47,14 +47,28 @@ func (s Store) Tree(v blockstore.View) fsimage.Image {
 
 // Regular reports for each inode whether it is a regular file. A free or damaged inode is not.
 func (s Store) Regular(ctx context.Context, v blockstore.View, inos []uint64) ([]bool, error) {
-	addrs, regular := make([]wal.Addr, len(inos)), make([]bool, len(inos))
+	regular := make([]bool, len(inos))
+	return regular, EachInode(ctx, s.Reader.At(v), 0, inos, func(i int, in *layout.Inode) error {
+		regular[i] = in != nil && in.IsRegular()
+		return nil
+	})
+}
+
+// EachInode is ReadEach for inodes. It passes nil for one that is free or cannot be decoded, because a backup and its
+// restore copy such a block as it is, for fsck to see.
+func EachInode(ctx context.Context, r blockstore.Reader, minIndex uint64, inos []uint64,
+	f func(i int, in *layout.Inode) error,
+) error {
+	addrs := make([]wal.Addr, len(inos))
 	for i, ino := range inos {
 		addrs[i] = layout.InodeAddr(ino)
 	}
-	return regular, ReadEach(ctx, s.Reader.At(v), 0, addrs, func(i int, block []byte) error {
+	return ReadEach(ctx, r, minIndex, addrs, func(i int, block []byte) error {
 		in, err := layout.DecodeInode(inos[i], block)
-		regular[i] = err == nil && in.IsRegular()
-		return nil
+		if err != nil {
+			return f(i, nil)
+		}
+		return f(i, in)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/internal/testing/golden"
 	"dfs/wal"
 )
@@ -32,7 +33,7 @@ func TestGolden(t *testing.T) {
 		flipped := slices.Clone(encoded)
 		flipped[i] ^= 2
 		for _, damaged := range [][]byte{flipped, encoded[:i]} {
-			if _, err := decode(damaged); !IsUnreadable(err) {
+			if _, err := decode(damaged); !fsimage.IsUnreadable(err) {
 				t.Errorf("%x: %v", damaged, err)
 			}
 		}

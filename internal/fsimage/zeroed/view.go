@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage"
@@ -15,50 +14,22 @@ import (
 
 const readBlocksMax = 256
 
-// View reads the list and its files from the blocks of a file system, without locks.
+// View reads the list and its files. The file system may change meanwhile.
 type View struct {
-	Read     func(wal.Span) ([]byte, error) // absent blocks are zeros
-	Presence func(wal.Span) (bitmap []byte, err error)
+	ctx   context.Context
+	image fsimage.Image
 }
 
-// LiveView returns the View of a store at minIndex or later.
-func LiveView(ctx context.Context, minIndex uint64,
-	read func(context.Context, []wal.Span, uint64) ([]blockstore.ReadResult, uint64, error),
-	presence func(context.Context, wal.Span, uint64) ([]byte, uint64, error)) View {
-	return View{
-		Read: func(span wal.Span) ([]byte, error) {
-			results, _, err := read(ctx, []wal.Span{span}, minIndex)
-			if err != nil {
-				return nil, err
-			}
-			return results[0].Data, nil
-		},
-		Presence: func(span wal.Span) ([]byte, error) {
-			bitmap, _, err := presence(ctx, span, minIndex)
-			return bitmap, err
-		},
-	}
-}
-
-// IsUnreadable reports whether an error comes from what is stored, so that a retry would not help.
-func IsUnreadable(err error) bool {
-	return errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindForeign) || errors.Is(err, errors.KindTooNew)
-}
+// In returns the View of an image that has Presence.
+func In(ctx context.Context, image fsimage.Image) View { return View{ctx, image} }
 
 // Inode returns nil if the inode is free or has no name.
 func (v View) Inode(ino uint64) (*layout.Inode, error) {
-	at := layout.InodeAddr(ino)
-	block, err := v.Read(wal.Span{VDisk: at.VDisk, Block: at.Block, Count: 1})
-	if err != nil {
+	in, err := v.image.Inode(v.ctx, ino)
+	if in == nil || in.Nlink == 0 {
 		return nil, err
 	}
-	in, err := layout.DecodeInode(ino, block)
-	if errors.Is(err, errors.KindNotExist) || err == nil && in.Nlink == 0 {
-		return nil, nil
-	} else if err != nil { // the decoder may return an invalid inode with its error
-		return nil, err
-	}
-	return in, err
+	return in, nil
 }
 
 // Find returns the inode at the list's path, or nil.
@@ -87,7 +58,7 @@ func (v View) find() (in *layout.Inode, userOwned bool, _ error) {
 
 // checkUserFile fails if an ordinary user's file is a list, as after a chown. Any other file counts as no list.
 func (v View) checkUserFile(file *layout.Inode) error {
-	if _, err := v.readList(file); IsUnreadable(err) {
+	if _, err := v.readList(file); fsimage.IsUnreadable(err) {
 		return nil
 	} else if err != nil {
 		return err
@@ -96,11 +67,12 @@ func (v View) checkUserFile(file *layout.Inode) error {
 		"chown both to the owner of /, or move the list aside to give its files up: %s", Path)
 }
 
+// lookup takes a name that leads to a free inode as absent, because a repair reads the list before it removes that name.
 func (v View) lookup(dir *layout.Inode, name string) (*layout.Inode, error) {
 	if !dir.IsDir() {
 		return nil, nil
 	}
-	e, err := layout.OpenDir(dir, dirBlocks{v, dir.Ino}).Lookup(name)
+	e, err := v.image.Dir(v.ctx, dir).Lookup(name)
 	if errors.Is(err, errors.KindNotExist) {
 		return nil, nil
 	} else if err != nil {
@@ -108,18 +80,6 @@ func (v View) lookup(dir *layout.Inode, name string) (*layout.Inode, error) {
 	}
 	return v.Inode(e.Ino)
 }
-
-// dirBlocks is a layout.Blocks that is only read.
-type dirBlocks struct {
-	view View
-	ino  uint64
-}
-
-func (d dirBlocks) Get(block uint64) ([]byte, error) {
-	return d.view.Read(wal.Span{VDisk: d.ino, Block: block, Count: 1})
-}
-func (dirBlocks) Put(uint64, []byte) {}
-func (dirBlocks) Free(uint64)        {}
 
 // List is Find and then Load.
 func (v View) List() (List, error) {
@@ -144,13 +104,13 @@ func (v View) Load(file *layout.Inode) (List, error) {
 		return nil, errors.New(errors.KindForeign, "the list of zeroed files has left the store; run: dfs pool keep %s", Path)
 	}
 	list, err := v.readList(file)
-	if IsUnreadable(err) {
+	if fsimage.IsUnreadable(err) {
 		return nil, fmt.Errorf("the list of zeroed files is unreadable: %w; take it from a snapshot or a backup, or "+
 			"move it aside to give its files up: %s", err, Path)
 	}
 	for ino, e := range list {
 		switch isZeroed, err := v.isZeroed(ino, e); {
-		case IsUnreadable(err): // nothing shows that the file was restored
+		case fsimage.IsUnreadable(err): // nothing shows that the file was restored
 		case err != nil:
 			return nil, err
 		case !isZeroed:
@@ -164,12 +124,12 @@ func (v View) readList(file *layout.Inode) (List, error) {
 	if !file.IsRegular() || file.Size > bytesMax {
 		return nil, errors.New(errors.KindForeign, "dfs has not written it")
 	}
-	if file.Flags&layout.FlagInline != 0 {
+	if fsimage.IsInline(file) {
 		return decode(file.Inline)
 	}
 	var contents []byte
 	for block, end := uint64(0), fsimage.BlocksFor(file.Size); block < end; block += readBlocksMax {
-		data, err := v.Read(wal.Span{VDisk: file.Ino, Block: block, Count: min(readBlocksMax, end-block)})
+		data, err := v.image.ReadSpan(v.ctx, wal.Span{VDisk: file.Ino, Block: block, Count: min(readBlocksMax, end-block)})
 		if err != nil {
 			return nil, err
 		}
@@ -180,7 +140,7 @@ func (v View) readList(file *layout.Inode) (List, error) {
 
 func (v View) isZeroed(ino uint64, e Entry) (bool, error) {
 	in, err := v.Inode(ino)
-	if in == nil || in.Flags&layout.FlagInline != 0 {
+	if in == nil || fsimage.IsInline(in) {
 		return false, err
 	}
 	for _, run := range e.Blocks {
@@ -198,15 +158,16 @@ func (v View) isZeroed(ino uint64, e Entry) (bool, error) {
 // hasHole looks at blocks that share a map page. Allocated zeros count as holes. It asks the store before and after the
 // map, because a block may move in either direction meanwhile.
 func (v View) hasHole(span wal.Span) (bool, error) {
-	before, err := v.Presence(span)
+	before, err := v.image.Presence(v.ctx, span)
 	if err != nil {
 		return false, err
 	}
-	page, err := v.Read(filemap.PageOf(slot.Owner{Ino: span.VDisk, Piece: span.Block / slot.PieceBlocks}).Span())
+	at := filemap.PageOf(slot.Owner{Ino: span.VDisk, Piece: span.Block / slot.PieceBlocks})
+	page, err := v.image.ReadSpan(v.ctx, at.Span())
 	if err != nil {
 		return false, err
 	}
-	after, err := v.Presence(span)
+	after, err := v.image.Presence(v.ctx, span)
 	if err != nil {
 		return false, err
 	}

@@ -10,11 +10,11 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
+	"dfs/internal/fsimage"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
-	"dfs/wal"
 )
 
 // This file has the choice of a home node, across whose disks the pool then lies, and the checks of a switch.
@@ -120,13 +120,8 @@ func (t *term) checkLoneMember(ctx context.Context, tab *table.Table, next table
 // hasNoFiles reports whether the root directory is empty or not made yet. Such a cluster may need its pool for a
 // restore, and can get its job only afterwards.
 func (t *term) hasNoFiles(ctx context.Context) bool {
-	at := layout.InodeAddr(layout.RootIno)
-	read, _, err := t.Replica.ReadLocal(ctx, []wal.Span{{VDisk: at.VDisk, Block: at.Block, Count: 1}}, 0)
-	if err != nil {
-		return false
-	}
-	root, err := layout.DecodeInode(layout.RootIno, read[0].Data)
-	return errors.Is(err, errors.KindNotExist) || err == nil && root.Dir.Entries == 0
+	root, err := fsimage.OfStore(t.Replica.ReadLocal, nil, 0).Inode(ctx, layout.RootIno)
+	return err == nil && (root == nil || root.Dir.Entries == 0)
 }
 
 // checkSwitch refuses a switch that cannot finish. after has the new settings.

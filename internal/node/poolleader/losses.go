@@ -10,6 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/retry"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/node/poolleader/remains"
 	"dfs/internal/pool/report"
@@ -112,7 +113,8 @@ func (t *term) watchZeroed(ctx context.Context) {
 			return nil
 		}
 		local := t.Replica.LocalAt(blockstore.Live)
-		view := zeroed.LiveView(ctx, index, local.ReadLocal, local.PresenceLocal)
+		image := fsimage.OfStore(local.ReadLocal, local.PresenceLocal, index)
+		view := zeroed.In(ctx, image)
 		file, err := view.Find()
 		if err != nil {
 			return err
@@ -139,7 +141,7 @@ func isSameVersion(a, b *layout.Inode) bool {
 func (t *term) countZeroed(view zeroed.View, file *layout.Inode) (isEmpty bool, _ error) {
 	list, err := view.Load(file)
 	problem := ""
-	if zeroed.IsUnreadable(err) {
+	if fsimage.IsUnreadable(err) {
 		if now, err := view.Find(); !isSameVersion(file, now) { // it was replaced while it was read
 			return false, err
 		}

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -116,38 +118,21 @@ func (f *pathFinder) openDir(ino uint64) *layout.Dir {
 	if ino == 0 || ino > layout.MaxIno {
 		return nil
 	}
-	block, err := f.block(layout.InodeAddr(ino))
-	if err != nil {
+	image := fsimage.OfStore(f.readWithinLimit, nil, 0)
+	in, _ := image.Inode(f.ctx, ino) // nil after an error
+	if in == nil || !in.IsDir() {
 		return nil
 	}
-	in, err := layout.DecodeInode(ino, block)
-	if err != nil || !in.IsDir() {
-		return nil
+	return image.Dir(f.ctx, in)
+}
+
+func (f *pathFinder) readWithinLimit(ctx context.Context, spans []wal.Span, minIndex uint64,
+) ([]blockstore.ReadResult, uint64, error) {
+	f.reads++
+	if f.reads > pathReadsMax || ctx.Err() != nil {
+		return nil, 0, errors.New(errors.KindTimeout, "the search for paths has reached its limit")
 	}
-	return layout.OpenDir(in, dirBlocks{f, ino})
+	results, index, err := f.read(ctx, spans, minIndex)
+	f.readErr = cmp.Or(err, f.readErr)
+	return results, index, err
 }
-
-func (f *pathFinder) block(a wal.Addr) ([]byte, error) {
-	if f.reads++; f.reads > pathReadsMax || f.ctx.Err() != nil {
-		return nil, errors.New(errors.KindTimeout, "the search for paths has reached its limit")
-	}
-	results, _, err := f.read(f.ctx, []blockstore.ReadSpan{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, 0)
-	if err != nil {
-		f.readErr = err
-		return nil, err
-	}
-	return results[0].Data, nil
-}
-
-// dirBlocks is a directory's virtual disk, for lookups and listings only.
-type dirBlocks struct {
-	finder *pathFinder
-	ino    uint64
-}
-
-func (d dirBlocks) Get(block uint64) ([]byte, error) {
-	return d.finder.block(wal.Addr{VDisk: d.ino, Block: block})
-}
-
-func (dirBlocks) Put(uint64, []byte) { panic("sessions: a search for paths changed a directory") }
-func (dirBlocks) Free(uint64)        { panic("sessions: a search for paths changed a directory") }

@@ -11,12 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
-	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/flow"
 	"dfs/internal/base/hostfile/fstab"
-	"dfs/internal/fsimage/logical"
+	"dfs/internal/fsimage"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -101,10 +100,6 @@ func (c Cluster) Holds(ctx context.Context, path string, minIndex uint64) bool {
 	if err != nil {
 		return false
 	}
-	block, err := logical.ReadBlock(ctx, c.Reader.At(blockstore.Live), layout.InodeAddr(file.Ino), minIndex)
-	if err != nil {
-		return false
-	}
-	in, err := layout.DecodeInode(file.Ino, block)
-	return err == nil && bytes.Equal(in.Inline, content)
+	in, _ := fsimage.OfCluster(c.Reader.At(blockstore.Live), minIndex).Inode(ctx, file.Ino) // nil after an error
+	return in != nil && bytes.Equal(in.Inline, content)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 	"syscall"
 
 	"dfs/blockstore"
@@ -54,7 +53,7 @@ type survey struct {
 // Directories returns the directory top, followed by all below it. now is as for Freed. A file with several names
 // counts once. A removed file counts in its directory of the newest snapshot that has it.
 func Directories(ctx context.Context, store logical.Store, top string, now blockstore.View) ([]*Dir, error) {
-	first, err := resolve(ctx, withoutPool(store).Tree(now), path.Clean("/"+top))
+	first, err := resolve(ctx, withoutPool(store).Image(now), path.Clean("/"+top))
 	if err != nil {
 		return nil, err
 	}
@@ -96,24 +95,22 @@ func countTree(ctx context.Context, as *accounts, top Dir, views []blockstore.Vi
 }
 
 func resolve(ctx context.Context, tree fsimage.Image, top string) (*Dir, error) {
-	in, err := tree.Root(ctx)
+	root, err := tree.Root(ctx,
+		errors.New(errors.KindNotExist, "the cluster has no file system yet; the first mount creates it"))
 	if err != nil {
 		return nil, err
-	} else if in == nil {
-		return nil, errors.New(errors.KindNotExist, "the cluster has no file system yet; the first mount creates it")
 	}
-	for name := range strings.FieldsFuncSeq(top, func(r rune) bool { return r == '/' }) {
-		switch in, err = tree.Lookup(ctx, in, name); {
-		case errors.Is(err, errors.KindNotExist):
-			return nil, errors.New(errors.KindNotExist,
-				"there is no %q; give a path from the root of the file system, without the mount point", top)
-		case err != nil:
-			return nil, err
-		case !in.IsDir():
-			return nil, errors.New(errors.KindNotDir, "%q is not a directory", name)
-		}
+	way, err := tree.Resolve(ctx, root, top)
+	switch last := way.Last(); {
+	case errors.Is(err, errors.KindNotExist):
+		return nil, errors.New(errors.KindNotExist,
+			"there is no %q; give a path from the root of the file system, without the mount point", top)
+	case !last.IsDir():
+		return nil, errors.New(errors.KindNotDir, "%q is not a directory", last.Entry.Name)
+	case err != nil:
+		return nil, err
 	}
-	return &Dir{Name: top, ino: in.Ino}, nil
+	return &Dir{Name: top, ino: way.Last().Entry.Ino}, nil
 }
 
 func (d *Dir) take(a *account) {
@@ -157,15 +154,9 @@ func (s *survey) walk(ctx context.Context, v blockstore.View, level []*Dir, past
 	for len(level) > 0 {
 		known := len(s.dirs)
 		var waiting backlog
-		err := flow.Pipeline(ctx, func(_ context.Context, emit func([]*Dir) error) error {
-			for dirs := range slices.Chunk(level, min(dirsAtOnce, 1+len(level)/dirsAtOnce)) {
-				if err := emit(dirs); err != nil {
-					return err
-				}
-			}
-			return nil
-		}, func(ctx context.Context, dirs []*Dir) ([]listing, error) {
-			return list(ctx, s.store.Tree(v), dirs)
+		batches := slices.Collect(slices.Chunk(level, min(dirsAtOnce, 1+len(level)/dirsAtOnce)))
+		err := flow.Pipeline(ctx, flow.Each(batches), func(ctx context.Context, dirs []*Dir) ([]listing, error) {
+			return list(ctx, s.store.Image(v), dirs)
 		}, func(ctx context.Context, listings []listing) error {
 			waiting.add(listings)
 			if len(waiting.inos) < backlogInodes {
@@ -237,7 +228,7 @@ func list(ctx context.Context, tree fsimage.Image, dirs []*Dir) ([]listing, erro
 		if in == nil || !in.IsDir() || in.Nlink == 0 {
 			continue
 		}
-		if err := tree.Each(ctx, in, listings[i].add); err != nil {
+		if err := tree.List(ctx, in)(listings[i].add); err != nil {
 			return nil, err
 		}
 	}

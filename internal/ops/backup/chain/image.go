@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/flow"
 	"dfs/internal/base/lru"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
@@ -58,7 +59,7 @@ func Extract(ctx context.Context, chain []*Entry, d *archive.Decoder, source, de
 }
 
 // OpenImage returns the blocks of a chain, which are readable until done.
-func OpenImage(chain []*Entry, d *archive.Decoder) (_ extract.Image, done func(), _ error) {
+func OpenImage(chain []*Entry, d *archive.Decoder) (_ fsimage.Extents, done func(), _ error) {
 	im, err := openImage(chain, d)
 	if err != nil {
 		return nil, nil, err

@@ -8,6 +8,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/recovery/lost"
@@ -43,7 +44,8 @@ func (c Cluster) RestoreLost(ctx context.Context, from []lost.Backup, o lost.Opt
 	}
 	target.Losses = report.Losses
 	target.Repairs = report.Repairs
-	view := zeroed.LiveView(damage.Report(ctx), report.Index, s.Store.Read, s.Store.Presence)
+	image := fsimage.OfStore(s.Store.Read, s.Store.Presence, report.Index)
+	view := zeroed.In(damage.Report(ctx), image)
 	if target.Zeroed, err = loadZeroed(view, report.Losses); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/wire/snapshotpb"
@@ -59,7 +60,7 @@ func (l *loader) mark(ctx context.Context, blocks, minIndex uint64, report flow.
 	if err != nil {
 		return err
 	}
-	super, err := logical.ReadBlock(ctx, l.Store, layout.SuperAddr(), minIndex)
+	super, err := fsimage.OfCluster(l.Store, minIndex).ReadSpan(ctx, wal.Span{VDisk: layout.SuperVDisk, Count: 1})
 	if err != nil {
 		return err
 	}

@@ -70,18 +70,15 @@ type recount struct {
 }
 
 func (r *recount) chargeChunk(ctx context.Context, c blockstore.Change) error {
-	var addrs []wal.Addr
-	for _, ino := range logical.InodesIn(c.Span(), c.Written) {
-		addrs = append(addrs, layout.InodeAddr(ino))
-	}
-	return r.sendFor(ctx, addrs, func(in *layout.Inode) { r.events.Change(in.Ino, quota.Inode{}, in.Charge()) })
+	inos := logical.InodesIn(c.Span(), c.Written)
+	return r.sendFor(ctx, inos, func(in *layout.Inode) { r.events.Change(in.Ino, quota.Inode{}, in.Charge()) })
 }
 
 // redeclareRemoved puts the trees whose removal was unfinished at the backup back within their outer quotas.
 func (r *recount) redeclareRemoved(ctx context.Context) error {
 	for _, top := range r.sent.Removed() {
 		redeclare := func(in *layout.Inode) { r.events.Redeclare(top, in.Charge().Label) }
-		if err := r.sendFor(ctx, []wal.Addr{layout.InodeAddr(top)}, redeclare); err != nil {
+		if err := r.sendFor(ctx, []uint64{top}, redeclare); err != nil {
 			return err
 		}
 	}
@@ -89,11 +86,10 @@ func (r *recount) redeclareRemoved(ctx context.Context) error {
 }
 
 // sendFor reads some inodes, and sends the events that add has added for them.
-func (r *recount) sendFor(ctx context.Context, addrs []wal.Addr, add func(*layout.Inode)) error {
+func (r *recount) sendFor(ctx context.Context, inos []uint64, add func(*layout.Inode)) error {
 	l := r.loader
-	err := logical.ReadEach(ctx, l.Store, l.Store.LastIndex(), addrs, func(i int, block []byte) error {
-		ino, _ := layout.InodeAt(addrs[i])
-		if in, err := layout.DecodeInode(ino, block); err == nil { // damage is for fsck to see
+	err := logical.EachInode(ctx, l.Store, l.Store.LastIndex(), inos, func(_ int, in *layout.Inode) error {
+		if in != nil {
 			add(in)
 		}
 		return nil

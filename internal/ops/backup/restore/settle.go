@@ -29,12 +29,12 @@ func (w *pooler) finish(ctx context.Context, report flow.Reporter) (uint64, erro
 	}
 	s := settler{pooler: w, index: w.Store.LastIndex()}
 	err := w.eachPages(ctx, func(pages []*logical.Page) error {
-		addrs := make([]wal.Addr, len(pages))
+		inos := make([]uint64, len(pages))
 		for i, page := range pages {
-			addrs[i] = layout.InodeAddr(page.VDisk)
+			inos[i] = page.VDisk
 		}
-		return logical.ReadEach(ctx, w.Store, s.index, addrs, func(i int, inode []byte) error {
-			return s.settle(ctx, pages[i], inode)
+		return logical.EachInode(ctx, w.Store, s.index, inos, func(i int, stored *layout.Inode) error {
+			return s.settle(ctx, pages[i], stored)
 		})
 	})
 	if s.unkept > 0 {
@@ -44,13 +44,12 @@ func (w *pooler) finish(ctx context.Context, report flow.Reporter) (uint64, erro
 	return s.beyondStore, err
 }
 
-func (s *settler) settle(ctx context.Context, page *logical.Page, inode []byte) error {
+func (s *settler) settle(ctx context.Context, page *logical.Page, stored *layout.Inode) error {
 	if s.last == nil || s.last.Ino != page.VDisk {
-		in, err := layout.DecodeInode(page.VDisk, inode)
-		if err != nil || !in.IsRegular() { // damage is restored as it was, for fsck to see
+		if stored == nil || !stored.IsRegular() { // damage is restored as it was, for fsck to see
 			return s.unpool(ctx, page)
 		}
-		s.last = in
+		s.last = stored
 	}
 	in, pooled := s.last, page.Pooled()
 	if in.Flags&layout.FlagKeep != 0 {

@@ -8,8 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 
 	"dfs/fs/layout"
@@ -18,9 +16,6 @@ import (
 	"dfs/internal/fsimage"
 	"dfs/internal/ops/recovery/destname"
 )
-
-// entriesAtOnce bounds the names of one directory that are in memory.
-const entriesAtOnce = 1 << 16
 
 // Result describes the result of Run.
 type Result struct {
@@ -31,7 +26,7 @@ type Result struct {
 
 // extraction is one call of Run.
 type extraction struct {
-	image   Image
+	image   fsimage.Extents
 	tree    fsimage.Image
 	top     *os.Root // holds the path that is created
 	rules   destname.Rules
@@ -50,8 +45,8 @@ type extraction struct {
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
 // backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
 // once the rest is done. A name of the backup that the destination does not take is changed and reported.
-func Run(ctx context.Context, im Image, source, dest string, report flow.Reporter) (Result, error) {
-	x := &extraction{image: im, tree: im.Tree(), report: report,
+func Run(ctx context.Context, im fsimage.Extents, source, dest string, report flow.Reporter) (Result, error) {
+	x := &extraction{image: im, tree: fsimage.OfExtents(im), report: report,
 		linked: map[uint64]string{}, unkept: map[string]bool{}}
 	source = path.Clean("/" + source)
 	in, err := x.resolve(ctx, source)
@@ -100,22 +95,17 @@ func checkAbsent(dest string) error {
 
 // resolve follows no symbolic links.
 func (x *extraction) resolve(ctx context.Context, source string) (*layout.Inode, error) {
-	in, err := x.tree.Root(ctx)
-	if err == nil && in == nil {
-		err = errors.New(errors.KindCorrupt, "the backup is damaged: it has no root directory")
+	root, err := x.tree.Root(ctx, errors.New(errors.KindCorrupt, "the backup is damaged: it has no root directory"))
+	if err != nil {
+		return nil, err
 	}
-	for name := range strings.FieldsFuncSeq(source, func(r rune) bool { return r == '/' }) {
-		if err != nil {
-			break
-		}
-		if !in.IsDir() {
-			return nil, errors.New(errors.KindNotDir, "the backup has no %s: the name before %q is not a directory", source, name)
-		}
-		if in, err = x.tree.Lookup(ctx, in, name); errors.Is(err, errors.KindNotExist) {
-			return nil, errors.New(errors.KindNotExist, "the backup has no %s; give a path from the root of the file system", source)
-		}
+	way, err := x.tree.Resolve(ctx, root, source)
+	if errors.Is(err, errors.KindNotDir) {
+		err = errors.New(errors.KindNotDir, "the backup has no %s: %w", source, err)
+	} else if errors.Is(err, errors.KindNotExist) {
+		err = errors.New(errors.KindNotExist, "the backup has no %s; give a path from the root of the file system", source)
 	}
-	return in, err
+	return way.Last().Inode, err
 }
 
 // place is a name to create.
@@ -169,31 +159,18 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		return err
 	}
 	defer func() { _ = dir.Close() }()
-	names := x.rules.Assign(func(add func(layout.Entry)) {
-		_ = x.tree.Each(ctx, in, func(e layout.Entry) error { // the listing below reports the damage
-			add(e)
-			return nil
-		})
+	list := x.tree.List(ctx, in)
+	names := x.rules.Assign(list.Readable) // the second listing reports the damage
+	err = list.ByInode(func(e layout.Entry) error {
+		at := place{dir: dir, path: p.path + "/" + names.OfCopy(e.Name), original: p.original + "/" + e.Name}
+		child, err := x.tree.Child(ctx, in, e)
+		if err == nil {
+			err = x.create(ctx, at, child)
+		}
+		return x.skipFailed(at, err)
 	})
-	for cookie := uint64(0); ; {
-		entries, listErr := x.tree.Entries(ctx, in, cookie, entriesAtOnce)
-		if len(entries) > 0 {
-			cookie = entries[len(entries)-1].Cookie
-		}
-		// The blocks of a backup are in the order of inode numbers.
-		slices.SortFunc(entries, func(a, b layout.Entry) int { return cmp.Compare(a.Ino, b.Ino) })
-		for _, e := range entries {
-			child := place{dir: dir, path: p.path + "/" + names.OfCopy(e.Name), original: p.original + "/" + e.Name}
-			if err := x.skipFailed(child, x.createChild(ctx, child, in, e)); err != nil {
-				return err
-			}
-		}
-		if err := x.skipFailed(p, listErr); err != nil {
-			return err
-		}
-		if listErr != nil || len(entries) < entriesAtOnce {
-			break
-		}
+	if err := x.skipFailed(p, err); err != nil {
+		return err
 	}
 	self, err := dir.Open(".")
 	if err != nil {
@@ -201,14 +178,6 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 	}
 	defer self.Close()
 	return x.setAttributes(ctx, p, self, in)
-}
-
-func (x *extraction) createChild(ctx context.Context, p place, dir *layout.Inode, e layout.Entry) error {
-	inodes, err := x.tree.Children(ctx, dir, []layout.Entry{e})
-	if err != nil {
-		return err
-	}
-	return x.create(ctx, p, inodes[0])
 }
 
 // skipFailed reports a failure that concerns only p. It returns any other error, such as a wrong key.

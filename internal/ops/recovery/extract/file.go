@@ -34,7 +34,7 @@ func (x *extraction) createFile(ctx context.Context, p place, in *layout.Inode) 
 }
 
 func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode) error {
-	if in.Flags&layout.FlagInline != 0 {
+	if fsimage.IsInline(in) {
 		x.result.Bytes += uint64(len(in.Inline))
 		_, err := f.Write(in.Inline)
 		return err
@@ -112,16 +112,13 @@ func (x *extraction) setAttributes(ctx context.Context, p place, f *os.File, in 
 		}
 	}
 	var invalid []string
-	for _, name := range in.XattrNames() {
-		if strings.ContainsRune(name, 0) {
-			invalid = append(invalid, name)
-			continue
-		}
-		value, err := in.XattrGet(x.tree.Blocks(ctx, in), name)
-		if err != nil {
+	for attr, err := range x.tree.Xattrs(ctx, in) {
+		switch {
+		case strings.ContainsRune(attr.Name, 0):
+			invalid = append(invalid, attr.Name)
+		case err != nil:
 			return err
-		}
-		if f == nil || unix.Fsetxattr(int(f.Fd()), name, value, 0) != nil {
+		case f == nil || unix.Fsetxattr(int(f.Fd()), attr.Name, attr.Value, 0) != nil:
 			x.noteUnkept("some extended attributes or ACLs could not be set")
 		}
 	}

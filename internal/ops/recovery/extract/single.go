@@ -16,12 +16,14 @@ type Single struct {
 	Unkept func(text string)
 }
 
-func (s Single) extraction(contents Image) *extraction {
+func (s Single) extraction(contents fsimage.Extents) *extraction {
 	return &extraction{image: contents, tree: s.Tree, report: flow.Reporter{Notice: s.Unkept}, unkept: map[string]bool{}}
 }
 
 // Create makes a new name in dir with the attributes of in, which is no directory. contents has a regular file's blocks.
-func (s Single) Create(ctx context.Context, dir *os.Root, name string, in *layout.Inode, contents Image) error {
+func (s Single) Create(ctx context.Context, dir *os.Root, name string, in *layout.Inode,
+	contents fsimage.Extents,
+) error {
 	if in.IsRegular() {
 		return s.extraction(contents).createFile(ctx, place{dir, name, name}, in)
 	}

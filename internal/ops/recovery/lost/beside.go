@@ -12,6 +12,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -156,7 +157,7 @@ func (c oldCopy) writeData(ctx context.Context, h fs.Handle) error {
 		_, err := c.run.Files.Write(ctx, h, data[:min(uint64(len(data)), c.old.Size-offset)], offset, false)
 		return err
 	}
-	if isInline(c.old) {
+	if fsimage.IsInline(c.old) {
 		return write(0, c.old.Inline)
 	}
 	return c.from.readFile(ctx, c.old, func(part wal.Span, data []byte) error {
@@ -184,15 +185,14 @@ func (c oldCopy) access() fs.Attr {
 // setAttributes gives the copy its access, and the times and the user's attributes of the old version.
 func (c oldCopy) setAttributes(ctx context.Context, ino fs.Ino) error {
 	files := c.run.Files
-	for _, name := range c.old.XattrNames() {
-		if !strings.HasPrefix(name, "user.") || strings.ContainsRune(name, 0) {
+	for x, err := range c.from.tree.Xattrs(ctx, c.old) {
+		if !strings.HasPrefix(x.Name, "user.") || strings.ContainsRune(x.Name, 0) {
 			continue
 		}
-		value, err := c.old.XattrGet(c.from.tree.Blocks(ctx, c.old), name)
 		if err != nil {
 			return ofBackup(err)
 		}
-		if err := files.SetXattr(ctx, superuser, ino, name, value, 0); err != nil {
+		if err := files.SetXattr(ctx, superuser, ino, x.Name, x.Value, 0); err != nil {
 			return err
 		}
 	}

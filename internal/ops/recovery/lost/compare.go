@@ -9,6 +9,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/wal"
 )
@@ -39,7 +40,7 @@ func (j *refill) compare(ctx context.Context, h fs.Handle) (_ *comparison, err e
 	if c.present, err = j.checkRoomForHoles(ctx, h); err != nil {
 		return nil, err
 	}
-	if isInline(j.old) { // such a file has no blocks to lose
+	if fsimage.IsInline(j.old) { // such a file has no blocks to lose
 		return nil, errDiffers
 	}
 	c.spool = j.openSpool(ctx, c.present)

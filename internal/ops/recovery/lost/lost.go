@@ -6,9 +6,9 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/fsck"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/recovery/extract"
 	"dfs/internal/vocab/damage"
 )
 
@@ -36,8 +36,8 @@ type Backup struct {
 
 // Blocks is an open backup.
 type Blocks struct {
-	Image   extract.Image
-	Outline extract.Image // has the same blocks as Image, with any contents
+	Image   fsimage.Extents
+	Outline fsimage.Extents // has the same blocks as Image, with any contents
 	Close   func()
 }
 

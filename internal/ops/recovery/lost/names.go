@@ -9,7 +9,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
+	"dfs/internal/fsimage"
 )
 
 // way is the path of a file: names[i] is an entry of dirs[i], and dirs[0] is the root.
@@ -74,7 +74,7 @@ func (r *run) findPaths(ctx context.Context, dir fs.Ino, path string, wanted map
 			subdirs = append(subdirs, e)
 		}
 	})
-	if err != nil && !isGone(err) && !zeroed.IsUnreadable(err) {
+	if err != nil && !isGone(err) && !fsimage.IsUnreadable(err) {
 		return err
 	}
 	above[dir] = true // a damaged tree may have a loop
@@ -117,16 +117,12 @@ func (s *source) atSameName(ctx context.Context, w way) (*layout.Inode, error) {
 	return nil, nil
 }
 
-func (s *source) descend(ctx context.Context, in *layout.Inode, names []string) (_ *layout.Inode, err error) {
-	for _, name := range names {
-		if !in.IsDir() {
-			return nil, nil
-		}
-		if in, err = s.tree.Lookup(ctx, in, name); errors.Is(err, errors.KindNotExist) {
-			return nil, nil
-		} else if err != nil {
-			return nil, ofBackup(err)
-		}
+func (s *source) descend(ctx context.Context, dir *layout.Inode, names []string) (*layout.Inode, error) {
+	found, err := s.tree.Resolve(ctx, dir, strings.Join(names, "/"))
+	if fsimage.IsAbsent(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, ofBackup(err)
 	}
-	return in, nil
+	return found.Last().Inode, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
+	"dfs/internal/fsimage"
 	"dfs/internal/pool/slot"
 )
 
@@ -143,7 +143,7 @@ func (r *run) settle(ctx context.Context, f *file, err error) error {
 		f.Outcome = Removed
 	case errors.Is(err, errors.KindQuota), errors.Is(err, errors.KindNoSpace):
 		f.giveUp(fmt.Sprintf("%v; make room or raise the quota, and repeat this command", err))
-	case zeroed.IsUnreadable(err), errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindStale),
+	case fsimage.IsUnreadable(err), errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindStale),
 		errors.Is(err, errors.KindExist):
 		f.giveUp(err.Error())
 	default:

@@ -26,7 +26,7 @@ func flaw(text string) error { return flawError{stderrors.New(text)} }
 // isDamage includes a bad sector of a local target, but no target that is out of reach.
 func isDamage(err error) bool {
 	errno, _ := stderrors.AsType[syscall.Errno](err)
-	return zeroed.IsUnreadable(err) || errno == syscall.EIO
+	return fsimage.IsUnreadable(err) || errno == syscall.EIO
 }
 
 // ofBackup marks the error of a read from a backup, so that it is not mistaken for one of the cluster.
@@ -59,11 +59,9 @@ func openSource(ctx context.Context, b Backup, noteRead func(bytes int)) (*sourc
 	if err != nil {
 		return nil, err
 	}
-	s := &source{Backup: b, Blocks: blocks, tree: blocks.Image.Tree(), noteRead: noteRead}
-	s.root, err = s.tree.Root(ctx)
-	if err == nil && s.root == nil {
-		err = errors.New(errors.KindCorrupt, "it has no root directory")
-	}
+	s := &source{Backup: b, Blocks: blocks, tree: fsimage.OfExtents(blocks.Image), noteRead: noteRead}
+	s.tree.Presence = blocks.Outline.Presence
+	s.root, err = s.tree.Root(ctx, errors.New(errors.KindCorrupt, "it has no root directory"))
 	if err != nil {
 		blocks.Close()
 		return nil, err
@@ -76,17 +74,14 @@ func (s *source) inode(ctx context.Context, ino uint64) (*layout.Inode, error) {
 	if ino >= s.Header.NextInode {
 		return nil, nil
 	}
-	inodes, err := s.tree.Inodes(ctx, []uint64{ino})
-	if err != nil {
-		return nil, ofBackup(err)
-	}
-	return inodes[0], nil
+	in, err := s.tree.Inode(ctx, ino)
+	return in, ofBackup(err)
 }
 
 // checkNotZeroed refuses a file that a repair had zeroed before the backup was made.
 func (s *source) checkNotZeroed(ctx context.Context, in *layout.Inode) error {
 	if s.zeroed == nil {
-		list, err := s.loadZeroed(ctx)
+		list, err := zeroed.In(ctx, s.tree).List()
 		if s.hasLostZeroed = isDamage(err); s.hasLostZeroed {
 			list = zeroed.List{}
 		} else if err != nil {
@@ -97,35 +92,12 @@ func (s *source) checkNotZeroed(ctx context.Context, in *layout.Inode) error {
 	if _, isListed := s.zeroed[in.Ino]; isListed {
 		return flaw("it has zeros from a repair there")
 	}
-	if hasHoles := !isInline(in) && fsimage.DataBlocks(in) < fsimage.BlocksFor(in.Size); hasHoles && s.hasLostZeroed {
+	hasHoles := !fsimage.IsInline(in) && fsimage.DataBlocks(in) < fsimage.BlocksFor(in.Size)
+	if hasHoles && s.hasLostZeroed {
 		return flaw("it has holes there, and the list of zeroed files is unreadable")
 	}
 	return nil
 }
-
-func (s *source) loadZeroed(ctx context.Context) (zeroed.List, error) {
-	view := zeroed.View{
-		Read: func(span wal.Span) ([]byte, error) {
-			data, err := s.tree.Read(ctx, []wal.Span{span})
-			if err != nil {
-				return nil, err
-			}
-			return data[0], nil
-		},
-		Presence: func(span wal.Span) ([]byte, error) {
-			bitmap := make([]byte, (span.Count+7)/8)
-			return bitmap, s.Outline(ctx, span, func(e fsimage.Extent) error {
-				for i := e.Block - span.Block; i < endOf(e.Span)-span.Block; i++ {
-					bitmap[i/8] |= 1 << (i % 8)
-				}
-				return nil
-			})
-		},
-	}
-	return view.List()
-}
-
-func isInline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
 
 // pieceFunc gets present blocks that lie in one piece. data is valid only during the call.
 type pieceFunc func(part wal.Span, data []byte) error

@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
@@ -269,13 +270,12 @@ func (w *world) wantNoLosses() {
 
 func (w *world) view() zeroed.View {
 	blocks := w.disk.Checked()
-	return zeroed.View{
-		Presence: func(span wal.Span) ([]byte, error) { return blocks.Presence(ctx, span) },
-		Read: func(span wal.Span) ([]byte, error) {
-			data, _, err := blocks.Read(ctx, span)
-			return data, err
-		},
-	}
+	image := fsimage.OfSpans(func(ctx context.Context, span wal.Span) ([]byte, error) {
+		data, _, err := blocks.Read(ctx, span)
+		return data, err
+	})
+	image.Presence = blocks.Presence
+	return zeroed.In(ctx, image)
 }
 
 func (w *world) zeroedFiles() zeroed.List {

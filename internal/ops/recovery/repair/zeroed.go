@@ -11,6 +11,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/damage"
@@ -51,7 +52,8 @@ func (r *run) loadZeroed(ctx context.Context, report *admin.FsckReport) (zeroed.
 }
 
 func (r *run) view(ctx context.Context, report *admin.FsckReport) zeroed.View {
-	return zeroed.LiveView(damage.Report(ctx), report.Index, r.session.Store.Read, r.session.Store.Presence)
+	image := fsimage.OfStore(r.session.Store.Read, r.session.Store.Presence, report.Index)
+	return zeroed.In(damage.Report(ctx), image)
 }
 
 // listBeforeZeroing returns once all files with lost data are durably on the list.
@@ -67,7 +69,7 @@ func (r *run) listBeforeZeroing(ctx context.Context, report *admin.FsckReport) (
 			continue
 		}
 		in, err := view.Inode(ino)
-		if zeroed.IsUnreadable(err) { // a repair may yet bring it back
+		if fsimage.IsUnreadable(err) { // a repair may yet bring it back
 			in = &layout.Inode{Ino: ino}
 		} else if err != nil {
 			return err

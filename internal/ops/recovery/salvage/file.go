@@ -103,7 +103,7 @@ func isCopyOf(info os.FileInfo, in *layout.Inode) bool {
 	return !in.IsRegular() || uint64(info.Size()) == in.Size && sameTime
 }
 
-// contents is the file's extract.Image. It notes the lost blocks, and takes them from an earlier partial copy.
+// contents is the file's fsimage.Extents. It notes the lost blocks, and takes them from an earlier partial copy.
 func (f *file) contents(ctx context.Context, _ wal.Span, emit func(fsimage.Extent) error) error {
 	earlier, err := f.openEarlier()
 	if err != nil {

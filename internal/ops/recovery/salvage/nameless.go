@@ -53,9 +53,6 @@ func isAny(*layout.Inode) bool { return true }
 
 // inode returns nil for one that is free or damaged.
 func (w *treeWalk) inode(ctx context.Context, ino uint64) *layout.Inode {
-	inodes, err := w.view.Inodes(ctx, []uint64{ino})
-	if err != nil {
-		return nil
-	}
-	return inodes[0]
+	in, _ := w.view.Inode(ctx, ino)
+	return in
 }

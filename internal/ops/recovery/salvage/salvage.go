@@ -117,7 +117,7 @@ func (c *copier) prepareTree(ctx context.Context, src *source.Source, opt Option
 		return origin{}, nil, err
 	}
 	view := store.At(snapshot.View)
-	if err := view.CheckSuperblock(); errors.Is(err, errors.KindNotExist) {
+	if err := view.CheckSuperblock(ctx); errors.Is(err, errors.KindNotExist) {
 		return origin{}, nil, err
 	} else if err != nil {
 		c.tally.warnf("no mount would accept this file system, so files may be missing: the superblock: %v", err)

@@ -8,16 +8,13 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"syscall"
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/recovery/salvage/source"
 	"dfs/wal"
 )
-
-// entriesAtOnce bounds the names of one directory that are in memory.
-const entriesAtOnce = 1 << 16
 
 // treeWalk is the walk of a run with a store.
 type treeWalk struct {
@@ -26,7 +23,7 @@ type treeWalk struct {
 	nextInode uint64
 	root      *layout.Inode // nil if it is damaged
 	rootErr   error
-	only      []layout.Entry // the names that lead to Options.Path
+	only      fsimage.Way // from below the root to Options.Path
 
 	emit       func(step) error
 	links      map[uint64]*file // the first name of each file that has several
@@ -37,27 +34,21 @@ type treeWalk struct {
 // resolve follows no symbolic links.
 func (w *treeWalk) resolve(ctx context.Context, target string) error {
 	target = path.Clean("/" + target)
-	w.root, w.rootErr = w.view.Root(ctx)
-	if w.root == nil && w.rootErr == nil {
-		w.rootErr = errors.New(errors.KindCorrupt, "the store has no root directory")
+	w.root, w.rootErr = w.view.Root(ctx, errors.New(errors.KindCorrupt, "the store has no root directory"))
+	if target == "/" {
+		return nil
 	}
-	in, err := w.root, w.rootErr
-	for name := range strings.FieldsFuncSeq(target, func(r rune) bool { return r == '/' }) {
-		if err == nil && !in.IsDir() {
-			return errors.New(errors.KindNotDir, "there is no %s: the name before %q is not a directory", target, name)
-		}
-		if err == nil {
-			in, err = w.view.Lookup(ctx, in, name)
-		}
-		switch {
-		case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindNameTooLong):
-			return errors.New(errors.KindNotExist, "there is no %s; give a path from the root of the file system", target)
-		case err != nil:
-			return errors.New(errors.KindOf(err), "the way to %s is damaged: %w; without --path, salvage also finds the "+
-				"files that have lost their names", target, err)
-		}
-		w.only = append(w.only, layout.Entry{Name: name, Ino: in.Ino, Type: in.Mode & syscall.S_IFMT})
+	way, err := w.view.Resolve(ctx, w.root, target)
+	switch err := cmp.Or(w.rootErr, err); {
+	case errors.Is(err, errors.KindNotDir):
+		return errors.New(errors.KindNotDir, "there is no %s: %w", target, err)
+	case errors.Is(err, errors.KindNotExist), errors.Is(err, errors.KindNameTooLong):
+		return errors.New(errors.KindNotExist, "there is no %s; give a path from the root of the file system", target)
+	case err != nil:
+		return errors.New(errors.KindOf(err), "the way to %s is damaged: %w; without --path, salvage also finds the "+
+			"files that have lost their names", target, err)
 	}
+	w.only = way[1:]
 	return nil
 }
 
@@ -81,17 +72,15 @@ func (w *treeWalk) skipName(at place, ino uint64, err error) error {
 }
 
 // copyDir copies all names, or only those on one way down.
-func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only []layout.Entry) error {
+func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only fsimage.Way) error {
 	w.seen.add(in.Ino)
 	dir, err := w.dest.enter(at)
 	if err != nil {
 		return w.skipName(at, in.Ino, err)
 	}
-	dir.names = w.dest.rules.Assign(func(add func(layout.Entry)) {
-		_ = layout.OpenDir(in, w.view.Blocks(ctx, in)).Check(func(string) {}, add) // copyEntries reports the damage
-	})
+	dir.names = w.dest.rules.Assign(w.view.ListPastDamage(ctx, in, func(string) {}).Readable) // copyEntries reports it
 	if len(only) > 0 {
-		err = w.copyEntry(ctx, dir, in, only[0], only[1:])
+		err = w.copyEntry(ctx, dir, in, only[0].Entry, only[1:])
 	} else {
 		err = w.copyEntries(ctx, at, dir, in)
 	}
@@ -115,27 +104,15 @@ func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only
 }
 
 // copyEntries lists a directory as fsck does, which goes on behind damage.
-func (w *treeWalk) copyEntries(ctx context.Context, at place, dir *directory, in *layout.Inode) (err error) {
-	var entries []layout.Entry
-	flush := func() { // in the order of inode numbers, which is roughly that of the blocks
-		slices.SortStableFunc(entries, func(a, b layout.Entry) int { return cmp.Compare(a.Ino, b.Ino) })
-		for i := 0; i < len(entries) && err == nil; i++ {
-			err = w.copyEntry(ctx, dir, in, entries[i], nil)
-		}
-		entries = entries[:0]
-	}
+func (w *treeWalk) copyEntries(ctx context.Context, at place, dir *directory, in *layout.Inode) error {
 	var found uint64
 	var problem string // the first
 	note := func(text string) { problem = cmp.Or(problem, withoutAdvice(text)) }
-	listErr := layout.OpenDir(in, w.view.Blocks(ctx, in)).Check(note, func(e layout.Entry) {
+	err := w.view.ListPastDamage(ctx, in, note).ByInode(func(e layout.Entry) error {
 		found++
-		entries = append(entries, e)
-		if len(entries) == entriesAtOnce {
-			flush()
-		}
+		return w.copyEntry(ctx, dir, in, e, nil)
 	})
-	flush()
-	if err = cmp.Or(err, listErr); err == nil && problem != "" {
+	if err == nil && problem != "" {
 		w.lacksNames = true
 		w.tally.lose(Loss{Path: at.shown(), Inode: in.Ino, State: Partial,
 			Reason: fmt.Sprintf("the directory is damaged, and has %d of its %d names: %s", found, in.Dir.Entries, problem)})
@@ -144,34 +121,34 @@ func (w *treeWalk) copyEntries(ctx context.Context, at place, dir *directory, in
 }
 
 func (w *treeWalk) copyEntry(ctx context.Context, dir *directory, parent *layout.Inode, e layout.Entry,
-	only []layout.Entry,
+	only fsimage.Way,
 ) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	at := place{dir, dir.names.OfCopy(e.Name)}
-	inodes, err := w.view.Children(ctx, parent, []layout.Entry{e}) // it refuses a name such as ../x
+	in, err := w.view.Child(ctx, parent, e) // it refuses a name such as ../x
 	switch {
 	case err != nil:
 		return w.skipName(at, e.Ino, err)
-	case inodes[0].IsDir() && w.seen.has(e.Ino):
+	case in.IsDir() && w.seen.has(e.Ino):
 		return w.skip(at, e.Ino, errors.New(errors.KindCorrupt, "it is a second name of a directory"))
-	case inodes[0].IsDir():
-		return w.copyDir(ctx, at, inodes[0], only)
+	case in.IsDir():
+		return w.copyDir(ctx, at, in, only)
 	}
 	isTaken := func(name string) bool {
-		_, err := layout.OpenDir(parent, w.view.Blocks(ctx, parent)).Lookup(name)
+		_, err := w.view.Dir(ctx, parent).Lookup(name)
 		return err == nil || dir.names.Has(name)
 	}
-	return w.copyFile(ctx, at, inodes[0], isTaken)
+	return w.copyFile(ctx, at, in, isTaken)
 }
 
 func (w *treeWalk) copyFile(ctx context.Context, at place, in *layout.Inode, isTaken func(string) bool) error {
 	w.seen.add(in.Ino)
 	f := &file{copier: w.copier, at: at, isTaken: isTaken}
 	f.inode, f.loss = w.readableAttributes(ctx, in)
-	if in.IsRegular() && in.Flags&layout.FlagInline == 0 {
-		f.pieces = func() iter.Seq[source.Piece] { return w.piecesOf(f, in) }
+	if in.IsRegular() && !fsimage.IsInline(in) {
+		f.pieces = func() iter.Seq[source.Piece] { return w.piecesOf(ctx, f, in) }
 	}
 	if first := w.links[in.Ino]; first != nil {
 		return w.emit(step{afterSync: func(ctx context.Context) error { return f.linkTo(ctx, first) }})
@@ -182,9 +159,9 @@ func (w *treeWalk) copyFile(ctx context.Context, at place, in *layout.Inode, isT
 	return w.emit(f.step())
 }
 
-func (w *treeWalk) piecesOf(f *file, in *layout.Inode) iter.Seq[source.Piece] {
+func (w *treeWalk) piecesOf(ctx context.Context, f *file, in *layout.Inode) iter.Seq[source.Piece] {
 	return func(yield func(source.Piece) bool) {
-		contents := w.view.Contents(in, w.slots)
+		contents := w.view.Contents(ctx, in, w.slots)
 		for p := range contents.Pieces() {
 			if !yield(p) {
 				return
@@ -204,10 +181,10 @@ func (w *treeWalk) readableAttributes(ctx context.Context, in *layout.Inode) (*l
 	}
 	rest, blocks := *in, w.view.Blocks(ctx, in)
 	var lost []string
-	for _, name := range in.XattrNames() {
-		if _, err := in.XattrGet(blocks, name); err != nil || strings.ContainsRune(name, 0) {
-			lost = append(lost, name)
-			_ = rest.XattrRemove(blocks, name) // it has that name
+	for x, err := range w.view.Xattrs(ctx, in) {
+		if err != nil || strings.ContainsRune(x.Name, 0) {
+			lost = append(lost, x.Name)
+			_ = rest.XattrRemove(blocks, x.Name) // it has that name
 		}
 	}
 	if lost == nil {

@@ -58,14 +58,14 @@ type extent struct {
 }
 
 func (s snapshot) extentOf(ctx context.Context, in *layout.Inode) (e extent, err error) {
-	if in == nil || isInline(in) && in.Size == 0 {
+	if in == nil || fsimage.IsInline(in) && in.Size == 0 {
 		return e, nil
 	}
 	e = extent{ino: in.Ino, pages: map[uint64]bool{}, end: layout.DataBlocksMax}
 	if in.Flags&layout.FlagTruncating != 0 {
 		e.end = in.TrimFrom
 	}
-	if isInline(in) {
+	if fsimage.IsInline(in) {
 		e.stored = map[uint64]slot.Mask{0: 1}
 	} else if fsimage.StoredBlocks(in) > 0 {
 		if e.stored, err = s.present(ctx, in.Ino, 0, layout.DataBlocksMax); err != nil {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/diff"
 	"dfs/internal/vocab/restoring"
 )
@@ -94,50 +94,35 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 }
 
 // descend returns both sides of a path, and puts the directories above it on the stack.
-func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]diff.Side, err error) {
+func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]fsimage.File, err error) {
+	errNoFiles := errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files")
+	var ways [2]fsimage.Way
 	for i, s := range snapshots {
-		if sides[i].Inode, err = s.tree.Root(ctx); err != nil {
+		root, err := s.tree.Root(ctx, errNoFiles)
+		if err != nil {
 			return sides, err
 		}
-		if sides[i].Inode == nil {
-			return sides, errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files")
+		if ways[i], err = s.tree.Resolve(ctx, root, top); err != nil && !fsimage.IsAbsent(err) {
+			return sides, err
 		}
-		sides[i].Entry = layout.Entry{Ino: layout.RootIno, Type: syscall.S_IFDIR}
+		ways[i] = append(ways[i], make(fsimage.Way, strings.Count(top, "/"))...) // the names that do not exist
 	}
-	at := "/"
+	at, depth := "/", 0
 	for part := range strings.FieldsFuncSeq(top, func(r rune) bool { return r == '/' }) {
-		if isDir(sides[0]) && sides[1].Inode != nil && !isDir(sides[1]) {
+		old, now := ways[0][depth], ways[1][depth]
+		if old.IsDir() && now.Inode != nil && !now.IsDir() {
 			return sides, errors.New(errors.KindNotDir, "%q is no directory now: restore that path, with --delete", at)
 		}
-		p.push(at, sides).isAbove = true
+		p.push(at, [2]fsimage.File{old, now}).isAbove = true
 		at = path.Join(at, part)
-		for i, s := range snapshots {
-			if sides[i], err = lookUp(ctx, s, sides[i], part); err != nil {
-				return sides, err
-			}
-		}
+		depth++
 	}
-	return sides, nil
+	return [2]fsimage.File{ways[0][depth], ways[1][depth]}, nil
 }
 
-func isDir(s diff.Side) bool { return s.Entry.Type == syscall.S_IFDIR }
-
-func lookUp(ctx context.Context, s snapshot, dir diff.Side, base string) (diff.Side, error) {
-	if !isDir(dir) {
-		return diff.Side{}, nil
-	}
-	in, err := s.tree.Lookup(ctx, dir.Inode, base)
-	if errors.Is(err, errors.KindNotExist) {
-		return diff.Side{}, nil
-	} else if err != nil {
-		return diff.Side{}, err
-	}
-	return diff.Side{Entry: layout.Entry{Name: base, Ino: in.Ino, Type: in.Mode & syscall.S_IFMT}, Inode: in}, nil
-}
-
-func (p *plan) push(at string, s [2]diff.Side) *directory {
-	header := func(s diff.Side) *layout.Inode {
-		if !isDir(s) {
+func (p *plan) push(at string, s [2]fsimage.File) *directory {
+	header := func(s fsimage.File) *layout.Inode {
+		if !s.IsDir() {
 			return nil
 		}
 		in := *s.Inode
@@ -174,8 +159,8 @@ func (p *plan) list(d *directory) {
 	}
 }
 
-func (p *plan) visit(at string, s [2]diff.Side) error {
-	if isDir(s[0]) || isDir(s[1]) {
+func (p *plan) visit(at string, s [2]fsimage.File) error {
+	if s[0].IsDir() || s[1].IsDir() {
 		p.visitDir(p.push(at, s))
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/fsimage"
-	"dfs/internal/fsimage/diff"
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool/slot"
@@ -25,7 +24,7 @@ type snapshot struct {
 }
 
 func newSnapshot(store logical.Store, view blockstore.View) snapshot {
-	return snapshot{store: store, view: view, tree: diff.TreeOf(store.Reader.At(view))}
+	return snapshot{store: store, view: view, tree: fsimage.OfCluster(store.Reader.At(view), 0)}
 }
 
 // inodeSet has inodes that were read together.
@@ -49,9 +48,9 @@ func (s snapshot) inodes(ctx context.Context, inos []uint64) (inodeSet, error) {
 		return set, removedMeanwhile(err)
 	}
 	for _, ino := range inos {
-		switch list, err := s.tree.Inodes(ctx, []uint64{ino}); {
+		switch in, err := s.tree.Inode(ctx, ino); {
 		case err == nil:
-			set.found[ino] = list[0]
+			set.found[ino] = in
 		case errors.Is(err, errors.KindCorrupt):
 			set.damaged[ino] = err
 		default:
@@ -62,24 +61,19 @@ func (s snapshot) inodes(ctx context.Context, inos []uint64) (inodeSet, error) {
 }
 
 func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restoring.Xattr, err error) {
-	for _, name := range in.XattrNames() {
-		value, err := in.XattrGet(s.tree.Blocks(ctx, in), name)
+	for x, err := range s.tree.Xattrs(ctx, in) {
 		if err != nil {
 			return nil, removedMeanwhile(err)
 		}
-		list = append(list, restoring.Xattr{Name: name, Value: value})
+		list = append(list, restoring.Xattr(x))
 	}
 	return list, nil
 }
 
 // zeroedFiles returns the files in which a repair had put zeros. A list that cannot be read names none.
-func (s snapshot) zeroedFiles(ctx context.Context) (list zeroed.List, _ error) {
-	err := flow.Bounded(ctx, func(ctx context.Context) (err error) {
-		reader := s.store.Reader.At(s.view)
-		list, err = zeroed.LiveView(ctx, 0, reader.Read, reader.Presence).List()
-		return err
-	})
-	if zeroed.IsUnreadable(err) {
+func (s snapshot) zeroedFiles(ctx context.Context) (zeroed.List, error) {
+	list, err := flow.Fetch(ctx, func(ctx context.Context) (zeroed.List, error) { return zeroed.In(ctx, s.tree).List() })
+	if fsimage.IsUnreadable(err) {
 		return nil, nil
 	}
 	return list, err
@@ -94,12 +88,10 @@ func (s snapshot) target(ctx context.Context, in *layout.Inode) (string, error) 
 	return target, removedMeanwhile(err)
 }
 
-func isInline(in *layout.Inode) bool { return in.Flags&layout.FlagInline != 0 }
-
 // read returns the given blocks of a piece of a regular file, in order. A hole reads as zeros.
 func (s snapshot) read(ctx context.Context, in *layout.Inode, piece uint64, blocks slot.Mask) ([]byte, error) {
 	data := make([]byte, blocks.Count()*wal.BlockSize)
-	if isInline(in) || blocks == 0 {
+	if fsimage.IsInline(in) || blocks == 0 {
 		if piece == 0 && blocks.Has(0) {
 			copy(data, in.Inline)
 		}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"dfs/blockstore"
-	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/wal"
 )
@@ -28,13 +27,6 @@ func (b *blocks) load(ctx context.Context) (root *format.Root, err error) {
 	return root, err
 }
 
-// markPresent sets the bits of part in the bitmap of whole.
-func markPresent(bitmap []byte, whole, part wal.Span) {
-	for i := part.Block - whole.Block; i < part.Block-whole.Block+part.Count; i++ {
-		bitmap[i/8] |= 1 << (i % 8)
-	}
-}
-
 func (b *blocks) Read(ctx context.Context, spans []wal.Span, _ uint64) ([]blockstore.ReadResult, uint64, error) {
 	root, err := b.load(ctx)
 	if err != nil {
@@ -42,13 +34,7 @@ func (b *blocks) Read(ctx context.Context, spans []wal.Span, _ uint64) ([]blocks
 	}
 	results := make([]blockstore.ReadResult, len(spans))
 	for i, span := range spans {
-		r := &results[i]
-		r.Data, r.Present = make([]byte, span.Count*wal.BlockSize), make([]byte, (span.Count+7)/8)
-		if err := b.reader.Image(root)(ctx, span, func(e archive.Extent) error {
-			copy(r.Data[(e.Block-span.Block)*wal.BlockSize:], e.Data)
-			markPresent(r.Present, span, e.Span)
-			return nil
-		}); err != nil {
+		if results[i], err = b.reader.Image(root).Read(ctx, span); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -60,14 +46,8 @@ func (b *blocks) Presence(ctx context.Context, span wal.Span, _ uint64) ([]byte,
 	if err != nil {
 		return nil, 0, err
 	}
-	bitmap := make([]byte, (span.Count+7)/8)
-	for e, err := range b.reader.Entries(ctx, root, span) {
-		if err != nil {
-			return nil, 0, err
-		}
-		markPresent(bitmap, span, e.Span)
-	}
-	return bitmap, 0, nil
+	bitmap, err := b.reader.Outline(root).Presence(ctx, span)
+	return bitmap, 0, err
 }
 
 func (b *blocks) SkipAbsent(ctx context.Context, vdisk, block, _ uint64) (uint64, error) {

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/flow"
 	"dfs/internal/fileserver/router"
 	"dfs/internal/fileserver/snapview"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
@@ -69,7 +70,7 @@ func open(ctx context.Context, r *repo.Repository, d *archive.Decoder, report fl
 			err = s.reader.CheckKey(ctx, root)
 		}
 		if err == nil {
-			_, err = s.reader.Image(root).Tree().Root(ctx)
+			_, err = fsimage.OfExtents(s.reader.Image(root)).Root(ctx, nil)
 		}
 		switch {
 		case errors.Is(err, errors.KindCorrupt):

@@ -3,15 +3,15 @@ package load
 import (
 	"context"
 
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
-	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )
 
 // ExactImage is Image for a reader of scattered files. It fetches no frame beyond those that hold the span of a call.
 // Frames that follow each other in a pack still share a request. The image is not safe for concurrent use.
-func (r *Reader) ExactImage(root *format.Root) extract.Image {
+func (r *Reader) ExactImage(root *format.Root) fsimage.Extents {
 	var last format.Frame
 	return r.image(root, func(ctx context.Context, e format.Entry, span wal.Span) int64 {
 		if e.Frame == last { // it is cached, and may have thousands of entries
@@ -44,7 +44,7 @@ func (r *Reader) adjacentBytes(ctx context.Context, root *format.Root, first for
 }
 
 // Outline is an image that reads only the index. Each present block appears in it as zeros.
-func (r *Reader) Outline(root *format.Root) extract.Image {
+func (r *Reader) Outline(root *format.Root) fsimage.Extents {
 	return func(ctx context.Context, span wal.Span, f func(archive.Extent) error) error {
 		for e, err := range r.Entries(ctx, root, span) {
 			if err == nil {

@@ -31,11 +31,10 @@ func (r *Restoration) ReportLosses(ctx context.Context, report flow.Reporter) er
 	if len(r.lostFiles) == 0 && r.lostMetadata == nil {
 		return nil
 	}
-	s := lossSearch{r, r.reader.Image(r.root).Tree(), report}
-	top, err := s.tree.Root(ctx)
-	if top != nil {
-		err = s.walk(ctx, top, "")
-	}
+	image := fsimage.OfExtents(r.reader.Image(r.root))
+	err := image.Walk(ctx, func(_ string, dir *layout.Inode, e layout.Entry) error {
+		return r.checkFile(ctx, image, dir, e)
+	}, func(path string, _ error) { report.Noticef("%q is damaged", path) })
 	if err != nil {
 		report.Noticef("not all damaged files could be named: %v", err)
 	}
@@ -47,38 +46,16 @@ func (r *Restoration) ReportLosses(ctx context.Context, report flow.Reporter) er
 		"all else is restored. Another backup may have them: see dfs backup extract --help", len(r.lostFiles))
 }
 
-// lossSearch finds the paths of damaged files in the backup's own directories.
-type lossSearch struct {
-	*Restoration
-	tree   fsimage.Image
-	report flow.Reporter
-}
-
-func (s lossSearch) walk(ctx context.Context, dir *layout.Inode, path string) error {
-	return s.tree.Each(ctx, dir, func(e layout.Entry) error {
-		err := s.visit(ctx, dir, e, path+"/"+e.Name)
-		if errors.Is(err, errors.KindCorrupt) {
-			s.report.Noticef("%q is damaged", path+"/"+e.Name)
-			return nil
-		}
-		return err
-	})
-}
-
-func (s lossSearch) visit(ctx context.Context, dir *layout.Inode, e layout.Entry, path string) error {
-	if s.lostFiles[e.Ino] {
+// checkFile fails with KindCorrupt if the backup has lost a part of a file.
+func (r *Restoration) checkFile(ctx context.Context, image fsimage.Image, dir *layout.Inode, e layout.Entry) error {
+	if r.lostFiles[e.Ino] {
 		return errors.Of(errors.KindCorrupt)
-	} else if e.Type != syscall.S_IFDIR && s.lostMetadata == nil {
+	} else if e.Type == syscall.S_IFDIR || r.lostMetadata == nil {
 		return nil
 	}
-	inodes, err := s.tree.Children(ctx, dir, []layout.Entry{e})
-	switch {
-	case err != nil:
-		return err
-	case inodes[0].IsDir():
-		return s.walk(ctx, inodes[0], path)
-	case inodes[0].Blocks > 0:
-		for _, err = range s.reader.Entries(ctx, s.root, wal.Span{VDisk: e.Ino, Count: wal.BlocksMax}) {
+	in, err := image.Child(ctx, dir, e)
+	if err == nil && in.Blocks > 0 {
+		for _, err = range r.reader.Entries(ctx, r.root, wal.Span{VDisk: e.Ino, Count: wal.BlocksMax}) {
 			continue // only an error matters, and it comes last
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lru"
+	"dfs/internal/fsimage"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
-	"dfs/internal/ops/recovery/extract"
 	"dfs/wal"
 )
 
@@ -50,12 +50,12 @@ func (r *Reader) CheckKey(ctx context.Context, root *format.Root) error {
 }
 
 // Image returns the blocks of a backup.
-func (r *Reader) Image(root *format.Root) extract.Image {
+func (r *Reader) Image(root *format.Root) fsimage.Extents {
 	return r.image(root, func(context.Context, format.Entry, wal.Span) int64 { return guessLength })
 }
 
 // image asks lengthFor how many bytes to fetch if the frame of an entry of span is not at hand.
-func (r *Reader) image(root *format.Root, lengthFor func(context.Context, format.Entry, wal.Span) int64) extract.Image {
+func (r *Reader) image(root *format.Root, lengthFor func(context.Context, format.Entry, wal.Span) int64) fsimage.Extents {
 	return func(ctx context.Context, span wal.Span, f func(archive.Extent) error) error {
 		for e, err := range r.Entries(ctx, root, span) {
 			extent := archive.Extent{Kind: archive.Zero, Span: e.Span}

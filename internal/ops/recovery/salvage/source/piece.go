@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"encoding/binary"
 	"iter"
 	"math"
@@ -38,19 +39,17 @@ var pieceBuffers = sync.Pool{New: func() any { return new([slot.PieceBytes]byte)
 
 // Contents reads a regular file that is not inline.
 type Contents struct {
-	view  *View
-	pool  Slots // nil without pool disks
-	inode *layout.Inode
+	view   *View
+	pool   Slots // nil without pool disks
+	inode  *layout.Inode
+	inPool *fsimage.Pieces
 	// unseen counts the blocks that the inode has, and that no piece has had so far.
 	unseen uint64
-
-	pageBlock uint64 // where page is from
-	page      []byte // nil if it is damaged
 }
 
 // Contents prepares one pass over a file. pool is nil if there are no pool disks.
-func (v *View) Contents(in *layout.Inode, pool Slots) *Contents {
-	return &Contents{view: v, pool: pool, inode: in, unseen: fsimage.DataBlocks(in)}
+func (v *View) Contents(ctx context.Context, in *layout.Inode, pool Slots) *Contents {
+	return &Contents{view: v, pool: pool, inode: in, inPool: v.Pieces(ctx), unseen: fsimage.DataBlocks(in)}
 }
 
 // Unplaced returns, after the pass, how many of the file's blocks were neither read nor listed as lost. They seem to be
@@ -128,14 +127,7 @@ func (c *Contents) pointer(o slot.Owner) (_ filemap.Pointer, isIntact bool) {
 	if c.inode.Flags&layout.FlagMapped == 0 {
 		return filemap.Pointer{}, true
 	}
-	if block := filemap.Block(o.Piece); block != c.pageBlock {
-		c.pageBlock = block
-		c.page, _ = c.view.readSpan(wal.Span{VDisk: o.Ino, Block: block, Count: 1}) // nil after an error
-	}
-	if c.page == nil {
-		return filemap.Pointer{}, false
-	}
-	p, err := filemap.Get(c.page, o)
+	p, err := c.inPool.Pointer(o)
 	return p, err == nil
 }
 

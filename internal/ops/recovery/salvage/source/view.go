@@ -6,7 +6,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/logical"
 	"dfs/wal"
@@ -20,38 +19,13 @@ type View struct {
 
 // At returns a view that the state has.
 func (s *Store) At(v blockstore.View) *View {
-	view := &View{blocks: s.device.At(v)}
-	view.Read = view.readSpans
-	return view
-}
-
-func (v *View) readSpans(_ context.Context, spans []wal.Span) ([][]byte, error) {
-	parts := make([][]byte, len(spans))
-	for i, span := range spans {
-		var err error
-		if parts[i], err = v.readSpan(span); err != nil {
-			return nil, err
-		}
-	}
-	return parts, nil
-}
-
-// readSpan fails with KindCorrupt, whatever the cause is.
-func (v *View) readSpan(span wal.Span) ([]byte, error) {
-	data := make([]byte, span.Count*wal.BlockSize)
-	bad, err := v.blocks.Read(span, data, make([]byte, (span.Count+7)/8))
-	if err != nil {
-		return nil, errors.New(errors.KindCorrupt, "the store cannot read it: %v", err)
-	}
-	if len(bad) > 0 {
-		return nil, errors.New(errors.KindCorrupt, "its block in the store is damaged")
-	}
-	return data, nil
+	blocks := s.device.At(v)
+	return &View{Image: fsimage.OfDevice(blocks.Read), blocks: blocks}
 }
 
 // CheckSuperblock fails for a file system that no mount would accept.
-func (v *View) CheckSuperblock() error {
-	block, err := v.readSpan(wal.Span{VDisk: layout.SuperVDisk, Count: 1})
+func (v *View) CheckSuperblock(ctx context.Context) error {
+	block, err := v.ReadSpan(ctx, wal.Span{VDisk: layout.SuperVDisk, Count: 1})
 	if err == nil {
 		_, err = layout.DecodeSuper(block)
 	}

@@ -1,0 +1,88 @@
+package fsimage_test
+
+import (
+	"maps"
+	"testing"
+
+	"dfs/fs/layout"
+	"dfs/internal/pool/filemap"
+	"dfs/internal/testing/expect"
+	"dfs/wal"
+)
+
+// reports has the outcome for each user: the paths that it names as damaged, what it counts, and how it ends.
+type reports map[string]string
+
+var intact = reports{
+	"backup": "", "backlog": "64 blocks due", "diff": "47 paths", "du": "43 files", "extract": "48 names",
+	"restore": "47 paths", "salvage": "42 whole", "sessions": "/small/below, /wide/below",
+}
+
+// TestEachUserAtEachKindOfDamage lists what differs from the reports on an intact file system. A rotten block fails its
+// checksum on every replica. A wrong block has a valid checksum. The users differ for these reasons:
+//
+//   - Extract and salvage may have the last copy, so they name the damaged path and go on. Salvage has the inode table
+//     at hand, so it also finds the files that have lost their names.
+//   - A backup copies blocks without decoding them, so it copies a wrong block, for fsck to find. It skips only
+//     lost contents of files, because zeros in any other block would not restore.
+//   - Diff, du and restore fail at a damaged directory, because a part of a tree would give wrong sums or removals.
+//     Restore skips a damaged file. Diff and du read neither the inode nor the contents of a new file.
+//   - Diff and restore read metadata as a mount does: they wait for an intact replica, and so time out at a rotten block.
+//   - Backlog and sessions give hints about a running replica, so they leave out what they cannot read.
+func TestEachUserAtEachKindOfDamage(t *testing.T) {
+	origin := newCluster(t)
+	inode := func(path string) wal.Addr { return layout.InodeAddr(origin.inos[path]) }
+	block := func(path string, n uint64) wal.Addr { return layout.DataAddr(origin.inos[path], n) }
+	var xattr wal.Addr
+	stored := expect.Value(layout.DecodeInode(origin.inos["/stored"], origin.disks[full].Block(inode("/stored"))))
+	stored.XattrBlocks(func(first, _ uint64) { xattr = block("/stored", first) })
+	lostMap := reports{"backup": "/pooled", "extract": "/pooled, 47 names, fails",
+		"restore": "/pooled, 46 paths", "salvage": "missing /pooled, 42 whole"}
+
+	for _, row := range []struct {
+		name    string
+		at      wal.Addr
+		isWrong bool
+		want    reports
+	}{
+		{name: "rotten superblock", at: layout.SuperAddr(), want: reports{"backup": "fails", "salvage": "warns, 42 whole"}},
+		{name: "rotten root inode", at: inode("/"), want: reports{
+			"backup": "fails", "diff": "times out", "du": "fails", "extract": "0 names, fails",
+			"restore": "times out", "salvage": "missing /, 42 whole", "sessions": ""}},
+		{name: "rotten directory inode", at: inode("/wide"), want: reports{
+			"backup": "fails", "diff": "times out", "du": "fails", "extract": "/wide, 6 names, fails",
+			"restore": "times out", "salvage": "missing /wide, 42 whole", "sessions": "/small/below"}},
+		{name: "wrong directory inode", at: inode("/wide"), isWrong: true, want: reports{
+			"diff": "fails", "du": "fails", "extract": "/wide, 6 names, fails",
+			"restore": "fails", "salvage": "missing /wide, 42 whole", "sessions": "/small/below"}},
+		{name: "rotten directory block", at: block("/wide", 0), want: reports{
+			"backup": "fails", "diff": "times out", "du": "fails", "extract": "/wide, 7 names, fails",
+			"restore": "times out", "salvage": "partial /wide, 42 whole", "sessions": "/small/below"}},
+		{name: "wrong directory block", at: block("/wide", 0), isWrong: true, want: reports{
+			"diff": "fails", "du": "fails", "extract": "/wide, 7 names, fails",
+			"restore": "fails", "salvage": "partial /wide, 42 whole", "sessions": "/small/below"}},
+		{name: "rotten file inode", at: inode("/stored"), want: reports{
+			"backup": "fails", "backlog": "0 blocks due", "extract": "/stored, 47 names, fails",
+			"restore": "times out", "salvage": "missing /stored, 41 whole"}},
+		{name: "wrong file inode", at: inode("/stored"), isWrong: true, want: reports{
+			"backlog": "0 blocks due", "extract": "/stored, 47 names, fails",
+			"restore": "/stored, 46 paths", "salvage": "missing /stored, 41 whole"}},
+		{name: "rotten map page", at: block("/pooled", filemap.Base), want: lostMap},
+		{name: "wrong map page", at: block("/pooled", filemap.Base), isWrong: true, want: lostMap},
+		{name: "rotten data block", at: block("/stored", 3), want: reports{
+			"backup": "/stored", "extract": "/stored, 47 names, fails",
+			"restore": "/stored, 46 paths", "salvage": "partial /stored, 41 whole"}},
+		{name: "rotten attribute block", at: xattr, want: reports{
+			"backup": "fails", "extract": "/stored, 47 names, fails",
+			"restore": "times out", "salvage": "uncertain /stored, 41 whole"}},
+		{name: "rotten link target", at: block("/link", 0), want: reports{
+			"backup": "fails", "extract": "/link, 47 names, fails",
+			"restore": "times out", "salvage": "missing /link, 41 whole"}},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			want := maps.Clone(intact)
+			maps.Copy(want, row.want)
+			origin.damaged(t, row.at, !row.isWrong).check(want)
+		})
+	}
+}
