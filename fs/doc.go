@@ -19,24 +19,28 @@
 //
 // # Where to start
 //
-// Package fuse turns each request of the kernel into a call of Server (fuse/ops_file.go), by way of the router, which adds
-// the directory .dfs. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
+// Package fuse turns each request of the kernel into a call of Server, by way of the router, which adds the directory
+// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.WriteIO (internal/fileserver/router/kernel.go) to
+// Server.WriteIO. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
 // and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
 //     holds the locks, the caches and the log. The type node is the session's cached state of one inode, and a pin is an
 //     operation's use of a cluster lock.
-//  2. handles.go, from Server.Open on: Open is the shortest example of those steps. Each close(2) calls Flush, which
-//     writes nothing: it drops the process's POSIX locks, and reports data that an ended session has lost. After the last
-//     close, Release drops the handle and its flock, and has an unlinked file freed. Only Fsync waits for the disks.
+//  2. create.go: Server.Create calls make, which shows all those steps for a new file. For one that exists, handles.go
+//     has Server.Open. Each close(2) calls Flush, which writes nothing: it drops the process's POSIX locks, and reports
+//     data that an ended session has lost. After the last close, Release drops the handle and its flock, and has an
+//     unlinked file freed. Only Fsync waits for the disks.
 //  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
-//  4. write.go: write cuts the data into pieces of 4 MiB, and guardWrite stops a piece after a dropout or a loss. writePiece
-//     does the waits that need the file unlocked. writeLocked locks and loads the inode. writeLoaded finds the offset, and
-//     whether the data may go to the pool. writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx.
+//  4. write.go: write cuts the data into portions of 4 MiB, and guardWrite stops a portion after a dropout or a loss.
+//     writePortion does the waits that need the file unlocked. writeLocked waits until the dirty data is under its limit
+//     (admitWrite), and then locks and loads the inode. writeLoaded finds the offset, and the room in the store or the
+//     pool (admission). writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx with contents.Edit.Write.
+//     The bytes of a tiny file go into its inode, and those of a larger one into blocks.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit encodes them, reserves space, hands the operation to
-//     the log, and swaps the copies into the caches. The write leaves this package in submit.
+//     the log, and swaps the copies into the caches. All that is in memory. The write leaves this package in submit.
 //  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
 //     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
 //     the local disk. At an unmount, ending.run of internal/fileserver/mounting calls SyncAll, then Close through
@@ -57,17 +61,24 @@
 //
 // # From submit to the disks
 //
-// The session's Log is a direct.Queue. While that is empty, it passes a small write on at once:
+// The session's log is in memory: a direct.Queue in front of a wal.Writer. Only the replicas' Raft log is on a disk.
+// While the queue is empty, it passes a small write on at once:
 //
-//  1. wal.Writer.Commit adds the operation to the running transaction, in memory. write(2) returns.
-//  2. wal.Writer.step passes the sealed transaction, a record, to blockrpc.Client.Submit. runWrites sends it to the leader.
-//  3. There, blockrpc's proposer.run calls raftstore's ProposeAsync, and Raft sends the record to the other replicas.
-//  4. On each replica, raftlog.Store.StoreLogs calls seglog.Log.Append, which writes the record to the disk and syncs it.
-//     The record is durable once a majority has done so.
-//  5. On each replica, applier.Applier.Apply calls device.Device.Apply, which changes the blocks in place; a checkpoint
-//     syncs them. Fsync returns once the leader has applied the record.
+//  1. wal.Writer.Commit adds the operation to the running transaction, beside earlier ones. write(2) returns.
+//  2. The writer seals that transaction into one record when it is full, or when an fsync or a revoke waits for it.
+//     Otherwise Writer.ripen seals it once no operation has come for IdleFlush (50 ms), or after FlushAfter (1 s).
+//  3. Writer.step passes the record to its sink, blockrpc.Client.Submit. runWrites sends it to the leader.
+//  4. There, blockrpc's proposer.run calls raftstore's ProposeAsync, and Raft sends the record to the other replicas.
+//  5. On each replica, Raft calls raftlog.Store.StoreLogs. Its default backend, seglog.Log.Append, writes the record to
+//     the disk and syncs it. The record is durable once a majority has done so.
+//  6. On each replica, Raft calls raftstore's fsm.Apply. That leads through replsync.Copier.Deliver and
+//     applier.Applier.Apply to device.Device.Apply, which changes the blocks in place. A checkpoint syncs them.
+//  7. Once the leader has applied the record, proposer.answer replies, and the client calls Writer.acknowledge.
 //
-// With a pool, the data of a bulk write skips the log. Such a write is part of at least 64 KiB of consecutive new bytes
+// A commit leaves its generation in node.lastGen. Server.Fsync waits for step 7 of that generation, through
+// session.flushNode, direct.Queue.Flush and Writer.Flush.
+//
+// With a pool, the data of a bulk write skips the Raft log. Such a write is part of at least 64 KiB of consecutive new bytes
 // (direct.Queue.Streams). It waits in the queue, as do all later operations, and write(2) returns at once. The mover
 // sends the data with grants.Run.Put, through poolrpc's writer.go and served_put.go. On each node, storage.Service calls
 // disk.Disk.WriteRun and Sync. Then only pointers take the steps above. Read the package comment of internal/direct next.

@@ -101,10 +101,6 @@ func (at entryAt) entry() rescue.Entry { return rescue.Entry{Dir: at.dir, Name: 
 
 // swapAndNote is swap, and notes the operation in the journal.
 func (t *tx) swapAndNote(ctx context.Context) {
-	if t.ss.journal == nil || t.adopts != nil {
-		t.swap()
-		return
-	}
 	var room [4]rescue.Change
 	changes := room[:0]
 	isExempt := clientRequestOf(ctx) != nil || isRescue(ctx)

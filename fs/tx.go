@@ -46,7 +46,7 @@ type tx struct {
 	op        wal.Op
 	bill      allowance.Bill  // the charges to quotas
 	overwrite stock.Overwrite // what admitOverwrites took
-	gen       wal.Gen         // the operation is durable once the log has reached this generation
+	gen       wal.Gen         // the operation is durable once the queue's Durable has reached this generation
 }
 
 // txKind names the operations for which a commit leaves out a step.
@@ -161,18 +161,22 @@ func (t *tx) commit(ctx context.Context) error {
 	}
 	t.blocks.Assemble(&t.op)
 	t.assembleBill()
-	delta := t.delta // the blocks of the store that it allocates, less those that it frees
+	growth := t.delta // the blocks of the store that it allocates, less those that it frees
 	for i := range t.inodes {
-		delta += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
+		growth += contents.StoreDelta(t.inodes[i].old, t.inodes[i].new)
 		t.assembleInode(&t.inodes[i])
 	}
-	if err := t.verify(); err != nil {
+	if err := t.verify(); err != nil { // a fault of memory must not reach the disks
 		return err
 	}
-	if err := t.reserveAndHand(ctx, delta); err != nil {
+	if err := t.reserveAndHand(ctx, growth); err != nil {
 		return err
 	}
-	t.swapAndNote(ctx)
+	if mayNeedRescue := t.ss.journal != nil && t.adopts == nil; mayNeedRescue {
+		t.swapAndNote(ctx) // calls swap under the journal's lock, so a rescue sees the operation in both or in neither
+	} else {
+		t.swap()
+	}
 	t.tellModes()
 	if t.modified != nil {
 		t.ss.announceChange(feed.Modify, t.modified)
@@ -202,35 +206,41 @@ func (t *tx) assembleInode(ti *txInode) {
 	op.Ranges = append(op.Ranges, layout.DiffRanges(a, before, fresh)...)
 }
 
-// reserveAndHand takes room in the store, and calls hand. If hand lacks something, it gets that and tries again, because
-// nothing may wait for the cluster under commitMu. On an error it gives the room back.
-func (t *tx) reserveAndHand(ctx context.Context, delta int64) error {
+// reserveAndHand pays for the operation from three stocks of the session, each of which the leader refills:
+//
+//   - the reservation, for the blocks by which the store grows;
+//   - the headroom, for overwritten blocks, whose old contents a snapshot may keep;
+//   - the allowances, for what t.bill charges to quotas.
+//
+// If hand lacks something, reserveAndHand gets that and tries again, because nothing may wait for the cluster under
+// commitMu. On an error it gives back what it took.
+func (t *tx) reserveAndHand(ctx context.Context, growth int64) error {
 	ss := t.ss
-	taken := max(0, delta)
+	reserved := max(0, growth)
 	if t.stream.Streams && t.blocks.FreesPage() {
-		taken++ // see direct.Write
+		reserved++ // the queue may keep that map page after all: see direct.Write
 	}
-	if err := ss.space.reserve(ctx, taken, t.mayOverdraw); err != nil {
+	if err := ss.space.reserve(ctx, reserved, t.mayOverdraw); err != nil {
 		return err
 	}
-	if err := t.admitOverwrites(ctx, delta); err != nil {
-		ss.space.Blocks.Return(taken)
+	if err := t.admitOverwrites(ctx, growth); err != nil {
+		ss.space.Blocks.Return(reserved)
 		return err
 	}
 	for {
-		missing, err := t.hand(delta, taken)
+		missing, err := t.hand(growth, reserved)
 		switch {
 		case err == errNoAllowance:
 			err = ss.quotas.cover(ctx, &t.bill)
 		case missing > 0: // whoever removes something from a full store may need an orphan page, and gives back more later
 			if err = ss.space.reserve(ctx, missing, true); err == nil {
-				taken += missing
+				reserved += missing
 			}
 		case err == nil:
 			return nil
 		}
 		if err != nil {
-			ss.space.Blocks.Return(taken)
+			ss.space.Blocks.Return(reserved)
 			ss.space.Overwrites.Return(t.overwrite)
 			return err
 		}
@@ -238,9 +248,9 @@ func (t *tx) reserveAndHand(ctx context.Context, delta int64) error {
 }
 
 // admitOverwrites takes room for the blocks that the assembled operation writes beyond those that it allocates.
-func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
+func (t *tx) admitOverwrites(ctx context.Context, growth int64) error {
 	ss := t.ss
-	t.overwrite = stock.Overwrite{Blocks: t.op.BlocksWritten() - max(0, delta), Beyond: t.beyondCapacity(delta)}
+	t.overwrite = stock.Overwrite{Blocks: t.op.BlocksWritten() - max(0, growth), Beyond: t.beyondCapacity(growth)}
 	if ss.space.Overwrites.TryTake(t.overwrite) {
 		return nil
 	}
@@ -253,11 +263,11 @@ func (t *tx) admitOverwrites(ctx context.Context, delta int64) error {
 }
 
 // beyondCapacity returns how much of the store's overdraft the operation may use.
-func (t *tx) beyondCapacity(delta int64) int64 {
+func (t *tx) beyondCapacity(growth int64) int64 {
 	switch {
 	case t.adopts != nil:
 		return space.MoveSteps
-	case delta < 0, t.mayOverdraw, len(t.orph) > 0, slices.ContainsFunc(t.inodes, txInode.shrinks):
+	case growth < 0, t.mayOverdraw, len(t.orph) > 0, slices.ContainsFunc(t.inodes, txInode.shrinks):
 		return space.RemovalSteps
 	}
 	return 0
@@ -274,8 +284,9 @@ func (ti txInode) shrinks() bool {
 }
 
 // hand gives the operation to the log, in the order of commitMu. It does nothing if a quota's allowance is too small
-// (errNoAllowance), or if `taken` lacks blocks for a new orphan page. Only under commitMu are both certain.
-func (t *tx) hand(delta, taken int64) (missing int64, err error) {
+// (errNoAllowance), or if the orphan list needs a new page that `reserved` does not cover (missing > 0). Only under
+// commitMu are both certain.
+func (t *tx) hand(growth, reserved int64) (missing int64, err error) {
 	ss := t.ss
 	ss.commitMu.Lock()
 	defer ss.commitMu.Unlock()
@@ -285,15 +296,15 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	if t.adopts != nil && t.adopts.Err() != nil {
 		return 0, grants.ErrEnded
 	}
-	if missing = delta + ss.orph.lacks(t) - taken; missing > 0 {
+	if missing = growth + ss.orph.lacks(t) - reserved; missing > 0 {
 		return missing, nil
 	}
 	if !ss.quotas.allowances.Lacks(&t.bill).IsZero() {
 		return 0, errNoAllowance
 	}
 	pages := ss.orph.assign(t)
-	t.op.AllocDelta = delta + pages
-	gen, err := t.submit(taken)
+	t.op.AllocDelta = growth + pages
+	gen, err := t.submit(reserved)
 	if err != nil {
 		ss.orph.unassign(t)
 		if isSessionEnd(err) {
@@ -308,16 +319,19 @@ func (t *tx) hand(delta, taken int64) (missing int64, err error) {
 	return 0, nil
 }
 
-// submit commits the assembled operation, under commitMu. Its space is settled when it reaches the log.
+// submit commits the assembled operation, under commitMu. A bulk write waits in the queue for the pool, and so
+// does everything after it. Any other operation passes the queue, and joins the running transaction of the wal.Writer.
+// Its space is settled when it gets there.
 func (t *tx) submit(reserved int64) (wal.Gen, error) {
 	ss := t.ss
 	taken := stock.Taken{Blocks: reserved, Overwrite: t.overwrite}
 	if mustQueue := t.stream.Streams || ss.queue.Bytes() > 0; mustQueue {
 		return ss.queue.Add(direct.Operation{Op: t.op, Write: t.stream, Files: t.regularFiles(), Taken: taken})
 	}
-	gen, err := ss.be.Log.Commit(&t.op)
+	gen, err := ss.be.Log.Commit(&t.op) // Log is that queue
 	if err == nil {
-		ss.space.Committed(ss.queue.LastSent(), &t.op, taken)
+		writerGen := ss.queue.LastSent() // the queue and the wal.Writer each count generations; gen is the queue's
+		ss.space.Committed(writerGen, &t.op, taken)
 	}
 	return gen, err
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// writeStep is how many bytes of data one record of a write carries at most.
+	// writeStep is how many bytes of data one tx of a write carries at most.
 	writeStep = 256 << 10
 	// writeHold is how many bytes are written under one holding of the lock.
 	writeHold = 4 << 20
@@ -25,7 +25,7 @@ const (
 	streamCachedBytes = 48 << 20
 )
 
-// Write writes data. It goes in steps of at most writeStep bytes, each a record that has its data and the size
+// Write writes data. It goes in steps of at most writeStep bytes, each a tx that has its data and the size
 // that goes with it, so a full store may end it between two (ShortWrite); an O_APPEND write of up to writeHold bytes is contiguous.
 func (s *Server) Write(ctx context.Context, id Handle, data []byte, off uint64, killPriv bool) (at uint64, err error) {
 	h, err := s.handles.get(id)
@@ -66,7 +66,7 @@ type writing struct {
 	sentUnder *session // of a write-back; nil between two sessions
 }
 
-// writeCursor is the progress of one piece of a write, of up to writeHold bytes, under one session.
+// writeCursor is the progress of one portion of a write, of up to writeHold bytes, under one session.
 type writeCursor struct {
 	writing
 	h    *handle
@@ -83,7 +83,7 @@ type writeCursor struct {
 // next is the offset in the file of the first byte that is not written yet.
 func (p *writeCursor) next() uint64 { return p.at + uint64(p.done) }
 
-// write cuts data into pieces of writeHold bytes. Each piece is one operation of Server.do.
+// write cuts data into portions of writeHold bytes. Each portion is one call of Server.do.
 func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, w writing) (at uint64, err error) {
 	if !h.mayWrite() || h.dir {
 		return 0, errors.Of(errors.KindBadHandle)
@@ -101,7 +101,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 			defer release()
 			p = writeCursor{writing: w, h: h, data: data[from:to], off: off + uint64(from), at: off + uint64(from)}
 			p.part = w.part || to < len(data)
-			return ss.writePiece(ctx, &p)
+			return ss.writePortion(ctx, &p)
 		})
 		if from == 0 && hasWritten(err) {
 			at = p.at
@@ -119,7 +119,7 @@ func (s *Server) write(ctx context.Context, h *handle, data []byte, off uint64, 
 }
 
 // guardWrite refuses or delays a write because of a dropout, or of what an ended session has lost. While the mount is in
-// contact and has lost nothing, every write passes. Unless it fails, the caller calls release after the piece.
+// contact and has lost nothing, every write passes. Unless it fails, the caller calls release after the portion.
 func (ss *session) guardWrite(ctx context.Context, h *handle, off uint64, length int, w *writing) (release func(), err error) {
 	err = h.tellLostWrite(off, *w)
 	// The interlock lets a write-back pass, because the kernel would not repeat it. The rescued copy then gets a mark.
@@ -138,12 +138,12 @@ func (ss *session) guardWrite(ctx context.Context, h *handle, off uint64, length
 
 func hasWritten(err error) bool { return err == nil || Written(err) > 0 }
 
-// cutShort is the error of a write at `at` whose piece that begins at data[from] has ended with err.
+// cutShort is the error of a write at `at` whose portion that begins at data[from] has ended with err.
 func cutShort(at uint64, from int, err error) error {
 	if short, ok := stderrors.AsType[*ShortWrite](err); ok {
 		return &ShortWrite{At: at, Done: from + short.Done, Cause: short.Cause}
 	}
-	if from == 0 || errors.Is(err, errors.KindIO) { // the session may have ended, and the pieces before be lost
+	if from == 0 || errors.Is(err, errors.KindIO) { // the session may have ended, and the portions before be lost
 		return err
 	}
 	return &ShortWrite{At: at, Done: from, Cause: err}
@@ -163,8 +163,8 @@ func (ss *session) writeUse(h *handle, r pagecoherence.Span, w writing) use {
 	return u
 }
 
-// writePiece calls writeLocked until p is written. In between it does the waits that need the file unlocked.
-func (ss *session) writePiece(ctx context.Context, p *writeCursor) error {
+// writePortion calls writeLocked until p is written. In between it does the waits that need the file unlocked.
+func (ss *session) writePortion(ctx context.Context, p *writeCursor) error {
 	h, w := p.h, p.writing
 	written := pagecoherence.Span{From: p.off, To: p.off + uint64(len(p.data))}
 	u := ss.writeUse(h, written, w)
@@ -296,7 +296,7 @@ func (n *node) restoreTails(ctx context.Context, in *layout.Inode, data []byte, 
 	})
 }
 
-// afterSteps is the error of a piece that err has ended: a ShortWrite if its written bytes stay.
+// afterSteps is the error of a portion that err has ended: a ShortWrite if its written bytes stay.
 func (ss *session) afterSteps(ctx context.Context, p *writeCursor, err error) error {
 	switch {
 	case isSessionEnd(err) && p.hasCommitted && ss.endsLosslessly(ctx):
