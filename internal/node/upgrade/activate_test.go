@@ -161,3 +161,21 @@ func TestFinishRepliesWithWhoIsInTheWay(t *testing.T) {
 		}
 	})
 }
+
+// deposed loses its followers while it proposes the activation.
+type deposed struct{ *leader }
+
+func (d deposed) ActivateFeatures(context.Context, blockstore.Features, blockstore.WriterID) error {
+	memberIsDown(d.leader)
+	return errors.Of(errors.KindUnavailable)
+}
+
+// The entry may still commit, so the command must not say that nothing was changed.
+func TestFinishReportsAnUnknownOutcome(t *testing.T) {
+	l := newLeader(t, finished)
+	s := service{Activator: l.activator()}
+	s.Replica = deposed{l}
+	if _, err := s.Finish(t.Context(), &upgradepb.FinishRequest{Revival: true}); !errors.Is(err, errors.KindUnavailable) {
+		t.Errorf("Finish = %v, want the proposal's error", err)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/upgradepb"
 )
 
@@ -48,6 +49,10 @@ func (s *service) Finish(ctx context.Context, in *upgradepb.FinishRequest) (*upg
 		features |= blockstore.FeatureRevival
 	}
 	refusal := s.Activate(ctx, Request{Features: features})
+	isRefusal := errors.Is(refusal, errors.KindBusy) || errors.Is(refusal, errors.KindAgain)
+	if refusal != nil && !isRefusal { // the activation may still commit
+		return nil, refusal
+	}
 	status, err := s.Status(ctx, nil)
 	lacks := func(p *upgradepb.Participant) bool { return !blockstore.Features(p.Features).Has(features) }
 	if err != nil || slices.ContainsFunc(slices.Concat(status.Nodes, status.Sessions), lacks) {
