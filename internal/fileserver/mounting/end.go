@@ -76,9 +76,9 @@ func (m *Mount) Wait(ctx context.Context) error {
 	case <-m.requests.shutdown:
 		hurry()
 	case e.fence = <-m.requests.fenced:
-		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; every access "+
-			"fails until you stop its programs and mount again", "dir", m.kernel.Dir(), "cause", e.fence,
-			"next", "dfs umount "+escape.ShellWord(m.kernel.Dir()))
+		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; unsynced "+
+			"changes to mappings are lost, and every access fails until you stop its programs and mount again",
+			"dir", m.kernel.Dir(), "cause", e.fence, "next", "dfs umount "+escape.ShellWord(m.kernel.Dir()))
 	case <-ctx.Done():
 		e.isAttached = true
 	}
