@@ -2,6 +2,7 @@ package fsimage_test
 
 import (
 	"maps"
+	"slices"
 	"testing"
 
 	"dfs/fs/layout"
@@ -84,5 +85,24 @@ func TestEachUserAtEachKindOfDamage(t *testing.T) {
 			maps.Copy(want, row.want)
 			origin.damaged(t, row.at, !row.isWrong).check(want)
 		})
+	}
+}
+
+// Two directories are damaged, so that a walk which stops at the first fails in any order of the names.
+func TestAWalkGoesOnBehindDamage(t *testing.T) {
+	c := newCluster(t)
+	c.disks[full].Flip(layout.InodeAddr(c.inos["/small"]))
+	c.disks[full].Flip(layout.InodeAddr(c.inos["/wide"]))
+	wanted := map[uint64]bool{c.inos["/stored"]: true, c.inos["/wide/below"]: true}
+	var met []string
+	must(t, c.logical().Image(full).PathsOf(t.Context(), wanted,
+		func(path string) { met = append(met, "found "+path) },
+		func(path string, _ error) { met = append(met, "damaged "+path) }))
+	slices.Sort(met)
+	if want := []string{"damaged /small", "damaged /wide", "found /stored"}; !slices.Equal(met, want) {
+		t.Errorf("the walk has met %q, want %q", met, want)
+	}
+	if len(wanted) != 1 || !wanted[c.inos["/wide/below"]] {
+		t.Errorf("still wanted: %v, want only /wide/below", wanted)
 	}
 }
