@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/fuse/internal/procfs"
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 // mountOnBlockDevice mounts with the type fuseblk.dfs. The kernel wants a block device for that type and never reads it,
@@ -29,7 +29,7 @@ func mountOnBlockDevice(source, dir string, flags uintptr, data string) error {
 	if filepath.Base(source) != source || os.Symlink(device.Name(), filepath.Join(links, source)) != nil {
 		source = device.Name()
 	}
-	return inDirectory(links, func() error { return unix.Mount(source, dir, procfs.TypeBlock, flags, data+",blksize=4096") })
+	return inDirectory(links, func() error { return unix.Mount(source, dir, mountinfo.TypeBlock, flags, data+",blksize=4096") })
 }
 
 // inDirectory runs f on a thread whose working directory is dir. Other threads keep theirs.

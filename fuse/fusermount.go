@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/fuse/internal/procfs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 // fusermount mounts through the set-user-id helper fusermount3, for users
@@ -224,6 +224,6 @@ func Unmount(dir string, lazy bool) error {
 
 // Mounted reports whether a dfs mount is at dir (absolute).
 func Mounted(dir string) bool {
-	top, _ := procfs.MountAt(dir)
+	top, _ := mountinfo.At(dir)
 	return top.IsDFS()
 }

@@ -34,11 +34,11 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
-	"dfs/fuse/internal/procfs"
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/replay"
 	"dfs/internal/vocab/activity"
 )
@@ -175,7 +175,7 @@ func newProtocolServer(c *conn) *gofuse.ProtocolServer {
 
 // protect opens the connection's control file and starts the guard. A mount without them works.
 func (m *Mount) protect(opt Options) {
-	entry, _ := procfs.MountAt(m.dir)
+	entry, _ := mountinfo.At(m.dir)
 	m.id = entry.Device
 	var err error
 	if m.control, err = openControl(m.id); err == nil && len(opt.Guard) > 0 {
@@ -237,7 +237,7 @@ func (m *Mount) onTop() bool {
 	if m.id == 0 {
 		return true // the mount table does not know the path, which has a symbolic link
 	}
-	top, _ := procfs.MountAt(m.dir)
+	top, _ := mountinfo.At(m.dir)
 	return top.Device == m.id
 }
 
@@ -260,12 +260,12 @@ func (m *Mount) abort() {
 
 // CheckMountPoint says why abs cannot be mounted on, or nil.
 func CheckMountPoint(abs string) error {
-	below, _ := procfs.MountAt(abs)
+	below, _ := mountinfo.At(abs)
 	return checkMountPoint(abs, below)
 }
 
 // checkMountPoint is CheckMountPoint with the mount that is at abs now, if there is one.
-func checkMountPoint(abs string, below procfs.Mount) error {
+func checkMountPoint(abs string, below mountinfo.Mount) error {
 	switch {
 	case below.IsDFS():
 		return errors.New(errors.KindBusy, "%s is already a dfs mount; unmount it first (dfs umount %s)", abs, escape.ShellWord(abs))
@@ -329,7 +329,7 @@ func openAndMount(dir string, opt Options) (int, error) {
 	if opt.BlockDevice {
 		err = mountOnBlockDevice(opt.Source, dir, opt.MountFlags, data)
 	} else {
-		err = syscall.Mount(opt.Source, dir, procfs.TypePlain, opt.MountFlags, data)
+		err = syscall.Mount(opt.Source, dir, mountinfo.TypePlain, opt.MountFlags, data)
 	}
 	if err != nil {
 		_ = syscall.Close(fd)

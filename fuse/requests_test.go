@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/fuse/internal/procfs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/testing/machine"
 )
 
@@ -166,5 +166,5 @@ func TestMountOnTop(t *testing.T) {
 
 // TestAutofsIsNotOpened: the directory does not exist, so any look at it would be an error.
 func TestAutofsIsNotOpened(t *testing.T) {
-	must(t, checkMountPoint(filepath.Join(t.TempDir(), "missing"), procfs.Mount{Type: "autofs"}))
+	must(t, checkMountPoint(filepath.Join(t.TempDir(), "missing"), mountinfo.Mount{Type: "autofs"}))
 }

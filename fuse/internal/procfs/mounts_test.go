@@ -1,22 +1,8 @@
 package procfs
 
 import (
-	"slices"
 	"testing"
 )
-
-func TestParseMounts(t *testing.T) {
-	got := parseMounts(`40 22 0:50 / /a\040b\011c\134d rw shared:1 - fuse.dfs 10.0.0.1:7470 rw
-41 22 7:3 / /mnt rw - fuseblk.dfs 10.0.0.1:7470 rw
-`)
-	want := []Mount{
-		{ID: "40", ParentID: "22", Device: 50, Root: "/", Point: "/a b\tc\\d", Type: TypePlain},
-		{ID: "41", ParentID: "22", Device: 7340035, Root: "/", Point: "/mnt", Type: TypeBlock},
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-}
 
 // TestMountsWithin: only a mount inside a dfs mount counts, and only the part of its path that is inside.
 func TestMountsWithin(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 // OccupiedNames returns the names in the paths that processes depend on within a file system: their working and root
@@ -28,7 +30,7 @@ func OccupiedNames(device int) map[string]bool {
 		if !isRead[view] {
 			table := Task{PID: uint32(pid)}.file("mountinfo")
 			isRead[view] = table != "" && view != ""
-			points = append(points, names.addMounts(parseMounts(table), device)...)
+			points = append(points, names.addMounts(mountinfo.Parse(table), device)...)
 		}
 		dirs = append(dirs, root, link("cwd"))
 	}
@@ -41,7 +43,7 @@ func OccupiedNames(device int) map[string]bool {
 type occupied map[string]bool
 
 // addMounts adds the names of a mount table, and returns the mount points of the file system itself.
-func (o occupied) addMounts(mounts []Mount, device int) (points []string) {
+func (o occupied) addMounts(mounts []mountinfo.Mount, device int) (points []string) {
 	for _, own := range mounts {
 		if own.Device != device {
 			continue

@@ -4,10 +4,12 @@ import (
 	"maps"
 	"slices"
 	"testing"
+
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 func TestOccupiedNamesOfAMountTable(t *testing.T) {
-	mounts := parseMounts(`1 0 8:1 / / rw - ext4 /dev/sda1 rw
+	mounts := mountinfo.Parse(`1 0 8:1 / / rw - ext4 /dev/sda1 rw
 2 1 0:50 / /mnt/dfs rw - fuse.dfs none rw
 3 2 0:51 / /mnt/dfs/a\040b/point rw - tmpfs none rw
 4 1 0:50 /source /media ro - fuse.dfs none rw

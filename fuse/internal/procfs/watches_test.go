@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 func TestWatchesOfOneFileSystem(t *testing.T) {
@@ -54,7 +56,7 @@ func TestWatchOfAThreadWithItsOwnDescriptors(t *testing.T) {
 // deviceOfPath asks the mount table, because stat(2) has other numbers on btrfs.
 func deviceOfPath(t *testing.T, dir string) string {
 	for ; ; dir = filepath.Dir(dir) {
-		if m, found := MountAt(dir); found {
+		if m, found := mountinfo.At(dir); found {
 			return strconv.FormatInt(int64(m.Device), 16)
 		} else if dir == "/" {
 			t.Skip("the mount table lacks the root")

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/ops/systemd"
 )
 
@@ -60,7 +61,7 @@ func (p process) hasFileBelow(dirs []string) bool {
 
 // Uses lists the uses of dfs mounts. proc is where procfs is mounted.
 func Uses(proc string) (uses []Use) {
-	host := parseTable(process(proc + "/self").read("mountinfo"))
+	host := table(mountinfo.Parse(process(proc + "/self").read("mountinfo")))
 	mounts := host.dfsMounts()
 	if len(mounts) == 0 {
 		return nil
@@ -80,13 +81,13 @@ func Uses(proc string) (uses []Use) {
 		if engine == "" {
 			continue
 		}
-		guest := parseTable(p.read("mountinfo"))
+		guest := table(mountinfo.Parse(p.read("mountinfo")))
 		for _, m := range mounts {
-			use := Use{Engine: engine, Unit: unit, Dir: m.point, Views: host.viewsOf(m)}
+			use := Use{Engine: engine, Unit: unit, Dir: m.Point, Views: host.viewsOf(m)}
 			var isUsed bool
 			if isContainer {
 				isUsed, use.Writes = guest.uses(host, m)
-			} else if p.hasFileBelow(append([]string{m.point}, use.Views...)) {
+			} else if p.hasFileBelow(append([]string{m.Point}, use.Views...)) {
 				isUsed, use.Writes = true, true
 			}
 			if isContainer && guest.receives(host.placeOf(m)) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-)
 
-var unescapeMountPoint = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
+	"dfs/internal/base/hostfile/mountinfo"
+)
 
 // mountsBelow returns the mount points below dir, the oldest first.
 func mountsBelow(dir string) (points []string, err error) {
@@ -20,7 +20,7 @@ func mountsBelow(dir string) (points []string, err error) {
 		if len(fields) < 2 {
 			return nil, fmt.Errorf("the mount table has the unknown line %q", line)
 		}
-		if point := unescapeMountPoint(fields[1]); strings.HasPrefix(point, dir+"/") {
+		if point := mountinfo.Unescape(fields[1]); strings.HasPrefix(point, dir+"/") {
 			points = append(points, point)
 		}
 	}

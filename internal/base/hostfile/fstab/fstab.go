@@ -13,6 +13,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/mountinfo"
 )
 
 // SystemFile is the machine's list of file systems.
@@ -144,12 +145,10 @@ func differ(a, b string) bool {
 	return firstErr == nil && secondErr == nil && !os.SameFile(first, second)
 }
 
-var unescaper = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-
 // read returns no entries for an unreadable file.
 func read(file string) (entries []entry) {
 	text, _ := os.ReadFile(file)
-	path := func(column string) string { return filepath.Clean(unescaper.Replace(column)) }
+	path := func(column string) string { return filepath.Clean(mountinfo.Unescape(column)) }
 	for line := range strings.Lines(string(text)) {
 		columns := strings.Fields(line)
 		if len(columns) < 2 || columns[0][0] == '#' {
