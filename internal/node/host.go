@@ -38,7 +38,7 @@ type host struct {
 	pool  *poolrpc.Server
 
 	thin      *grpc.Server // has the same services as grpc; see thinDispatcher
-	thinConns *connQueue
+	thinConns *transport.Queue
 
 	fileCalls fileCalls
 	logins    accounts.Verifier
@@ -81,7 +81,7 @@ func openHost(opt *Options) (*host, error) {
 	options = append(options, grpc.Creds(cutter), grpc.ChainUnaryInterceptor(h.fileCalls.intercept))
 	clients := sessions.NewThinClients(string(opt.ID))
 	options = append(options, clients.ServerOptions()...)
-	h.mux, h.thinConns = mux.New(listener, opt.Logger), newConnQueue(listener.Addr())
+	h.mux, h.thinConns = mux.New(listener, opt.Logger), transport.NewQueue(listener.Addr())
 	h.thin = grpc.NewServer(slices.Concat(options, answers.ThinServerOptions())...)
 	h.pool = poolrpc.NewServer(opt.Host.Dial)
 	creds = readConnDispatcher{thinDispatcher{cutter, h.thinConns}, h.reads, h.pool}

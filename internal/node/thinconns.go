@@ -34,14 +34,15 @@ const (
 // A connection is thin if its first call goes to the file service, or if its certificate cannot write blocks.
 type thinDispatcher struct {
 	credentials.TransportCredentials
-	thin *connQueue
+	thin *transport.Queue
 }
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC has set a deadline on conn.
 func (d thinDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	transport.RetransmitSteadily(conn)
 	transport.LimitUnsent(conn)
-	stop := context.AfterFunc(d.thin.ctx, func() { _ = conn.Close() }) // a server that stops waits for its handshakes
+	// A server that stops waits for its handshakes.
+	stop := context.AfterFunc(d.thin.Context(), func() { _ = conn.Close() })
 	var read bytes.Buffer
 	method, err := firstMethod(conn, io.TeeReader(io.LimitReader(conn, firstCallBytesMax), &read))
 	stop()
@@ -55,7 +56,7 @@ func (d thinDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credentials.Au
 	if !strings.HasPrefix(method, fileCallPrefix) && mayWriteBlocks(conn) {
 		return d.TransportCredentials.ServerHandshake(replayed)
 	}
-	d.thin.push(replayed)
+	_ = d.thin.Push(replayed, nil) // it fails only when the server stops
 	return nil, nil, credentials.ErrConnDispatched
 }
 
@@ -98,42 +99,3 @@ func firstMethod(conn net.Conn, in io.Reader) (string, error) {
 		}
 	}
 }
-
-// connQueue is a listener for connections that another listener has accepted.
-type connQueue struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-}
-
-var _ net.Listener = (*connQueue)(nil)
-
-func newConnQueue(addr net.Addr) *connQueue {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &connQueue{addr: addr, conns: make(chan net.Conn), ctx: ctx, cancel: cancel}
-}
-
-func (q *connQueue) push(conn net.Conn) {
-	select {
-	case q.conns <- conn:
-	case <-q.ctx.Done():
-		_ = conn.Close()
-	}
-}
-
-func (q *connQueue) Accept() (net.Conn, error) {
-	select {
-	case conn := <-q.conns:
-		return conn, nil
-	case <-q.ctx.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (q *connQueue) Close() error {
-	q.cancel()
-	return nil
-}
-
-func (q *connQueue) Addr() net.Addr { return q.addr }

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/transport"
 	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/filepb"
 )
@@ -49,7 +50,7 @@ func TestWhichConnectionsAreThin(t *testing.T) {
 func TestLateFirstCallKeepsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listener, dials := bufconn.Listen(64<<10), 0
-		server := grpc.NewServer(grpc.Creds(thinDispatcher{cluster.TransportCredentials(nil), newConnQueue(nil)}))
+		server := grpc.NewServer(grpc.Creds(thinDispatcher{cluster.TransportCredentials(nil), transport.NewQueue(nil)}))
 		go func() { _ = server.Serve(listener) }()
 		defer server.Stop()
 		dial := func(ctx context.Context, _ string) (net.Conn, error) {

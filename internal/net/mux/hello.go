@@ -157,8 +157,8 @@ func decodeAnswer(b []byte, addr string) error {
 }
 
 // answerHello reads the rest of a hello into b, whose first four bytes are there, and answers it.
-// It gives the branch of a peer that was welcomed, else nil.
-func (m *Mux) answerHello(conn net.Conn, b []byte) *branch {
+// It gives the listener for a peer that was welcomed, else nil.
+func (m *Mux) answerHello(conn net.Conn, b []byte) *transport.Queue {
 	if _, err := io.ReadFull(conn, b[4:]); err != nil {
 		m.garbage.Add(1)
 		return nil

@@ -49,6 +49,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,9 +92,9 @@ type Stats struct {
 type Mux struct {
 	listener net.Listener
 	log      *slog.Logger
-	raft     *branch
-	append   *branch
-	grpc     *branch
+	raft     *transport.Queue
+	append   *transport.Queue
+	grpc     *transport.Queue
 	slots    chan struct{}
 	closed   chan struct{}
 	closing  sync.Once
@@ -111,17 +112,16 @@ type Mux struct {
 
 // New wraps l. Until SetCluster is called every Raft hello is refused as 'not ready'.
 func New(l net.Listener, log *slog.Logger) *Mux {
-	m := &Mux{
+	return &Mux{
 		listener:  l,
 		log:       log,
+		raft:      transport.NewQueue(l.Addr()),
+		append:    transport.NewQueue(l.Addr()),
+		grpc:      transport.NewQueue(l.Addr()),
 		slots:     make(chan struct{}, UndecidedMax),
 		closed:    make(chan struct{}),
 		undecided: make(map[net.Conn]struct{}),
 	}
-	m.raft = &branch{mux: m, conns: make(chan net.Conn), done: make(chan struct{})}
-	m.append = &branch{mux: m, conns: make(chan net.Conn), done: make(chan struct{})}
-	m.grpc = &branch{mux: m, conns: make(chan net.Conn), done: make(chan struct{})}
-	return m
 }
 
 // SetCluster tells which Raft hellos are accepted from now on.
@@ -238,25 +238,19 @@ func (m *Mux) decide(conn net.Conn) {
 	m.mu.Lock()
 	delete(m.undecided, conn)
 	m.mu.Unlock()
-	delivered := false
-	if to != nil {
+	if to == nil {
+		conn.Close()
+	} else {
 		conn.SetDeadline(time.Time{})
-		select {
-		case to.conns <- out:
-			delivered = true
-		case <-to.done:
-		case <-timer.C:
+		if err := to.Push(out, timer.C); os.IsTimeout(err) {
 			m.overflow.Add(1)
 		}
-	}
-	if !delivered {
-		conn.Close()
 	}
 	<-m.slots
 }
 
-// classify returns the branch that conn belongs to and the connection to hand over, or nil.
-func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
+// classify returns the listener that conn belongs to and the connection to hand over, or nil.
+func (m *Mux) classify(conn net.Conn) (*transport.Queue, net.Conn) {
 	if peer, ok := transport.PeerOf(conn); ok && peer.Role != pki.RoleNode {
 		m.grpcCount.Add(1)
 		return m.grpc, conn
@@ -289,29 +283,3 @@ func (m *Mux) classify(conn net.Conn) (*branch, net.Conn) {
 	m.garbage.Add(1)
 	return nil, nil
 }
-
-// branch is one of the listeners.
-type branch struct {
-	mux   *Mux
-	conns chan net.Conn
-	done  chan struct{}
-	once  sync.Once
-}
-
-var _ net.Listener = (*branch)(nil)
-
-func (b *branch) Accept() (net.Conn, error) {
-	select {
-	case c := <-b.conns:
-		return c, nil
-	case <-b.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (b *branch) Close() error {
-	b.once.Do(func() { close(b.done) })
-	return nil
-}
-
-func (b *branch) Addr() net.Addr { return b.mux.Addr() }

@@ -274,7 +274,12 @@ func FuzzHello(f *testing.F) {
 	f.Add(encodeHello(helloAppend, testID, 7))
 	f.Add([]byte("PRI * HTTP/2.0\r\n"))
 	f.Add([]byte("DFSR"))
-	m := New(nil, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		f.Fatal(err)
+	}
+	m := New(l, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	f.Cleanup(func() { _ = m.Close() })
 	m.SetCluster(testID, 7)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		to, _ := m.classify(&fakeConn{in: bytes.NewReader(b)})

@@ -1,11 +1,12 @@
 package web
 
 import (
-	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
 	"time"
+
+	"dfs/internal/net/transport"
 )
 
 // idleMin is the time that a connection has for its request before a new connection may replace it.
@@ -74,19 +75,13 @@ func (l *limitListener) Close() error {
 }
 
 func (l *limitListener) track(conn net.Conn, state http.ConnState) {
-	switch conn := conn.(type) {
-	case *tls.Conn:
-		l.track(conn.NetConn(), state)
-	case peekedConn:
-		l.track(conn.Conn, state)
-	case *limitedConn:
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if _, open := l.idleSince[conn]; open && state == http.StateActive {
-			l.idleSince[conn] = time.Time{}
-		} else if open && state == http.StateIdle {
-			l.idleSince[conn] = time.Now()
-		}
+	limited, _ := transport.SocketOf(conn).(*limitedConn)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, open := l.idleSince[limited]; open && state == http.StateActive {
+		l.idleSince[limited] = time.Time{}
+	} else if open && state == http.StateIdle {
+		l.idleSince[limited] = time.Now()
 	}
 }
 

@@ -1,9 +1,9 @@
 package web
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"time"
 
@@ -32,20 +32,13 @@ func classify(raw net.Conn, config *tls.Config) net.Conn {
 	if raw.SetReadDeadline(time.Now().Add(ReadTimeout)) != nil {
 		return nil
 	}
-	conn := peekedConn{Conn: raw, reader: bufio.NewReaderSize(raw, 16)}
-	switch first, err := conn.reader.Peek(1); {
-	case err != nil:
+	first := make([]byte, 1)
+	if _, err := io.ReadFull(raw, first); err != nil {
 		return nil
-	case first[0] == recordHandshake:
+	}
+	conn := transport.Unread(raw, first)
+	if first[0] == recordHandshake {
 		return tls.Server(conn, config)
 	}
 	return conn
 }
-
-// peekedConn is a connection whose first bytes have been read into a buffer.
-type peekedConn struct {
-	net.Conn
-	reader *bufio.Reader
-}
-
-func (c peekedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
