@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
 
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
@@ -113,7 +113,4 @@ func checkDataMounted(dataDir string) error {
 	return nil
 }
 
-func isFirstStart(dataDir string) bool {
-	_, err := os.Stat(filepath.Join(dataDir, "node.json"))
-	return err != nil
-}
+func isFirstStart(dataDir string) bool { return !hostfile.Exists(filepath.Join(dataDir, "node.json")) }

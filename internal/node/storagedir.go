@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/base/parse"
@@ -25,11 +26,8 @@ type storageDir struct {
 }
 
 // IsStorageDir reports whether a storage node has run on the data directory.
-func IsStorageDir(data string) bool { return hasEntry(data, membersFile) && !hasEntry(data, "blocks") }
-
-func hasEntry(dir, name string) bool {
-	_, err := os.Stat(filepath.Join(dir, name))
-	return err == nil
+func IsStorageDir(data string) bool {
+	return hostfile.Exists(filepath.Join(data, membersFile)) && !hostfile.Exists(filepath.Join(data, "blocks"))
 }
 
 func openStorageDir(opt *Options) (_ *storageDir, err error) {
@@ -41,7 +39,7 @@ func openStorageDir(opt *Options) (_ *storageDir, err error) {
 	switch err := names.CheckNames(); {
 	case err != nil:
 		return nil, err
-	case hasEntry(d.path, "blocks"):
+	case hostfile.Exists(filepath.Join(d.path, "blocks")):
 		return nil, errors.New(errors.KindInvalid,
 			"%s is the data directory of a member: leave out --storage, or give another with --data", d.path)
 	case len(d.seeds) == 0:

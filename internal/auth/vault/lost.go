@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -27,8 +28,8 @@ var sentinelFiles = []string{"node.json", "label.json"}
 // hasLostInner tells such a directory from one that Create works on, and from a copy that is used without encryption.
 // It looks at the entries in the order in which a concurrent Create cannot mislead it.
 func (d Dir) hasLostInner() bool {
-	return len(d.wrappedKeyIDs()) > 0 && !isPresent(filepath.Join(d.Path, draftName)) && !isPresent(d.Inner()) &&
-		!slices.ContainsFunc(sentinelFiles, d.isPlainIdentity)
+	return len(d.wrappedKeyIDs()) > 0 && !hostfile.Exists(filepath.Join(d.Path, draftName)) &&
+		!hostfile.Exists(d.Inner()) && !slices.ContainsFunc(sentinelFiles, d.isPlainIdentity)
 }
 
 // isPlainIdentity reports whether a file exists, and is no Sentinel.

@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
 )
 
@@ -41,7 +42,7 @@ func CheckSupport(dir string) error {
 		return unsupported("another program encrypts it already; choose another directory, or add " + AdmitFlag)
 	case !isUnsupported(err):
 		return err
-	case os.IsNotExist(kernelErr) && isPresent(filepath.Dir(kernelFeature)):
+	case os.IsNotExist(kernelErr) && hostfile.Exists(filepath.Dir(kernelFeature)):
 		return unsupported("the kernel lacks CONFIG_FS_ENCRYPTION; use another kernel, or " + otherMeans)
 	}
 	return unsupported("its ext4 lacks the feature encrypt; run: tune2fs -O encrypt " + deviceOf(dir) +
@@ -50,11 +51,6 @@ func CheckSupport(dir string) error {
 
 func isUnsupported(err error) bool {
 	return stderrors.Is(err, unix.EOPNOTSUPP) || stderrors.Is(err, unix.ENOTTY)
-}
-
-func isPresent(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // deviceOf returns the block device below dir as a word for a shell.

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/parse"
 )
@@ -134,7 +135,7 @@ func (d Dir) KeyFor(typed string) (fscrypt.Key, error) {
 		name, what, identityOf = RecoveryWrap, "recovery key", d.recoveryIdentity
 	}
 	w, err := d.readWrap(name)
-	if os.IsNotExist(err) && !isPresent(d.wrapPath("")) {
+	if os.IsNotExist(err) && !hostfile.Exists(d.wrapPath("")) {
 		return fscrypt.Key{}, errors.New(errors.KindAccess, "%s has lost its directory %s, which has its keys; if e2fsck "+
 			"has put that into lost+found, move it back; or let the leader or another member unlock it, if one can",
 			escape.ShellWord(d.Path), wrapsName)

@@ -46,6 +46,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -107,7 +108,7 @@ func (d Dir) ID() (fscrypt.KeyID, error) {
 // noPolicyError advises a change only if the key's file shows that the names are in the clear.
 func (d Dir) noPolicyError() error {
 	inner := escape.ShellWord(d.Inner())
-	if !isPresent(filepath.Join(d.Inner(), keyName)) {
+	if !hostfile.Exists(filepath.Join(d.Inner(), keyName)) {
 		return errors.New(errors.KindInvalid, "the kernel finds no encryption on %s: either it lacks "+
 			"CONFIG_FS_ENCRYPTION, or this is an incomplete file-by-file copy; change nothing here, and try another kernel, "+
 			"or copy the whole device", inner)
@@ -227,7 +228,7 @@ func (d Dir) removeDraft(draft string) error {
 		return d.InnerMissingError()
 	}
 	for _, path := range []string{draft, wraps} {
-		if isPresent(path) {
+		if hostfile.Exists(path) {
 			return errors.New(errors.KindNotEmpty, "%s is not empty: it has %s, which may belong to an encrypted directory "+
 				"that e2fsck has put into lost+found; choose another directory, or move that entry aside and keep it",
 				escape.ShellWord(d.Path), filepath.Base(path))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 )
 
@@ -111,18 +112,12 @@ func (s *State) relocate() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		here := filepath.Join(s.data, filepath.Base(n.Data))
-		if here != n.Data && !sameFile(here, n.Data) {
+		if here != n.Data && !hostfile.Same(here, n.Data) {
 			n.Data, n.Log, n.PID = here, filepath.Join(s.data, filepath.Base(n.Log)), 0
 			s.Dir, s.MountPID, s.copied = "", 0, true
 			s.Share.PID = 0
 		}
 	}
-}
-
-func sameFile(a, b string) bool {
-	first, firstErr := os.Stat(a)
-	second, secondErr := os.Stat(b)
-	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 func (s *State) write() error {

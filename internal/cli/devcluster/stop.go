@@ -13,6 +13,7 @@ import (
 	"dfs/fuse"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/retry"
 	"dfs/internal/fileserver/mounting"
 )
@@ -132,5 +133,5 @@ func isLocked(data string) bool {
 // holdsLock reports whether the process pid has the lock file open, as far as this user can see.
 func holdsLock(pid int, data string) bool {
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
-	return slices.ContainsFunc(descriptors, func(fd string) bool { return sameFile(fd, lockPath(data)) })
+	return slices.ContainsFunc(descriptors, func(fd string) bool { return hostfile.Same(fd, lockPath(data)) })
 }

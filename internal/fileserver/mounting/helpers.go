@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 )
 
 // HelperDir is where mount(8) and umount(8) look for the helper of a file system type.
@@ -85,7 +86,6 @@ func helperError(dir string, err error) error {
 // umountHelperInstalled reports whether umount(8) will find its helper. The directories are libmount's FS_SEARCH_PATH.
 func umountHelperInstalled() bool {
 	return slices.ContainsFunc([]string{HelperDir, HelperDir + "/fs.d", HelperDir + "/fs"}, func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, umountHelper))
-		return err == nil
+		return hostfile.Exists(filepath.Join(dir, umountHelper))
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
 )
@@ -41,7 +42,7 @@ func Locate(data string, dirs []string) (disks []Location, _ error) {
 			}
 		case !disks[i].Found:
 			disks[i] = Location{ID: label.ID, Path: path, Found: true}
-		case !isSameDir(disks[i].Path, path):
+		case !hostfile.Same(disks[i].Path, path):
 			return nil, errors.New(errors.KindExist, "%s and %s both hold disk %v, so one is a clone: unmount the clone",
 				escape.ShellWord(disks[i].Path), escape.ShellWord(path), label.ID)
 		}
@@ -58,12 +59,6 @@ func errNotOwnDisk(path string, labelErr error) error {
 	}
 	return errors.New(errors.KindForeign, "%s is none of this store's pool disks (%s): mount the right disk there; "+
 		"or leave it out, and later run: dfs disk add %[1]s", escape.ShellWord(path), cause)
-}
-
-func isSameDir(a, b string) bool {
-	first, firstErr := os.Stat(a)
-	second, secondErr := os.Stat(b)
-	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 // Relocate makes a stopped node remember the result of Locate.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 )
 
@@ -67,10 +68,7 @@ func CheckDiskPath(dir string) error {
 }
 
 // HasDisk reports whether AdoptDisk or ExpectDisk has been called for dir.
-func HasDisk(dir string) bool {
-	_, err := os.Stat(diskDropIn(dir))
-	return err == nil
-}
+func HasDisk(dir string) bool { return hostfile.Exists(diskDropIn(dir)) }
 
 // OwnsDisk is HasDisk for a directory that still belongs to the node's user. Another disk at that path does not.
 func OwnsDisk(dir string) bool {

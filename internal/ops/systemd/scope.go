@@ -16,6 +16,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/retry"
 )
 
@@ -140,6 +141,5 @@ func lingers() bool {
 	if err != nil {
 		return false
 	}
-	_, err = os.Stat("/var/lib/systemd/linger/" + account.Username)
-	return err == nil
+	return hostfile.Exists("/var/lib/systemd/linger/" + account.Username)
 }

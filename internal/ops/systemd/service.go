@@ -15,6 +15,7 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 )
 
@@ -34,10 +35,7 @@ const dataDropIn = "/etc/systemd/system/" + Unit + ".d/data.conf"
 // Installed reports whether systemd runs this machine and has the node's unit.
 func Installed() bool { return booted() && run(context.Background(), "systemctl", "cat", Unit) == nil }
 
-func booted() bool {
-	_, err := os.Stat("/run/systemd/system")
-	return err == nil
-}
+func booted() bool { return hostfile.Exists("/run/systemd/system") }
 
 // CheckDataDir reports whether the service can use dir, an absolute path, as its data directory. AdoptNode changes the
 // owner of all that is in dir, so dir must be missing, empty or a node's.
