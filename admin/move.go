@@ -126,8 +126,5 @@ func (c *Client) announceTo(ctx context.Context, to, moved verdict.Node) error {
 		return err
 	}
 	_, err = node.AddNode(ctx, &blockpb.AddNodeRequest{Node: moved.ID, Address: moved.MovedTo})
-	if errors.Is(err, errors.KindNotLeader) {
-		return nil
-	}
-	return err
+	return errors.Ignore(err, errors.KindNotLeader)
 }

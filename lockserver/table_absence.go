@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"slices"
 	"time"
 
 	"dfs/blockstore"
@@ -172,12 +173,7 @@ func (t *Table) noteEnd(id blockstore.WriterID, stream uint64) {
 
 // isHeldByAbsent reports whether an absent session's hold is in the way of w.
 func (l *lock) isHeldByAbsent(w waiter) bool {
-	for _, h := range l.holders {
-		if h.conflicts(w) && h.s.isAbsent() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.holders, func(h *hold) bool { return h.conflicts(w) && h.s.isAbsent() })
 }
 
 // fenceBlockers fences the sessions in the way of a file lock if all of them are absent, and reports whether it has.

@@ -149,6 +149,14 @@ func KindOf(err error) Kind {
 // Is reports whether err is not nil and of kind k.
 func Is(err error, k Kind) bool { return err != nil && KindOf(err) == k }
 
+// Ignore returns nil if err is of kind k, and otherwise err.
+func Ignore(err error, k Kind) error {
+	if Is(err, k) {
+		return nil
+	}
+	return err
+}
+
 // Errno maps err to the errno an application sees: 0 for nil, EIO for anything
 // the table does not know.
 func Errno(err error) syscall.Errno {

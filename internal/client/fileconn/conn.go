@@ -24,6 +24,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
@@ -308,14 +309,7 @@ func (a *Attachment) listen(life context.Context, id []byte, first chan<- attach
 	_ = a.CC.Close()
 }
 
-func (a *Attachment) isDead() bool {
-	select {
-	case <-a.dead:
-		return true
-	default:
-		return false
-	}
-}
+func (a *Attachment) isDead() bool { return chans.Closed(a.dead) }
 
 func (a *Attachment) close() {
 	a.stop()

@@ -2,6 +2,8 @@ package fileconn
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -368,10 +370,7 @@ func (c *Conn) needsOther(a *Attachment) bool {
 // reopenAll opens on the node of a what is open and is not so there.
 func (c *Conn) reopenAll(a *Attachment) {
 	c.mu.Lock()
-	list := make([]*Open, 0, len(c.opens))
-	for o := range c.opens {
-		list = append(list, o)
-	}
+	list := slices.Collect(maps.Keys(c.opens))
 	c.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -16,10 +16,7 @@ func (c *Conn) Snapshots(ctx context.Context) (list []*filepb.Snapshot, err erro
 	err = c.Query(ctx, "listing snapshots", func(ctx context.Context, a *Attachment) error {
 		reply, err := a.Files.ListSnapshots(ctx, &filepb.Empty{})
 		list = reply.GetSnapshots()
-		if errors.Is(err, errors.KindNotImpl) {
-			return nil
-		}
-		return err
+		return errors.Ignore(err, errors.KindNotImpl)
 	})
 	return list, err
 }

@@ -128,10 +128,7 @@ func echo(ctx context.Context, dial transport.DialFunc, address string) error {
 	padding := make([]byte, min(cmp.Or(interfaceOf(socket).MTU, ethernetPacketBytes), paddingBytesMax))
 	return callOver(socket, func(conn *grpc.ClientConn) error {
 		_, err := linkpb.NewLinksClient(conn).Echo(ctx, &linkpb.Padding{Padding: padding})
-		if errors.Is(err, errors.KindNotImpl) { // an older node has replied
-			return nil
-		}
-		return err
+		return errors.Ignore(err, errors.KindNotImpl) // an older node has replied
 	})
 }
 

@@ -75,7 +75,7 @@ func (k *keeper) ruleOutNamesake(ctx context.Context, c listedCopy) error {
 			if own.HasHead && (own.Head.Info != right.Info || own.Head.Sums != right.Sums) {
 				return errNamesake
 			}
-			return ignoreAbsent(err)
+			return errors.Ignore(err, errors.KindNotExist)
 		})
 	k.mu.Lock()
 	mayErase := !k.storeIsOld
@@ -89,11 +89,4 @@ func (k *keeper) ruleOutNamesake(ctx context.Context, c listedCopy) error {
 		return errors.New(errors.KindUnavailable, "the other copies have not replied, so the disk's file cannot be compared")
 	}
 	return nil
-}
-
-func ignoreAbsent(err error) error {
-	if errors.Is(err, errors.KindNotExist) {
-		return nil
-	}
-	return err
 }

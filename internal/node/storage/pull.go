@@ -177,9 +177,4 @@ func (k *keeper) pull(ctx context.Context, part slot.Part) (missing slot.Set, er
 }
 
 // ignoreFreed drops the error for a slot that was freed during a pull.
-func ignoreFreed(err error) error {
-	if errors.Is(err, errors.KindStale) {
-		return nil
-	}
-	return err
-}
+func ignoreFreed(err error) error { return errors.Ignore(err, errors.KindStale) }

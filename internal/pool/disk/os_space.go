@@ -59,10 +59,7 @@ func (f *osFile) grow(size int64) error {
 
 func (f *osFile) Allocate(n int64) error {
 	err := f.control("fallocate", func(fd int) error { return unix.Fallocate(fd, 0, 0, n) })
-	if errors.Is(err, errors.KindNotSupported) {
-		return nil
-	}
-	return err
+	return errors.Ignore(err, errors.KindNotSupported)
 }
 
 // EmptyIfRemoved matters on XFS, which frees removed files in the background.

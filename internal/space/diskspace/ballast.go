@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/space"
 )
 
@@ -132,10 +133,7 @@ func (o *Owner) Retry(write func() error) error {
 			return err
 		}
 		o.strained.Store(true)
-		select {
-		case o.alarms <- struct{}{}:
-		default:
-		}
+		chans.Wake(o.alarms)
 		if !o.ballast.release(seen) {
 			return o.Explain(err)
 		}

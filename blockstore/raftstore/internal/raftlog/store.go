@@ -337,8 +337,7 @@ func (s *Store) HoldDeletes() (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deferrals++
-	var once sync.Once
-	return func() { once.Do(s.release) }
+	return sync.OnceFunc(s.release)
 }
 
 func (s *Store) release() {
