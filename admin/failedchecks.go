@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/client/selfcheckrpc"
-	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -16,9 +14,4 @@ func (c *Client) DismissFailedChecks(ctx context.Context, machine string) error 
 		"this cluster records no failed checks yet: upgrade every node, and run dfs upgrade finish", errors.KindNotSupported)}
 	request := &watchpb.DismissRequest{Machine: strings.ToValidUTF8(machine, "?")}
 	return askToDelete(ctx, leader, watchpb.WatchClient.DismissFailedChecks, request)
-}
-
-// For dfs's own packages: ReportFailedCheck is selfcheckrpc.Send.
-func (c *Client) ReportFailedCheck(ctx context.Context, f selfcheck.Failure) error {
-	return selfcheckrpc.Send(ctx, c.cluster, f)
 }

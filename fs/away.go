@@ -2,6 +2,8 @@ package fs
 
 import (
 	"context"
+
+	"dfs/internal/vocab/away"
 )
 
 // This file has what a session that may be absent does differently. Package away has the rules, and resume.go what
@@ -26,6 +28,14 @@ func (ss *session) answerEntry(ctx context.Context, e *Entry) error {
 	err := ss.answer(ctx, true)
 	if ss.hasSavedAll.Load() {
 		e.AttrCacheable, e.NameCacheable = false, false
+	}
+	return err
+}
+
+// unlessDeclined hides the error of work that can wait until an absent mount is back.
+func unlessDeclined(err error) error {
+	if away.IsDeclined(err) {
+		return nil
 	}
 	return err
 }

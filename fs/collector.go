@@ -20,16 +20,12 @@ import (
 // tail of a truncated one. Any other unlinked file may be open in a process that has lost its session and is about
 // to claim the file under a new one. Such a file is freed when two rounds, Options.OrphanInterval apart, find it
 // open nowhere. A list stays with its retired writer until all of it is done, so a Collector can stop at any time.
-// What an absent mount has locked waits for a later round, and so do the unlinked files on a kept list (Spare).
+// What an absent mount has locked waits for a later round, and so do the unlinked files on a kept list (Equipment.Kept).
 //
 // The zero value is ready. A Collector is not safe for concurrent use.
 type Collector struct {
 	unopened map[listedOrphan]time.Time // when a round first found the file open nowhere
-	kept     away.KeptOrphans           // may be nil
 }
-
-// For dfs's own packages: Spare makes the rounds leave those files on kept lists that a process may have open.
-func (c *Collector) Spare(kept away.KeptOrphans) { c.kept = kept }
 
 // listedOrphan is an inode on one writer's list. On another list its grace period starts again.
 type listedOrphan struct {
@@ -66,7 +62,7 @@ func (c *Collector) Round(ctx context.Context, s *Server, be Backend) (damaged e
 // collectList frees what it may of one list, and deletes the list once nothing on it has to wait.
 func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.WriterID) (damaged error) {
 	id := lockserver.LockOrphans + lockserver.LockID(w)
-	isKept := c.kept != nil && slices.Contains(c.kept.Writers(), uint64(w))
+	isKept := ss.s.kept != nil && slices.Contains(ss.s.kept.Writers(), uint64(w))
 	listCtx := ctx
 	ctx = away.Optional(ctx)
 	if !isKept { // an optional request for a kept list would be declined

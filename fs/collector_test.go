@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
@@ -19,6 +20,7 @@ func (w *world) collect(c *Collector) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	s.Equip(fsparts.Equipment{Kept: w.kept})
 	m := &mount{Server: s, t: w.t, store: w.disk.Open()}
 	m.clerk = w.locks.NewClerk(m.store, s)
 	m.log, err = wal.NewWriter(m.store, wal.Options{})
@@ -156,7 +158,7 @@ func TestCollectorSparesKeptLists(t *testing.T) {
 		s.must(s.SyncAll(ctx))
 		var c Collector
 		var kept keptWriters
-		c.Spare(&kept)
+		s.w.kept = &kept
 		sleep := func() {
 			kept = keptWriters{uint64(s.clerk.Session().Writer)}
 			s.fence()

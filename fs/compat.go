@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -22,6 +23,7 @@ type completeBackend struct {
 	Packed packed.Reader
 	Room   blockstore.HeadroomSource
 	Clerk  *completeClerk
+	Own    lockstate.Clerk
 	Log    wal.Log
 
 	Outbox *feed.Outbox // nil if the clerk announces nothing
@@ -33,20 +35,13 @@ type completeClerk struct {
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
 	lockPrefetcher
-	lockDiscarder
-	lockExpecter
-	aborter
 }
 
 type (
 	lockPrefetcher interface {
 		Prefetch(context.Context, lockserver.Mode, []lockserver.LockID)
 	}
-	lockDiscarder interface{ Discard(lockstate.FreedInode) }
-	lockExpecter  interface{ ExpectFileLocks(lockstate.OpenedFile) }
-	aborter       interface{ Abort(selfcheck.Failure) }
-	announcer     interface{ Outbox() *feed.Outbox }
-	absentee      interface{ Away() away.Clerk }
+	ownClerk interface{ ForFileServer() lockstate.Clerk }
 )
 
 // adaptBackend adds a fallback for each method that the store or the clerk lacks. Only the parts of other
@@ -54,11 +49,10 @@ type (
 func adaptBackend(be Backend) completeBackend {
 	c, b := be.Clerk, basicBackend{be.Clerk}
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
-		compat.Or[lockPrefetcher](c, b), compat.Or[lockDiscarder](c, b), compat.Or[lockExpecter](c, b), compat.Or[aborter](c, b)}
-	outbox := compat.Or[announcer](c, b).Outbox()
+		compat.Or[lockPrefetcher](c, b)}
+	own := cmp.Or(compat.Or[ownClerk](c, b).ForFileServer(), lockstate.Clerk(b))
 	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
-	absence := compat.Or[absentee](c, b).Away()
-	return completeBackend{be.Store, packed.ReaderOf(be.Store), room, clerk, be.Log, outbox, absence}
+	return completeBackend{be.Store, packed.ReaderOf(be.Store), room, clerk, own, be.Log, own.Outbox(), own.Away()}
 }
 
 // basicBackend has no snapshots. It prefetches, discards and announces nothing. An owner holds its file lock until it
@@ -69,8 +63,9 @@ func (basicBackend) Headroom() blockstore.Headroom                              
 func (basicBackend) SettleHeadroom(context.Context) error                           { return nil }
 func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool             { return true }
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
-func (basicBackend) Discard(lockstate.FreedInode)                                   {}
-func (basicBackend) ExpectFileLocks(lockstate.OpenedFile)                           {}
+func (basicBackend) ForFileServer() lockstate.Clerk                                 { return nil }
+func (basicBackend) Discard(_, _ uint64)                                            {}
+func (basicBackend) ExpectFileLocks(uint64)                                         {}
 func (basicBackend) Abort(selfcheck.Failure)                                        {}
 func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
 func (basicBackend) Away() away.Clerk                                               { return nil }

@@ -13,6 +13,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
@@ -33,6 +35,7 @@ type world struct {
 	sink func(*fstest.Store) wal.Sink
 	// link, if set, is that of the next mounts.
 	link progress.Link
+	kept away.KeptOrphans // what collect spares
 	// backend, if set, decorates the parts of the next sessions.
 	backend func(*mount) Backend
 }
@@ -82,7 +85,7 @@ func (w *world) mount(o Options) *mount {
 		w.t.Fatal(err)
 	}
 	if w.link != nil {
-		s.SetLink(w.link)
+		s.Equip(fsparts.Equipment{Link: w.link})
 	}
 	m := &mount{Server: s, t: w.t}
 	w.attach(m)

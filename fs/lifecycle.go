@@ -154,7 +154,7 @@ func (ss *session) failCheck(finding error) error {
 	failure := selfcheck.Failure{Check: selfcheck.Metadata}
 	err := errors.New(errors.KindIO, "metadata has failed a check in this machine's memory: %v", finding)
 	ss.advance(stateLapsed, err)
-	ss.be.Clerk.Abort(failure)
+	ss.be.Own.Abort(failure)
 	ss.s.log.Error("metadata has failed a check, so the session ends; test this machine's memory", "cause", finding)
 	ss.s.reporter.Report(failure)
 	go ss.s.end(ss, err)
@@ -242,9 +242,7 @@ func (s *Server) releaseKernelFiles() {
 // OrphansLeft implements lockserver.OrphanReporter. It is false after a Close that left no orphan list.
 func (s *Server) OrphansLeft() bool { return !s.leftNoOrphans.Load() }
 
-// For dfs's own packages: SaveUnsent stops the Server, and writes the files that the cluster may lack to the local disk.
-// It does not wait for the cluster. Call it once, before or after Close.
-func (s *Server) SaveUnsent() away.Unsent {
+func (s serverRescue) SaveUnsent() away.Unsent {
 	mapped := len(s.deferred.files()) // markClosed names them
 	s.markClosed()
 	ss := s.latest()

@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -21,8 +22,8 @@ func startingSession(t *testing.T, unsentDir string) (*session, chan error) {
 	w := newWorld(t, 1<<10)
 	ends := make(chan error, 8)
 	s := expect.Value(New(Options{CacheBlocks: 1024, SessionEnded: func(cause error) { ends <- cause }}))
-	s.EnableRescue(away.RescueOptions{})
-	s.EnableUnsent(away.UnsentOptions{SaveTo: unsentDir, Cluster: func() string { return "home" }})
+	unsent := &away.UnsentOptions{SaveTo: unsentDir, Cluster: func() string { return "home" }}
+	s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Unsent: unsent}})
 	store := w.disk.Open()
 	log := expect.Value(wal.NewWriter(store, wal.Options{}))
 	ss, _, err := s.begin(Backend{Store: store, Clerk: w.locks.NewClerk(store, s), Log: log})
@@ -57,7 +58,7 @@ func TestSessionTransitions(t *testing.T) {
 		"publish": func(_ *testing.T, ss *session) { ss.s.publish(ss) },
 		"lapse":   func(t *testing.T, ss *session) { want(t, "flushLapsed", ss.flushLapsed(ctx), 0) },
 		"close":   func(t *testing.T, ss *session) { want(t, "Close", ss.s.Close(ctx), 0) },
-		"save":    func(_ *testing.T, ss *session) { ss.s.SaveUnsent() },
+		"save":    func(_ *testing.T, ss *session) { serverRescue{ss.s}.SaveUnsent() },
 		"end":     func(_ *testing.T, ss *session) { ss.s.SessionEnded(nil) },
 	}
 	dir := t.TempDir()
@@ -142,7 +143,7 @@ func TestNoChangeIsAcknowledgedAfterSaveUnsent(t *testing.T) {
 		ss, _ := startingSession(t, dir)
 		ss.s.publish(ss)
 		want(t, "before", ss.answer(ctx, true), 0)
-		ss.s.SaveUnsent()
+		serverRescue{ss.s}.SaveUnsent()
 		want(t, "after", ss.answer(ctx, true), syscall.EIO)
 	})
 }

@@ -69,8 +69,9 @@ func (f movingFiles) Commit(events table.Events) error {
 // ifMovable calls step with the file locked, unless the file is gone or must stay as it is. An optional move also skips a
 // file that an absent mount has locked.
 func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in *layout.Inode) error) error {
-	skipped := skippedFilesOf(ctx)
-	if skipped.has(u.ino) {
+	skips := f.ss.s.skips
+	maySkip := skips != nil && away.IsOptional(ctx)
+	if maySkip && skips.IsSkipped(u.ino) {
 		return nil
 	}
 	err := f.ss.withInode(ctx, u, func(n *node, in *layout.Inode) error {
@@ -79,14 +80,13 @@ func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in
 		}
 		return step(n, in)
 	})
-	if away.IsDeclined(err) {
-		skipped.add(u.ino)
-		return nil
+	if maySkip && away.IsDeclined(err) {
+		skips.Skip(u.ino)
 	}
 	if errors.Is(err, errors.KindStale) {
 		return nil
 	}
-	return err
+	return unlessDeclined(err)
 }
 
 func (f movingFiles) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (move *contents.Move, err error) {

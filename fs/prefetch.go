@@ -9,14 +9,10 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
-
-// For dfs's own packages: SetLink tells the server about its link to the nodes. Call it before Attach.
-func (s *Server) SetLink(link progress.Link) { s.link = link }
 
 func newPrefetcher(ss *session) *prefetch.Prefetcher {
 	source, opts := prefetchSource{ss}, &ss.s.opts
@@ -95,7 +91,7 @@ func (ss *session) prefillInodes() {
 func (ss *session) prefetchForUpdate(in *layout.Inode, flags uint32) {
 	isUpdate := flags&(syscall.O_ACCMODE|syscall.O_TRUNC) == syscall.O_RDWR && in.IsRegular()
 	if isUpdate && contents.DataBlocks(in) > 0 && ss.prefetch.Rules().PreparesChanges {
-		ss.be.Clerk.ExpectFileLocks(lockstate.OpenedFile{Ino: in.Ino})
+		ss.be.Own.ExpectFileLocks(in.Ino)
 		ss.prefetch.Header(in)
 	}
 }

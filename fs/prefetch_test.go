@@ -17,7 +17,6 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/testing/fstest"
-	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 )
 
@@ -396,10 +395,10 @@ func TestLocksOfFreedInodesAreDiscarded(t *testing.T) {
 	m := w.mount(Options{CacheInodes: 4})
 	var mu sync.Mutex
 	discarded := map[Ino]uint64{}
-	m.clerk.OnDiscard = func(freed lockstate.FreedInode) {
+	m.clerk.OnDiscard = func(ino, index uint64) {
 		mu.Lock()
 		defer mu.Unlock()
-		discarded[Ino(freed.Ino)] = freed.Index
+		discarded[Ino(ino)] = index
 	}
 	removed := files[0]
 	m.must(m.Unlink(ctx, root, removed.dir, removed.name))

@@ -157,6 +157,16 @@ func (r *repair) zeroPastEnd(ctx context.Context) (bool, error) {
 	return true, r.commitStored(ctx, r.t)
 }
 
+// readableOrphan decodes one slot of a damaged page, by copying it to an empty page. It is zero if the slot is invalid.
+func readableOrphan(writer uint64, damaged []byte, slot int) layout.Orphan {
+	page, place := layout.NewOrphanPage(writer), layout.OrphanSet(writer, 0, slot, layout.Orphan{})
+	copy(page[place.Off:][:len(place.Data)], damaged[place.Off:])
+	if orphans, err := layout.DecodeOrphans(writer, page); err == nil {
+		return orphans[slot]
+	}
+	return layout.Orphan{}
+}
+
 // correctOrphans runs under the list's lock, which keeps an adoption out. The list's writer takes no lock, so only the
 // wrong slots are written. If it takes one of those at this moment, the next check finds that orphan unlisted.
 func (r *repair) correctOrphans(ctx context.Context) (bool, error) {
@@ -171,8 +181,7 @@ func (r *repair) correctOrphans(ctx context.Context) (bool, error) {
 	}
 	page := layout.NewOrphanPage(r.Writer)
 	for i := range layout.OrphanSlots {
-		var o layout.Orphan
-		o.Correct(b.data, i)
+		o := readableOrphan(r.Writer, b.data, i)
 		if err := r.ss.s.Given(ctx, Ino(o.Ino)); unlessGone(err) != nil {
 			return false, err
 		} else if err == nil && o.Ino != r.Ino {

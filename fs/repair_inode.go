@@ -21,7 +21,7 @@ const (
 	spareBase = (layout.OverflowBase + layout.XattrBase) / 2
 )
 
-// correctInode replaces an inode by what layout.Inode.Correct makes of it. The next check corrects the quotas.
+// correctInode replaces an inode by what correction.Inode.Correct makes of it. The next check corrects the quotas.
 func (r *repair) correctInode(ctx context.Context) (bool, error) {
 	b, err := r.ss.readStored(ctx, r.n.id(), layout.InodeAddr(r.Ino))
 	if err != nil {
@@ -35,14 +35,14 @@ func (r *repair) correctInode(ctx context.Context) (bool, error) {
 		source = r.newDir().Encode()
 	}
 	var in layout.Inode
-	if !in.Recognize(source, hints) { // it was freed since the check
+	if !in.Checker().Recognize(source, hints) { // it was freed since the check
 		return false, nil
 	}
 	disk, err := r.n.data.Inventory(ctx)
 	if err != nil {
 		return false, err
 	}
-	changes, err := in.Correct(source, hints, disk)
+	changes, err := in.Checker().Correct(source, hints, disk)
 	if err != nil || len(changes.Put)+len(changes.Free) == 0 && bytes.Equal(in.Encode(), b.data) {
 		return false, err
 	}

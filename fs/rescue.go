@@ -12,12 +12,10 @@ import (
 // Package rescue describes a rescue. This file gives it the changes and the remains of a session, and rescue_session.go
 // the operations of the next one.
 
-// For dfs's own packages: EnableRescue makes the Server save the files whose changes end with a session. Call it before
-// the first Attach.
-func (s *Server) EnableRescue(opts away.RescueOptions) { s.rescuer = rescue.New(opts, s.log) }
+// serverRescue implements away.Rescue.
+type serverRescue struct{ *Server }
 
-// For dfs's own packages: RescueState describes the rescues so far. It does not wait for the cluster.
-func (s *Server) RescueState() away.RescueState {
+func (s serverRescue) RescueState() away.RescueState {
 	if s.rescuer == nil {
 		return away.RescueState{}
 	}
@@ -28,9 +26,7 @@ func (s *Server) RescueState() away.RescueState {
 	return s.rescuer.State()
 }
 
-// For dfs's own packages: DirtyFiles returns the files that would need a rescue if the session ended now. It does not
-// wait for the cluster.
-func (s *Server) DirtyFiles() (files away.Files) {
+func (s serverRescue) DirtyFiles() (files away.Files) {
 	ss := s.cur.Load()
 	if ss == nil || ss.journal == nil {
 		return files

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
@@ -80,8 +81,7 @@ type laptop struct {
 	w    *world
 	link *cutSink
 	logs *lockedBuffer
-
-	updateCopy func() away.CopyState // see laptopDisk.boot
+	away.Rescue
 }
 
 // withLaptop runs a test in virtual time, with a store of so many blocks.
@@ -103,7 +103,7 @@ func newLaptop(w *world, o Options) *laptop {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	s.EnableRescue(away.RescueOptions{Host: "laptop"})
+	l.Rescue = s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop"}})
 	l.mount = &mount{Server: s, t: w.t}
 	l.resume(-1, 0)
 	return l

@@ -13,22 +13,20 @@ import (
 	"dfs/internal/vocab/restoring"
 )
 
-// For dfs's own packages: Restoreer returns the operations that restore files from a snapshot. The server must have no
-// kernel.
-func (s *Server) Restoreer() restoring.Files {
-	return &restoreer{s: s, stamped: map[uint64]layout.Time{}}
+func (s serverRecovery) Restorer() restoring.Files {
+	return &restorer{s: s.Server, stamped: map[uint64]layout.Time{}}
 }
 
-// restoreer implements restoring.Files. restore_draft.go has Create, and restore_names.go Link and Unlink.
-type restoreer struct {
+// restorer implements restoring.Files. restore_draft.go has Create, and restore_names.go Link and Unlink.
+type restorer struct {
 	s *Server
 
 	mu      sync.Mutex
-	stamped map[uint64]layout.Time // the ctime after the restoreer's own last change of a file
+	stamped map[uint64]layout.Time // the ctime after the restorer's own last change of a file
 }
 
 // loadSeen loads a locked inode, and refuses one that has no name or that somebody else has changed.
-func (r *restoreer) loadSeen(ctx context.Context, ss *session, n *node, seen restoring.Version) (*layout.Inode, error) {
+func (r *restorer) loadSeen(ctx context.Context, ss *session, n *node, seen restoring.Version) (*layout.Inode, error) {
 	in, err := ss.load(ctx, n)
 	switch {
 	case errors.Is(err, errors.KindStale):
@@ -52,7 +50,7 @@ func (r *restoreer) loadSeen(ctx context.Context, ss *session, n *node, seen res
 }
 
 // commit commits an operation, and notes the ctimes that it gives.
-func (r *restoreer) commit(ctx context.Context, t *tx) error {
+func (r *restorer) commit(ctx context.Context, t *tx) error {
 	if err := t.commit(ctx); err != nil {
 		return err
 	}
@@ -68,7 +66,7 @@ func (r *restoreer) commit(ctx context.Context, t *tx) error {
 	return nil
 }
 
-func (r *restoreer) Apply(ctx context.Context, file restoring.Version, s restoring.Step) error {
+func (r *restorer) Apply(ctx context.Context, file restoring.Version, s restoring.Step) error {
 	for unfinished := true; unfinished; s.Pieces, s.IsFirst = nil, false {
 		err := r.s.do(ctx, func(ss *session) error {
 			if err := ss.admit(ctx, stepBytes(s)); err != nil {
@@ -102,7 +100,7 @@ func stepBytes(s restoring.Step) int {
 }
 
 // applyLocked makes one record, and reports whether extended attributes are left for another.
-func (r *restoreer) applyLocked(ctx context.Context, ss *session, n *node, file restoring.Version,
+func (r *restorer) applyLocked(ctx context.Context, ss *session, n *node, file restoring.Version,
 	s restoring.Step,
 ) (unfinished bool, err error) {
 	before, err := r.loadSeen(ctx, ss, n, file)

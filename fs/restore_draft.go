@@ -11,7 +11,7 @@ import (
 	"dfs/wal"
 )
 
-func (r *restoreer) Create(ctx context.Context, dir uint64, s restoring.Source) (draft restoring.Draft, err error) {
+func (r *restorer) Create(ctx context.Context, dir uint64, s restoring.Source) (draft restoring.Draft, err error) {
 	err = r.s.do(ctx, func(ss *session) error {
 		var parent *layout.Inode
 		err := ss.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {

@@ -20,7 +20,7 @@ func (ss *session) inodeAt(ctx context.Context, p *pins, at restoring.Name) (uin
 	return e.Ino, err
 }
 
-func (r *restoreer) Link(ctx context.Context, pl restoring.Placement) error {
+func (r *restorer) Link(ctx context.Context, pl restoring.Placement) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
@@ -40,7 +40,7 @@ func (r *restoreer) Link(ctx context.Context, pl restoring.Placement) error {
 }
 
 // checkPlacement loads the inodes, and returns the placement without the names that are gone.
-func (r *restoreer) checkPlacement(ctx context.Context, ss *session, p *pins,
+func (r *restorer) checkPlacement(ctx context.Context, ss *session, p *pins,
 	pl restoring.Placement,
 ) (_ restoring.Placement, err error) {
 	dir, err := ss.load(ctx, p.of(pl.To.Dir))
@@ -76,7 +76,7 @@ func (r *restoreer) checkPlacement(ctx context.Context, ss *session, p *pins,
 	return pl, nil
 }
 
-func (r *restoreer) place(ctx context.Context, ss *session, p *pins, pl restoring.Placement) error {
+func (r *restorer) place(ctx context.Context, ss *session, p *pins, pl restoring.Placement) error {
 	t := ss.newTx()
 	defer t.done()
 	n, d := p.of(pl.File.Ino), t.dir(ctx, p.of(pl.To.Dir))
@@ -144,7 +144,7 @@ func (ss *session) announcePlacement(p *pins, pl restoring.Placement) {
 	ss.announceName(feed.Create, n.ino, mode, to)
 }
 
-func (r *restoreer) Unlink(ctx context.Context, at restoring.Name, file restoring.Version) error {
+func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring.Version) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"log/slog"
@@ -15,6 +16,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
@@ -62,8 +65,10 @@ type Server struct {
 	kernel  pagecoherence.Kernel
 	outage  outage
 	link    progress.Link
-	rescuer *rescue.Rescuer // nil without EnableRescue
-	spool   *rescue.Spool   // nil without EnableUnsent
+	kept    away.KeptOrphans // may be nil
+	skips   fsparts.Skips    // may be nil
+	rescuer *rescue.Rescuer  // nil without Equipment.Rescue
+	spool   *rescue.Spool    // nil without RescueOptions.Unsent
 
 	reporter selfcheck.Reporter
 
@@ -85,6 +90,21 @@ func New(opts Options) (*Server, error) {
 	s.handles.init()
 	s.initKernel()
 	return s, nil
+}
+
+// For dfs's own packages: Equip must precede the first Attach. Without e.Rescue, the result reports no files.
+func (s *Server) Equip(e fsparts.Equipment) away.Rescue {
+	s.link = cmp.Or(e.Link, s.link)
+	s.reporter = e.Failed
+	s.kept = e.Kept
+	s.skips = e.Skips
+	if e.Rescue != nil {
+		s.rescuer = rescue.New(*e.Rescue, s.log)
+		if e.Rescue.Unsent != nil {
+			s.spool = rescue.NewSpool(s.rescuer, *e.Rescue.Unsent)
+		}
+	}
+	return serverRescue{s}
 }
 
 // Live tells whether the Server has a session that has not ended.

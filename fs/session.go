@@ -47,7 +47,7 @@ type session struct {
 	mover  *mover.Mover
 	queue  *direct.Queue // is be.Log
 
-	journal  *rescue.Journal // nil without Server.EnableRescue
+	journal  *rescue.Journal // nil without Equipment.Rescue
 	lostKept sync.Once       // see keepLost
 
 	reaper   reaper

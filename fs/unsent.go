@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"time"
 
-	"dfs/fs/internal/rescue"
 	"dfs/internal/base/retry"
 	"dfs/internal/vocab/away"
 )
@@ -14,13 +13,7 @@ import (
 // the old process has saved.
 const unsentPoll = 10 * time.Second
 
-// For dfs's own packages: EnableUnsent makes the Server rescue what earlier mounts have saved, and allows SaveUnsent.
-// Call it after EnableRescue, and before the first Attach. updateCopy brings the provisional copy of the unsent files
-// up to date. It neither stops the Server nor waits for the cluster.
-func (s *Server) EnableUnsent(opts away.UnsentOptions) (updateCopy func() away.CopyState) {
-	s.spool = rescue.NewSpool(s.rescuer, opts)
-	return s.spool.UpdateCopy
-}
+func (s serverRescue) UpdateCopy() away.CopyState { return s.spool.UpdateCopy() }
 
 func (ss *session) loadUnsent() {
 	if ss.s.spool != nil {

@@ -21,7 +21,7 @@ var (
 
 func (l *laptop) wantCopy(want away.CopyState) {
 	l.t.Helper()
-	if got := l.updateCopy(); got != want {
+	if got := l.UpdateCopy(); got != want {
 		l.t.Fatalf("the provisional copy is %+v, want %+v", got, want)
 	}
 }

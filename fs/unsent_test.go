@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 )
 
 // laptopDisk is the state directory of a laptop, which outlasts its mounts.
@@ -31,9 +32,8 @@ func (d laptopDisk) boot(cluster string, records int) *laptop {
 	l := &laptop{w: d.w, logs: &lockedBuffer{}}
 	s := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(l.logs, nil)), Pool: d.w.disk.PoolClient,
 		PageBytes: blockSize, ReserveBatch: 64}))
-	s.EnableRescue(away.RescueOptions{Host: "laptop"})
-	l.updateCopy = s.EnableUnsent(away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir},
-		Cluster: func() string { return cluster }})
+	unsent := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return cluster }}
+	l.Rescue = s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop", Unsent: unsent}})
 	l.mount = &mount{Server: s, t: d.w.t}
 	l.resume(records, 0)
 	return l

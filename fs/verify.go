@@ -11,7 +11,6 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/selfcheck"
 )
 
 // The replicas store whatever a file server commits. These checks keep a fault of its memory from reaching them:
@@ -24,9 +23,6 @@ import (
 //
 // Damage in the store cannot fail the first three, so they end the session: see failCheck. It can fail the last: if a
 // file has a name and a link count of 0, an unlink leaves an invalid count. So that check only refuses the operation.
-
-// For dfs's own packages: SetReporter names who learns of a failed check. Call it before Attach.
-func (s *Server) SetReporter(r selfcheck.Reporter) { s.reporter = r }
 
 // cachedInode is an atomic pointer to an inode, with a checksum.
 type cachedInode struct{ p atomic.Pointer[summedInode] }
@@ -95,7 +91,7 @@ func (t *tx) verify() error {
 			continue
 		}
 		var decoded layout.Inode
-		if err := decoded.DecodeInPlace(ti.n.ino, ti.encoded); err != nil {
+		if err := decoded.Checker().DecodeInPlace(ti.n.ino, ti.encoded); err != nil {
 			t.ss.s.log.Error("a change was refused, because it would leave an invalid inode", "file", t.ss.path(ti.n.ino), "cause", err)
 			return errors.New(errors.KindIO, "the change would leave an invalid inode: %v", err)
 		}

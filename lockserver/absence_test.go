@@ -41,7 +41,7 @@ func (c *fakeCluster) laptop(predecessor away.Predecessor) *client {
 	clerk, err := NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()})
 	expect.NoError(c.t, err)
 	k.SessionClerk = clerk
-	clerk.AllowAbsence(away.Options{Predecessor: predecessor})
+	clerk.AllowAbsence(predecessor)
 	expect.NoError(c.t, clerk.Start(c.t.Context()))
 	c.t.Cleanup(clerk.abandon)
 	return k
@@ -163,7 +163,7 @@ func TestLapsedSessionSendsItsRecordsAndEnds(t *testing.T) {
 				a.must(1, Exclusive)
 				a.must(2, Shared)
 				var isWritten atomic.Bool
-				a.Away().OnLapse(func(context.Context) error {
+				a.ForFileServer().Away().OnLapse(func(context.Context) error {
 					time.Sleep(3 * testLease) // a slow link
 					_, err := c.write(a.Session(), a.Epoch(), 1)
 					isWritten.Store(err == nil && a.LeaseLeft() <= 0)
@@ -172,7 +172,7 @@ func TestLapsedSessionSendsItsRecordsAndEnds(t *testing.T) {
 				a.leaveFor(pastLease)
 				cause(c.client(ClerkOptions{}))
 				a.comeBack()
-				if a.Away().InContact() || a.LeaseLeft() > 0 {
+				if a.ForFileServer().Away().InContact() || a.LeaseLeft() > 0 {
 					t.Error("a lapsed session may use its caches")
 				}
 				time.Sleep(3 * testLease)
@@ -342,18 +342,18 @@ func TestNoChangesAfterASilence(t *testing.T) {
 	simAway(t, 1, func(t *testing.T, c *fakeCluster) {
 		a := c.laptop(away.Predecessor{})
 		for range 100 {
-			if time.Sleep(70 * time.Millisecond); !a.Away().InContact() {
+			if time.Sleep(70 * time.Millisecond); !a.ForFileServer().Away().InContact() {
 				t.Fatal("no contact over a good link")
 			}
 		}
 		a.leaveFor(away.SilenceMax)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := a.Away().AwaitContact(ctx); !errors.Is(err, errors.KindTimeout) || a.LeaseLeft() <= 0 {
+		if err := a.ForFileServer().Away().AwaitContact(ctx); !errors.Is(err, errors.KindTimeout) || a.LeaseLeft() <= 0 {
 			t.Errorf("in the gap: %v, lease %v", err, a.LeaseLeft())
 		}
 		a.link.set(func(k *link) { k.cut = false })
-		expect.NoError(t, a.Away().AwaitContact(t.Context()))
+		expect.NoError(t, a.ForFileServer().Away().AwaitContact(t.Context()))
 	})
 }
 
@@ -377,7 +377,7 @@ func TestWhatEndsAnAbsence(t *testing.T) {
 		"eviction": func(c *fakeCluster, a *client) {
 			expect.NoError(c.t, c.nodes[0].server.Inspector().Evict(c.t.Context(), uint64(a.Session().Writer), "root"))
 		},
-		"successor": func(c *fakeCluster, a *client) { c.laptop(a.Away().AsPredecessor()) },
+		"successor": func(c *fakeCluster, a *client) { c.laptop(a.ForFileServer().Away().AsPredecessor()) },
 		"dead process": func(c *fakeCluster, a *client) {
 			expect.NoError(c.t, EndDead(c.t.Context(), &link{c: c}, a.Session()))
 		},

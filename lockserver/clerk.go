@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/lockstate"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with
@@ -174,6 +175,11 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 }
 
 var _ Clerk = (*SessionClerk)(nil)
+
+// For dfs's own packages: ForFileServer returns the calls that only dfs's file server makes.
+func (c *SessionClerk) ForFileServer() lockstate.Clerk { return fileServerClerk{c} }
+
+type fileServerClerk struct{ *SessionClerk }
 
 // SetHolder sets the holder; before the first Acquire.
 func (c *SessionClerk) SetHolder(h Holder) {

@@ -25,21 +25,21 @@ type clerkAway struct {
 }
 
 // For dfs's own packages: AllowAbsence lets the session outlast its lease. It must precede Start.
-func (c *SessionClerk) AllowAbsence(o away.Options) {
+// p is the same mount's previous session, or zero. The leader ends that session's absence.
+func (c *SessionClerk) AllowAbsence(p away.Predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.away.isAllowed = true
-	c.away.predecessor = o.Predecessor
+	c.away.predecessor = p
 }
 
-// For dfs's own packages: Away returns nil unless the session may be absent.
-func (c *SessionClerk) Away() away.Clerk {
+func (c fileServerClerk) Away() away.Clerk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.away.isAllowed {
 		return nil
 	}
-	return awayClerk{c}
+	return awayClerk{c.SessionClerk}
 }
 
 // awayClerk implements away.Clerk.

@@ -53,9 +53,7 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 	return err
 }
 
-// For dfs's own packages: Abort ends the session as a crash would. It does not wait, and tells neither the holder nor the
-// leader. So the locks stay until the lease is over, and with it all that a kernel has cached.
-func (c *SessionClerk) Abort(failure selfcheck.Failure) {
+func (c fileServerClerk) Abort(failure selfcheck.Failure) {
 	c.mu.Lock()
 	c.finishLocked(errors.New(errors.KindSessionEnded, "session %d has failed a check of its %s", c.ses.Writer, failure.Check))
 	c.mu.Unlock()

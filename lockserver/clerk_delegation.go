@@ -5,7 +5,6 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/lockstate"
 )
 
 // This file is the clerk's side of delegations. table_delegation.go has the protocol.
@@ -56,15 +55,13 @@ func (c *SessionClerk) requestDelegationLocked(id LockID, use *fileUse) {
 	}
 }
 
-// For dfs's own packages: ExpectFileLocks asks for a file's early delegation ahead of the first request. It does not
-// wait, and takes nothing from another session.
-func (c *SessionClerk) ExpectFileLocks(file lockstate.OpenedFile) {
+func (c fileServerClerk) ExpectFileLocks(ino uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.refusedLocked() != nil || c.conn == nil || !c.conn.attached {
 		return
 	}
-	id := LockID(file.Ino)
+	id := LockID(ino)
 	use := c.files.use(id, &c.out)
 	use.lastRequest = time.Now()
 	c.requestDelegationLocked(id, use)

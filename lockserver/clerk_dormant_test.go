@@ -3,8 +3,6 @@ package lockserver
 import (
 	"testing"
 	"time"
-
-	"dfs/internal/vocab/lockstate"
 )
 
 // holdMany makes k hold the locks from 1 to count, of which the oldest become dormant.
@@ -127,7 +125,7 @@ func TestDiscardReleasesIdleLocksWithoutRevoke(t *testing.T) {
 		}
 		index := c.bump()
 		for _, ino := range []uint64{idle, pinned, unheld} {
-			a.Discard(lockstate.FreedInode{Ino: ino, Index: index})
+			a.ForFileServer().Discard(ino, index)
 		}
 		if a.Held(idle) != None || a.Held(pinned) != Exclusive {
 			t.Errorf("the idle lock has mode %d, the pinned one mode %d", a.Held(idle), a.Held(pinned))

@@ -2,7 +2,6 @@ package lockserver
 
 import (
 	"dfs/internal/base/chans"
-	"dfs/internal/vocab/lockstate"
 )
 
 const (
@@ -52,18 +51,16 @@ func (c *SessionClerk) evictExcess() {
 	chans.Wake(c.wake)
 }
 
-// For dfs's own packages: Discard releases the lock of a freed inode without a revoke. The caller caches nothing of the
-// inode that could change, and does not have it open. A lock that is in use stays held. So does one of an own range,
-// which takes no memory.
-func (c *SessionClerk) Discard(freed lockstate.FreedInode) {
+// Discard keeps a lock that is in use. It also keeps one of an own range, which takes no memory.
+func (c fileServerClerk) Discard(ino, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := c.table.find(LockID(freed.Ino))
+	l := c.table.find(LockID(ino))
 	if l == nil || l.number == 0 || l.mode == None || l.inUse() || c.refusedLocked() != nil {
 		return
 	}
 	l.evicted = true
-	c.releasedLocked(l, None, freed.Index, false)
+	c.releasedLocked(l, None, index, false)
 }
 
 // inUse reports whether the lock is pinned, awaited or being revoked.

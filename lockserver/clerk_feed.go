@@ -6,8 +6,7 @@ import (
 	"dfs/internal/vocab/feed"
 )
 
-// For dfs's own packages: Outbox returns the queue into which the session's file server puts its notices.
-func (c *SessionClerk) Outbox() *feed.Outbox { return c.outbox }
+func (c fileServerClerk) Outbox() *feed.Outbox { return c.outbox }
 
 // obeyLocked takes the leader's demand, if its message has one.
 func (c *SessionClerk) obeyLocked(m *ServerMsg) {

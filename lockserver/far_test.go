@@ -11,7 +11,6 @@ import (
 	"dfs/internal/base/progress"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/lockstate"
 )
 
 const (
@@ -45,7 +44,7 @@ func (c *fakeCluster) laptopAt(distance time.Duration) *countingClient {
 	}
 	k.SessionClerk = expect.Value(NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()}))
 	k.SetLink(progress.FixedLink{Distance: distance})
-	k.AllowAbsence(away.Options{})
+	k.AllowAbsence(away.Predecessor{})
 	expect.NoError(c.t, k.Start(c.t.Context()))
 	c.t.Cleanup(k.abandon)
 	return k
@@ -60,7 +59,7 @@ func TestEarlyDelegationCostsOneTrip(t *testing.T) {
 			for round := range 3 {
 				time.Sleep(pastIdle)
 				if isExpected {
-					a.ExpectFileLocks(lockstate.OpenedFile{Ino: 7})
+					a.ForFileServer().ExpectFileLocks(7)
 					synctest.Wait()
 				}
 				setFileLocks(t, a.client, 7, writeLock, noLock, writeLock)
@@ -81,7 +80,7 @@ func TestEarlyDelegationIsReturnedBeforeAnAbsence(t *testing.T) {
 		a, rival := c.laptopAt(farTrip), c.client(ClerkOptions{})
 		kept := fileLock(1, 20, 29, FileWrite)
 		setFileLocks(t, a.client, 7, writeLock, noLock, kept)
-		a.ExpectFileLocks(lockstate.OpenedFile{Ino: 8})
+		a.ForFileServer().ExpectFileLocks(8)
 		time.Sleep(pastIdle)
 		a.leaveFor(0)
 		if rival.isFree(7, kept) {

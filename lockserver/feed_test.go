@@ -25,7 +25,7 @@ func subscribe(t *testing.T, s *Server) subscriber {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
 	queue := feed.NewQueue("full")
-	ctx, err := s.Subscribe(ctx, queue)
+	ctx, err := s.ForNode().Subscribe(ctx, queue)
 	if err != nil {
 		t.Error(err)
 	}
@@ -165,7 +165,7 @@ func TestFeedGapFollowsALateSession(t *testing.T) {
 func TestFeedEndsWithItsLeader(t *testing.T) {
 	withFeed(t, func(t *testing.T, c *fakeCluster, a *client, s subscriber) {
 		next := c.nodes[1].server
-		if _, err := next.Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
+		if _, err := next.ForNode().Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
 			t.Errorf("a follower: %v", err)
 		}
 		c.elect(c.nodes[1])
@@ -210,7 +210,7 @@ func TestFeedLimitsItsSubscribers(t *testing.T) {
 		for range subscribersMax - 1 {
 			subscribe(t, server)
 		}
-		if _, err := server.Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
+		if _, err := server.ForNode().Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
 			t.Errorf("beyond the limit: %v", err)
 		}
 		s.leave()

@@ -35,8 +35,7 @@ func (t *Table) guardsKeptList(now time.Time, id LockID) bool {
 	})
 }
 
-// For dfs's own packages: KeptOrphans returns the lists that this node keeps while it leads.
-func (s *Server) KeptOrphans() away.KeptOrphans { return keptOrphans{s} }
+func (s nodeServer) KeptOrphans() away.KeptOrphans { return keptOrphans{s.Server} }
 
 type keptOrphans struct{ s *Server }
 

@@ -112,14 +112,8 @@ type ClientMsg struct {
 	away         away.ClientPart
 }
 
-// For dfs's own packages: Away returns what m says about absence, to be read or set.
-func (m *ClientMsg) Away() *away.ClientPart { return &m.away }
-
-// For dfs's own packages: Announcement returns what m says about the feed.
-func (m *ClientMsg) Announcement() feed.Announcement { return m.announcement }
-
-// For dfs's own packages: SetAnnouncement sets what m says about the feed.
-func (m *ClientMsg) SetAnnouncement(a feed.Announcement) { m.announcement = a }
+// For dfs's own packages: Parts returns what m says about the feed and about absence, to be read or set.
+func (m *ClientMsg) Parts() (*feed.Announcement, *away.ClientPart) { return &m.announcement, &m.away }
 
 // Prefetch asks for those of the locks that can be granted without a revoke or a wait.
 type Prefetch struct {
@@ -188,14 +182,9 @@ type ServerMsg struct {
 	away   away.ServerPart
 }
 
-// For dfs's own packages: Away returns what m says about absence, to be read or set.
-func (m *ServerMsg) Away() *away.ServerPart { return &m.away }
-
-// For dfs's own packages: Demand returns the leader's demand for notices, or 0 if m has none.
-func (m *ServerMsg) Demand() feed.Demand { return m.demand }
-
-// For dfs's own packages: SetDemand sets the leader's demand for notices.
-func (m *ServerMsg) SetDemand(d feed.Demand) { m.demand = d }
+// For dfs's own packages: Parts returns the leader's demand for notices, which is 0 if m has none, and what m says
+// about absence. Both are to be read or set.
+func (m *ServerMsg) Parts() (*feed.Demand, *away.ServerPart) { return &m.demand, &m.away }
 
 // Limits of one message; a stream that sends more is refused.
 const (

@@ -57,8 +57,8 @@ func (c *fakeCluster) wantReclaimed(a, rival *client, want ...away.FileOwner) {
 	c.t.Helper()
 	a.comeBack()
 	a.wantEnded()
-	next := c.laptop(a.Away().AsPredecessor())
-	got := next.Away().Reclaim(c.t.Context(), bothOwners)
+	next := c.laptop(a.ForFileServer().Away().AsPredecessor())
+	got := next.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners)
 	isHeld := map[away.FileOwner]bool{
 		rangeOwner: !rival.isFree(rangedFile, fileLock(1, 20, 20, FileWrite)),
 		flockOwner: !rival.isFree(flockedFile, wholeFlock),
@@ -209,9 +209,9 @@ func TestReclaimNeedsThePredecessorsTokenAndLocks(t *testing.T) {
 			a.leaveFor(pastLease)
 			c.client(ClerkOptions{}).getsPromptly(unrelatedInode, Shared)
 			a.comeBack()
-			predecessor := a.Away().AsPredecessor()
+			predecessor := a.ForFileServer().Away().AsPredecessor()
 			forge(&predecessor)
-			if got := c.laptop(predecessor).Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
+			if got := c.laptop(predecessor).ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
 				t.Errorf("with another %s it has reclaimed %+v", name, got)
 			}
 		})
@@ -239,8 +239,8 @@ func TestReclaimBeforeTheClerkKnowsOfItsEnd(t *testing.T) {
 		a := c.lockingLaptop()
 		a.leaveFor(pastLease)
 		c.laptop(away.Predecessor{}).getsPromptly(unrelatedInode, Shared)
-		next := c.laptop(a.Away().AsPredecessor())
-		if got := next.Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
+		next := c.laptop(a.ForFileServer().Away().AsPredecessor())
+		if got := next.ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
 			t.Errorf("reclaimed %+v, want %+v", got, bothOwners)
 		}
 	})

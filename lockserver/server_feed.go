@@ -33,9 +33,7 @@ type sessionFeed struct {
 	isComplete bool        // the session has sent its last notice, or its gap is published
 }
 
-// For dfs's own packages: Subscribe fills q until ctx or the reign ends, which ends the returned context. It returns
-// once each later change will have a notice or a gap.
-func (s *Server) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
+func (s nodeServer) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
 	r, err := s.addSubscriber(q)
 	if err != nil {
 		return nil, err

@@ -8,12 +8,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/lockstate"
 )
 
-var _ away.Fencer = (*Server)(nil)
+// For dfs's own packages: ForNode returns the calls that only dfs's node makes.
+func (s *Server) ForNode() lockstate.Leader { return nodeServer{s} }
 
-// For dfs's own packages: FenceAbsent implements away.Fencer. It calls need.Choose with nothing locked.
-func (s *Server) FenceAbsent(ctx context.Context, need away.Need) (bool, error) {
+type nodeServer struct{ *Server }
+
+// FenceAbsent calls need.Choose with nothing locked.
+func (s nodeServer) FenceAbsent(ctx context.Context, need away.Need) (bool, error) {
 	r, absent := s.absentWriters()
 	if r == nil {
 		return false, errNotLeader()

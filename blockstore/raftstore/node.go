@@ -19,7 +19,6 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/leading"
-	"dfs/internal/vocab/selfcheck"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with
@@ -42,7 +41,6 @@ type Node struct {
 	log    *slog.Logger
 	life   lifetime
 	meters meters
-	failed selfcheck.Reporter
 
 	lock      *os.File // the data directory's
 	discovery *identity.Discovery
@@ -201,7 +199,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
 		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
 		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net, ID: conf.LocalID,
-		Failed: n.failed,
+		Failed: n.opts.failed,
 	})
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: see raftlog

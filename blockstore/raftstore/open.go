@@ -85,7 +85,7 @@ func (n *Node) openIdentity() error {
 			record.Cluster)
 	}
 	n.discovery = &identity.Discovery{Self: identity.NewSelf(o.Dir, record, n.commitFile), Advertise: o.Advertise,
-		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log, AvoidsLeading: o.preference.Avoid,
+		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log, AvoidsLeading: o.avoidsLeading,
 		Founding: o.FoundingFeatures & blockstore.SupportedFeatures}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/space/diskspace"
-	"dfs/internal/vocab/leading"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/wal/seglog"
 )
 
@@ -56,11 +56,16 @@ type Options struct {
 	// Power is that of files which stay on the host where Device and Seg.FS do not (tests).
 	Power Power
 
-	preference leading.Preference
+	avoidsLeading bool
+	failed        selfcheck.Reporter
 }
 
-// For dfs's own packages: SetPreference says whether the node keeps a leadership that another voter can take.
-func (o *Options) SetPreference(p leading.Preference) { o.preference = p }
+// For dfs's own packages: Equip says whether the node hands the leadership on to a voter that does not avoid it, and
+// who hears of damaged entries.
+func (o *Options) Equip(avoidsLeading bool, failed selfcheck.Reporter) {
+	o.avoidsLeading = avoidsLeading
+	o.failed = failed
+}
 
 type diskOption = diskspace.Option //nolint:unused // embedded in Options
 

@@ -32,7 +32,7 @@ func (s stopped) cut(others ...string) (cutplan.Summary, error) {
 	dev, err := device.Open(s.path("blocks"), device.Options{NodeID: "a", ClusterID: inc, Logger: s.logger(), NoDirect: true})
 	must(s.t, err)
 	defer func() { must(s.t, dev.Close()) }()
-	plan, err := (&Options{Dir: s.dirOf("a"), Device: dev, Logger: s.logger()}).PlanCut(others)
+	plan, err := (&Options{Dir: s.dirOf("a"), Device: dev, Logger: s.logger()}).Stopped().PlanCut(others)
 	if err != nil {
 		return cutplan.Summary{}, err
 	}

@@ -40,7 +40,7 @@ func (s stopped) redo(scratchDir string) (tag byte, _ cutplan.Summary, _ error) 
 	dev, _, err := device.Options{Logger: s.logger()}.OpenOverlay(changes)
 	must(s.t, err)
 	defer func() { must(s.t, dev.Close()) }()
-	state, summary, err := (&Options{Dir: s.dirOf("a"), Device: dev, Logger: s.logger()}).Redo(s.t.Context())
+	state, summary, err := (&Options{Dir: s.dirOf("a"), Device: dev, Logger: s.logger()}).Stopped().Redo(s.t.Context())
 	if err != nil {
 		return 0, summary, err
 	}

@@ -7,11 +7,7 @@ import (
 
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/selfcheck"
 )
-
-// For dfs's own packages: SetReporter names who hears of damaged entries. Call it before Start.
-func (n *Node) SetReporter(failed selfcheck.Reporter) { n.failed = failed }
 
 // beforeAppend is raftlog.Config.BeforeAppend.
 func (n *Node) beforeAppend(logs []*raft.Log) error {

@@ -69,15 +69,15 @@ func (c *flipCluster) run(id string) {
 			}
 			return flipConn{Conn: conn, c: c, from: id, to: to[:1]}, nil
 		}
-	}))
-	n.SetReporter(func(f selfcheck.Failure) {
-		c.namedMu.Lock()
-		defer c.namedMu.Unlock()
-		if f.Machine == "" {
-			f.Machine = id
+		o.failed = func(f selfcheck.Failure) {
+			c.namedMu.Lock()
+			defer c.namedMu.Unlock()
+			if f.Machine == "" {
+				f.Machine = id
+			}
+			c.named[f.Machine+" "+string(f.Check)] = true
 		}
-		c.named[f.Machine+" "+string(f.Check)] = true
-	})
+	}))
 	c.launch(n)
 }
 

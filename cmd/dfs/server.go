@@ -210,7 +210,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 // options parses the flags. It asks neither the network nor the disk.
 func (f *serverFlags) options() (opt node.Options, err error) {
 	opt = node.Options{ID: blockstore.NodeID(f.id), Data: f.data, LogKind: raftstore.LogKind(f.log), Limits: f.limits}
-	opt.Leading.Avoid = f.avoidLeading
+	opt.AvoidsLeading = f.avoidLeading
 	switch heartbeat := f.limits.HeartbeatTimeout; {
 	case f.id == "" || f.data == "":
 		return opt, errors.New("--id and --data are needed, or a configuration from dfs init or dfs join")

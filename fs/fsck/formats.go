@@ -54,8 +54,8 @@ func (c *checker) undecodable(ino uint64, data []byte, cause error) {
 	c.problem(BadInode, ino, "%v", cause)
 	c.nodes.add(node{ino: ino, state: damaged})
 	var in layout.Inode
-	recognized := in.Recognize(data, correction.Hints{Ino: ino})
-	if number, usesReserved := in.UnknownFormat(data); in.Ino == ino && number != 0 {
+	recognized := in.Checker().Recognize(data, correction.Hints{Ino: ino})
+	if isUnknown, usesReserved := in.Checker().UnknownFormat(data); in.Ino == ino && isUnknown {
 		c.unknownFormat()
 		c.repairs.unsafe = c.repairs.unsafe || usesReserved
 	}

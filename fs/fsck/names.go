@@ -181,7 +181,7 @@ func (j *nameJudge) misnamed(n *node, names []name) error {
 		return err
 	}
 	var likely layout.Inode
-	if likely.Recognize(block, j.hints(n, names)) && likely.Mode != n.mode {
+	if likely.Checker().Recognize(block, j.hints(n, names)) && likely.Mode != n.mode {
 		j.correct(n, names)
 		return nil
 	}

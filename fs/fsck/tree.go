@@ -26,7 +26,7 @@ func (v *vdiskBlocks) Get(block uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if layout.OpenDir(v.in, v).UnknownVersion(data) != 0 {
+	if v.in.Checker().IsNewerDirBlock(data) {
 		v.c.unknownFormat()
 	}
 	return data, nil

@@ -35,32 +35,18 @@ func (s *Super) Correct(block correction.Block) error {
 	return nil
 }
 
-// For dfs's own packages: Correct sets o to a slot of a damaged page, or to the zero Orphan if the slot is invalid.
-func (o *Orphan) Correct(page correction.Block, slot int) {
-	v := binary.LittleEndian.Uint64(page[orphanHeader+8*slot:])
-	*o = Orphan{Ino: v & MaxIno, Kind: OrphanKind(v >> 61)}
-	if o.Ino == 0 || o.Kind == 0 || o.Kind > OrphanTruncating {
-		*o = Orphan{}
-	}
+// For dfs's own packages: Checker returns the calls that check and correct in.
+func (in *Inode) Checker() correction.Inode { return inodeChecker{in} }
+
+type inodeChecker struct{ *Inode }
+
+func (in inodeChecker) IsNewerDirBlock(block correction.Block) bool {
+	return binary.LittleEndian.Uint16(block[4:]) > bucketVersion && (&Dir{In: in.Inode}).owns(block)
 }
 
-// For dfs's own packages: UnknownVersion returns the version of one of the directory's blocks, or 0 if it is known.
-func (d *Dir) UnknownVersion(block correction.Block) uint16 {
-	if v := binary.LittleEndian.Uint16(block[4:]); v > bucketVersion && d.owns(block) {
-		return v
-	}
-	return 0
-}
-
-// For dfs's own packages: UnknownFormat takes an inode's block that was refused as too new. It returns the unknown flags,
-// or else the version, as one number, and whether the block also uses bytes that this format reserves.
-func (*Inode) UnknownFormat(block correction.Block) (format uint32, usesReserved bool) {
-	le := binary.LittleEndian
-	format = uint32(le.Uint16(block[6:])&^flagsKnown) << 16
-	if v := le.Uint16(block[4:]); format == 0 && v > inodeVersionLabelled {
-		format = uint32(v)
-	}
-	return format, usedBytes(block[labelEnd:headerSize]) > 0
+func (inodeChecker) UnknownFormat(block correction.Block) (isUnknown, usesReserved bool) {
+	version, flags := binary.LittleEndian.Uint16(block[4:]), binary.LittleEndian.Uint16(block[6:])
+	return version > inodeVersionLabelled || flags&^flagsKnown != 0, usedBytes(block[labelEnd:headerSize]) > 0
 }
 
 // usedBytes is the length of b without the zeros at its end.

@@ -21,10 +21,8 @@ const (
 	unknownLinks = 1 << 30
 )
 
-// For dfs's own packages: Recognize reads the header of a damaged inode, and decides its type. Ino stays as the block
-// has it. It returns false if the block is too damaged for Correct.
-func (in *Inode) Recognize(block correction.Block, hints correction.Hints) bool {
-	*in = readHeader(block)
+func (in inodeChecker) Recognize(block correction.Block, hints correction.Hints) bool {
+	*in.Inode = readHeader(block)
 	version := binary.LittleEndian.Uint16(block[4:])
 	foreign, misnumbered := string(block[:4]) != inodeMagic, in.Ino != hints.Ino
 	invalid := countTrue(foreign, misnumbered, version == 0 || version > inodeVersionLabelled, in.Flags&^flagsKnown != 0,
@@ -96,7 +94,7 @@ func (in *Inode) fit(block []byte, typ uint32) typeFit {
 	return impossible
 }
 
-// inodeCorrection is one run of Inode.Correct.
+// inodeCorrection is one run of inodeChecker.Correct.
 type inodeCorrection struct {
 	*Inode
 	disk      correction.VDisk
@@ -106,14 +104,13 @@ type inodeCorrection struct {
 	kept      map[uint64]bool // the blocks in use, without a regular file's data and map
 }
 
-// For dfs's own packages: Correct sets in to a valid inode that keeps all that is readable of a damaged block and its
-// vdisk. The link count and ".." may need a further check. KindCorrupt if Recognize fails, or an error of disk.Read.
-func (in *Inode) Correct(block correction.Block, hints correction.Hints, disk correction.VDisk) (correction.Changes, error) {
+func (in inodeChecker) Correct(block correction.Block, hints correction.Hints,
+	disk correction.VDisk) (correction.Changes, error) {
 	if !in.Recognize(block, hints) {
 		return correction.Changes{}, corruptInode(hints.Ino, "too many fields are invalid")
 	}
 	in.Ino = hints.Ino
-	c := inodeCorrection{Inode: in, disk: disk, inlineLen: uint64(inlineLength(block)),
+	c := inodeCorrection{Inode: in.Inode, disk: disk, inlineLen: uint64(inlineLength(block)),
 		put: map[uint64][]byte{}, kept: map[uint64]bool{}}
 	c.attributes(block)
 	c.links(hints)
@@ -121,7 +118,7 @@ func (in *Inode) Correct(block correction.Block, hints correction.Hints, disk co
 		return correction.Changes{}, err
 	}
 	c.label()
-	if in.Flags&FlagClient != 0 && CheckClient(in) != nil {
+	if in.Flags&FlagClient != 0 && CheckClient(in.Inode) != nil {
 		in.Flags &^= FlagClient // the thin client finds its session gone
 	}
 	changes := c.countBlocks()

@@ -6,9 +6,7 @@ import (
 	"dfs/fs/internal/correction"
 )
 
-// For dfs's own packages: CheckDirBlock checks what one block of this directory shows by itself: its header, the form of
-// its entries, and their counts. KindForeign, KindTooNew, KindCorrupt.
-func (in *Inode) CheckDirBlock(block correction.Block) error {
+func (in inodeChecker) CheckDirBlock(block correction.Block) error {
 	ino := in.Ino
 	if len(block) != BlockSize {
 		return corruptInode(ino, "short directory block")

@@ -197,8 +197,7 @@ func DecodeInode(ino uint64, block []byte) (*Inode, error) {
 	return in, in.validate(ino)
 }
 
-// For dfs's own packages: DecodeInPlace is DecodeInode without its allocations, so in keeps references to the block.
-func (in *Inode) DecodeInPlace(ino uint64, block correction.Block) error {
+func (in inodeChecker) DecodeInPlace(ino uint64, block correction.Block) error {
 	if err := in.borrow(ino, block); err != nil {
 		return err
 	}

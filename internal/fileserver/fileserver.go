@@ -22,6 +22,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -70,13 +71,14 @@ type Options struct {
 	Clock func() time.Duration
 
 	Logger *slog.Logger
+
+	job fsparts.Equipment // for the server of withSession, which sets Failed
 }
 
 // FileServer is an fs.Server with its session, which it renews when it was lost.
 type FileServer struct {
 	*fs.Server
-	// UpdateCopy is the result of fs.Server.EnableUnsent. It is nil without Options.Unsent.
-	UpdateCopy func() away.CopyState
+	away.Rescue
 
 	cluster *cluster.Cluster
 	opt     Options
@@ -183,15 +185,12 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
-	f.SetReporter(f.checks.Report)
-	f.SetLink(cl.Link())
+	equipment := fsparts.Equipment{Link: cl.Link(), Failed: f.checks.Report}
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
-		f.EnableRescue(away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax})
+		equipment.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
 	}
-	if opt.Unsent != nil {
-		f.UpdateCopy = f.EnableUnsent(*opt.Unsent)
-	}
+	f.Rescue = f.Equip(equipment)
 	if f.views, err = newViews(cl, o, f.checks.Report); err != nil {
 		return nil, err
 	}
@@ -275,7 +274,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 		return nil, err
 	}
 	if opt.MayBeAbsent {
-		b.clerk.AllowAbsence(away.Options{Predecessor: predecessor})
+		b.clerk.AllowAbsence(predecessor)
 	}
 	if err := b.clerk.Start(ctx); err != nil {
 		return nil, err
@@ -326,7 +325,7 @@ func (f *FileServer) stayFenced() {
 // leaveCurrent abandons the session that has ended, which becomes the next one's predecessor.
 func (f *FileServer) leaveCurrent() {
 	b := f.current()
-	if clerk := b.clerk.Away(); clerk != nil {
+	if clerk := b.clerk.ForFileServer().Away(); clerk != nil {
 		f.predecessor = clerk.AsPredecessor()
 	}
 	f.leave(b)

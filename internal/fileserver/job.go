@@ -73,7 +73,8 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	}
 	checks := selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
 	defer checks.Close()
-	server.SetReporter(checks.Report)
+	opt.job.Failed = checks.Report
+	server.Equip(opt.job)
 	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
 	be, err := openBackend(opening, cl, server, opt, away.Predecessor{})

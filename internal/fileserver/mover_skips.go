@@ -10,6 +10,7 @@ import (
 	"dfs/internal/fileserver/backlog"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
+	"dfs/internal/vocab/away"
 )
 
 const (
@@ -67,9 +68,7 @@ func (m *Mover) moveOptionally(ctx context.Context, files *fs.Server, pieces []s
 	m.mu.Lock()
 	pieces = slices.DeleteFunc(slices.Clone(pieces), m.skips.has)
 	m.mu.Unlock()
-	skipped, err := files.MoveOptionally(ctx, pieces, rewrite)
-	m.skip(skipped)
-	return err
+	return files.MovePieces(away.Optional(ctx), pieces, rewrite)
 }
 
 // skipRound skips all files of a round that got no session, because an absent mount holds the root directory's lock.
@@ -85,11 +84,19 @@ func (m *Mover) skipRound(ctx context.Context, policy backlog.Policy, rewrites [
 	for _, o := range rewrites {
 		files = append(files, o.Ino)
 	}
-	m.skip(files)
+	m.Skip(files...)
 	return err
 }
 
-func (m *Mover) skip(skipped []uint64) {
+// IsSkipped implements fsparts.Skips.
+func (m *Mover) IsSkipped(ino uint64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.skips.files[ino]
+}
+
+// Skip implements fsparts.Skips.
+func (m *Mover) Skip(skipped ...uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.skips.files) == 0 {

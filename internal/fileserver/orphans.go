@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/fsparts"
 )
 
 const (
@@ -38,6 +39,8 @@ func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOr
 		nextRound time.Time
 		hasFailed bool // the last round
 	)
+	opt := Options{Name: "orphan collector", Logger: log, job: fsparts.Equipment{Kept: kept}}
+	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace}
 	isNew := func(w blockstore.WriterID) bool {
 		_, found := slices.BinarySearch(visited, w)
 		return !found
@@ -54,8 +57,7 @@ func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOr
 		if (isAllKept || time.Now().Before(nextRound)) && !slices.ContainsFunc(retired, isNew) {
 			continue
 		}
-		collector.Spare(kept)
-		own, err := collectRound(ctx, &collector, cl, log)
+		own, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error { return collector.Round(ctx, s, be) })
 		hasFailed = err != nil
 		if hasFailed && ctx.Err() == nil {
 			log.Warn("could not free the unlinked files of ended sessions; will retry", "error", err)
@@ -64,11 +66,4 @@ func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOr
 		slices.Sort(visited)
 		nextRound = time.Now().Add(orphanGrace)
 	}
-}
-
-// collectRound runs one round under a new session, and returns that session's writer.
-func collectRound(ctx context.Context, c *fs.Collector, cl *cluster.Cluster, log *slog.Logger) (blockstore.WriterID, error) {
-	opt := Options{Name: "orphan collector", Logger: log}
-	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace}
-	return withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error { return c.Round(ctx, s, be) })
 }

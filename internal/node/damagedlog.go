@@ -20,14 +20,14 @@ type Cut struct {
 	device *device.Device
 }
 
-// PlanCut opens the data directory of a stopped node; see raftstore.Options.PlanCut.
+// PlanCut opens the data directory of a stopped node; see raftstore.Options.Stopped.
 func PlanCut(data string, others []string, log *slog.Logger) (*Cut, error) {
 	dev, err := openStoppedDevice(data, log)
 	if err != nil {
 		return nil, err
 	}
 	replica := raftstore.Options{Dir: data, Device: dev, Logger: log}
-	plan, err := replica.PlanCut(others)
+	plan, err := replica.Stopped().PlanCut(others)
 	if err != nil {
 		_ = dev.Close()
 		return nil, err
@@ -51,7 +51,7 @@ func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Nod
 		running.host.mux.SetCard(func() []byte { return nil })
 	}
 	replica := raftstore.Options{Dir: opt.Data, Dial: transport.Dialer(opt.Credentials)}
-	quorum, probeErr := replica.ProbeQuorum(ctx)
+	quorum, probeErr := replica.Stopped().ProbeQuorum(ctx)
 	var condition string
 	switch {
 	case probeErr != nil:

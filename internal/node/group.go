@@ -16,7 +16,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/linkcheck"
-	"dfs/internal/net/mux"
 	"dfs/internal/node/accounts"
 	"dfs/internal/node/autocheck"
 	"dfs/internal/node/encryption"
@@ -32,6 +31,7 @@ import (
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
 	"dfs/internal/space/diskspace"
+	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )
@@ -43,7 +43,7 @@ type group struct {
 	device  *device.Device
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
-	locks   *lockserver.Server
+	locks   lockService
 	issuer  *issuer.Issuer   // nil without a credentials directory
 	creds   *pki.Credentials // set with issuer
 
@@ -61,13 +61,17 @@ type group struct {
 	wg     sync.WaitGroup
 }
 
+// lockService has all calls of the lock service.
+type lockService struct {
+	*lockserver.Server
+	lockstate.Leader
+}
+
 // openGroup opens the data directory and registers the group's services with h. After an error nothing stays open.
 func openGroup(opt *Options, h *host) (*group, error) {
 	g := &group{log: opt.Logger, machine: opt.Machine}
-	err := g.openReplica(opt, h.mux)
+	err := g.openReplica(opt, h)
 	if err == nil {
-		h.reportChecksTo(g.peers, opt)
-		g.replica.SetReporter(h.checks.Report)
 		err = g.openIssuer(opt, h)
 	}
 	if err == nil {
@@ -81,15 +85,14 @@ func openGroup(opt *Options, h *host) (*group, error) {
 	return g, nil
 }
 
-func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
+func (g *group) openReplica(opt *Options, h *host) (err error) {
 	opts := raftstore.Options{
 		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
 		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
-		Mux: m, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
+		Mux: h.mux, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
 		FoundingFeatures: blockstore.SupportedFeatures, Recall: g.Recall,
 	}
 	diskspace.SetOwner(&opts, opt.disk)
-	opts.SetPreference(opt.Leading)
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
 		return err
@@ -112,6 +115,8 @@ func (g *group) openReplica(opt *Options, m *mux.Mux) (err error) {
 	if g.peers, err = cluster.Dial([]string{opt.Advertise}, cluster.Options{Log: opt.Logger, Dialer: opt.Host.Dial}); err != nil {
 		return err
 	}
+	h.reportChecksTo(g.peers, opt)
+	opts.Equip(opt.AvoidsLeading, h.checks.Report)
 	opts.Device, opts.Peers = g.device, blockrpc.NewPeers(g.peers, func() string { return g.replica.ClusterID() })
 	g.replica, err = raftstore.Open(opts)
 	return err
@@ -124,9 +129,10 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	options.Sessions = g
 	locks := opt.Locks
 	locks.Logger, locks.Read = g.log, g.replica.ReadLocal
-	if g.locks, err = lockserver.NewServer(g.replica, locks); err != nil {
+	if g.locks.Server, err = lockserver.NewServer(g.replica, locks); err != nil {
 		return err
 	}
+	g.locks.Leader = g.locks.ForNode()
 	options.SetReservations(reservations.New(g.replica, g.locks, g.log))
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
@@ -135,9 +141,9 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	blocks.Register(server)
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	linkcheck.Register(server.life, server, opt.Host.Dial, g.linkPeers)
-	lockrpc.Register(server, g.locks, g.replica.Leadership)
+	lockrpc.Register(server, g.locks.Server, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
-	sessions.RegisterFeed(server, g.locks, g.replica.ReadLocal)
+	sessions.RegisterFeed(server, g.locks.Server, g.replica.ReadLocal)
 	g.openWatcher(opt, server)
 	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, "backup-jobs"), Replica: g.replica,
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
@@ -147,7 +153,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	g.openPool(opt, server)
 	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
-	g.quotas = quotas.Register(server, g.replica, g.locks, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
+	g.quotas = quotas.Register(server, g.replica, g.locks.Server, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
 	accounts.Register(server, accounts.Options{Replica: g.replica, Activate: g.activate(blockstore.FeatureAccounts),
 		Peers: g.peers, Quotas: g.quotas, Log: g.log})
 	server.logins.Replica = g.replica

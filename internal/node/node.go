@@ -26,7 +26,6 @@ import (
 	"dfs/internal/observe/web"
 	"dfs/internal/pool/disk"
 	"dfs/internal/space/diskspace"
-	"dfs/internal/vocab/leading"
 	"dfs/lockserver"
 	"dfs/wal/seglog"
 )
@@ -44,8 +43,8 @@ type Options struct {
 	CapacityBlocks uint64
 	// Limits bounds what the replica uses; zero fields stand for their defaults.
 	Limits raftstore.Limits
-	// Leading says whether the node keeps a leadership that another can take.
-	Leading leading.Preference
+	// AvoidsLeading makes the node hand the leadership on when another voter can take it.
+	AvoidsLeading bool
 	// Locks configures the lock service. The node sets its Logger and Read.
 	Locks lockserver.Options
 	// Identity says which claimed ids of thin clients are believed; nil: none.

@@ -31,7 +31,7 @@ func OpenSurvivor(data string, log *slog.Logger) (*Survivor, error) {
 	return &Survivor{Survivor: s, device: dev}, nil
 }
 
-// Inspect reads the data directory of a stopped node; see raftstore.Options.Inspect.
+// Inspect reads the data directory of a stopped node; see raftstore.Options.Stopped.
 func Inspect(data string) (*blockstore.State, membership.Stored, error) {
 	log := slog.New(slog.DiscardHandler) // each failure also reaches its caller
 	dev, err := openStoppedDevice(data, log)
@@ -39,7 +39,7 @@ func Inspect(data string) (*blockstore.State, membership.Stored, error) {
 		return nil, membership.Stored{}, err
 	}
 	replica := raftstore.Options{Dir: data, Device: dev, Logger: log}
-	state, stored, err := replica.Inspect()
+	state, stored, err := replica.Stopped().Inspect()
 	return state, stored, cmp.Or(err, dev.Close())
 }
 

@@ -70,13 +70,14 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 			Floor: c.Floor, Done: c.Done,
 		}
 	}
-	if a := m.Announcement(); a.Supported || a.Obeyed != 0 || len(a.Notices) > 0 {
+	a, absence := m.Parts()
+	if a.Supported || a.Obeyed != 0 || len(a.Notices) > 0 {
 		w.Announcement = &lockpb.Announcement{Supported: a.Supported, Obeyed: uint64(a.Obeyed), Notices: feedconn.ToWire(a.Notices)}
 	}
 	if m.End != nil {
 		w.End = &lockpb.End{Clean: m.End.Clean}
 	}
-	clientAwayToWire(*m.Away(), w)
+	clientAwayToWire(*absence, w)
 	return w
 }
 
@@ -120,14 +121,15 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 			Floor: c.Floor, Done: c.Done,
 		}
 	}
+	announcement, absence := m.Parts()
 	if a := w.Announcement; a != nil {
-		m.SetAnnouncement(feed.Announcement{Supported: a.Supported, Obeyed: feed.Demand(a.Obeyed),
-			Notices: feedconn.FromWire(a.Notices)})
+		*announcement = feed.Announcement{Supported: a.Supported, Obeyed: feed.Demand(a.Obeyed),
+			Notices: feedconn.FromWire(a.Notices)}
 	}
 	if w.End != nil {
 		m.End = &ls.End{Clean: w.End.Clean}
 	}
-	*m.Away() = clientAwayFromWire(w)
+	*absence = clientAwayFromWire(w)
 	return m, nil
 }
 
@@ -143,12 +145,13 @@ func fileFromWire(w *lockpb.FileLock) ls.FileLock {
 }
 
 func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
+	demand, absence := m.Parts()
 	w := &lockpb.ServerMessage{
 		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync, Blockers: each(m.Blockers, blockerToWire),
 		Recall:     m.Recall,
 		EndGrants:  m.EndGrants,
 		Prefetched: m.Prefetched,
-		Demand:     uint64(m.Demand()),
+		Demand:     uint64(*demand),
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -166,7 +169,7 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	if m.Claimed != nil {
 		w.Claimed = &lockpb.Claimed{First: m.Claimed.First, Count: m.Claimed.Count}
 	}
-	serverAwayToWire(*m.Away(), w)
+	serverAwayToWire(*absence, w)
 	return w
 }
 
@@ -187,8 +190,9 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		}),
 	}
 	m.Brought = each(w.Brought, broughtFromWire)
-	m.SetDemand(feed.Demand(w.Demand))
-	*m.Away() = serverAwayFromWire(w)
+	demand, absence := m.Parts()
+	*demand = feed.Demand(w.Demand)
+	*absence = serverAwayFromWire(w)
 	if w.Welcome != nil {
 		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli), Prefetch: w.Welcome.Prefetch}
 	}

@@ -109,14 +109,16 @@ func FuzzClientMessage(f *testing.F) {
 func TestFeedSurvivesTheWire(t *testing.T) {
 	for _, a := range []feed.Announcement{{Supported: true}, {Obeyed: 3}, {Notices: []feed.Notice{feed.NewGap("full")}}} {
 		m := &ls.ClientMsg{}
-		m.SetAnnouncement(a)
+		announcement, _ := m.Parts()
+		*announcement = a
 		if got, err := clientFromWire(clientToWire(m)); err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%+v came back as %+v, %v", m, got, err)
 		}
 	}
 	m := &ls.ServerMsg{}
-	m.SetDemand(3)
-	if got := serverFromWire(serverToWire(m)).Demand(); got != 3 {
-		t.Errorf("the demand came back as %d", got)
+	demand, _ := m.Parts()
+	*demand = 3
+	if got, _ := serverFromWire(serverToWire(m)).Parts(); *got != 3 {
+		t.Errorf("the demand came back as %d", *got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,25 +17,39 @@ import (
 // ownMark begins the comment of an exported method that is not offered to other programs.
 const ownMark = "For dfs's own packages"
 
+// ownMethodsMax is the number of the product's methods with ownMark. Lower it when one goes, and never raise it.
+const ownMethodsMax = 40
+
 // internalType matches a type that programs outside dfs cannot name, as api.name spells it.
 var internalType = regexp.MustCompile(`\binternal\.\w`)
 
 // TestNewAPIHasNoInternalTypes keeps the public API from growing by accident. A name with an internal type in its
 // signature is of no use outside dfs, but a release would promise that name for ever. A method without such a type
-// looks like any other to its callers, so a comment alone does not withdraw it.
+// looks like any other to its callers, so a comment alone does not withdraw it. The number of such methods is limited too.
 func TestNewAPIHasNoInternalTypes(t *testing.T) {
 	var released []string
 	for _, r := range harness.Releases {
 		facts := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
 		released = append(released, facts...)
 	}
-	current := exportsOf(t, root).describe(nil)
+	module := exportsOf(t, root)
+	current := module.describe(nil)
 	for _, fact := range newWithInternalType(released, current.facts) {
 		t.Errorf("a new exported name has an internal type; unexport the name, move it below internal, "+
 			"or begin a method's comment with %q:\n%s", ownMark, fact)
 	}
 	for _, fact := range withoutInternalType(current.own) {
 		t.Errorf("a method's comment begins with %q, but its signature has no internal type:\n%s", ownMark, fact)
+	}
+	isOfTests := func(method string) bool { return strings.Contains(method, "dfs/tests/") }
+	own := slices.DeleteFunc(slices.Sorted(maps.Keys(module.ownMethods)), isOfTests)
+	if len(own) < ownMethodsMax {
+		t.Errorf("only %d methods have a comment that begins with %q; lower ownMethodsMax, so that no new one takes "+
+			"the free place", len(own), ownMark)
+	}
+	if len(own) > ownMethodsMax {
+		t.Errorf("%d methods have a comment that begins with %q, and the limit is %d; extend an internal interface or "+
+			"struct that one of them has:\n%s", len(own), ownMark, ownMethodsMax, strings.Join(own, "\n"))
 	}
 }
 

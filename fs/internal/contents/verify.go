@@ -38,8 +38,8 @@ func (c *Changes) Verify(in *layout.Inode) error {
 }
 
 func (b *overlayBlock) verifyEntries(dir *layout.Inode) error {
-	err := dir.CheckDirBlock(b.data)
-	if err != nil && b.old != nil && dir.CheckDirBlock(b.old) != nil {
+	err := dir.Checker().CheckDirBlock(b.data)
+	if err != nil && b.old != nil && dir.Checker().CheckDirBlock(b.old) != nil {
 		return nil
 	}
 	return err

@@ -11,6 +11,26 @@ import (
 // Block is a whole block as it is stored. Any of its bytes may be wrong.
 type Block []byte
 
+// Inode is a layout.Inode as it reads blocks that may be damaged.
+type Inode interface {
+	// Recognize reads the header of a damaged inode, and decides its type. Ino stays as the block has it. It returns false
+	// if the block is too damaged for Correct.
+	Recognize(block Block, hints Hints) bool
+	// Correct makes the inode a valid one that keeps all that is readable of a damaged block and its vdisk. The link count
+	// and ".." may need a further check. KindCorrupt if Recognize fails, or an error of disk.Read.
+	Correct(block Block, hints Hints, disk VDisk) (Changes, error)
+	// UnknownFormat takes an inode's block that was refused as too new. It reports whether the block has an unknown flag
+	// or version, and whether it also uses bytes that this format reserves.
+	UnknownFormat(block Block) (isUnknown, usesReserved bool)
+	// IsNewerDirBlock reports whether a block belongs to this directory, and has an unknown version.
+	IsNewerDirBlock(block Block) bool
+	// DecodeInPlace is layout.DecodeInode without its allocations, so the inode keeps references to the block.
+	DecodeInPlace(ino uint64, block Block) error
+	// CheckDirBlock checks what one block of this directory shows by itself: its header, the form of its entries, and
+	// their counts. KindForeign, KindTooNew, KindCorrupt.
+	CheckDirBlock(block Block) error
+}
+
 // Hints are what other structures say about an inode. They decide where its own fields disagree.
 type Hints struct {
 	Ino      uint64

@@ -83,7 +83,7 @@ func (m *Mount) Wait(ctx context.Context) error {
 		e.isAttached = true
 	}
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(saveBy, stopSending) })()
-	e.canSave = m.fs.updateCopy().IsComplete // first, because SIGKILL may follow at any moment
+	e.canSave = m.fs.UpdateCopy().IsComplete // first, because SIGKILL may follow at any moment
 	e.began = time.Now()
 	running, stopCopying := context.WithCancel(context.Background())
 	defer stopCopying()
@@ -117,7 +117,7 @@ func (e *ending) run() error {
 // send flushes, and lets the rescue finish. A flush that meets a fence starts a rescue, so it comes first.
 func (e *ending) send() error {
 	err := cmp.Or(e.flush(), e.finishRescue())
-	isSaved := e.fs.updateCopy().IsComplete
+	isSaved := e.fs.UpdateCopy().IsComplete
 	if hasRunOutOfRoom := e.canSave && !isSaved; err != nil && hasRunOutOfRoom {
 		e.canSave = false
 		return e.send()

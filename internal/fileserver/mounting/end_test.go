@@ -24,7 +24,7 @@ type savingFS struct {
 	updates []time.Duration // of the provisional copy
 }
 
-func (s *savingFS) updateCopy() away.CopyState {
+func (s *savingFS) UpdateCopy() away.CopyState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.updates = append(s.updates, time.Since(s.began))

@@ -19,7 +19,7 @@ type unflushable struct{ fileSystem }
 
 func (unflushable) SyncAll(context.Context) error { return errors.Of(errors.KindTimeout) }
 func (unflushable) SaveUnsent() away.Unsent       { return away.Unsent{} }
-func (unflushable) updateCopy() away.CopyState    { return away.CopyState{} }
+func (unflushable) UpdateCopy() away.CopyState    { return away.CopyState{} }
 func (unflushable) Close(context.Context) error   { return nil }
 func (unflushable) LeaseLeft() time.Duration      { return 0 }
 func (unflushable) unsaved() away.Unsaved         { return away.Unsaved{} }

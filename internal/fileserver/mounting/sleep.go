@@ -26,10 +26,10 @@ func (m *Mount) watchLogind() {
 func (m *Mount) prepareForShutdown(ctx context.Context, notice sleep.Notice) {
 	delayed, cancel := context.WithTimeout(ctx, notice.Delay)
 	defer cancel()
-	m.fs.updateCopy()
+	m.fs.UpdateCopy()
 	go m.keepCopy(ctx)
 	flushing, stop := progress.WithTimeoutWhile(delayed, shutdownPatience, func() bool { return isMoving(m.fs.unsaved()) })
 	defer stop()
 	_ = m.fs.SyncAll(flushing) // the mount's end tries again, and reports a failure
-	m.fs.updateCopy()
+	m.fs.UpdateCopy()
 }

@@ -27,8 +27,8 @@ type fileSystem interface {
 	// Close flushes and ends the session. The error says what could not be flushed.
 	Close(ctx context.Context) error
 	SaveUnsent() away.Unsent
-	// updateCopy brings the provisional copy of the unsent files up to date.
-	updateCopy() away.CopyState
+	// UpdateCopy brings the provisional copy of the unsent files up to date.
+	UpdateCopy() away.CopyState
 	SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino)
 	setMonitor(m *activity.Monitor)
 	subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) notifying
@@ -53,8 +53,6 @@ func (s localServer) Close(ctx context.Context) error {
 
 func (s localServer) connected() bool { return s.LeaseLeft() > 0 }
 
-func (s localServer) updateCopy() away.CopyState { return s.UpdateCopy() }
-
 // setMonitor makes the file server report the mount's figures to the leader.
 func (s localServer) setMonitor(m *activity.Monitor) {
 	m.DirtyBytes = func() uint64 { return uint64(s.Stats().PendingBytes) }
@@ -71,7 +69,7 @@ type thinClient struct{ *filerpc.Remote }
 func (thinClient) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
 func (thinClient) SetEnding(fs.Handle, feed.Ending)                          {}
 func (thinClient) SaveUnsent() away.Unsent                                   { return away.Unsent{} }
-func (thinClient) updateCopy() away.CopyState                                { return away.CopyState{} }
+func (thinClient) UpdateCopy() away.CopyState                                { return away.CopyState{} }
 func (thinClient) VoidKernel()                                               {}
 func (thinClient) Shrunk(fs.Ino) bool                                        { return true }
 func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }

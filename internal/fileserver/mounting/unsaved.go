@@ -30,7 +30,7 @@ const (
 
 func (s localServer) unsaved() away.Unsaved {
 	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending(),
-		InContact: s.Clerk().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true,
+		InContact: s.Clerk().ForFileServer().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true,
 		EndsOnFence: s.endsOnFence}
 }
 

@@ -61,9 +61,9 @@ func (c Config) unsentWarnings() []string {
 // gone or final, so that a canceled shutdown leaves none behind.
 func (m *Mount) keepCopy(ctx context.Context) {
 	for retry.Sleep(ctx, copyPoll) == nil {
-		m.fs.updateCopy()
+		m.fs.UpdateCopy()
 	}
-	for m.fs.updateCopy().Exists {
+	for m.fs.UpdateCopy().Exists {
 		time.Sleep(copyPollAfterwards)
 	}
 }

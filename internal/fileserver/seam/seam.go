@@ -7,11 +7,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/feed"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/packed"
-	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -31,11 +29,7 @@ type Clerk interface {
 	lockserver.Clerk
 	lockserver.ReadingClerk
 	lockserver.FileLockKnower
-	Abort(failure selfcheck.Failure)
-	Away() away.Clerk
-	Discard(freed lockstate.FreedInode)
-	ExpectFileLocks(file lockstate.OpenedFile)
-	Outbox() *feed.Outbox
+	ForFileServer() lockstate.Clerk // nil if the clerk needs none of these calls
 	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
 }
 

@@ -7,11 +7,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/fileserver/seam"
-	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/feed"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/packed"
-	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -69,11 +66,7 @@ func (grantingClerk) Session() blockstore.Session                          { ret
 func (grantingClerk) Epoch() (none blockstore.Epoch)                       { return none }
 func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
-func (grantingClerk) Discard(lockstate.FreedInode)                         {}
-func (grantingClerk) ExpectFileLocks(lockstate.OpenedFile)                 {}
-func (grantingClerk) Abort(selfcheck.Failure)                              {}
-func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
-func (grantingClerk) Away() away.Clerk                                     { return nil }
+func (grantingClerk) ForFileServer() lockstate.Clerk                       { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }
 
 func (grantingClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}

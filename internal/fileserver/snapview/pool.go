@@ -21,6 +21,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/selfcheck"
 )
 
@@ -217,7 +218,7 @@ func (p *Pool) start(ctx context.Context, s *server) error {
 	if err != nil {
 		return err
 	}
-	files.SetReporter(p.failed)
+	files.Equip(fsparts.Equipment{Failed: p.failed})
 	switch err := files.Attach(ctx, backend(p.source.At(s.view))); {
 	case errors.Is(err, errors.KindReadOnly): // the server wanted to format the store
 		return errors.New(errors.KindNotExist, "the snapshot is older than the file system")

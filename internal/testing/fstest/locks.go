@@ -70,7 +70,7 @@ type Clerk struct {
 	Notices *feed.Outbox // nil: the file server announces nothing
 	// Absence is what Away returns.
 	Absence   away.Clerk
-	OnDiscard func(lockstate.FreedInode) // may be nil
+	OnDiscard func(ino, index uint64) // may be nil
 
 	t      *Locks
 	store  *Store

@@ -9,6 +9,9 @@ import (
 
 // The calls of a Clerk that change no lock, and that a test can observe.
 
+// ForFileServer returns c.
+func (c *Clerk) ForFileServer() lockstate.Clerk { return c }
+
 // Outbox returns c.Notices.
 func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
 
@@ -16,12 +19,12 @@ func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
 func (c *Clerk) Away() away.Clerk { return c.Absence }
 
 // ExpectFileLocks does nothing, because no file lock costs a message here.
-func (c *Clerk) ExpectFileLocks(lockstate.OpenedFile) {}
+func (c *Clerk) ExpectFileLocks(uint64) {}
 
 // Discard calls c.OnDiscard. The lock stays held.
-func (c *Clerk) Discard(freed lockstate.FreedInode) {
+func (c *Clerk) Discard(ino, index uint64) {
 	if c.OnDiscard != nil {
-		c.OnDiscard(freed)
+		c.OnDiscard(ino, index)
 	}
 }
 

@@ -29,12 +29,6 @@ const (
 // RescueFolder is the name, in the root directory, of the folder for files whose changes could not be applied.
 const RescueFolder = "dfs-rescued"
 
-// Options let a session be absent.
-type Options struct {
-	// Predecessor is the same mount's previous session, or zero. The leader ends its absence.
-	Predecessor Predecessor
-}
-
 // Predecessor is a session that its mount has given up.
 type Predecessor struct {
 	Writer    uint64
@@ -68,7 +62,7 @@ type Clerk interface {
 	// Reclaim takes over the predecessor's file locks of these owners, and returns the owners that have got all of
 	// theirs. The others hold nothing. The leader then forgets the predecessor, so a second call gets nothing.
 	Reclaim(ctx context.Context, owners []FileOwner) []FileOwner
-	// AsPredecessor describes the session, which has ended, for the Options of the next one.
+	// AsPredecessor describes the session, which has ended, for the next one.
 	AsPredecessor() Predecessor
 }
 

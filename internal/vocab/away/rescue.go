@@ -33,6 +33,21 @@ type RescueOptions struct {
 	Host string
 	// HeldBytesMax bounds the memory of the files that wait; 0 is the default.
 	HeldBytesMax int64
+	// Unsent, if set, makes the file server also rescue what earlier mounts have saved.
+	Unsent *UnsentOptions
+}
+
+// Rescue is a file server's files that the cluster may lack. No method waits for the cluster.
+type Rescue interface {
+	// RescueState describes the rescues so far.
+	RescueState() RescueState
+	// DirtyFiles returns the files that would need a rescue if the session ended now.
+	DirtyFiles() Files
+	// UpdateCopy brings the provisional copy of the unsent files up to date. It needs RescueOptions.Unsent.
+	UpdateCopy() CopyState
+	// SaveUnsent stops the file server, and writes the files to the local disk. Call it once, before or after Close. It
+	// needs RescueOptions.Unsent.
+	SaveUnsent() Unsent
 }
 
 // Files counts files, and has the paths of the first few.

@@ -19,12 +19,6 @@ type Replica interface {
 	WatchLeadership(ctx context.Context) <-chan membership.Leadership
 }
 
-// Preference is what the owner wants of a node's leadership.
-type Preference struct {
-	// Avoid makes the node hand the leadership on when a voter without this preference can take it.
-	Avoid bool
-}
-
 // Run calls work for each term in which this node leads. A call begins only after the previous one has returned. Run
 // returns once ctx has ended or the replica has closed, and work has returned.
 func Run(ctx context.Context, replica Replica, work func(ctx context.Context, term uint64)) {

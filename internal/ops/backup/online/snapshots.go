@@ -6,9 +6,11 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/client/config"
+	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/ops/backup"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // Snapshots is open connections for reading a cluster's snapshots.
@@ -28,7 +30,7 @@ func (c Cluster) OpenSnapshots(ctx context.Context) (*Snapshots, error) {
 		ID:             cl.ID(),
 		Runs:           maintenance.BackupRuns{Cluster: cl},
 		Fsck:           c.fsck,
-		ReportFailure:  c.Admin.ReportFailedCheck,
+		ReportFailure:  func(ctx context.Context, f selfcheck.Failure) error { return selfcheckrpc.Send(ctx, cl, f) },
 		RemoveSnapshot: c.Admin.RemoveSnapshot,
 		CreateSnapshot: func(ctx context.Context, name string) error {
 			_, err := c.Admin.CreateSnapshot(ctx, name)

@@ -21,7 +21,6 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
-	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -89,7 +88,7 @@ func (w *world) attach(t *testing.T) *mount {
 	must(t, err)
 	store, holder := w.disk.Open(), &discarding{Server: server}
 	clerk := w.locks.NewClerk(store, holder)
-	clerk.OnDiscard = func(f lockstate.FreedInode) { holder.discarded.Store(lockserver.LockID(f.Ino), f.Index) }
+	clerk.OnDiscard = func(ino, index uint64) { holder.discarded.Store(lockserver.LockID(ino), index) }
 	log, err := wal.NewWriter(store, wal.Options{RecordBytesTarget: 1})
 	must(t, err)
 	must(t, server.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}))

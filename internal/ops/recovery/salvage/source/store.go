@@ -42,7 +42,7 @@ func (s *Source) openStore(ctx context.Context, path string) (*Store, error) {
 	if err == nil {
 		s.closeLater(store.device)
 		replica := raftstore.Options{Dir: data, Device: store.device, Logger: log}
-		store.State, store.Log, err = replica.Redo(ctx)
+		store.State, store.Log, err = replica.Stopped().Redo(ctx)
 	}
 	if err != nil {
 		return nil, explainStore(path, err)

@@ -1,0 +1,23 @@
+package logcut
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/internal/vocab/cutplan"
+	"dfs/internal/vocab/membership"
+)
+
+// Stopped is the data directory of a node that does not run.
+type Stopped interface {
+	// Inspect describes the node, and returns the state at the end of its log. It fails unless the node is whole, or has
+	// other voters.
+	Inspect() (*blockstore.State, membership.Stored, error)
+	// Redo applies the log to the device, up to the first entry that is missing or damaged, and returns the state there.
+	// It only reads the directory. The summary lacks the node and the cluster if node.json is unreadable.
+	Redo(ctx context.Context) (*blockstore.State, cutplan.Summary, error)
+	// PlanCut plans the recovery from a damaged log. others are data directories of other members, whose logs fill holes.
+	PlanCut(others []string) (cutplan.Plan, error)
+	// ProbeQuorum finds out whether the cluster runs without the node.
+	ProbeQuorum(ctx context.Context) (cutplan.Quorum, error)
+}

@@ -1,0 +1,67 @@
+package raftstore
+
+import (
+	"context"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/logcut"
+	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/internal/vocab/cutplan"
+	basemembership "dfs/internal/vocab/membership"
+)
+
+// For dfs's own packages: Stopped returns the node in Dir, which must not run. ProbeQuorum also uses Dial, and the
+// other calls use Device and Logger.
+func (o *Options) Stopped() logcut.Stopped { return stoppedNode{o} }
+
+type stoppedNode struct{ *Options }
+
+func (o stoppedNode) Inspect() (*blockstore.State, basemembership.Stored, error) {
+	s := &Survivor{dir: o.Dir, dev: completeDevice(o.Device), log: o.Logger}
+	defer s.Close()
+	if err := s.open(); err != nil {
+		return nil, basemembership.Stored{}, err
+	}
+	found := basemembership.Stored{Node: s.Node, Cluster: s.Cluster, LogKind: string(raftlog.KindIn(o.Dir)),
+		LastIndex: s.LastIndex, Written: s.LastTime}
+	recovery := s.record.Recovered
+	startsAlone := recovery != nil && s.LastIndex < recovery.Index
+	for _, m := range s.Members {
+		if m.Self {
+			found.Address = m.Address
+		} else if m.Voter && !startsAlone {
+			found.OtherVoters = append(found.OtherVoters, string(m.ID))
+		}
+	}
+	if len(found.OtherVoters) > 0 {
+		return s.state, found, nil
+	}
+	return s.state, found, s.checkWhole()
+}
+
+func (o stoppedNode) Redo(ctx context.Context) (*blockstore.State, cutplan.Summary, error) {
+	state, summary, err := logcut.Redo(ctx, logcut.Config{Dir: o.Dir, Device: completeDevice(o.Device), Logger: o.Logger})
+	if record, err := identity.Read(o.Dir); err == nil {
+		summary.Node, summary.Cluster = string(record.Node), record.Cluster
+	}
+	return state, summary, err
+}
+
+func (o stoppedNode) PlanCut(others []string) (cutplan.Plan, error) {
+	lock, err := lockDir(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	record, err := recoverableIdentity(o.Dir)
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	return logcut.Open(logcut.Config{Dir: o.Dir, Lock: lock, Record: record, Device: completeDevice(o.Device),
+		Others: others, Logger: o.Logger})
+}
+
+func (o stoppedNode) ProbeQuorum(ctx context.Context) (cutplan.Quorum, error) {
+	return logcut.ProbeQuorum(ctx, o.Dir, o.Dial)
+}
