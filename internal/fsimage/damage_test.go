@@ -5,7 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/testing/expect"
 	"dfs/wal"
@@ -19,8 +21,8 @@ var intact = reports{
 	"restore": "47 paths", "salvage": "42 whole", "sessions": "/small/below, /wide/below",
 }
 
-// TestEachUserAtEachKindOfDamage lists what differs from the reports on an intact file system. A rotten block fails its
-// checksum on every replica. A wrong block has a valid checksum. The users differ for these reasons:
+// TestEachUserAtEachKindOfDamage lists what differs from the reports on an intact file system. The users differ for
+// these reasons:
 //
 //   - Extract and salvage may have the last copy, so they name the damaged path and go on. Salvage has the inode table
 //     at hand, so it also finds the files that have lost their names.
@@ -39,12 +41,14 @@ func TestEachUserAtEachKindOfDamage(t *testing.T) {
 	stored.XattrBlocks(func(first, _ uint64) { xattr = block("/stored", first) })
 	lostMap := reports{"backup": "/pooled", "extract": "/pooled, 47 names, fails",
 		"restore": "/pooled, 46 paths", "salvage": "missing /pooled, 42 whole"}
+	lostBucket := reports{"diff": "fails", "du": "fails", "extract": "/wide, 7 names, fails",
+		"restore": "fails", "salvage": "partial /wide, 42 whole", "sessions": "/small/below"}
 
 	for _, row := range []struct {
-		name    string
-		at      wal.Addr
-		isWrong bool
-		want    reports
+		name string
+		at   wal.Addr
+		harm harm
+		want reports
 	}{
 		{name: "rotten superblock", at: layout.SuperAddr(), want: reports{"backup": "fails", "salvage": "warns, 42 whole"}},
 		{name: "rotten root inode", at: inode("/"), want: reports{
@@ -53,23 +57,22 @@ func TestEachUserAtEachKindOfDamage(t *testing.T) {
 		{name: "rotten directory inode", at: inode("/wide"), want: reports{
 			"backup": "fails", "diff": "times out", "du": "fails", "extract": "/wide, 6 names, fails",
 			"restore": "times out", "salvage": "missing /wide, 42 whole", "sessions": "/small/below"}},
-		{name: "wrong directory inode", at: inode("/wide"), isWrong: true, want: reports{
+		{name: "wrong directory inode", at: inode("/wide"), harm: wrong, want: reports{
 			"diff": "fails", "du": "fails", "extract": "/wide, 6 names, fails",
 			"restore": "fails", "salvage": "missing /wide, 42 whole", "sessions": "/small/below"}},
 		{name: "rotten directory block", at: block("/wide", 0), want: reports{
 			"backup": "fails", "diff": "times out", "du": "fails", "extract": "/wide, 7 names, fails",
 			"restore": "times out", "salvage": "partial /wide, 42 whole", "sessions": "/small/below"}},
-		{name: "wrong directory block", at: block("/wide", 0), isWrong: true, want: reports{
-			"diff": "fails", "du": "fails", "extract": "/wide, 7 names, fails",
-			"restore": "fails", "salvage": "partial /wide, 42 whole", "sessions": "/small/below"}},
+		{name: "wrong directory block", at: block("/wide", 0), harm: wrong, want: lostBucket},
+		{name: "zeroed directory block", at: block("/wide", 0), harm: zeroed, want: lostBucket},
 		{name: "rotten file inode", at: inode("/stored"), want: reports{
 			"backup": "fails", "backlog": "0 blocks due", "extract": "/stored, 47 names, fails",
 			"restore": "times out", "salvage": "missing /stored, 41 whole"}},
-		{name: "wrong file inode", at: inode("/stored"), isWrong: true, want: reports{
+		{name: "wrong file inode", at: inode("/stored"), harm: wrong, want: reports{
 			"backlog": "0 blocks due", "extract": "/stored, 47 names, fails",
 			"restore": "/stored, 46 paths", "salvage": "missing /stored, 41 whole"}},
 		{name: "rotten map page", at: block("/pooled", filemap.Base), want: lostMap},
-		{name: "wrong map page", at: block("/pooled", filemap.Base), isWrong: true, want: lostMap},
+		{name: "wrong map page", at: block("/pooled", filemap.Base), harm: wrong, want: lostMap},
 		{name: "rotten data block", at: block("/stored", 3), want: reports{
 			"backup": "/stored", "extract": "/stored, 47 names, fails",
 			"restore": "/stored, 46 paths", "salvage": "partial /stored, 41 whole"}},
@@ -83,7 +86,7 @@ func TestEachUserAtEachKindOfDamage(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			want := maps.Clone(intact)
 			maps.Copy(want, row.want)
-			origin.damaged(t, row.at, !row.isWrong).check(want)
+			origin.damaged(t, row.at, row.harm).check(want)
 		})
 	}
 }
@@ -92,7 +95,7 @@ func TestEachUserAtEachKindOfDamage(t *testing.T) {
 func TestAWalkGoesOnBehindDamage(t *testing.T) {
 	c := newCluster(t)
 	c.disks[full].Flip(layout.InodeAddr(c.inos["/small"]))
-	c.disks[full].Flip(layout.InodeAddr(c.inos["/wide"]))
+	c.disks[full].Zero(layout.DataAddr(c.inos["/wide"], 0))
 	wanted := map[uint64]bool{c.inos["/stored"]: true, c.inos["/wide/below"]: true}
 	var met []string
 	must(t, c.logical().Image(full).PathsOf(t.Context(), wanted,
@@ -104,5 +107,32 @@ func TestAWalkGoesOnBehindDamage(t *testing.T) {
 	}
 	if len(wanted) != 1 || !wanted[c.inos["/wide/below"]] {
 		t.Errorf("still wanted: %v, want only /wide/below", wanted)
+	}
+}
+
+func TestResolveTakesAZeroedDirectoryBlockForDamage(t *testing.T) {
+	c := newCluster(t)
+	image := c.logical().Image(full)
+	wide := expect.Value(image.Inode(t.Context(), c.inos["/wide"]))
+	for bucket := range wide.Dir.Buckets { // a random seed decides which has the name
+		c.disks[full].Zero(layout.DataAddr(wide.Ino, bucket))
+	}
+	root := expect.Value(image.Root(t.Context(), nil))
+	if _, err := image.Resolve(t.Context(), root, "/wide/below"); !errors.Is(err, errors.KindCorrupt) {
+		t.Errorf("Resolve fails with %v, want KindCorrupt", err)
+	}
+}
+
+// A backup must not guess how many blocks a damaged map had, if the inode that says so cannot be read either.
+func TestADamagedMapIsNotPaddedWithoutItsInode(t *testing.T) {
+	c := newCluster(t)
+	ino := c.inos["/pooled"]
+	c.disks[full].Rot(layout.DataAddr(ino, filemap.Base))
+	c.disks[full].Rot(layout.InodeAddr(ino))
+	store := c.logical()
+	store.Skip = func(wal.Span) error { return nil }
+	err := store.Changes(t.Context(), 0, full, nil, func(blockstore.Change) error { return nil })
+	if !errors.Is(err, errors.KindCorrupt) {
+		t.Errorf("the listing ends with %v, want KindCorrupt", err)
 	}
 }

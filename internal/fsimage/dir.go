@@ -35,7 +35,7 @@ func (im Image) List(ctx context.Context, dir *layout.Inode) Listing {
 			stop = f(e)
 			return stop == nil
 		})
-		return cmp.Or(stop, err)
+		return cmp.Or(stop, asDamage(err))
 	}
 }
 

@@ -3,8 +3,9 @@
 //
 // # Contract
 //
-// An Image trusts no block. Damage gives KindCorrupt. Child, Resolve and Walk check each name against its inode, so no
-// walk can loop or meet a name such as "../x". An Image keeps no state, and is as safe for concurrent use as its source.
+// An Image trusts no block. Damage gives KindCorrupt. Child checks a name against its inode, and refuses one such as
+// "../x". Resolve uses it for each name, and Walk for each directory, so neither can loop. A visitor of Walk must call
+// Child before it makes a file from a name. An Image keeps no state, and is as safe for concurrent use as its source.
 //
 // The caller chooses what damage does. List ends at a damaged block, and ListPastDamage goes on behind it. Walk and
 // Xattrs report the damaged name, and go on. TestEachUserAtEachKindOfDamage shows what each command makes of that.

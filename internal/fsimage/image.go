@@ -96,6 +96,15 @@ func IsUnreadable(err error) bool {
 	return errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindForeign) || errors.Is(err, errors.KindTooNew)
 }
 
+// asDamage turns a decoder's KindForeign into KindCorrupt. A block of a file system has a wrong magic number only
+// through damage.
+func asDamage(err error) error {
+	if errors.Is(err, errors.KindForeign) {
+		return errors.New(errors.KindCorrupt, "%w", err)
+	}
+	return err
+}
+
 // Blocks returns the inode's own blocks, for reading only. It reads one at a time.
 func (im Image) Blocks(ctx context.Context, in *layout.Inode) layout.Blocks {
 	return readOnly(func(block uint64) ([]byte, error) {

@@ -26,10 +26,8 @@ func (im Image) Inodes(ctx context.Context, inos []uint64) ([]*layout.Inode, err
 		}
 		for i, ino := range batch {
 			in, err := layout.DecodeInode(ino, blocks[i])
-			if errors.Is(err, errors.KindForeign) {
-				return nil, errors.New(errors.KindCorrupt, "%w", err)
-			} else if err != nil && !errors.Is(err, errors.KindNotExist) {
-				return nil, err
+			if err != nil && !errors.Is(err, errors.KindNotExist) {
+				return nil, asDamage(err)
 			}
 			inodes = append(inodes, in)
 		}

@@ -123,8 +123,8 @@ func (c cluster) openDevice() *device.Device {
 		device.Options{NodeID: "a", ClusterID: "c", Create: true, Logger: slog.New(slog.DiscardHandler)}))
 }
 
-// saveStore writes the node's store. If rotten is not nil, the block that begins with it then fails its checksum.
-func (c cluster) saveStore(rotten []byte) {
+// saveStore writes the node's store. If unreadable is not nil, the block that begins with it then fails its checksum.
+func (c cluster) saveStore(unreadable []byte) {
 	var record wal.Record
 	c.disks[full].Each(func(at wal.Addr, data []byte) {
 		record.Ranges = append(record.Ranges, wal.Range{Addr: at, Data: data})
@@ -137,31 +137,44 @@ func (c cluster) saveStore(rotten []byte) {
 	must(c, d.Close())
 	head := make([]byte, 4<<20) // the block files are sparse, and far longer
 	must(c, filepath.WalkDir(c.store, func(path string, e os.DirEntry, err error) error {
-		if err != nil || rotten == nil || !e.Type().IsRegular() {
+		if err != nil || unreadable == nil || !e.Type().IsRegular() {
 			return err
 		}
 		file := expect.Value(os.OpenFile(path, os.O_RDWR, 0))
 		n, _ := file.ReadAt(head, 0)
-		if at := bytes.Index(head[:n], rotten); at >= 0 {
-			expect.Value(file.WriteAt([]byte{^rotten[0]}, int64(at)))
+		if at := bytes.Index(head[:n], unreadable); at >= 0 {
+			expect.Value(file.WriteAt([]byte{^unreadable[0]}, int64(at)))
 		}
 		return file.Close()
 	}))
 }
 
-// damaged returns a copy of the cluster with damage in one block. A rotten block fails its checksum. Any other has a
-// wrong byte under a valid checksum.
-func (c cluster) damaged(t *testing.T, at wal.Addr, isRotten bool) cluster {
+// harm is what has happened to a block.
+type harm int
+
+const (
+	rotten harm = iota // it fails its checksum on every replica
+	wrong              // it has a wrong byte under a valid checksum
+	zeroed             // it has only zeros under a valid checksum
+)
+
+// damaged returns a copy of the cluster with damage in one block.
+func (c cluster) damaged(t *testing.T, at wal.Addr, h harm) cluster {
 	c.T = t
 	c.store = t.TempDir()
-	c.disks[full] = c.disks[full].Clone()
-	if isRotten {
-		c.disks[full].Rot(at)
-		c.saveStore(c.disks[full].Block(at))
-	} else {
-		c.disks[full].Flip(at)
-		c.saveStore(nil)
+	disk := c.disks[full].Clone()
+	c.disks[full] = disk
+	var unreadable []byte
+	switch h {
+	case rotten:
+		disk.Rot(at)
+		unreadable = disk.Block(at)
+	case wrong:
+		disk.Flip(at)
+	case zeroed:
+		disk.Zero(at)
 	}
+	c.saveStore(unreadable)
 	return c
 }
 

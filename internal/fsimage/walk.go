@@ -44,7 +44,7 @@ func (im Image) Resolve(ctx context.Context, top *layout.Inode, path string) (Wa
 		}
 		e, err := im.Dir(ctx, dir.Inode).Lookup(name)
 		if err != nil {
-			return way, err
+			return way, asDamage(err)
 		}
 		in, err := im.Child(ctx, dir.Inode, e)
 		if err != nil {

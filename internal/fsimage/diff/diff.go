@@ -153,6 +153,8 @@ func (d *differ) changed(ctx context.Context, s [2]fsimage.File) (bool, error) {
 		return old.Ctime != now.Ctime || old.Mtime != now.Mtime || old.Size != now.Size, nil
 	case old.Mode != now.Mode || old.UID != now.UID || old.GID != now.GID:
 		return true, nil
+	case !slices.Equal(sortedXattrNames(old), sortedXattrNames(now)): // no value needs to be readable
+		return true, nil
 	}
 	values := [2]map[string]string{{}, {}}
 	for i, t := range d.trees {
@@ -164,6 +166,10 @@ func (d *differ) changed(ctx context.Context, s [2]fsimage.File) (bool, error) {
 		}
 	}
 	return !maps.Equal(values[0], values[1]), nil
+}
+
+func sortedXattrNames(in *layout.Inode) []string {
+	return slices.Sorted(slices.Values(in.XattrNames()))
 }
 
 // compareDirs compares the names of two directories. Either may be nil.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
-	"dfs/internal/fsimage"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -137,13 +137,15 @@ var errNextFile = stderrors.New("the listing has passed the file")
 
 // padFile returns the damaged pages of a file, with the missing blocks at the first places where they may have been.
 func (s Store) padFile(ctx context.Context, v blockstore.View, ino uint64) (damaged []*Page, err error) {
-	in, err := fsimage.OfCluster(s.Reader.At(v), 0).Inode(ctx, ino)
-	if err != nil && !fsimage.IsUnreadable(err) {
-		return nil, err
-	}
 	var missing uint64
-	if in != nil {
-		missing = in.Pooled
+	err = EachInode(ctx, s.Reader.At(v), 0, []uint64{ino}, func(_ int, in *layout.Inode) error {
+		if in != nil {
+			missing = in.Pooled
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	err = s.ChangedPages(ctx, 0, v, ino, func(addrs []wal.Addr) error {
 		own := slices.DeleteFunc(addrs, func(a wal.Addr) bool { return a.VDisk != ino })

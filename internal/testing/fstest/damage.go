@@ -26,6 +26,13 @@ func (d *Disk) Flip(a wal.Addr) {
 	d.blocks[a][9] ^= 1
 }
 
+// Zero fills a written block with zeros, unnoticed by the store.
+func (d *Disk) Zero(a wal.Addr) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clear(d.blocks[a][:])
+}
+
 // checkRot returns the error with which a read of these blocks ends.
 func checkRot(ctx context.Context, blocks []byte) error {
 	for ; len(blocks) > 0; blocks = blocks[wal.BlockSize:] {
