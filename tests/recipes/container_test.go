@@ -11,7 +11,8 @@ import (
 )
 
 // volumes binds two volumes as a container engine does: a directory of the mount with the default propagation, and
-// the parent of the mount point with rslave.
+// the parent of the mount point with rslave. Only the second follows a new mount, which is why
+// docs/guides/services.md warns of it.
 const volumes = `set -e
 mount --rbind --make-rprivate /mnt/volumes/dfs/app /mnt/plain
 mount --rbind --make-rslave /mnt/volumes /mnt/following
