@@ -4,6 +4,7 @@
 declare -A address=([box1]=10.0.0.1 [box2]=10.0.0.2 [box3]=10.0.0.3 [box4]=10.0.0.4 [tiny]=10.0.0.5
 	[vault]=10.0.0.8 [desk]=10.0.0.9)
 declare -A nspawn # the process that runs the machine
+declare -A cgroup # the directory of its control group
 declare -A disk   # the loop device of its data disk
 
 make_network() {
@@ -101,12 +102,13 @@ power_on() {
 	local name
 	for name; do
 		ip -netns "$name" link set eth0 up
+		cgroup[$name]=$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")
 		(
-			echo $BASHPID >"$(mktemp -d "/sys/fs/cgroup/$name.XXXXXX")/cgroup.procs"
+			echo $BASHPID >"${cgroup[$name]}/cgroup.procs"
 			exec systemd-nspawn --boot --directory "$out/run/$name" --register no --keep-unit --link-journal no \
 				--resolv-conf off --console read-only --network-namespace-path "/run/netns/$name" \
 				--bind /run/fuse:/dev/fuse --capability CAP_NET_ADMIN \
-				--system-call-filter open_by_handle_at # for the NFS server
+				--system-call-filter 'open_by_handle_at bpf keyctl add_key' # the first for the NFS server, the rest for Docker
 		) >>"$out/logs/$name.console" 2>&1 &
 		nspawn[$name]=$!
 	done
@@ -130,6 +132,20 @@ pull_plug() {
 		unset "nspawn[$name]"
 	done
 }
+
+# cut_off NAME… makes the switch drop the packets of these machines. Their interfaces stay up, so nothing tells them.
+cut_off() {
+	local name
+	for name; do ip link set "$name" nomaster; done
+}
+
+reconnect() {
+	local name
+	for name; do ip link set "$name" master switch; done
+}
+
+# set_frozen NAME 1|0 pauses or resumes all processes of a machine.
+set_frozen() { echo "$2" >"${cgroup[$1]}/cgroup.freeze"; }
 
 init_of() { pgrep --parent "${nspawn[$1]}" --exact systemd; }
 

@@ -2,6 +2,7 @@
 # Tests the Debian package and the manual on several machines, each a container with its own systemd: tests/boxes/run.sh
 #
 #   STEPS     what follows the README's lines: any of the steps below, in that order (default: all)
+#   ROUNDS    how often the step failover cuts off the box of its database (default: 5)
 #   PACKAGE   the package to test (default: one built from this tree)
 #   MIRROR    the Debian mirror of the base image
 #
@@ -9,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 known="notify backup shares household reboot recipes watching disk reinstall pool disaster mirror readme"
-known+=" laptop shutdown mountpoint encryption"
+known+=" laptop shutdown mountpoint services failover outages encryption"
 steps=${STEPS:-$known}
 for step in $steps; do
 	[[ " $known " == *" $step "* ]] || { echo "STEPS: unknown step $step; known are: $known" >&2; exit 2; }

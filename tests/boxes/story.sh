@@ -4,7 +4,8 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-for part in machines manual notify backup shares household recipes pool disaster readme shutdown mountpoint encryption; do
+for part in machines manual notify backup shares household recipes pool disaster readme shutdown mountpoint encryption \
+	docker services; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
