@@ -31,6 +31,7 @@ func TestDiskAddOnOneBox(t *testing.T) {
 
 	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "--parity 1 --across disks")
 	m.fails(t, "dfs pool enable", "--parity 1 --across disks")
+	m.Must(t, "echo text >f && dfs cp f dfs:/f", "") // a store without files needs no protection
 	m.fails(t, "grep -o 'dfs pool enable.*' out | sh", "--data on a mirror")
 }
 
