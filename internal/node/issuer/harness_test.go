@@ -55,36 +55,13 @@ type machine struct {
 	// port stays open while the node is stopped, so that no other test can take it.
 	port  net.Listener
 	mu    sync.Mutex
-	inbox *inbox // nil while stopped
-}
-
-// inbox is the listener of one run of a node.
-type inbox struct {
-	net.Listener
-	conns chan net.Conn
-	done  context.Context
-	close context.CancelFunc
-}
-
-func (b *inbox) Accept() (net.Conn, error) {
-	select {
-	case conn := <-b.conns:
-		return conn, nil
-	case <-b.done.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (b *inbox) Close() error {
-	b.close()
-	return nil
+	inbox *transport.Queue // the listener of one run of the node; nil before the first
 }
 
 func (m *machine) listen(string) (net.Listener, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.inbox = &inbox{Listener: m.port, conns: make(chan net.Conn)}
-	m.inbox.done, m.inbox.close = context.WithCancel(context.Background())
+	m.inbox = transport.NewQueue(m.port.Addr())
 	return m.inbox, nil
 }
 
@@ -101,11 +78,7 @@ func (m *machine) accept() {
 			conn.Close()
 			continue
 		}
-		select {
-		case b.conns <- conn:
-		case <-b.done.Done():
-			conn.Close()
-		}
+		_ = b.Push(conn, nil) // it closes conn if the node has stopped
 	}
 }
 
