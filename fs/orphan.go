@@ -8,7 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 
@@ -171,9 +171,7 @@ func (ss *session) openAnywhere(n *node) bool {
 }
 
 // isDamage reports whether err tells of one inode or block that dfs fsck is to look at.
-func isDamage(err error) bool {
-	return errors.Is(err, errors.KindCorrupt) || errors.Is(err, errors.KindForeign) || errors.Is(err, errors.KindTooNew)
-}
+func isDamage(err error) bool { return fsimage.IsUnreadable(err) }
 
 func orphanPages(w blockstore.WriterID, pages uint64) wal.Span {
 	return wal.Span{VDisk: layout.OrphanAddr(uint64(w), 0).VDisk, Count: pages}

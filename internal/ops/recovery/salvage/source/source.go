@@ -19,6 +19,7 @@ import (
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
 )
 
@@ -117,10 +118,7 @@ func isDecryptedCopy(v vault.Dir) bool {
 	return exists(v.Inner(), "node.json") || exists(v.Inner(), "label.json")
 }
 
-func exists(dir, name string) bool {
-	_, err := os.Stat(filepath.Join(dir, name))
-	return err == nil
-}
+func exists(dir, name string) bool { return hostfile.Exists(filepath.Join(dir, name)) }
 
 // Guide names the page of the manual.
 const Guide = "docs/guides/salvage.md"
