@@ -59,17 +59,24 @@ func (a Activator) Activate(ctx context.Context, r Request) error {
 		return err
 	}
 	for began := time.Now(); ; {
-		last, err := clearSessions(ctx, a.Locks, missing, r.DryRun)
-		if err == nil && !r.DryRun {
-			err = a.Replica.ActivateFeatures(ctx, missing, last)
-		}
-		if err == nil && !r.DryRun {
-			a.Log.Info("activated features", "features", missing.String())
-		}
+		err := a.tryActivate(ctx, missing, r.DryRun)
 		if !errors.Is(err, errors.KindAgain) || time.Since(began) > sessionWait || retry.Sleep(ctx, pollPause) != nil {
 			return err
 		}
 	}
+}
+
+// tryActivate is steps 2 and 3 of Activate. KindAgain is worth a retry.
+func (a Activator) tryActivate(ctx context.Context, missing blockstore.Features, dryRun bool) error {
+	last, err := clearSessions(ctx, a.Locks, missing, dryRun)
+	if err != nil || dryRun {
+		return err
+	}
+	if err := a.Replica.ActivateFeatures(ctx, missing, last); err != nil {
+		return err
+	}
+	a.Log.Info("activated features", "features", missing.String())
+	return nil
 }
 
 // CheckNodes is the first step of Activate. It also refuses a later feature before dfs upgrade finish (KindNotSupported).
