@@ -23,7 +23,7 @@ type completeBackend struct {
 	Packed packed.Reader
 	Room   blockstore.HeadroomSource
 	Clerk  *completeClerk
-	Own    lockstate.Clerk
+	Own    lockstate.Clerk // the clerk's calls that are not released
 	Log    wal.Log
 
 	Outbox *feed.Outbox // nil if the clerk announces nothing

@@ -72,7 +72,7 @@ type Options struct {
 
 	Logger *slog.Logger
 
-	job fsparts.Equipment // for the server of withSession, which sets Failed
+	job fsparts.Equipment // equips the server that withSession starts; withSession sets Failed itself
 }
 
 // FileServer is an fs.Server with its session, which it renews when it was lost.

@@ -39,7 +39,7 @@ func (im Image) List(ctx context.Context, dir *layout.Inode) Listing {
 	}
 }
 
-// buckets is Blocks for a listing, which visits the buckets out of order. It reads them in runs, and keeps those.
+// buckets is Blocks with a cache, because a listing visits the buckets out of order. It reads many buckets at once.
 func (im Image) buckets(ctx context.Context, dir *layout.Inode) layout.Blocks {
 	runs := map[uint64][]byte{} // by their first block
 	return readOnly(func(block uint64) (_ []byte, err error) {

@@ -7,7 +7,7 @@
 // "../x". Resolve uses it for each name, and Walk for each directory, so neither can loop. A visitor of Walk must call
 // Child before it makes a file from a name. An Image keeps no state, and is as safe for concurrent use as its source.
 //
-// The caller chooses what damage does. List ends at a damaged block, and ListPastDamage goes on behind it. Walk and
+// The caller chooses what damage does. List ends at a damaged block, and ListPastDamage skips that block. Walk and
 // Xattrs report the damaged name, and go on. TestEachUserAtEachKindOfDamage shows what each command makes of that.
 //
 // A running replica changes between two reads, so a name may disagree with its inode although nothing is damaged. Its

@@ -43,7 +43,7 @@ func OfStore(
 	}
 }
 
-// OfCluster is OfStore for a client, which would retry for ever. It bounds each read.
+// OfCluster is OfStore with a timeout for each read, because a client of the cluster retries for ever.
 func OfCluster(r blockstore.Reader, minIndex uint64) Image {
 	im := OfStore(r.Read, r.Presence, minIndex)
 	read := im.Read

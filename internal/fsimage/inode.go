@@ -35,7 +35,7 @@ func (im Image) Inodes(ctx context.Context, inos []uint64) ([]*layout.Inode, err
 	return inodes, nil
 }
 
-// Inode returns nil if the inode is free, and with an error.
+// Inode returns one inode. The result is nil for a free inode, and after an error.
 func (im Image) Inode(ctx context.Context, ino uint64) (*layout.Inode, error) {
 	return only(im.Inodes(ctx, []uint64{ino}))
 }

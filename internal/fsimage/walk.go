@@ -33,8 +33,8 @@ type Way []File
 // Last returns the file where the way ends.
 func (w Way) Last() File { return w[len(w)-1] }
 
-// Resolve follows a path from top, and no symbolic link. The way begins with top. After an error it ends with the last
-// file that was found. A path that does not exist gives KindNotExist, KindNotDir or KindNameTooLong.
+// Resolve looks up a path below top, without following symbolic links. The way begins with top. After an error it ends
+// with the last file that was found. A path that does not exist gives KindNotExist, KindNotDir or KindNameTooLong.
 func (im Image) Resolve(ctx context.Context, top *layout.Inode, path string) (Way, error) {
 	way := Way{Top(top)}
 	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' }) {

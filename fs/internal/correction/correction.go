@@ -11,7 +11,7 @@ import (
 // Block is a whole block as it is stored. Any of its bytes may be wrong.
 type Block []byte
 
-// Inode is a layout.Inode as it reads blocks that may be damaged.
+// Inode has the methods of a layout.Inode that check or correct blocks which may be damaged.
 type Inode interface {
 	// Recognize reads the header of a damaged inode, and decides its type. Ino stays as the block has it. It returns false
 	// if the block is too damaged for Correct.

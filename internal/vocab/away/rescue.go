@@ -37,7 +37,7 @@ type RescueOptions struct {
 	Unsent *UnsentOptions
 }
 
-// Rescue is a file server's files that the cluster may lack. No method waits for the cluster.
+// Rescue reports and saves a file server's files that the cluster may lack. No method waits for the cluster.
 type Rescue interface {
 	// RescueState describes the rescues so far.
 	RescueState() RescueState

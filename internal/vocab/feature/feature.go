@@ -15,7 +15,8 @@ type Row struct {
 	Purpose string
 	// OnStorageNodes says that the storage nodes need the feature too, besides the members and the sessions.
 	OnStorageNodes bool
-	// Implies is activated with the feature. Nobody is asked about it, so it must shut out no further release.
+	// Implies is activated with the feature. No node or session is checked for it, so it must shut out no
+	// further release.
 	Implies blockstore.Features
 }
 

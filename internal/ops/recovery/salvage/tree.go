@@ -78,7 +78,8 @@ func (w *treeWalk) copyDir(ctx context.Context, at place, in *layout.Inode, only
 	if err != nil {
 		return w.skipName(at, in.Ino, err)
 	}
-	dir.names = w.dest.rules.Assign(w.view.ListPastDamage(ctx, in, func(string) {}).Readable) // copyEntries reports it
+	ignoreDamage := func(string) {} // copyEntries reports the damage
+	dir.names = w.dest.rules.Assign(w.view.ListPastDamage(ctx, in, ignoreDamage).Readable)
 	if len(only) > 0 {
 		err = w.copyEntry(ctx, dir, in, only[0].Entry, only[1:])
 	} else {
