@@ -48,6 +48,18 @@ func (o stoppedNode) Redo(ctx context.Context) (*blockstore.State, cutplan.Summa
 	return state, summary, err
 }
 
+func (o stoppedNode) Recover() (string, error) {
+	s := &Survivor{dir: o.Dir, dev: completeDevice(o.Device), log: o.Logger}
+	defer s.Close()
+	if err := s.open(); err != nil {
+		return "", err
+	}
+	if err := s.checkWhole(); err != nil {
+		return "", err
+	}
+	return s.Recover()
+}
+
 func (o stoppedNode) PlanCut(others []string) (cutplan.Plan, error) {
 	lock, err := lockDir(o.Dir)
 	if err != nil {

@@ -9,6 +9,12 @@ const (
 	AcrossDisks Across = "disks"
 )
 
+// The values of --standby that name no disk.
+const (
+	StandbyAuto = "auto"
+	StandbyOff  = "off"
+)
+
 // Spread is the operator's choice of failure domains. A zero field changes nothing.
 type Spread struct {
 	Across          Across

@@ -166,6 +166,7 @@ var table = map[string]rule{
 	poolpb.PoolAdmin_Forget_FullMethodName:        adminAct,
 	poolpb.PoolAdmin_Narrow_FullMethodName:        adminAct,
 	poolpb.PoolAdmin_Resume_FullMethodName:        adminAct,
+	poolpb.PoolAdmin_PlaceStandby_FullMethodName:  adminAct,
 
 	poolpb.Disks_Add_FullMethodName:        {roles: adminAct.roles, audited: true, own: true},
 	poolpb.Disks_AddOrAdmit_FullMethodName: {roles: adminAct.roles, audited: true, own: true},

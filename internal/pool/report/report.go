@@ -29,6 +29,8 @@ type Pool struct {
 	MirroredStore string `json:"mirrored_store,omitempty"`
 	// UnmirroredDrive is the kernel's name of the drive, if MirroredStore is the only member and its store lies on one drive.
 	UnmirroredDrive string `json:"unmirrored_drive,omitempty"`
+	// Standby is nil unless the leader is the only voter, and of a release that keeps a standby.
+	Standby *Standby `json:"standby,omitempty"`
 	// MissesOldStore says that the leader's release does not notice a store that is older than the pool's disks.
 	MissesOldStore bool `json:"misses_old_store"`
 

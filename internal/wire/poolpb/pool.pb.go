@@ -1731,6 +1731,7 @@ type ReportResponse struct {
 	Draining      []uint64    `protobuf:"fixed64,12,rep,packed,name=draining,proto3" json:"draining,omitempty"`                     // of the reported disks; they erase without a wait
 	Home          string      `protobuf:"bytes,13,opt,name=home,proto3" json:"home,omitempty"`                                      // the node across whose disks the pool is spread, if any
 	StoreAge      StoreAge    `protobuf:"varint,14,opt,name=store_age,json=storeAge,proto3,enum=dfs.pool.v1.StoreAge" json:"store_age,omitempty"`
+	EraseLimit    *EraseLimit `protobuf:"bytes,15,opt,name=erase_limit,json=eraseLimit,proto3" json:"erase_limit,omitempty"` // unset without a standby
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1861,6 +1862,66 @@ func (x *ReportResponse) GetStoreAge() StoreAge {
 		return x.StoreAge
 	}
 	return StoreAge_STORE_AGE_UNKNOWN
+}
+
+func (x *ReportResponse) GetEraseLimit() *EraseLimit {
+	if x != nil {
+		return x.EraseLimit
+	}
+	return nil
+}
+
+// EraseLimit keeps the data that a standby of the store may still point to.
+type EraseLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`     // a disk erases only what the table had given up at this log index
+	Stopped       bool                   `protobuf:"varint,2,opt,name=stopped,proto3" json:"stopped,omitempty"` // the standby makes no progress, so a disk that needs space ignores the limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseLimit) Reset() {
+	*x = EraseLimit{}
+	mi := &file_pool_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseLimit) ProtoMessage() {}
+
+func (x *EraseLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseLimit.ProtoReflect.Descriptor instead.
+func (*EraseLimit) Descriptor() ([]byte, []int) {
+	return file_pool_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *EraseLimit) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *EraseLimit) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 var File_pool_proto protoreflect.FileDescriptor
@@ -2011,7 +2072,7 @@ const file_pool_proto_rawDesc = "" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xf6\x03\n" +
+	"\tforgotten\x18\x03 \x01(\bR\tforgotten\"\xb0\x04\n" +
 	"\x0eReportResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.dfs.pool.v1.StampR\x05stamp\x12\x1a\n" +
@@ -2028,7 +2089,13 @@ const file_pool_proto_rawDesc = "" +
 	"\rrecovery_made\x18\v \x01(\x03R\frecoveryMade\x12\x1a\n" +
 	"\bdraining\x18\f \x03(\x06R\bdraining\x12\x12\n" +
 	"\x04home\x18\r \x01(\tR\x04home\x122\n" +
-	"\tstore_age\x18\x0e \x01(\x0e2\x15.dfs.pool.v1.StoreAgeR\bstoreAge*e\n" +
+	"\tstore_age\x18\x0e \x01(\x0e2\x15.dfs.pool.v1.StoreAgeR\bstoreAge\x128\n" +
+	"\verase_limit\x18\x0f \x01(\v2\x17.dfs.pool.v1.EraseLimitR\n" +
+	"eraseLimit\"<\n" +
+	"\n" +
+	"EraseLimit\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
+	"\astopped\x18\x02 \x01(\bR\astopped*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +
@@ -2064,7 +2131,7 @@ func file_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_pool_proto_goTypes = []any{
 	(Health)(0),             // 0: dfs.pool.v1.Health
 	(StoreAge)(0),           // 1: dfs.pool.v1.StoreAge
@@ -2089,6 +2156,7 @@ var file_pool_proto_goTypes = []any{
 	(*ReportRequest)(nil),   // 20: dfs.pool.v1.ReportRequest
 	(*Refusal)(nil),         // 21: dfs.pool.v1.Refusal
 	(*ReportResponse)(nil),  // 22: dfs.pool.v1.ReportResponse
+	(*EraseLimit)(nil),      // 23: dfs.pool.v1.EraseLimit
 }
 var file_pool_proto_depIdxs = []int32{
 	3,  // 0: dfs.pool.v1.GrantResponse.copies:type_name -> dfs.pool.v1.Location
@@ -2112,21 +2180,22 @@ var file_pool_proto_depIdxs = []int32{
 	14, // 18: dfs.pool.v1.ReportResponse.discards:type_name -> dfs.pool.v1.CopyName
 	21, // 19: dfs.pool.v1.ReportResponse.refusals:type_name -> dfs.pool.v1.Refusal
 	1,  // 20: dfs.pool.v1.ReportResponse.store_age:type_name -> dfs.pool.v1.StoreAge
-	4,  // 21: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
-	6,  // 22: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
-	8,  // 23: dfs.pool.v1.Pool.FindUse:input_type -> dfs.pool.v1.FindUseRequest
-	11, // 24: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
-	20, // 25: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
-	5,  // 26: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
-	7,  // 27: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
-	10, // 28: dfs.pool.v1.Pool.FindUse:output_type -> dfs.pool.v1.FindUseResponse
-	12, // 29: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
-	22, // 30: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
-	26, // [26:31] is the sub-list for method output_type
-	21, // [21:26] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	23, // 21: dfs.pool.v1.ReportResponse.erase_limit:type_name -> dfs.pool.v1.EraseLimit
+	4,  // 22: dfs.pool.v1.Pool.Grant:input_type -> dfs.pool.v1.GrantRequest
+	6,  // 23: dfs.pool.v1.Pool.Locate:input_type -> dfs.pool.v1.LocateRequest
+	8,  // 24: dfs.pool.v1.Pool.FindUse:input_type -> dfs.pool.v1.FindUseRequest
+	11, // 25: dfs.pool.v1.Pool.Space:input_type -> dfs.pool.v1.SpaceRequest
+	20, // 26: dfs.pool.v1.Pool.Report:input_type -> dfs.pool.v1.ReportRequest
+	5,  // 27: dfs.pool.v1.Pool.Grant:output_type -> dfs.pool.v1.GrantResponse
+	7,  // 28: dfs.pool.v1.Pool.Locate:output_type -> dfs.pool.v1.LocateResponse
+	10, // 29: dfs.pool.v1.Pool.FindUse:output_type -> dfs.pool.v1.FindUseResponse
+	12, // 30: dfs.pool.v1.Pool.Space:output_type -> dfs.pool.v1.SpaceResponse
+	22, // 31: dfs.pool.v1.Pool.Report:output_type -> dfs.pool.v1.ReportResponse
+	27, // [27:32] is the sub-list for method output_type
+	22, // [22:27] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_pool_proto_init() }
@@ -2140,7 +2209,7 @@ func file_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_proto_rawDesc), len(file_pool_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

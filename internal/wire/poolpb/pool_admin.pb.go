@@ -73,6 +73,58 @@ func (Across) EnumDescriptor() ([]byte, []int) {
 	return file_pool_admin_proto_rawDescGZIP(), []int{0}
 }
 
+type PlaceStandbyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Place         string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"` // "auto", "off", or the path or id of a disk of the leader
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlaceStandbyRequest) Reset() {
+	*x = PlaceStandbyRequest{}
+	mi := &file_pool_admin_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlaceStandbyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlaceStandbyRequest) ProtoMessage() {}
+
+func (x *PlaceStandbyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pool_admin_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlaceStandbyRequest.ProtoReflect.Descriptor instead.
+func (*PlaceStandbyRequest) Descriptor() ([]byte, []int) {
+	return file_pool_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PlaceStandbyRequest) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
+func (x *PlaceStandbyRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Flush         bool                   `protobuf:"varint,1,opt,name=flush,proto3" json:"flush,omitempty"` // before the leader reports an idle pool, it has all sessions flush
@@ -82,7 +134,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pool_admin_proto_msgTypes[0]
+	mi := &file_pool_admin_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -94,7 +146,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[0]
+	mi := &file_pool_admin_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -107,7 +159,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{0}
+	return file_pool_admin_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *StatusRequest) GetFlush() bool {
@@ -126,7 +178,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pool_admin_proto_msgTypes[1]
+	mi := &file_pool_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -138,7 +190,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[1]
+	mi := &file_pool_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -151,7 +203,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{1}
+	return file_pool_admin_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StatusResponse) GetReport() []byte {
@@ -172,7 +224,7 @@ type ConfigureRequest struct {
 
 func (x *ConfigureRequest) Reset() {
 	*x = ConfigureRequest{}
-	mi := &file_pool_admin_proto_msgTypes[2]
+	mi := &file_pool_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -184,7 +236,7 @@ func (x *ConfigureRequest) String() string {
 func (*ConfigureRequest) ProtoMessage() {}
 
 func (x *ConfigureRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[2]
+	mi := &file_pool_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -197,7 +249,7 @@ func (x *ConfigureRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{2}
+	return file_pool_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ConfigureRequest) GetEnable() bool {
@@ -235,7 +287,7 @@ type ArrangeRequest struct {
 
 func (x *ArrangeRequest) Reset() {
 	*x = ArrangeRequest{}
-	mi := &file_pool_admin_proto_msgTypes[3]
+	mi := &file_pool_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +299,7 @@ func (x *ArrangeRequest) String() string {
 func (*ArrangeRequest) ProtoMessage() {}
 
 func (x *ArrangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[3]
+	mi := &file_pool_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +312,7 @@ func (x *ArrangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArrangeRequest.ProtoReflect.Descriptor instead.
 func (*ArrangeRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{3}
+	return file_pool_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ArrangeRequest) GetSettings() *ConfigureRequest {
@@ -318,7 +370,7 @@ type ArrangeResponse struct {
 
 func (x *ArrangeResponse) Reset() {
 	*x = ArrangeResponse{}
-	mi := &file_pool_admin_proto_msgTypes[4]
+	mi := &file_pool_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +382,7 @@ func (x *ArrangeResponse) String() string {
 func (*ArrangeResponse) ProtoMessage() {}
 
 func (x *ArrangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[4]
+	mi := &file_pool_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +395,7 @@ func (x *ArrangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArrangeResponse.ProtoReflect.Descriptor instead.
 func (*ArrangeResponse) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{4}
+	return file_pool_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ArrangeResponse) GetNotes() []string {
@@ -385,7 +437,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_pool_admin_proto_msgTypes[5]
+	mi := &file_pool_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +449,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[5]
+	mi := &file_pool_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +462,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{5}
+	return file_pool_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DrainRequest) GetDisks() []uint64 {
@@ -446,7 +498,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_pool_admin_proto_msgTypes[6]
+	mi := &file_pool_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +510,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[6]
+	mi := &file_pool_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +523,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{6}
+	return file_pool_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ForgetRequest) GetDisks() []uint64 {
@@ -511,7 +563,7 @@ type NarrowRequest struct {
 
 func (x *NarrowRequest) Reset() {
 	*x = NarrowRequest{}
-	mi := &file_pool_admin_proto_msgTypes[7]
+	mi := &file_pool_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +575,7 @@ func (x *NarrowRequest) String() string {
 func (*NarrowRequest) ProtoMessage() {}
 
 func (x *NarrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[7]
+	mi := &file_pool_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +588,7 @@ func (x *NarrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowRequest.ProtoReflect.Descriptor instead.
 func (*NarrowRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{7}
+	return file_pool_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NarrowRequest) GetInSeconds() uint64 {
@@ -555,7 +607,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_pool_admin_proto_msgTypes[8]
+	mi := &file_pool_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +619,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[8]
+	mi := &file_pool_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +632,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{8}
+	return file_pool_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResumeRequest) GetAcceptOldStore() bool {
@@ -599,7 +651,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_pool_admin_proto_msgTypes[9]
+	mi := &file_pool_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +663,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pool_admin_proto_msgTypes[9]
+	mi := &file_pool_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +676,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_pool_admin_proto_rawDescGZIP(), []int{9}
+	return file_pool_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeResponse) GetNotes() []string {
@@ -638,7 +690,10 @@ var File_pool_admin_proto protoreflect.FileDescriptor
 
 const file_pool_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x10pool_admin.proto\x12\vdfs.pool.v1\"%\n" +
+	"\x10pool_admin.proto\x12\vdfs.pool.v1\"D\n" +
+	"\x13PlaceStandbyRequest\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\tR\x05place\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05flush\x18\x01 \x01(\bR\x05flush\"(\n" +
 	"\x0eStatusResponse\x12\x16\n" +
@@ -684,7 +739,7 @@ const file_pool_admin_proto_rawDesc = "" +
 	"\x06Across\x12\x14\n" +
 	"\x10ACROSS_UNCHANGED\x10\x00\x12\x10\n" +
 	"\fACROSS_BOXES\x10\x01\x12\x10\n" +
-	"\fACROSS_DISKS\x10\x022\xb3\x04\n" +
+	"\fACROSS_DISKS\x10\x022\x82\x05\n" +
 	"\tPoolAdmin\x12A\n" +
 	"\x06Status\x12\x1a.dfs.pool.v1.StatusRequest\x1a\x1b.dfs.pool.v1.StatusResponse\x12G\n" +
 	"\tConfigure\x12\x1d.dfs.pool.v1.ConfigureRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12D\n" +
@@ -693,7 +748,8 @@ const file_pool_admin_proto_rawDesc = "" +
 	"\x05Drain\x12\x19.dfs.pool.v1.DrainRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Forget\x12\x1a.dfs.pool.v1.ForgetRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Narrow\x12\x1a.dfs.pool.v1.NarrowRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
-	"\x06Resume\x12\x1a.dfs.pool.v1.ResumeRequest\x1a\x1b.dfs.pool.v1.ChangeResponseB\x1aZ\x18dfs/internal/wire/poolpbb\x06proto3"
+	"\x06Resume\x12\x1a.dfs.pool.v1.ResumeRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12M\n" +
+	"\fPlaceStandby\x12 .dfs.pool.v1.PlaceStandbyRequest\x1a\x1b.dfs.pool.v1.ChangeResponseB\x1aZ\x18dfs/internal/wire/poolpbb\x06proto3"
 
 var (
 	file_pool_admin_proto_rawDescOnce sync.Once
@@ -708,41 +764,44 @@ func file_pool_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_pool_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pool_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_pool_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_pool_admin_proto_goTypes = []any{
-	(Across)(0),              // 0: dfs.pool.v1.Across
-	(*StatusRequest)(nil),    // 1: dfs.pool.v1.StatusRequest
-	(*StatusResponse)(nil),   // 2: dfs.pool.v1.StatusResponse
-	(*ConfigureRequest)(nil), // 3: dfs.pool.v1.ConfigureRequest
-	(*ArrangeRequest)(nil),   // 4: dfs.pool.v1.ArrangeRequest
-	(*ArrangeResponse)(nil),  // 5: dfs.pool.v1.ArrangeResponse
-	(*DrainRequest)(nil),     // 6: dfs.pool.v1.DrainRequest
-	(*ForgetRequest)(nil),    // 7: dfs.pool.v1.ForgetRequest
-	(*NarrowRequest)(nil),    // 8: dfs.pool.v1.NarrowRequest
-	(*ResumeRequest)(nil),    // 9: dfs.pool.v1.ResumeRequest
-	(*ChangeResponse)(nil),   // 10: dfs.pool.v1.ChangeResponse
+	(Across)(0),                 // 0: dfs.pool.v1.Across
+	(*PlaceStandbyRequest)(nil), // 1: dfs.pool.v1.PlaceStandbyRequest
+	(*StatusRequest)(nil),       // 2: dfs.pool.v1.StatusRequest
+	(*StatusResponse)(nil),      // 3: dfs.pool.v1.StatusResponse
+	(*ConfigureRequest)(nil),    // 4: dfs.pool.v1.ConfigureRequest
+	(*ArrangeRequest)(nil),      // 5: dfs.pool.v1.ArrangeRequest
+	(*ArrangeResponse)(nil),     // 6: dfs.pool.v1.ArrangeResponse
+	(*DrainRequest)(nil),        // 7: dfs.pool.v1.DrainRequest
+	(*ForgetRequest)(nil),       // 8: dfs.pool.v1.ForgetRequest
+	(*NarrowRequest)(nil),       // 9: dfs.pool.v1.NarrowRequest
+	(*ResumeRequest)(nil),       // 10: dfs.pool.v1.ResumeRequest
+	(*ChangeResponse)(nil),      // 11: dfs.pool.v1.ChangeResponse
 }
 var file_pool_admin_proto_depIdxs = []int32{
-	3,  // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
+	4,  // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
 	0,  // 1: dfs.pool.v1.ArrangeRequest.across:type_name -> dfs.pool.v1.Across
-	1,  // 2: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
-	3,  // 3: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
-	4,  // 4: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
-	4,  // 5: dfs.pool.v1.PoolAdmin.ArrangeAcross:input_type -> dfs.pool.v1.ArrangeRequest
-	6,  // 6: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
-	7,  // 7: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
-	8,  // 8: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
-	9,  // 9: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
-	2,  // 10: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
-	10, // 11: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
-	5,  // 12: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
-	5,  // 13: dfs.pool.v1.PoolAdmin.ArrangeAcross:output_type -> dfs.pool.v1.ArrangeResponse
-	10, // 14: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
-	10, // 15: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
-	10, // 16: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
-	10, // 17: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
-	10, // [10:18] is the sub-list for method output_type
-	2,  // [2:10] is the sub-list for method input_type
+	2,  // 2: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
+	4,  // 3: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
+	5,  // 4: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
+	5,  // 5: dfs.pool.v1.PoolAdmin.ArrangeAcross:input_type -> dfs.pool.v1.ArrangeRequest
+	7,  // 6: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
+	8,  // 7: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
+	9,  // 8: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
+	10, // 9: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
+	1,  // 10: dfs.pool.v1.PoolAdmin.PlaceStandby:input_type -> dfs.pool.v1.PlaceStandbyRequest
+	3,  // 11: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
+	11, // 12: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
+	6,  // 13: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
+	6,  // 14: dfs.pool.v1.PoolAdmin.ArrangeAcross:output_type -> dfs.pool.v1.ArrangeResponse
+	11, // 15: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 16: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 17: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 18: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 19: dfs.pool.v1.PoolAdmin.PlaceStandby:output_type -> dfs.pool.v1.ChangeResponse
+	11, // [11:20] is the sub-list for method output_type
+	2,  // [2:11] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
 	2,  // [2:2] is the sub-list for extension extendee
 	0,  // [0:2] is the sub-list for field type_name
@@ -753,14 +812,14 @@ func file_pool_admin_proto_init() {
 	if File_pool_admin_proto != nil {
 		return
 	}
-	file_pool_admin_proto_msgTypes[3].OneofWrappers = []any{}
+	file_pool_admin_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pool_admin_proto_rawDesc), len(file_pool_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const (
 	PoolAdmin_Forget_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Forget"
 	PoolAdmin_Narrow_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Narrow"
 	PoolAdmin_Resume_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Resume"
+	PoolAdmin_PlaceStandby_FullMethodName  = "/dfs.pool.v1.PoolAdmin/PlaceStandby"
 )
 
 // PoolAdminClient is the client API for PoolAdmin service.
@@ -53,6 +54,8 @@ type PoolAdminClient interface {
 	Narrow(ctx context.Context, in *NarrowRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Resume lets the pool free space again, after a recovery or after the collector has stopped.
 	Resume(ctx context.Context, in *ResumeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
+	// PlaceStandby chooses the pool disk for the standby of a lone voter's store.
+	PlaceStandby(ctx context.Context, in *PlaceStandbyRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 }
 
 type poolAdminClient struct {
@@ -143,6 +146,16 @@ func (c *poolAdminClient) Resume(ctx context.Context, in *ResumeRequest, opts ..
 	return out, nil
 }
 
+func (c *poolAdminClient) PlaceStandby(ctx context.Context, in *PlaceStandbyRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeResponse)
+	err := c.cc.Invoke(ctx, PoolAdmin_PlaceStandby_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PoolAdminServer is the server API for PoolAdmin service.
 // All implementations must embed UnimplementedPoolAdminServer
 // for forward compatibility.
@@ -165,6 +178,8 @@ type PoolAdminServer interface {
 	Narrow(context.Context, *NarrowRequest) (*ChangeResponse, error)
 	// Resume lets the pool free space again, after a recovery or after the collector has stopped.
 	Resume(context.Context, *ResumeRequest) (*ChangeResponse, error)
+	// PlaceStandby chooses the pool disk for the standby of a lone voter's store.
+	PlaceStandby(context.Context, *PlaceStandbyRequest) (*ChangeResponse, error)
 	mustEmbedUnimplementedPoolAdminServer()
 }
 
@@ -198,6 +213,9 @@ func (UnimplementedPoolAdminServer) Narrow(context.Context, *NarrowRequest) (*Ch
 }
 func (UnimplementedPoolAdminServer) Resume(context.Context, *ResumeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resume not implemented")
+}
+func (UnimplementedPoolAdminServer) PlaceStandby(context.Context, *PlaceStandbyRequest) (*ChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlaceStandby not implemented")
 }
 func (UnimplementedPoolAdminServer) mustEmbedUnimplementedPoolAdminServer() {}
 func (UnimplementedPoolAdminServer) testEmbeddedByValue()                   {}
@@ -364,6 +382,24 @@ func _PoolAdmin_Resume_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PoolAdmin_PlaceStandby_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlaceStandbyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolAdminServer).PlaceStandby(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PoolAdmin_PlaceStandby_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolAdminServer).PlaceStandby(ctx, req.(*PlaceStandbyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PoolAdmin_ServiceDesc is the grpc.ServiceDesc for PoolAdmin service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -402,6 +438,10 @@ var PoolAdmin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Resume",
 			Handler:    _PoolAdmin_Resume_Handler,
+		},
+		{
+			MethodName: "PlaceStandby",
+			Handler:    _PoolAdmin_PlaceStandby_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -16,6 +16,8 @@ type Stopped interface {
 	// Redo applies the log to the device, up to the first entry that is missing or damaged, and returns the state there.
 	// It only reads the directory. The summary lacks the node and the cluster if node.json is unreadable.
 	Redo(ctx context.Context) (*blockstore.State, cutplan.Summary, error)
+	// Recover is Survivor.Recover, but also takes the only voter. The copy of a standby needs that.
+	Recover() (cluster string, err error)
 	// PlanCut plans the recovery from a damaged log. others are data directories of other members, whose logs fill holes.
 	PlanCut(others []string) (cutplan.Plan, error)
 	// ProbeQuorum finds out whether the cluster runs without the node.
