@@ -109,8 +109,15 @@ func (c *Client) SetPoolLayout(ctx context.Context, l PoolLayout) (PoolForecast,
 	return c.SetPoolLayoutAcross(ctx, l, pool.Spread{})
 }
 
-// For dfs's own packages: SetPoolLayoutAcross is SetPoolLayout that also chooses the failure domains.
+// For dfs's own packages: SetPoolLayoutAcross is SetPoolLayout that also chooses the failure domains and the standby.
 func (c *Client) SetPoolLayoutAcross(ctx context.Context, l PoolLayout, spread pool.Spread) (PoolForecast, error) {
+	if spread.Standby != "" {
+		return c.arrangeWithStandby(ctx, l, spread)
+	}
+	return c.arrange(ctx, l, spread)
+}
+
+func (c *Client) arrange(ctx context.Context, l PoolLayout, spread pool.Spread) (PoolForecast, error) {
 	settings, err := c.configureRequest(ctx, l.PoolSettings, l.Enable)
 	if err != nil {
 		return PoolForecast{}, err

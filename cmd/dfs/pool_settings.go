@@ -20,6 +20,11 @@ type poolFlags struct {
 	pool.Spread
 }
 
+// setsLayout reports whether the flags ask for more than a place for the standby.
+func (f poolFlags) setsLayout() bool {
+	return f.PoolLayout != admin.PoolLayout{DryRun: f.DryRun} || f.Spread != pool.Spread{Standby: f.Standby}
+}
+
 // addPoolSettings defines the poolFlags.
 func addPoolSettings(c *cobra.Command) *poolFlags {
 	s := new(poolFlags)
@@ -31,8 +36,10 @@ func addPoolSettings(c *cobra.Command) *poolFlags {
 	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing; show the space afterwards, and how much data would move")
 	c.Flags().StringVar((*string)(&s.Across), "across", "", "`WHAT` may fail: boxes, or the disks of one box (at first boxes)")
 	c.Flags().StringVar(&s.On, "on", "", "with --across disks: the `NODE` that keeps the data, if several have disks")
+	c.Flags().StringVar(&s.Standby, "standby", "",
+		"on one box: the pool disk `DIR` that keeps a standby of the store, or auto, or off (at first auto)")
 	isMirrored := c.Flags().Bool("store-is-mirrored", false,
-		"with --across disks: the node's --data lies on a mirror, so the pool needs no backup job")
+		"with --across disks: tell dfs status that the store, the node's --data, lies on a mirror")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("store-is-mirrored") {
 			s.StoreIsMirrored = isMirrored
@@ -42,6 +49,8 @@ func addPoolSettings(c *cobra.Command) *poolFlags {
 			return usage(c, fmt.Errorf("--across %q: give disks or boxes", s.Across))
 		case c.Flags().Changed("on") && (s.On == "" || s.Across != pool.AcrossDisks):
 			return usage(c, errors.New("--on names the box of a pool across disks: give --across disks --on NODE"))
+		case c.Flags().Changed("standby") && s.Standby == "":
+			return usage(c, errors.New("--standby is empty: give auto, off, or a path or an id from dfs disk ls"))
 		case c.Flags().Changed("copies") && s.Copies < 2:
 			return usage(c, fmt.Errorf("--copies %d would lose data with the first disk: give 2 or more", s.Copies))
 		case c.Flags().Changed("parity") && (s.Parity < 1 || s.Parity > slot.ParityMax):
@@ -59,12 +68,12 @@ func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
 		Long: `Keep the contents of large files on the disks from dfs disk add. Existing files move in the background.
 Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.
 
-On one box, add --across disks. The pool does not protect the store, which has the names of all files. So the store must
-lie on a mirror, or a cluster with files needs a backup job.
+On one box, add --across disks. The store has the names of all files, so dfs keeps a standby of it on a pool disk with
+enough room. If the store's disk dies, dfs node adopt recovers all but the last seconds.
 --dry-run also says whether the other files on the disks would fit.`,
 		Example: "  dfs pool enable --parity 1    # three boxes: any one may fail\n" +
 			"  dfs pool enable --parity 2    # six boxes: any two may fail\n" +
-			"  dfs pool enable --parity 1 --across disks --store-is-mirrored    # one box: any one disk may fail"}
+			"  dfs pool enable --parity 1 --across disks    # one box: any one disk may fail"}
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		s.Enable = true
@@ -73,17 +82,21 @@ lie on a mirror, or a cluster with files needs a backup job.
 }
 
 func newPoolSetCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the redundancy, or the wait before healing",
+	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the redundancy, the standby, or the wait before healing",
 		Long: `Existing data is converted in the background, while it is in use. Before the first --parity, upgrade every node,
-every full mount and every machine that runs dfs backup. A change of --across is refused unless all data fits afterwards.`,
+every full mount and every machine that runs dfs backup. A change of --across is refused unless all data fits afterwards.
+
+A single box keeps a standby of its store on a pool disk. --standby chooses that disk, by its path or its id in
+dfs disk ls. The old standby stays until the new one is whole.`,
 		Example: "  dfs pool set --parity 1 --dry-run\n  dfs pool set --parity 1\n" +
 			"  dfs pool set --across boxes    # once a second box has disks\n" +
 			"  dfs pool set --across disks --on box1    # back to one box\n" +
+			"  dfs pool set --standby /srv/ssd2    # lets the hard disks sleep\n" +
 			"  dfs pool set --heal-after 1d    # before a box goes away for repair"}
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		if s.PoolSettings == (admin.PoolSettings{}) && s.Parity == 0 && s.Spread == (pool.Spread{}) {
-			return usage(c, errors.New("nothing to set: give --copies, --parity, --across or --heal-after"))
+		if !s.setsLayout() && s.Standby == "" {
+			return usage(c, errors.New("nothing to set: give --copies, --parity, --across, --standby or --heal-after"))
 		}
 		return o.setPool(ctx, *s, "the settings are in effect (see: dfs pool status)")
 	})
@@ -98,10 +111,13 @@ func (o *operator) setPool(ctx context.Context, l poolFlags, result string) erro
 		return o.changed(result)(o.client.SetPool(ctx, l.PoolSettings))
 	}
 	f, err := o.client.SetPoolLayoutAcross(ctx, l.PoolLayout, l.Spread)
-	if l.DryRun {
+	switch {
+	case l.DryRun && !l.setsLayout():
+		result = "nothing was changed"
+	case l.DryRun:
 		result = fmt.Sprintf("nothing was changed; the pool's size would be %s, with %s used; up to %s would be converted",
 			parse.SizeText(f.SizeBytes), parse.SizeText(f.UsedBytes), parse.SizeText(f.ConvertBytes))
-	} else if f.ConvertBytes > 0 {
+	case f.ConvertBytes > 0:
 		result = fmt.Sprintf("converting up to %s in the background; the pool's size will be %s (see: dfs pool status)",
 			parse.SizeText(f.ConvertBytes), parse.SizeText(f.SizeBytes))
 	}

@@ -15,9 +15,10 @@ const (
 	StandbyOff  = "off"
 )
 
-// Spread is the operator's choice of failure domains. A zero field changes nothing.
+// Spread is the operator's choice of failure domains, and of the standby's disk. A zero field changes nothing.
 type Spread struct {
 	Across          Across
 	On              string // the home node, with AcrossDisks
 	StoreIsMirrored *bool
+	Standby         string // StandbyAuto, StandbyOff, or a pool disk as the operator has typed it
 }

@@ -29,6 +29,8 @@ func TestBadPoolInput(t *testing.T) {
 	s.Says(t, "enabled", "pool", "enable", "--copies", "2")
 	s.Refuses(t, "3 copies", "pool", "set", "--copies", "3")
 	s.Refuses(t, "nothing to set", "pool", "set")
+	s.Refuses(t, "--standby is empty", "pool", "set", "--standby", "")
+	s.Refuses(t, "no pool disk.*dfs disk ls", "pool", "set", "--standby", s.Dir)
 	s.Refuses(t, "nothing to narrow", "pool", "narrow")
 	s.Refuses(t, "whole seconds", "pool", "narrow", "--in", "-5m")
 	s.Refuses(t, "at most 365 days", "pool", "narrow", "--in", "400d")
