@@ -89,7 +89,9 @@ func (o *operator) showPool(p *admin.Pool) {
 		if len(p.Layouts) > 0 {
 			o.printf("layout  %s\n", poolLayoutText(p))
 		}
-		o.printf("safety  %s\nwork    %s\n", o.plain.Complete(poolSafetyText(p)), o.plain.Complete(poolWorkText(p)))
+		o.printf("safety  %s\n", o.plain.Complete(poolSafetyText(p)))
+		o.showStandby(p)
+		o.printf("work    %s\n", o.plain.Complete(poolWorkText(p)))
 		o.showDamagedSnapshots(p)
 	}
 	if disks := diskRows(p); len(disks) > 0 {
@@ -97,6 +99,18 @@ func (o *operator) showPool(p *admin.Pool) {
 		showDisks(o, disks)
 	}
 	o.adviseOnWaitingDisks(p)
+}
+
+// showStandby adds the standby's problem to its line, which dfs status gives in a warning.
+func (o *operator) showStandby(p *admin.Pool) {
+	text := report.StandbyText(p)
+	if text == "" {
+		return
+	}
+	if problem := p.Standby.Problem; problem != "" {
+		text += ": " + o.plain.Complete(escape.FirstLine(problem))
+	}
+	o.printf("standby %s\n", text)
 }
 
 func (o *operator) adviseOnWaitingDisks(p *admin.Pool) {

@@ -37,7 +37,7 @@ func newStatusCommand() *cobra.Command {
 
 Warnings come before the verdict and do not change it: a slow disk or link, a lagging node, space that is
 running out, an expiring certificate, a failed scrub, a failing snapshot schedule, an overdue backup,
-a disk that is left to encrypt, rescued files, a machine that has failed a check.
+a disk that is left to encrypt, rescued files, a machine that has failed a check, a missing standby.
 dfs notify sends the verdict and the warnings to you.
 An absent mount, such as a sleeping laptop, is listed but is no warning.
 

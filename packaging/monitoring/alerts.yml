@@ -213,3 +213,17 @@ groups:
         annotations:
           summary: "disk {{ $labels.disk }} of node {{ $labels.node }} has returned damaged data"
           description: Check that disk. To retire it, run dfs disk drain.
+      - alert: DfsStandbyStopped
+        expr: dfs_pool_standby_info{state="stopped"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the store's standby has stopped"
+          description: Run dfs status for the cause.
+      - alert: DfsStandbyMissing
+        expr: dfs_pool_standby_info{state="missing"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the store has no standby"
+          description: Run dfs status for the cause.

@@ -34,6 +34,7 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 				{ID: "s", Up: true, Disks: []report.Disk{disk("3", report.Full, 4090), disk("4", report.Draining, 70), slow}},
 				{ID: "t", Disks: []report.Disk{disk("5", report.Offline, 2000)}}}}}
 	s.Pool.Work.MoveBytes, s.Pool.Work.MoveWaits = 1<<30, "the pool is full"
+	s.Pool.Standby = &report.Standby{State: report.StandbyFollowing, Disk: "1", Path: "/srv/disk1", LagSeconds: 2}
 	s.Space = &admin.Space{AvailableBytes: 3 << 20}
 	s.Snapshots = &admin.SnapshotStatus{HeldBytes: 101 << 20, PoolHeldBytes: 100 << 20, WaitsUntil: time.Now()}
 	s.Shortages = []admin.Warning{{Cause: "snapshots hold 100.0 MiB of the pool", Next: "run: dfs snapshot rm monday"}}
@@ -73,6 +74,7 @@ func testPool(b chromium.Browser) {
 		b.Open(server.URL)
 		b.Await("#verdict.bad", "Critical", "3 TiB of 8 TiB", "2 copies", "9 GiB to heal")
 		b.Await("#verdict", "3 MiB available", "Moving waits: the pool is full", "dfs snapshot rm")
+		b.Await("#verdict", "Standby: on ", ", 2s behind")
 		b.Await("#snapshots", "hold 101 MiB, 100 MiB of it in the pool", "waits for data to move")
 		b.Await(".node.warn", "1 TiB of 4 TiB", "failed")
 		b.Await(".node.bad", "storage", "silent", "offline")

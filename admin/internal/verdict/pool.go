@@ -102,7 +102,8 @@ func (p pool) faults(earlier []Warning, network network) (faults []Warning) {
 	if p.Safety.DegradedSegments > 0 {
 		faults = append(faults, p.missingCopies())
 	}
-	return faults
+	stopped, _ := p.stoppedStandby()
+	return append(faults, stopped...)
 }
 
 // concerns reports whether one of the warnings is about that node.

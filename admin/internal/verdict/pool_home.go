@@ -30,9 +30,15 @@ func diskTolerance(f *Figures) string {
 
 // storeExposure says what the death of the only store's disk would cost.
 func storeExposure(f *Figures) string {
-	switch last := lastJobBackup(f); {
+	switch last, standby := lastJobBackup(f), poolOf(f).standby().State; {
+	case isStoreMirrored(f) && standby == report.StandbyFollowing:
+		return "the store relies on its mirror, and has a standby"
 	case isStoreMirrored(f):
 		return "the store relies on its mirror"
+	case standby == report.StandbyFollowing:
+		return "if the store's disk dies, its standby has all but the last changes"
+	case standby == report.StandbyStopped:
+		return "if the store's disk dies, the changes that its standby lacks are lost"
 	case last.IsZero():
 		return "the store has no second copy"
 	default:
@@ -68,24 +74,48 @@ func homeWarnings(f *Figures) []Warning {
 	return slices.Concat(loneStore(f), p.sharedDrives(), p.waitingDisks(), p.waitingSwitch())
 }
 
+// isStoreUnprotected reports whether the only store has neither a standby, a mirror nor a job's backup. It leaves out a
+// store that is said to be mirrored, which has its own warning.
+func isStoreUnprotected(f *Figures) bool {
+	isOneBox := len(f.Members) == 1 && f.Pool.Home != ""
+	claimsMirror := isStoreMirrored(f) || f.Pool.UnmirroredDrive != ""
+	return isOneBox && !claimsMirror && !poolOf(f).hasWholeStandby() && lastJobBackup(f).IsZero()
+}
+
 func loneStore(f *Figures) []Warning {
-	if drive := f.Pool.UnmirroredDrive; drive != "" {
+	p := poolOf(f)
+	if drive := p.UnmirroredDrive; drive != "" {
+		instead := "to rely on a backup job instead, add one, and run: "
+		if p.hasWholeStandby() {
+			instead = "to rely on the standby instead, run: "
+		}
 		return []Warning{{Kind: WarnNoMirror,
 			Cause: "the store is said to be mirrored, but it lies on one drive, " + escape.Name(drive),
 			Next: "unless the hardware mirrors that drive, repair the mirror or move the store to one; " +
-				"to rely on a backup job instead, add one, and run: " + f.Commands.Line("pool set --store-is-mirrored=false")}}
+				instead + f.Commands.Line("pool set --store-is-mirrored=false")}}
 	}
-	if len(f.Members) > 1 || f.Pool.Home == "" || isStoreMirrored(f) || !lastJobBackup(f).IsZero() {
+	if !isStoreUnprotected(f) {
 		return nil
 	}
 	backup := "add a job with " + f.Commands.Line("backup job add NAME TARGET")
 	if jobs := protectingJobs(f); len(jobs) > 0 {
 		backup = "wait for the first backup, or start it with " + f.Commands.runJob(jobs[0].Name)
 	}
-	return []Warning{{Kind: WarnLoneStore,
+	w := Warning{Kind: WarnLoneStore,
 		Cause: "no job has backed up the only store to a separate drive, " +
 			"so the death of its disk would lose all names and all small files",
-		Next: backup + "; if the store lies on a mirror, run: " + f.Commands.Line("pool set --store-is-mirrored")}}
+		Next: backup + "; if the store lies on a mirror, run: " + f.Commands.Line("pool set --store-is-mirrored")}
+	switch s := p.standby(); s.State {
+	case report.StandbyOff:
+		w.Next = "keep a standby with " + p.placeStandby("auto") + ", or " + w.Next
+	case report.StandbyMissing:
+		w.Cause += "; it has no standby either" + standbyProblem(s)
+		w.Next = "for a standby, " + p.standbyRoomRemedy() + "; otherwise " + w.Next
+	case report.StandbyBuilding:
+		w.Next = "wait for its standby, which is being built (see " + p.dfs.Line("pool status") + ")"
+	case report.StandbyFollowing, report.StandbyStopped: // protect the store
+	}
+	return []Warning{w}
 }
 
 // sharedDrives reports disks that came to share a drive after the leader had accepted them.

@@ -82,12 +82,16 @@ func TestVerdictsWithAHomeNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := oneBox(append([]blockstore.NodeID{"a"}, c.others...)...)
 			c.change(f)
-			j := Judge(f, time.Now())
-			got := j.Summary()
-			for _, w := range j.Warnings {
-				got += fmt.Sprintf("\n%s: %s. Next: %s", w.Kind, w.Cause, w.Next)
-			}
-			expect.Match(t, c.want, got)
+			expect.Match(t, c.want, summaryAndWarnings(f))
 		})
 	}
+}
+
+func summaryAndWarnings(f *Figures) string {
+	j := Judge(f, time.Now())
+	text := j.Summary()
+	for _, w := range j.Warnings {
+		text += fmt.Sprintf("\n%s: %s. Next: %s", w.Kind, w.Cause, w.Next)
+	}
+	return text
 }

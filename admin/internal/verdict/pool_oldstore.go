@@ -35,8 +35,12 @@ func (p pool) oldStoreRemedy() string {
 	if !p.Enabled {
 		goOn = "enable the pool again, and " + goOn
 	}
-	remedy := "if a newer store exists, stop all nodes and put that store back; to go on with this one, " + goOn +
-		", which erases that data permanently"
+	remedy := "if a newer store exists, stop all nodes and put that store back; "
+	if len(p.members) == 1 {
+		remedy += "if a pool disk has a newer standby, stop the node, move the store aside, and take the standby " +
+			"with dfs node adopt; "
+	}
+	remedy += "to go on with this store, " + goOn + ", which erases that data permanently"
 	if nodes := p.unguardedNodes(); len(nodes) > 0 {
 		return fmt.Sprintf("upgrade the nodes whose release would not keep that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
 	}
@@ -57,9 +61,13 @@ func (p pool) unguardedNodes() (nodes []string) {
 }
 
 func (p pool) unguarded() (warnings []Warning) {
+	harm := "would erase newer files if the store were rolled back"
+	if p.hasWholeStandby() {
+		harm += ", and erases data that the store's standby may still point to"
+	}
 	for _, node := range p.unguardedNodes() {
 		warnings = append(warnings, Warning{Kind: WarnUnguarded, Node: node, Next: "upgrade node " + node,
-			Cause: "node " + node + " runs an older release, which would erase newer files if the store were rolled back"})
+			Cause: "node " + node + " runs an older release, which " + harm})
 	}
 	return warnings
 }

@@ -94,7 +94,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f), autoCheckWarnings(f),
 		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings,
-		homeWarnings(f))
+		homeWarnings(f), standbyWarnings(f))
 	return j
 }
 
@@ -110,6 +110,8 @@ func (j *Judgement) conclude(f *Figures, space spaceView) {
 		j.Verdict = Degraded
 	case len(f.Members) == 1 && report.ReliesOnDisks(f.Pool):
 		causes = []string{"the only node is up", diskTolerance(f), storeExposure(f)}
+	case len(f.Members) == 1 && poolOf(f).hasWholeStandby():
+		causes = []string{"the only node is up", storeExposure(f)}
 	case len(f.Members) == 1:
 		causes = []string{"the only node is up; there is no second copy"}
 	case len(f.Members) == 2:

@@ -83,6 +83,10 @@ const (
 	WarnNoMirror     WarningKind = "store_not_mirrored"
 	WarnJobDrive     WarningKind = "backup_job_shared_drive"
 
+	WarnStandbyMissing WarningKind = "standby_missing"
+	WarnStandbyStopped WarningKind = "standby_stopped" // a fault once it lasts
+	WarnStandbyStuck   WarningKind = "standby_cannot_move"
+
 	NoteAdmitted   WarningKind = "admitted"
 	NoteOneMember  WarningKind = "one_member"
 	NoteSlowCipher WarningKind = "slow_cipher"

@@ -54,7 +54,7 @@ func checkHoldsNode(c check, dir string) bool {
 	}
 	c.add(Problem, "the data directory "+dir+" holds no node: its disk is not mounted, or is new",
 		`mount the disk and start the node; only if the old disk is gone, see "Put a new disk in the same machine" `+
-			"in docs/guides/repair.md")
+			"in docs/guides/repair.md, or for a single box with a pool: dfs node adopt --help")
 	return false
 }
 

@@ -16,7 +16,7 @@ export type Status = {
 export type Warning = { cause: string; next: string };
 export type Pool = {
   copies: number; parity?: number; survives: number; saved_bytes?: number; used_bytes: number; available_bytes: number;
-  survives_disks?: number;
+  survives_disks?: number; standby?: string;
   work: {
     heal_bytes: number; convert_bytes?: number; move_bytes: number; rebalance_bytes: number; free_bytes: number;
     heal_waits?: string; convert_waits?: string; move_waits?: string; free_waits?: string;

@@ -20,6 +20,7 @@ type poolView struct {
 	UsedBytes      uint64      `json:"used_bytes"`
 	AvailableBytes uint64      `json:"available_bytes"`
 	Work           report.Work `json:"work"`
+	Standby        string      `json:"standby,omitempty"` // for people
 }
 
 // addPool gives each node of view its disks, and appends the storage nodes.
@@ -32,6 +33,7 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 	if report.ReliesOnDisks(p) && p.Safety.Survives == 0 {
 		view.Pool.SurvivesDisks = p.SurvivesDisks
 	}
+	view.Pool.Standby = v.diskText(report.StandbyText(p), p)
 	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
 	view.Pool.Work.MoveWaits = v.text(p.Work.MoveWaits)
 	for _, n := range p.Nodes {

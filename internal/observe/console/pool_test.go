@@ -25,6 +25,18 @@ func TestMonitorSeesTheCommandAfterADisksPath(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAdminSeesTheStandbysPaths(t *testing.T) {
+	p := &report.Pool{Nodes: []report.Node{{Disks: []report.Disk{{Path: "/srv/a b"}, {Path: "/srv/c"}}}},
+		Standby: &report.Standby{State: report.StandbyFollowing, Path: "/srv/a b", LagSeconds: 2, MovingTo: "/srv/c"}}
+	for isAdmin, want := range map[bool]string{
+		true: "on /srv/a b, 2s behind; moving to /srv/c", false: "on DIR, 2s behind; moving to DIR",
+	} {
+		if got := (viewer{admin: isAdmin}).status(&admin.Status{Pool: p}).Pool.Standby; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestMonitorSeesNoSnapshotsNameInAdvice(t *testing.T) {
 	const command = "dfs snapshot rm 'my secret'"
 	advice := []admin.Warning{

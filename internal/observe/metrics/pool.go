@@ -30,6 +30,9 @@ func exportPool(out sink, p *report.Pool) {
 	} {
 		out.with("op", op).gauge("pool_pending_bytes", "Data that the pool has yet to work on.", float64(bytes))
 	}
+	if p.Standby != nil {
+		exportStandby(out, *p.Standby)
+	}
 	for _, n := range p.Nodes {
 		node := out.with("node", n.ID)
 		node.flag("pool_node_up", "Whether the node reports on its disks.", n.Up)
@@ -40,6 +43,14 @@ func exportPool(out sink, p *report.Pool) {
 			}
 			exported[d.ID] = true
 		}
+	}
+}
+
+// exportStandby exports no lag without a whole standby, because 0 would say that it lacks nothing.
+func exportStandby(out sink, s report.Standby) {
+	out.with("state", string(s.State)).gauge("pool_standby_info", "The state of the standby of a lone voter's store.", 1)
+	if s.State == report.StandbyFollowing || s.State == report.StandbyStopped {
+		out.gauge("pool_standby_lag_seconds", "Age of the oldest change that the standby lacks.", float64(s.LagSeconds))
 	}
 }
 

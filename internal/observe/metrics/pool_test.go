@@ -4,11 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"dfs/blockstore/raftstore"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 )
 
 func examplePool() *report.Pool {
-	return &report.Pool{Enabled: true, Nodes: []report.Node{{ID: "s", Up: true, Disks: []report.Disk{
+	standby := &report.Standby{State: report.StandbyStopped, LagSeconds: 90, Path: "/srv/private", Problem: "/srv/private hangs"}
+	return &report.Pool{Enabled: true, Standby: standby, Nodes: []report.Node{{ID: "s", Up: true, Disks: []report.Disk{
 		{ID: "1", State: report.Draining, UsedBytes: 7, Slow: true}, {ID: "1", State: report.Refused},
 		{ID: "2", State: report.Failed, Path: "/srv/private", Problem: "/srv/private: I/O error"}}}}}
 }
@@ -23,6 +26,19 @@ func TestDisksAreExportedWithoutPaths(t *testing.T) {
 	}
 	if strings.Contains(text, "private") {
 		t.Error("the metrics have a path")
+	}
+}
+
+func TestOnlyAWholeStandbyHasALag(t *testing.T) {
+	for state, hasLag := range map[report.StandbyState]bool{report.StandbyFollowing: true, report.StandbyStopped: true,
+		report.StandbyBuilding: false, report.StandbyMissing: false, report.StandbyOff: false} {
+		node := Node{Pool: examplePool(), Status: raftstore.Status{Stats: new(raftstore.Stats)}}
+		node.Pool.Standby.State = state
+		text := get(routesOf(func() Node { return node }), "/metrics").Body.String()
+		expect.Contains(t, text, "\ndfs_pool_standby_info{state=\""+string(state)+"\"} 1\n")
+		if strings.Contains(text, "\ndfs_pool_standby_lag_seconds 90\n") != hasLag {
+			t.Errorf("%s: the metrics are:\n%s", state, text)
+		}
 	}
 }
 

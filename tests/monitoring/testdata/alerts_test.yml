@@ -92,6 +92,10 @@ tests:
       - {series: 'dfs_pool_collector_stopped', values: 0x60 1x60}
       - {series: 'dfs_pool_used_bytes', values: 80x60 90x60}
       - {series: 'dfs_pool_available_bytes', values: 20x60 10x60}
+      - {series: 'dfs_pool_standby_info{job="1", state="following"}', values: 1x60 stale}
+      - {series: 'dfs_pool_standby_info{job="1", state="stopped"}', values: _x61 1x60}
+      - {series: 'dfs_pool_standby_info{job="2", state="off"}', values: 1x60 stale}
+      - {series: 'dfs_pool_standby_info{job="2", state="missing"}', values: _x61 1x60}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 59m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -107,3 +111,5 @@ tests:
           - {labels: '{alertname="DfsPoolCollectorStopped"}', value: 1}
           - {labels: '{alertname="DfsPoolFilling"}', value: 1}
           - {labels: '{alertname="DfsPoolDiskDamaged"}', value: 1}
+          - {labels: '{alertname="DfsStandbyStopped"}', value: 1}
+          - {labels: '{alertname="DfsStandbyMissing"}', value: 1}

@@ -109,7 +109,7 @@ function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
     pool && space && el("p", el("b", bytes(space.available_bytes)), " available, as in df"),
     pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
       el("small", redundancy(pool), pending(pool.work)), drawWaits(pool.work)],
-    part("Store", used_bytes, capacity_bytes)];
+    part("Store", used_bytes, capacity_bytes), pool?.standby && el("small", `Standby: ${pool.standby}`)];
 }
 
 const diskTone = (/** @type {api.Disk} */ d) => d.slow || d.waiting ? "warn" : diskTones[d.state] ?? "bad";

@@ -1,0 +1,112 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
+)
+
+var (
+	following   = report.Standby{State: report.StandbyFollowing, Disk: "d1", Path: "/srv/disk1", LagSeconds: 1}
+	building    = report.Standby{State: report.StandbyBuilding, Disk: "d1", Path: "/srv/disk1"}
+	switchedOff = report.Standby{State: report.StandbyOff}
+	missing     = report.Standby{State: report.StandbyMissing, RoomBytes: 3 << 30, Problem: "no disk has room\nmore"}
+)
+
+func stoppedFor(seconds uint64) report.Standby {
+	return report.Standby{State: report.StandbyStopped, Disk: "d1", StoppedSeconds: seconds, Problem: "it \x1b hangs"}
+}
+
+func mirror(f *Figures) { f.Pool.MirroredStore = "a" }
+
+func falseMirror(f *Figures) { f.Pool.MirroredStore, f.Pool.UnmirroredDrive = "a", "sda" }
+
+func failFirstDisk(f *Figures) {
+	f.Pool.Nodes[0].Disks[0] = report.Disk{ID: "d1", Path: "/srv/disk1", State: report.Failed}
+}
+
+func addOlderStorageNode(f *Figures) {
+	f.Pool.Home = ""
+	f.Pool.Nodes = append(f.Pool.Nodes,
+		report.Node{ID: "s", Up: true, Storage: true, MissesOldStore: true, Disks: []report.Disk{{State: report.OK}}})
+}
+
+// The box has neither a mirror nor a backup job. The patterns match the summary, followed by a line for each warning.
+var standbyVerdictCases = map[string]struct {
+	standby report.Standby
+	change  func(f *Figures)
+	want    string
+}{
+	"following": {standby: following,
+		want: `^healthy: the only node is up; 1 more of .* may fail; if the store's disk dies, its standby has all but the last changes$`},
+	"following, with a backup job": {following, backUpBeside(""), `^healthy: .*its standby has all but.*$`},
+	"following, with a mirror":     {following, mirror, `^healthy: .*relies on its mirror, and has a standby$`},
+	"following, with a mirror of one drive": {following, falseMirror,
+		`^healthy: .*standby has all but.*\nstore_not_mirrored: .*to rely on the standby instead, run: .*=false.*$`},
+	"moving": {following, func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk2" }, `^healthy: .*has all but.*$`},
+	"unable to move": {following, func(f *Figures) { f.Pool.Standby.Problem = "no other disk has room" },
+		`^healthy: .*has all but.*\nstandby_cannot_move: .* on disk d1: no other disk has room\. Next: add a disk .*--standby DIR.*$`},
+	"following, with an older storage node": {following, addOlderStorageNode,
+		`^healthy: the only node is up; if .*has all but.*\nmisses_old_store: node s .*rolled back, and erases .*standby.*$`},
+	"off, with an older storage node": {switchedOff, addOlderStorageNode,
+		`^healthy: the only node is up; there is no second copy\nmisses_old_store: node s .*rolled back\. Next.*$`},
+
+	"off": {standby: switchedOff,
+		want: `^healthy: .*no second copy\nstore_unprotected: .*Next: keep a standby with dfs pool set --standby auto.*job add.*$`},
+	"off, with a mirror":     {switchedOff, mirror, `^healthy: .*relies on its mirror$`},
+	"off, with a backup job": {switchedOff, backUpBeside(""), `^healthy: .*since the backup of .*$`},
+	"building": {standby: building,
+		want: `^healthy: .*no second copy\nstore_unprotected: .*Next: wait for its standby, which is being built.*$`},
+	"building, with a mirror": {building, mirror, `^healthy: .*relies on its mirror$`},
+
+	"missing": {standby: missing,
+		want: `^healthy: .*no second copy\nstore_unprotected: .*no standby either: no disk has room\. Next: .*3.0 GiB free.*job add.*$`},
+	"missing, with a mirror": {missing, mirror,
+		`^healthy: .*mirror\nstandby_missing: the store has no standby: no disk has room\. Next: .*3.0 GiB.*--standby off.*$`},
+	"missing, with a backup job":             {missing, backUpBeside(""), `^healthy: .*backup of .*\nstandby_missing: .*$`},
+	"missing, with a mirror of one drive":    {missing, falseMirror, `^healthy: .*\nstore_not_mirrored: .*\nstandby_missing: .*$`},
+	"missing, in a pool across boxes":        {missing, func(f *Figures) { f.Pool.Home = "" }, `^healthy: .*\nstandby_missing: .*$`},
+	"missing before the disks have reported": {missing, func(f *Figures) { f.Pool.Settling = true }, `not known yet\. Next: .*$`},
+
+	"stopped": {standby: stoppedFor(299),
+		want: `^healthy: .*the changes that its standby lacks are lost\nstandby_stopped: .* disk d1 .*needs space now erases ` +
+			`data that the standby points to: it \\x1b hangs\. Next: check that disk.*--standby DIR.*$`},
+	"stopped for five minutes": {standby: stoppedFor(300),
+		want: `^degraded: 1 more of .*; the store's standby .* no progress for 5 minutes, .*erases.*Next: check that disk.*$`},
+	"stopped, with a successor": {stoppedFor(3600), func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk1" },
+		`^healthy: .*\nstandby_stopped: .*Next: wait for the new standby.*$`},
+	"stopped on a failed disk": {stoppedFor(300), failFirstDisk,
+		`^degraded: .*disk d1 of node a has failed; the store's standby .*Next: check it \(dmesg\); to replace it.*$`},
+	"ahead of an old store": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d1" },
+		`^degraded: CRITICAL: [^;]*; the pool's disks hold [^;]*\. Next: .*newer standby.*store aside.*dfs node adopt; to go on.*$`},
+}
+
+func boxWithStandby(s report.Standby) *Figures {
+	f := oneBox("a")
+	f.Pool.MirroredStore = ""
+	f.Pool.Standby = &s
+	return f
+}
+
+func TestVerdictsWithAStandby(t *testing.T) {
+	for name, c := range standbyVerdictCases {
+		t.Run(name, func(t *testing.T) {
+			f := boxWithStandby(c.standby)
+			if c.change != nil {
+				c.change(f)
+			}
+			expect.Match(t, c.want, summaryAndWarnings(f))
+		})
+	}
+}
+
+// Notifications tell problems apart by these fields, and would take a change in them for the end of one problem.
+func TestAStoppedStandbyStaysOneProblem(t *testing.T) {
+	warning := Judge(boxWithStandby(stoppedFor(60)), time.Now()).Warnings[0]
+	fault := Judge(boxWithStandby(stoppedFor(600)), time.Now()).Faults[0]
+	if warning.Kind != fault.Kind || warning.Node != fault.Node || warning.Subject != fault.Subject {
+		t.Errorf("the warning is %+v, and the fault is %+v", warning, fault)
+	}
+}
