@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"fmt"
 	"path"
 	"sync"
@@ -22,14 +23,15 @@ func newSalvageCommand() *cobra.Command {
 configuration or network, and never writes to those disks. If they are encrypted, the command asks for the
 recovery key. Without a terminal, it reads that from standard input.
 
-The tree goes to DEST/files. A file that lacks data gets the suffix .dfs-partial. Without --store, the command
-puts what the pool disks have into DEST/by-inode; those files lack their exact size, and may mix versions.
+The tree goes to DEST/files. A file that lacks data gets the suffix .dfs-partial. Without a store that opens,
+the command takes the newest standby on the pool disks. Pool data that no standby names goes to DEST/by-inode;
+those files lack their exact size, and may mix versions. To bring a box back from its standby, see dfs node adopt.
 A name that DEST does not take, such as why?.txt on exFAT, is changed and listed.
 
 Run the command again to continue it. The exit code is 1 if anything is not whole.`,
 		Example: "  dfs salvage --store /mnt/ssd1/dfs --disk /mnt/disk1 --disk /mnt/disk2 /mnt/usb/rescued\n" +
 			"  dfs salvage --store /mnt/ssd1/dfs --disk /mnt/disk1 --snapshot monday --path /photos rescued < key.txt\n" +
-			"  dfs salvage --disk /mnt/disk1 --disk /mnt/disk2 /mnt/usb/unnamed",
+			"  dfs salvage --disk /mnt/disk1 --disk /mnt/disk2 /mnt/usb/rescued",
 	}
 	var opt salvage.Options
 	var stores []string
@@ -55,7 +57,9 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 		}
 		o.progress.show("opening the disks")
 		report, err := salvage.Run(ctx, opt)
-		if report == nil {
+		if stderrors.Is(err, salvage.ErrNoNames) {
+			return usage(c, err)
+		} else if report == nil {
 			return err
 		}
 		if *asJSON {
@@ -84,6 +88,9 @@ func (o *operator) printSalvaged(r *salvage.Report) {
 			details += "; it is saved as " + escape.Name(l.SavedAs)
 		}
 		o.printf("%-9s %s: %s\n", l.State, escape.Name(l.Path), details)
+	}
+	if r.Standby != "" {
+		o.printf("the names are from the standby %s\n", escape.Name(r.Standby))
 	}
 	if !r.AsOf.IsZero() {
 		o.printf("the files are as of %s\n", r.AsOf.Local().Format(timeLayout))

@@ -31,6 +31,7 @@ type dest struct {
 	origin
 	dryRun          bool
 	top, unfinished *directory
+	byInode         *directory // nil until it is needed
 	rules           destname.Rules
 	drafts          atomic.Uint64 // counts the names in unfinished
 
@@ -181,6 +182,13 @@ func (d *dest) enter(p place) (_ *directory, err error) {
 	defer d.mu.Unlock()
 	d.open[dir] = true
 	return dir, nil
+}
+
+func (d *dest) enterByInode() (_ *directory, err error) {
+	if d.byInode == nil {
+		d.byInode, err = d.enter(place{d.top, byInodeName})
+	}
+	return d.byInode, err
 }
 
 func (d *dest) leave(dir *directory) {

@@ -270,6 +270,7 @@ func (f *file) count(bytes uint64) {
 		return
 	}
 	f.tally.update(func(r *Report) {
+		f.tally.whole.add(f.inode.Ino)
 		r.Whole++
 		r.WholeBytes += bytes
 		if f.isCopied {

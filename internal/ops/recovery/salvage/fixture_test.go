@@ -44,11 +44,13 @@ type fixture struct {
 	inodes []*layout.Inode
 	root   *layout.Inode
 	slots  []*slot.Image
+	state  *blockstore.State
 	want   map[string]string // the contents of the regular files, by path
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, dir: t.TempDir(), blocks: map[wal.Addr][]byte{}, want: map[string]string{}}
+	f := &fixture{t: t, dir: t.TempDir(), blocks: map[wal.Addr][]byte{}, want: map[string]string{},
+		state: blockstore.NewState()}
 	f.blocks[layout.SuperAddr()] = (&layout.Super{RootMade: true}).Encode()
 	f.root = f.newInode(syscall.S_IFDIR | 0o755)
 	f.root.Ino = layout.RootIno
@@ -174,7 +176,7 @@ func (f *fixture) saveStore() {
 	}
 	d := f.openDevice()
 	must(f.t, d.Apply(checkpointIndex, &record))
-	_, finish, err := d.Checkpoint(blockstore.NewState().Encode())
+	_, finish, err := d.Checkpoint(f.state.Encode())
 	must(f.t, err)
 	must(f.t, finish())
 	must(f.t, d.Close())

@@ -15,9 +15,8 @@ func (s inodeSet) has(ino uint64) bool { return s[ino/64]>>(ino%64)&1 != 0 }
 
 // copyNameless copies the inodes that the walk has not reached, under their numbers. Directories keep what is below them.
 func (w *treeWalk) copyNameless(ctx context.Context) error {
-	var dir *directory
 	copyIf := func(isDue func(*layout.Inode) bool) error {
-		return w.view.EachInode(w.nextInode, func(ino uint64) (err error) {
+		return w.view.EachInode(w.nextInode, func(ino uint64) error {
 			if w.seen.has(ino) || ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -25,12 +24,11 @@ func (w *treeWalk) copyNameless(ctx context.Context) error {
 			if in == nil || in.Nlink == 0 || !isDue(in) {
 				return nil
 			}
-			if dir == nil {
-				if dir, err = w.dest.enter(place{w.dest.top, byInodeName}); err != nil {
-					return err
-				}
-				w.tally.warnf("files and directories that have lost their names are in %s", byInodeName)
+			dir, err := w.dest.enterByInode()
+			if err != nil {
+				return err
 			}
+			w.tally.warnf("files and directories that have lost their names are in %s", byInodeName)
 			at := place{dir, strconv.FormatUint(ino, 10)}
 			if in.IsDir() {
 				return w.copyDir(ctx, at, in, nil)

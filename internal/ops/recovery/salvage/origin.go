@@ -41,10 +41,10 @@ func (o origin) sameAs(other origin) bool {
 
 func (o origin) String() string {
 	switch {
-	case o.Disks != nil:
-		return "the pool disks " + strings.Join(o.Disks, ", ") + " without a store"
 	case o.DamagedStore != "":
 		return "the damaged store " + o.DamagedStore
+	case o.Disks != nil:
+		return "the pool disks " + strings.Join(o.Disks, ", ") + " without a store"
 	case o.Snapshot != "":
 		return "the snapshot " + o.Snapshot + " of cluster " + o.Cluster
 	}

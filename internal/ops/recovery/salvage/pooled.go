@@ -21,29 +21,45 @@ const (
 )
 
 // preparePool is prepareTree for a run without a store.
-func (c *copier) preparePool(ctx context.Context, src *source.Source, _ Options) (origin, walk, error) {
-	files, err := src.Pool.Inventory(ctx)
-	if err != nil {
-		return origin{}, nil, err
-	}
-	var from origin
-	for _, label := range src.Pool.Labels() {
-		from.Disks = append(from.Disks, label.ID.String())
-	}
+func (c *copier) preparePool(_ context.Context, src *source.Source, _ Options) (origin, walk, error) {
 	c.single = newSingle(fsimage.Image{}, c.tally)
+	c.tally.report.ByInode = true
 	c.tally.warnf(withoutStore)
-	return from, func(ctx context.Context, emit func(step) error) error {
-		dir, err := c.dest.enter(place{c.dest.top, byInodeName})
+	return origin{Disks: diskIDs(src.Pool)}, func(ctx context.Context, emit func(step) error) error {
+		if _, err := c.dest.enterByInode(); err != nil {
+			return err
+		}
+		return c.copyPooled(ctx, src.Pool, emit, func(*source.PooledFile) bool { return true })
+	}, nil
+}
+
+func diskIDs(pool *source.Pool) (ids []string) {
+	for _, label := range pool.Labels() {
+		ids = append(ids, label.ID.String())
+	}
+	return ids
+}
+
+func (c *copier) copyPooled(ctx context.Context, pool *source.Pool, emit func(step) error,
+	isDue func(*source.PooledFile) bool,
+) error {
+	files, err := pool.Inventory(ctx)
+	if err != nil {
+		return err
+	}
+	for pooled := range files {
+		if !isDue(pooled) {
+			continue
+		}
+		dir, err := c.dest.enterByInode()
 		if err != nil {
 			return err
 		}
-		for pooled := range files {
-			if err := emit(c.pooledFile(dir, pooled).step()); err != nil {
-				return err
-			}
+		if err := emit(c.pooledFile(dir, pooled).step()); err != nil {
+			return err
 		}
-		return nil
-	}, nil
+	}
+	return nil
 }
 
 func (c *copier) pooledFile(dir *directory, pooled *source.PooledFile) *file {

@@ -17,10 +17,11 @@ type Report struct {
 	DryRun bool `json:"dry_run"`
 	// Finished is false if the run has stopped early. The other fields then describe the part that it has done.
 	Finished bool `json:"finished"`
-	// ByInode says that there was no store. A whole file then only has no gap.
+	// ByInode says that there was no store or standby. A whole file then only has no gap.
 	ByInode   bool      `json:"by_inode"`
-	AsOf      time.Time `json:"as_of,omitzero"` // of the snapshot, or of the last entry of the log
-	Snapshots []string  `json:"snapshots"`      // all that the store has
+	AsOf      time.Time `json:"as_of,omitzero"`    // of the snapshot, or of the last entry of the log
+	Snapshots []string  `json:"snapshots"`         // all that the store has
+	Standby   string    `json:"standby,omitempty"` // the directory of the one that took the store's place
 
 	Whole       uint64 `json:"whole"`         // names of any type but directories
 	WholeBytes  uint64 `json:"whole_bytes"`   // their sizes; several names of a file count once
@@ -96,10 +97,11 @@ type tally struct {
 	report    Report
 	reporter  flow.Reporter
 	readBytes uint64
+	whole     inodeSet // the files that report.Whole counts
 }
 
 func newTally(opt Options) *tally {
-	return &tally{reporter: opt.Reporter, report: Report{DryRun: opt.DryRun, ByInode: opt.Store == "",
+	return &tally{reporter: opt.Reporter, whole: inodeSet{}, report: Report{DryRun: opt.DryRun,
 		Snapshots: []string{}, NotWhole: []Loss{}, Renamed: []Rename{}, Warnings: []string{}}}
 }
 

@@ -2,7 +2,7 @@
 //
 //	DEST/salvage.json   what DEST is a copy of, so that a later run continues only the same copy
 //	DEST/files/         the tree
-//	DEST/by-inode/      the files without a name: all of them if there is no store
+//	DEST/by-inode/      the files without a name: all of them if there is neither a store nor a standby
 //	DEST/unfinished/    the files that are being written
 //
 // # Contract
@@ -11,6 +11,9 @@
 // run before. A file that lacks data gets PartialSuffix. Each run tries such a file again, and adds to what it has.
 // Nothing else in DEST is replaced, and nothing outside DEST is written. Package destname changes the names that DEST
 // does not take, in the same way in every run.
+//
+// A standby may be old or damaged, so a run with one also copies the files of a run without a store. It leaves out only
+// those that have come out whole in the tree, and of which the disks have nothing later.
 //
 // One goroutine walks and makes directories, and several write files. Their names follow in batches, in the order of the
 // walk, after one sync of DEST's file system. A directory gets its attributes after its last name.
@@ -52,11 +55,15 @@ func (o Options) Validate() error {
 		return errors.New(errors.KindInvalid, "DEST must be a path")
 	case o.Store == "" && len(o.Disks) == 0:
 		return errors.New(errors.KindInvalid, "name a member's data directory with --store, and each pool disk with --disk")
-	case o.Store == "" && (path.Clean("/"+o.Path) != "/" || o.Snapshot != ""):
-		return errors.New(errors.KindInvalid, "--path and --snapshot need --store, because pool disks know no names")
 	}
 	return nil
 }
+
+// ErrNoNames refuses a Path or a Snapshot.
+var ErrNoNames = errors.New(errors.KindInvalid, "--path and --snapshot need --store, or a disk with a standby, because "+
+	"pool data has no names")
+
+func (o Options) needsNames() bool { return path.Clean("/"+o.Path) != "/" || o.Snapshot != "" }
 
 // Run copies the files. The report is nil if the copy has not begun. Losses are in the report, and are no error.
 func Run(ctx context.Context, opt Options) (_ *Report, err error) {
@@ -82,8 +89,13 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 		c.slots = src.Pool.Survey
 	}
 	prepare := c.prepareTree
-	if src.Store == nil {
+	switch {
+	case src.Store == nil && opt.needsNames():
+		return nil, ErrNoNames
+	case src.Store == nil:
 		prepare = c.preparePool
+	case src.Standby != "":
+		prepare = c.prepareStandby
 	}
 	from, walk, err := prepare(ctx, src, opt)
 	if err != nil {
@@ -93,6 +105,9 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 		return nil, explainStop(err, opt.Dest)
 	}
 	err = c.dest.fill(ctx, walk)
+	if src.Standby != "" && !opt.needsNames() { // also after an error, which may be the standby's
+		err = cmp.Or(err, c.dest.fill(ctx, c.pooledBesideTree(src)))
+	}
 	err = cmp.Or(err, c.dest.close())
 	return t.finish(err == nil), explainStop(err, opt.Dest)
 }

@@ -17,6 +17,7 @@ import (
 type poolDisk struct {
 	*disk.Offline
 	path string
+	data string // the directory that has the copies
 	dir  os.FileInfo
 }
 
@@ -36,15 +37,15 @@ func (s *Source) openDisk(path string) error {
 		return err
 	}
 	s.closeLater(opened)
-	d := poolDisk{opened, path, info}
-	if err := s.checkLabel(d, data); err != nil {
+	d := poolDisk{opened, path, data, info}
+	if err := s.checkLabel(d); err != nil {
 		return err
 	}
 	s.Pool.add(d)
 	return nil
 }
 
-func (s *Source) checkLabel(d poolDisk, data string) error {
+func (s *Source) checkLabel(d poolDisk) error {
 	original := slices.IndexFunc(s.Pool.disks, func(other poolDisk) bool { return other.Label.ID == d.Label.ID })
 	switch {
 	case d.LabelErr == nil && original >= 0:
@@ -53,7 +54,7 @@ func (s *Source) checkLabel(d poolDisk, data string) error {
 	case d.LabelErr == nil:
 	case len(d.Copies) > 0:
 		s.opt.Warnf("the label of %s is unreadable (%v); the disk is taken to belong to the others", d.path, d.LabelErr)
-	case exists(data, "node.json"):
+	case exists(d.data, "node.json"):
 		return errors.New(errors.KindInvalid, "%s is a node's data directory; give a member's with --store", d.path)
 	default:
 		return errors.New(errors.KindNotExist, "%s is no pool disk: it has neither a readable label.json nor pool data; "+
@@ -64,16 +65,33 @@ func (s *Source) checkLabel(d poolDisk, data string) error {
 
 // matchDisks compares the disks with the store's table.
 func (s *Source) matchDisks() error {
+	if err := s.refuseForeignDisks(s.opt.Store); err != nil {
+		return err
+	}
+	s.warnOfAbsentDisks()
+	isAhead := func(d poolDisk) bool { return s.Pool.isNewer(d, s.Store.State.Pool(), s.Store.Log.Newest.Index) }
+	if i := slices.IndexFunc(s.Pool.disks, isAhead); i >= 0 {
+		s.opt.Warnf("the pool disk %s has newer data than the store %s, which is therefore stale; another member's store "+
+			"may have later files", s.Pool.disks[i].path, s.opt.Store)
+	}
+	return nil
+}
+
+func (s *Source) refuseForeignDisks(storePath string) error {
 	tab := s.Store.State.Pool()
 	for _, d := range s.Pool.disks {
 		isOwn := d.Label.Cluster == s.Store.Log.Cluster || slices.Contains(tab.Clusters, d.Label.Cluster)
 		if d.LabelErr == nil && !isOwn {
 			return errors.New(errors.KindForeign, "the pool disk %s belongs to cluster %s, and the store %s to cluster %s; "+
-				"leave that disk out", d.path, d.Label.Cluster, s.opt.Store, s.Store.Log.Cluster)
+				"leave that disk out", d.path, d.Label.Cluster, storePath, s.Store.Log.Cluster)
 		}
 	}
+	return nil
+}
+
+func (s *Source) warnOfAbsentDisks() {
 	var absent []string
-	for _, listed := range tab.Disks {
+	for _, listed := range s.Store.State.Pool().Disks {
 		if !slices.ContainsFunc(s.Pool.disks, func(d poolDisk) bool { return d.Label.ID == listed.ID }) {
 			absent = append(absent, fmt.Sprintf("%s of node %s", listed.Path, listed.Node))
 		}
@@ -81,12 +99,6 @@ func (s *Source) matchDisks() error {
 	if absent != nil {
 		s.opt.Warnf("the pool also has these disks, which may have what is missing: %s", strings.Join(absent, ", "))
 	}
-	isAhead := func(d poolDisk) bool { return s.Pool.isNewer(d, tab, s.Store.Log.Newest.Index) }
-	if i := slices.IndexFunc(s.Pool.disks, isAhead); i >= 0 {
-		s.opt.Warnf("the pool disk %s has newer data than the store %s, which is therefore stale; another member's store "+
-			"may have later files", s.Pool.disks[i].path, s.opt.Store)
-	}
-	return nil
 }
 
 // isNewer reports whether a disk has a copy or a slot that an entry after lastIndex has granted.

@@ -10,6 +10,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"io"
@@ -37,8 +38,9 @@ type Options struct {
 
 // Source is the open directories.
 type Source struct {
-	Store *Store // nil if none was given
-	Pool  *Pool
+	Store   *Store // nil if none was given, and no standby opens
+	Standby string // the path of Store, if that is a standby which was found on the disks
+	Pool    *Pool
 
 	opt    Options
 	closes []func() error
@@ -55,19 +57,28 @@ func Open(ctx context.Context, opt Options) (*Source, error) {
 }
 
 // open takes the disks first, so that a mistake there does not have to wait for the redo.
-func (s *Source) open(ctx context.Context) (err error) {
+func (s *Source) open(ctx context.Context) error {
 	for _, path := range s.opt.Disks {
 		if err := s.openDisk(path); err != nil {
 			return err
 		}
 	}
-	if s.opt.Store == "" {
-		return s.Pool.checkOneCluster()
+	var storeErr error
+	if s.opt.Store != "" {
+		if s.Store, storeErr = s.openStore(ctx, s.opt.Store); storeErr == nil {
+			return s.matchDisks()
+		} else if errors.Is(storeErr, errors.KindBusy) {
+			return storeErr
+		}
 	}
-	if s.Store, err = s.openStore(ctx, s.opt.Store); err != nil {
-		return err
+	if err := s.takeStandby(ctx); err != nil || s.Store == nil {
+		return cmp.Or(err, storeErr, s.Pool.checkOneCluster())
 	}
-	return s.matchDisks()
+	if storeErr != nil {
+		s.opt.Warnf("the store does not open, so a standby takes its place: %v", storeErr)
+	}
+	s.warnOfAbsentDisks()
+	return nil
 }
 
 // Close closes the directories, and locks those again that Open has unlocked.
