@@ -90,6 +90,7 @@ func TestSalvageFindsAStandby(t *testing.T) {
 	}
 	harness.SameTree(t, "the newer standby", trees[newer], harness.Hashes(t, dest+"/files"))
 	checkNameless(dest, "third")
+	c.Says(t, "from the standby "+newer, "salvage", "-n", "--disk", box.Disks[1].Dir, "--disk", box.Disks[0].Dir, dest)
 
 	dest = t.TempDir()
 	c.Do(t, command("--snapshot", "first", dest)...)
