@@ -57,23 +57,26 @@ step_disaster() {
 	[ "$(hash_tree)" = "$files" ]
 }
 
+await_standby() { eventually on box1 'dfs status | grep "^standby of the store: on "'; }
+
 # A plain disk stands in for the mirror, because a container cannot assemble one.
 step_mirror() {
 	replace_all_boxes
 	join_plain_storage_node
 
-	say "one box starts on a mirror"
-	pool_disk box1 /srv/mirror
+	say "one box starts, and gets a standby"
 	local disk
 	for disk in 1 2 3; do pool_disk box1 "/srv/disk$disk"; done
 	follow docs/guides/pool.md 'One box'
-	on box1 'dfs status --wait-healthy && test -d /srv/mirror/node/blocks'
+	on box1 'dfs status --wait-healthy'
+	await_standby
 
 	say "its pool spreads to a second box, and returns"
 	pool_disk box2 /srv/disk1
 	follow docs/guides/pool.md 'Grow from one box'
 	follow docs/guides/pool.md 'Shrink to one box'
 	on box1 'dfs status --wait-healthy'
+	await_standby
 	pull_plug box2
 	new_box box2
 
