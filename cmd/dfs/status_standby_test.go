@@ -33,7 +33,7 @@ func TestTheStandbyHasOneLine(t *testing.T) {
 		if s.Problem != "" {
 			want += ": " + s.Problem
 		}
-		expect.Match(t, "\nsafety .*\nstandby "+regexp.QuoteMeta(want)+"\nwork ", poolStatus)
+		expect.Match(t, "(?-s)\nsafety .*\nstandby "+regexp.QuoteMeta(want)+"\nwork ", poolStatus)
 	}
 }
 

@@ -97,7 +97,7 @@ func TestVerdictsWithAStandby(t *testing.T) {
 			if c.change != nil {
 				c.change(f)
 			}
-			expect.Match(t, c.want, summaryAndWarnings(f))
+			expect.Match(t, "(?-s)"+c.want, summaryAndWarnings(f)) // so that a further warning fails
 		})
 	}
 }
