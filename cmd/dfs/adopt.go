@@ -1,17 +1,20 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"dfs/admin"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 	"dfs/internal/ops/setup"
 	"dfs/internal/pool/disk"
 )
@@ -19,24 +22,30 @@ import (
 func newAdoptCommand() *cobra.Command {
 	var opt setup.AdoptOptions
 	c := &cobra.Command{
-		Use: "adopt [--data DIR]", Short: "take back the store and pool disks of a reinstalled lone box", Args: noArgs,
+		Use: "adopt [--data DIR] [--disk DIR]...", Short: "bring a lone box back after it has lost its system or its SSD", Args: noArgs,
 		Long: `Write a new configuration for the store of a cluster with one member, take its pool disks back, and start the
 service. Mount the disks first. The command finds those at their old paths, and formats nothing.
 
-The node keeps its name and all data. An encrypted store asks for its passphrase or recovery key, and keeps both.
-The certificate authority is new, so other machines must log in again. The output lists what else to set up.
+If the store's disk is dead, give an empty --data on a new one, and each pool disk with --disk. The command copies the
+newest standby from there, and runs dfs fsck. The changes of the last seconds are lost.
+
+The node keeps its name and its data. An encrypted box asks for its passphrase or recovery key, and keeps both.
+If the configuration is lost, the certificate authority is new, so other machines must log in again. The output lists
+what else to set up.
 
 Repeat the command if it was interrupted, or a disk was missing. That keeps the keys, and restarts the service.
 If the cluster has other members, use dfs join --replace instead.
 
-The command refuses a store that is older than its pool disks, such as a mirror's stale half.`,
-		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/new1 --disk /mnt/new2",
+The command refuses a store that is older than its pool disks, such as a mirror's stale half, or a standby that had
+stopped.`,
+		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/disk1 --disk /mnt/disk2",
 		RunE:    func(c *cobra.Command, _ []string) error { return runAdopt(c, opt) },
 	}
 	addPlaceFlags(c, &opt.NodeOptions)
+	addAdmitFlag(c, &opt.AllowUnencrypted)
 	c.Flags().BoolVar(&opt.AcceptOldStore, "accept-old-store", false,
 		"go on although the pool disks hold data that the store does not know")
-	c.Flag("disk").Usage = "a pool disk's `DIR`, if that is not its old path (repeatable)"
+	c.Flag("disk").Usage = "a pool disk's `DIR`, if that is not its old path or the store is lost (repeatable)"
 	c.Flag("listen").Usage = "`HOST:PORT` to listen on (default: every interface, at the old port)"
 	c.Flag("advertise").Usage = "`HOST:PORT` at which others reach this node (default: the old address if this machine " +
 		"has it, else its main one)"
@@ -46,6 +55,18 @@ The command refuses a store that is older than its pool disks, such as a mirror'
 func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 	if opt.Data != "" {
 		opt.Data = outerDir(opt.Data).Path
+	}
+	o := newOperator(c)
+	defer o.progress.end()
+	opt.AskForKey = func() (string, error) {
+		typed, err := readTyped(c, unlockPrompt)
+		if err != nil {
+			return "", fmt.Errorf("the pool disks need their passphrase or recovery key: %w", err)
+		}
+		return typed, nil
+	}
+	opt.Copying = func(standby string, bytes uint64) {
+		o.printf("copying %s from the standby %s\n", parse.SizeText(bytes), escape.ShellWord(standby))
 	}
 	a, err := setup.Adopt(c.Context(), opt, func(store vault.Dir) error {
 		if err := runUnlock(c, store, nil, false); err != nil {
@@ -59,26 +80,61 @@ func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 	if err := say(c, adoptionText(a, configArgument(c))+setUpAgainText(a)); err != nil || !a.Started {
 		return err
 	}
-	o := newOperator(c)
-	defer o.progress.end()
 	if err := a.Await(c.Context(), o.showEvent); err != nil {
 		return errors.New(errors.KindOf(err), "%w\nthe node was started; see dfs status, or repeat this command", err)
 	}
 	o.printf("node %s runs (see: dfs status)\n", a.ID)
+	if a.Standby != "" && a.IsRecovered {
+		if err := o.checkAdopted(c.Context(), a); err != nil {
+			return errors.New(errors.KindOf(err), "%w\nthe node runs, but has not passed its check; see: dfs fsck", err)
+		}
+	}
 	return o.printErr
+}
+
+// checkAdopted does what dfs fsck does.
+func (o *operator) checkAdopted(ctx context.Context, a *setup.Adoption) (err error) {
+	if o.target, err = a.Config.Target(nil); err != nil {
+		return err
+	}
+	if o.client, err = admin.Dial(ctx, o.target.Addrs, admin.Options{Dial: o.target.Dial}); err != nil {
+		return err
+	}
+	defer o.client.Close()
+	report, err := o.client.Fsck(ctx, "", func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) })
+	if err != nil {
+		return err
+	}
+	o.client.NoteFsck(ctx, report)
+	o.printFsckReport(report)
+	o.showLosses(report, false)
+	if err := report.Err(); err != nil {
+		return err
+	}
+	return o.resumeCheckedPool(ctx, report)
 }
 
 // adoptionText takes the result of configArgument.
 func adoptionText(a *setup.Adoption, config string) string {
 	text := "This machine has its store back.\n"
-	if a.Resumed {
+	if a.Standby != "" {
+		text = "This machine has its store back, from a standby. Changes after its last one are lost.\n" +
+			"  standby        " + escape.Line(a.Standby) + "\n"
+	} else if a.Resumed {
 		text = "This machine keeps its keys and its configuration.\n"
-	} else if !a.Written.IsZero() {
+	}
+	if !a.Written.IsZero() {
 		text += "  last written   " + a.Written.Local().Format(time.DateTime) + "\n"
 	}
 	text += nodeText(a.Node)
 	if !a.Started {
 		text += "If its address is new, then run: dfs node move" + config + "\n"
+	}
+	if isChecked := a.Started && a.Standby != ""; a.IsRecovered && !isChecked {
+		text += "The pool frees no space until the running node has passed: dfs fsck" + config + "\n"
+	}
+	for _, cause := range a.Skipped {
+		text += "warning: a newer standby may have been left out, because " + escape.Error(cause) + "\n"
 	}
 	for _, d := range a.Disks {
 		if d.Found {
@@ -102,12 +158,25 @@ func adoptionText(a *setup.Adoption, config string) string {
 
 // setUpAgainText lists what was only on the system disk.
 func setUpAgainText(a *setup.Adoption) string {
+	if a.Standby != "" && a.Resumed {
+		return `
+This machine keeps its keys and its configuration. Still to do:
+  mounts          dfs umount --force DIR, and mount again, on each machine
+  backup jobs     dfs backup job add, for each job
+  storage nodes   restart each, if there are any
+
+`
+	}
+	jobs := "each job that writes to a local disk"
+	if a.Standby != "" { // it lacks their credentials
+		jobs = "each job"
+	}
 	text := `
 Set up again what was only on the old system disk:
   /etc/fstab      the lines for the store, the pool disks and dfs mounts
   dfs.yaml        settings of your own, such as http
   shares          dfs share enable; the accounts are kept
-  backup jobs     dfs backup job add, for each job that writes to a local disk
+  backup jobs     dfs backup job add, for ` + jobs + `
   other machines  dfs login --force TOKEN (from dfs token create --role mount), and mount again
 `
 	if slices.ContainsFunc(a.LostKeys, func(e roster.Entry) bool { return e.Role == pki.RoleStorage }) {

@@ -23,6 +23,9 @@ import (
 // server is nil without --http.
 func openStore(ctx context.Context, opt *node.Options, configured *config.Config, server *web.Server, events *console.Events,
 ) (err error) {
+	if err := setup.CheckNotAdopting(opt.Data); err != nil {
+		return err
+	}
 	store := vault.At(opt.Data)
 	if configured == nil {
 		if state, err := store.State(); err == nil && state.IsEncrypted() {

@@ -20,6 +20,8 @@ import (
 // typedBytesMax bounds a passphrase or a key file on standard input.
 const typedBytesMax = 64 << 10
 
+const unlockPrompt = "Passphrase or recovery key: "
+
 func newUnlockCommand() *cobra.Command {
 	var check bool
 	c := &cobra.Command{
@@ -89,7 +91,7 @@ func runUnlock(c *cobra.Command, dir vault.Dir, own *config.Config, check bool) 
 	if _, err := dir.Key(); err == nil && !check {
 		return say(c, name+" is unlocked already.\n")
 	}
-	typed, err := readTyped(c, "Passphrase or recovery key: ")
+	typed, err := readTyped(c, unlockPrompt)
 	switch {
 	case err != nil:
 		return err

@@ -43,6 +43,18 @@ func Inspect(data string) (*blockstore.State, membership.Stored, error) {
 	return state, stored, cmp.Or(err, dev.Close())
 }
 
+// Recover makes the stopped node in data the only member of a new cluster, even if it is the only voter already.
+func Recover(data string) error {
+	log := slog.New(slog.DiscardHandler) // each failure also reaches its caller
+	dev, err := openStoppedDevice(data, log)
+	if err != nil {
+		return err
+	}
+	replica := raftstore.Options{Dir: data, Device: dev, Logger: log}
+	_, err = replica.Stopped().Recover()
+	return cmp.Or(err, dev.Close())
+}
+
 func openStoppedDevice(data string, log *slog.Logger) (*device.Device, error) {
 	node, incarnation, err := raftstore.Identity(data)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"dfs/internal/base/hostfile/fscrypt"
 )
 
-// AdmitFlag is the flag of dfs init, dfs join and dfs disk add that leads to Dir.Admit.
+// AdmitFlag is the flag of dfs init, dfs join, dfs disk add and dfs node adopt that leads to Dir.Admit.
 const AdmitFlag = "--allow-unencrypted"
 
 // kernelFeature exists if the kernel's ext4 can encrypt.

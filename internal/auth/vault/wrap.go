@@ -81,6 +81,20 @@ func (d Dir) KeepWrap(name string, to Recipient) (changed bool, _ error) {
 	return true, d.writeWrap(name, key, wrap{Recipient: to})
 }
 
+// InheritWrap wraps the key of a new vault for whom another vault's wrap of that name is, with its date and its earlier
+// recipients. If that wrap is missing or unreadable, it takes fallback, which may be empty.
+func (d Dir) InheritWrap(name string, from Dir, fallback Recipient) error {
+	w, err := from.readWrap(name)
+	if err != nil {
+		w = wrap{Recipient: fallback}
+	}
+	key, err := d.Key()
+	if err != nil || w.Public == "" {
+		return err
+	}
+	return d.writeWrap(name, key, w)
+}
+
 // RemoveWrap succeeds if the wrap is gone already.
 func (d Dir) RemoveWrap(name string) error { return d.Remove(d.wrapPath(name)) }
 

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 
 	"dfs/internal/base/errors"
@@ -25,12 +26,19 @@ func Locate(data string, dirs []string) (disks []Location, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	paths := slices.Clone(dirs)
 	for _, r := range m.records() {
 		if r.ID != 0 {
 			disks = append(disks, Location{ID: r.ID, Path: r.Path})
-			paths = append(paths, r.Path)
 		}
+	}
+	return LocateAmong(disks, dirs)
+}
+
+// LocateAmong is Locate for a list of disks that are not found yet.
+func LocateAmong(known []Location, dirs []string) ([]Location, error) {
+	disks, paths := slices.Clone(known), slices.Clone(dirs)
+	for _, d := range known {
+		paths = append(paths, d.Path)
 	}
 	for _, path := range paths {
 		label, err := disk.PeekLabel(path)
@@ -59,6 +67,23 @@ func errNotOwnDisk(path string, labelErr error) error {
 	}
 	return errors.New(errors.KindForeign, "%s is none of this store's pool disks (%s): mount the right disk there; "+
 		"or leave it out, and later run: dfs disk add %[1]s", escape.ShellWord(path), cause)
+}
+
+// Remember gives a stopped node its list of disks anew. cluster is any id that the pool's table lists. listed are the
+// paths in the node's settings. The node will format none of them, because each may be the bare mount point of a lost disk.
+func Remember(data, cluster string, disks []Location, listed []string) error {
+	m, err := loadMemory(data)
+	if err != nil {
+		return err
+	}
+	var records []record
+	for _, path := range listed {
+		records = append(records, record{Path: filepath.Clean(path)})
+	}
+	for _, d := range disks {
+		records = append(records, record{Path: d.Path, ID: d.ID, Cluster: cluster})
+	}
+	return m.remember(records...)
 }
 
 // Relocate makes a stopped node remember the result of Locate.

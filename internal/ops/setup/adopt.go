@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
@@ -30,10 +31,16 @@ type Adoption struct {
 	Disks []storage.Location
 	// NewerDisk is the path of a disk with data that the store does not know, or "".
 	NewerDisk string
+	// Standby is the path of the standby that was copied, or "" if the store was there.
+	Standby string
+	// Skipped names the disks and standbys that could not be read. They may have been newer than Standby.
+	Skipped []error
+	// IsRecovered says that the pool will free nothing until it has passed fsck.
+	IsRecovered bool
+	Written     time.Time // of the newest log entry, if that is known
 
 	// The other fields are empty if the Node is Resumed.
 
-	Written time.Time // of the newest log entry, if that is known
 	// LostKeys are those of the other machines and of shares. They were valid under the lost CA.
 	LostKeys []roster.Entry
 	// NeedsUpgrade says that the store's formats have no place for enrolled keys yet.
@@ -45,10 +52,16 @@ type AdoptOptions struct {
 	NodeOptions
 	// AcceptOldStore goes on although the pool disks are newer than the store.
 	AcceptOldStore bool
+	// AskForKey returns the passphrase or the recovery key, for the disks. Adopt calls it at most once.
+	AskForKey func() (string, error)
+	// Copying hears that the copy of a standby begins.
+	Copying func(standby string, bytes uint64)
 }
 
 // Adopt gives a new configuration, with a new CA, to the store of a cluster's only voter, and starts the service. It takes
 // opt.Disks as further places of the store's pool disks, and formats none. It calls unlock if the store is locked.
+//
+// If opt.Data is empty or absent, Adopt first copies the newest standby on the pool disks there.
 //
 // If the configuration is in place, Adopt keeps it, looks for the disks again, and restarts the service.
 func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) (*Adoption, error) {
@@ -66,22 +79,24 @@ func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) 
 	if opt.Data, err = dataToAdopt(opt.NodeOptions, current); err != nil {
 		return nil, err
 	}
-	store, err := openStore(opt.Data, unlock)
+	a := new(Adoption)
+	var store string
+	var old *loneStore
+	if lacksStore(opt.Data) {
+		store, old, err = a.takeStandby(ctx, opt, dirs, current)
+	} else if store, err = openStore(opt.Data, unlock); err == nil {
+		err = a.checkStore(ctx, opt, dirs, store)
+	}
 	if err != nil {
 		return nil, err
 	}
-	a := new(Adoption)
-	if a.Disks, err = locateDisks(store, dirs, s.Dir); err != nil {
-		return nil, errors.New(errors.KindOf(err), "nothing was changed: %w", err)
-	}
-	if a.NewerDisk = findNewerDisk(ctx, store, a.Disks); a.NewerDisk != "" && !opt.AcceptOldStore {
-		return nil, cmp.Or(ReturnToOwner(store), errOldStore(opt.Data, a.NewerDisk))
-	}
-	if current == nil {
-		err = a.configure(ctx, s, opt.NodeOptions, store)
-	} else {
+	if current != nil {
 		a.Node = nodeOf(current)
 		a.Resumed = true
+	} else if old != nil {
+		err = a.configure(ctx, s, opt.NodeOptions, old)
+	} else if old, err = inspectLoneStore(opt.Data, store); err == nil {
+		err = a.configure(ctx, s, opt.NodeOptions, old)
 	}
 	if err == nil {
 		err = a.takeDisks(ctx, store)
@@ -109,22 +124,29 @@ func dataToAdopt(opt NodeOptions, current *config.Config) (string, error) {
 		"if you no longer need it or its node, repeat this command after: %s", current.Dir, next)
 }
 
-func locateDisks(store string, dirs []string, configDir string) ([]storage.Location, error) {
-	disks, err := storage.Locate(store, dirs)
+// checkStore finds the disks of a store that is in place, and compares its age with theirs.
+func (a *Adoption) checkStore(ctx context.Context, opt AdoptOptions, dirs []string, store string) (err error) {
+	a.Disks, err = storage.Locate(store, dirs)
+	if err := cmp.Or(err, checkDiskPaths(a.Disks, opt.ConfigDir)); err != nil {
+		return errors.New(errors.KindOf(err), "nothing was changed: %w", err)
+	}
+	if err := a.checkAge(ctx, opt.Data, store); err != nil && !opt.AcceptOldStore {
+		return cmp.Or(ReturnToOwner(store), err)
+	}
+	return nil
+}
+
+func checkDiskPaths(disks []storage.Location, configDir string) (err error) {
 	if isService(configDir) {
 		for _, d := range disks {
 			err = cmp.Or(err, systemd.CheckDiskPath(d.Path))
 		}
 	}
-	return disks, err
+	return err
 }
 
 // configure writes the configuration. The node's first term as leader puts the new roster into the store.
-func (a *Adoption) configure(ctx context.Context, s *staging, opt NodeOptions, store string) error {
-	old, err := inspectLoneStore(opt.Data, store)
-	if err != nil {
-		return err
-	}
+func (a *Adoption) configure(ctx context.Context, s *staging, opt NodeOptions, old *loneStore) error {
 	opt.ID = string(old.Node)
 	keepAddress(&opt, old.Address)
 	p, err := makePlan(ctx, opt, s.Dir, nil)
@@ -143,7 +165,7 @@ func (a *Adoption) configure(ctx context.Context, s *staging, opt NodeOptions, s
 	s.Cluster, s.Server = []string{p.advertise}, p.settings()
 	a.Node = nodeOf(&s.Config)
 	a.Written = old.Written
-	a.NeedsUpgrade = !old.hasCatalog
+	a.NeedsUpgrade = !old.state.Features().Has(blockstore.FeatureCatalog)
 	for _, e := range old.roster.Entries {
 		if e.Node != p.id {
 			a.LostKeys = append(a.LostKeys, e)

@@ -1,10 +1,15 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"slices"
+	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/node"
@@ -14,27 +19,83 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// findNewerDisk returns the path of a disk that is ahead of the store, or "". It skips a store or a disk that it cannot
+// standbyLagMax is by how much the disks may be newer than a standby that was working when the store died.
+const standbyLagMax = 5 * time.Minute
+
+// checkAge sets NewerDisk, and returns the refusal of an old store. It skips a store, a disk or a standby that it cannot
 // read, because the node makes the same test before it changes a disk.
-func findNewerDisk(ctx context.Context, store string, disks []storage.Location) string {
+func (a *Adoption) checkAge(ctx context.Context, data, store string) error {
 	state, stored, err := node.Inspect(store)
 	if err != nil || len(stored.OtherVoters) > 0 { // their logs may be longer
+		return nil
+	}
+	clusters := state.Pool().Clusters
+	a.IsRecovered = len(clusters) > 0 && !slices.Contains(clusters, stored.Cluster)
+	if a.IsRecovered {
+		return nil
+	}
+	a.NewerDisk = findNewerDisk(ctx, state, stored.LastIndex, a.Disks)
+	for _, d := range a.Disks {
+		if !d.Found {
+			continue
+		}
+		standbys, _ := inspectDisk(d.Path)
+		for _, s := range standbys {
+			if s.stamp().Compare(stampOf(state, stored)) > 0 {
+				a.NewerDisk = d.Path
+				return errOldStore(data, d.Path, "\n  The standby on that disk was last changed at "+timeText(s.Written)+
+					". To take it, move the store aside, and repeat this command with a --disk for each pool disk:\n    "+
+					advice.MoveContentsAside(data))
+			}
+		}
+	}
+	if a.NewerDisk != "" {
+		return errOldStore(data, a.NewerDisk, "")
+	}
+	return nil
+}
+
+// findDiskWrittenLater returns the path of a disk which proves that the standby had stopped, or "". The frontier alone
+// does not, because the disks are ahead of each standby by some seconds. The times alone do not either, because a disk
+// erases long after the last entry.
+func (s *standby) findDiskWrittenLater(ctx context.Context, disks []storage.Location) string {
+	newer := findNewerDisk(ctx, s.state, s.LastIndex, disks)
+	wasWrittenLater := func(d storage.Location) bool { return d.Found && hasCopyAfter(d.Path, s.Written.Add(standbyLagMax)) }
+	if newer == "" || !slices.ContainsFunc(disks, wasWrittenLater) {
 		return ""
 	}
-	table := state.Pool()
-	if wasJustRecovered := len(table.Clusters) > 0 && !slices.Contains(table.Clusters, stored.Cluster); wasJustRecovered {
-		return ""
+	return newer
+}
+
+// hasCopyAfter reports whether a copy on a disk is known to have changed after a time.
+func hasCopyAfter(path string, limit time.Time) bool {
+	dir, err := vault.At(path).Data()
+	if err != nil {
+		return false
 	}
-	limit := table.Frontier(stored.LastIndex)
+	opened, err := disk.OpenOffline(dir)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = opened.Close() }() // it was only read
+	return slices.ContainsFunc(opened.Copies, func(c disk.OfflineCopy) bool {
+		info, err := os.Stat(c.Path)
+		return err == nil && info.ModTime().After(limit)
+	})
+}
+
+// findNewerDisk returns the path of a disk that is ahead of a state, or "". It unlocks all disks whose keys the state has.
+func findNewerDisk(ctx context.Context, state *blockstore.State, lastIndex uint64, disks []storage.Location) (newer string) {
+	limit := state.Pool().Frontier(lastIndex)
 	for _, d := range disks {
 		if !d.Found {
 			continue
 		}
 		if shown, err := readFrontier(ctx, d.Path, state); err == nil && shown.IsAheadOf(limit) {
-			return d.Path
+			newer = cmp.Or(newer, d.Path)
 		}
 	}
-	return ""
+	return newer
 }
 
 // readFrontier unlocks an encrypted disk with its key from the state.
@@ -56,9 +117,23 @@ func readFrontier(ctx context.Context, path string, state *blockstore.State) (sl
 	return opened.Frontier(ctx)
 }
 
-func errOldStore(data, newerDisk string) error {
+func errOldStore(data, newerDisk, standbyAdvice string) error {
 	return errors.New(errors.KindStale, `the store in %s is older than its pool: %s holds data that the store does not know. Nothing was changed.
-  If a newer store exists, such as a mirror's other half, mount it, and give it with --data.
+  If a newer store exists, such as a mirror's other half, mount it, and give it with --data.%s
   To go on without the newer files, repeat this command with --accept-old-store.`,
-		escape.ShellWord(data), escape.ShellWord(newerDisk))
+		escape.ShellWord(data), escape.ShellWord(newerDisk), standbyAdvice)
+}
+
+func errOldStandby(s *standby, newerDisk string, skipped []error) error {
+	return errors.New(errors.KindStale, `the standby %s had stopped: it was last changed at %s, and %s holds later data. Nothing was changed.%s
+  If the store or a pool disk with a newer standby exists, mount it, and give it with --data or --disk.
+  To go on without the newer files, repeat this command with --accept-old-store.`,
+		escape.ShellWord(s.path), timeText(s.Written), escape.ShellWord(newerDisk), listOf(skipped))
+}
+
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.Local().Format(time.DateTime)
 }

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/node"
+	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/cutplan"
 	"dfs/internal/vocab/membership"
 )
@@ -36,10 +37,6 @@ func openStore(data string, unlock func(vault.Dir) error) (string, error) {
 	case node.IsStorageDir(data):
 		return "", errors.New(errors.KindInvalid, "%s belongs to a storage node, and nothing was changed: run "+
 			"dfs token create --role storage on a member, and here: dfs join --id OLD_ID --data %[1]s TOKEN", name)
-	case !hasRun(data):
-		return "", errors.New(errors.KindNotExist, "%s holds no store, and nothing was changed: mount the store's disk, "+
-			"and give the directory that has node.json with --data; if the store is lost, see dfs restore --help, or "+
-			"without a backup, dfs salvage --help", name)
 	case state == vault.Locked:
 		if err := unlock(dir); err != nil {
 			return "", err
@@ -51,8 +48,13 @@ func openStore(data string, unlock func(vault.Dir) error) (string, error) {
 // loneStore is what the store of a cluster's only voter knows of its lost configuration.
 type loneStore struct {
 	membership.Stored
-	roster     *roster.Roster // empty for a plain cluster
-	hasCatalog bool
+	state  *blockstore.State
+	roster *roster.Roster // empty for a plain cluster
+}
+
+// stampOf orders the versions of a store.
+func stampOf(state *blockstore.State, stored membership.Stored) slot.Stamp {
+	return slot.Stamp{Timeline: state.Pool().Timeline, Index: stored.LastIndex}
 }
 
 // inspectLoneStore takes the data directory, and the result of openStore.
@@ -70,6 +72,11 @@ func inspectLoneStore(data, store string) (*loneStore, error) {
 	case len(stored.OtherVoters) > 0:
 		return nil, errNotAlone(name, stored)
 	}
+	return newLoneStore(state, stored, data)
+}
+
+// newLoneStore takes the data directory or the pool disk in which the state lies.
+func newLoneStore(state *blockstore.State, stored membership.Stored, data string) (*loneStore, error) {
 	rows := map[string][]byte{}
 	for _, e := range state.CatalogList(roster.Prefix) {
 		rows[e.Key] = e.Value
@@ -81,7 +88,7 @@ func inspectLoneStore(data, store string) (*loneStore, error) {
 	if r.Encryption == nil && isVault(data) { // the node was cut off before it had stored its roster
 		r.Encryption = &roster.Encryption{Recovery: vault.At(data).RecipientOf(vault.RecoveryWrap)}
 	}
-	return &loneStore{Stored: stored, roster: r, hasCatalog: state.Features().Has(blockstore.FeatureCatalog)}, nil
+	return &loneStore{Stored: stored, state: state, roster: r}, nil
 }
 
 func errNotAlone(data string, stored membership.Stored) error {

@@ -12,4 +12,16 @@
 //
 // The mark lives in the data directory, not in the settings. So a founder whose disk was emptied cannot found a second
 // cluster with the first one's keys.
+//
+// # From a standby to a store
+//
+// Adopt only opens and reads the standby. It fills an empty data directory in these steps:
+//
+//  1. The directory gets the mark "adopting". No node starts beside it.
+//  2. In an encrypted cluster, the directory becomes a vault.
+//  3. The standby's files are copied and synced.
+//  4. The copy is recovered as by dfs node recover, and gets its list of disks.
+//  5. The mark is removed. From here on the directory is a store like any other.
+//
+// If Adopt finds the mark and a standby that opens, it deletes what steps 2 to 4 have made, and starts over.
 package setup

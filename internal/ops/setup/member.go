@@ -57,7 +57,8 @@ func FindCluster(opt *node.Options, c *config.Config) error {
 		opt.Join, opt.Bootstrap = nil, map[blockstore.NodeID]string{opt.ID: own}
 	case len(opt.Join) == 0 && !hasRun(opt.Data):
 		return errors.New(errors.KindInvalid, "the data directory %s is empty, and %s names no other node to copy from: "+
-			"is the data disk mounted?", opt.Data, c.File())
+			"is the data disk mounted? If it is dead, mount a new one, and run: dfs node adopt --disk DIR, with each pool disk",
+			opt.Data, c.File())
 	}
 	return nil
 }

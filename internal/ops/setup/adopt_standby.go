@@ -1,0 +1,229 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
+	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/client/config"
+	"dfs/internal/node"
+	"dfs/internal/node/poolleader"
+	"dfs/internal/node/storage"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/standbydir"
+)
+
+// standby is a whole standby that opens.
+type standby struct {
+	*loneStore
+	path string
+	disk vault.Dir
+}
+
+func (s *standby) stamp() slot.Stamp { return stampOf(s.state, s.Stored) }
+
+// disks returns the node's disks at the paths that the standby knows.
+func (s *standby) disks() (disks []storage.Location) {
+	for _, d := range s.state.Pool().Disks {
+		if d.Node == string(s.Node) {
+			disks = append(disks, storage.Location{ID: d.ID, Path: d.Path})
+		}
+	}
+	return disks
+}
+
+// standbySearch looks for standbys on pool disks. Each one that it finds has the paths and the keys of further disks.
+type standbySearch struct {
+	queued, pending []string // the paths of disks
+	found           []*standby
+	skipped         []error // each names a disk or a standby that cannot be read
+}
+
+// chooseStandby returns the newest standby of the node that has the disks in dirs. current may be nil.
+func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []string, current *config.Config,
+) (*standby, error) {
+	if current != nil {
+		dirs = slices.Concat(dirs, current.Disks())
+	}
+	var search standbySearch
+	var unlabelled []error
+	for _, dir := range dirs {
+		if _, err := disk.PeekLabel(dir); err != nil {
+			unlabelled = append(unlabelled, errors.New(errors.KindOf(err), "%s is no pool disk: %w", escape.ShellWord(dir), err))
+		} else {
+			search.queue(dir)
+		}
+	}
+	if err := search.run(ctx, opt.AskForKey); err != nil {
+		return nil, err
+	}
+	if len(search.found) == 0 {
+		return nil, errNoStandby(opt.Data, slices.Concat(search.skipped, unlabelled))
+	}
+	newest := slices.MaxFunc(search.found, func(a, b *standby) int { return a.stamp().Compare(b.stamp()) })
+	switch name := escape.ShellWord(newest.path); {
+	case current != nil && current.ServerValue("id") != string(newest.Node):
+		return nil, errors.New(errors.KindForeign, "the standby %s belongs to node %s, but %s is of node %s, and nothing was "+
+			"changed: give this node's disks, or another --config", name, newest.Node, current.File(), current.ServerValue("id"))
+	case len(newest.OtherVoters) > 0:
+		return nil, errors.New(errors.KindInvalid, "by the standby %s, the cluster has other members (%s), and nothing was "+
+			"changed: they have the store, so see dfs join --help for --replace; if all are lost, see dfs salvage --help",
+			name, strings.Join(newest.OtherVoters, ", "))
+	}
+	a.Skipped = search.skipped
+	return newest, nil
+}
+
+func errNoStandby(data string, causes []error) error {
+	return errors.New(errors.KindNotExist, `%s holds no store, and nothing was changed: mount the store's disk, and give the directory that has node.json with --data.
+If that disk is dead, mount all pool disks, and give each with --disk. No usable standby of the store was found so far.%s
+Without a standby, see dfs restore --help, or without a backup, dfs salvage --help`, escape.ShellWord(data), listOf(causes))
+}
+
+// listOf begins a line for each error.
+func listOf(causes []error) (text string) {
+	for _, cause := range causes {
+		text += "\n  " + cause.Error()
+	}
+	return text
+}
+
+func (s *standbySearch) queue(path string) {
+	if !slices.ContainsFunc(s.queued, func(other string) bool { return hostfile.Same(other, path) }) {
+		s.queued, s.pending = append(s.queued, path), append(s.pending, path)
+	}
+}
+
+// run calls ask at most once, and only for disks whose keys no standby has.
+func (s *standbySearch) run(ctx context.Context, ask func() (string, error)) (err error) {
+	var typed string
+	for len(s.pending) > 0 && ctx.Err() == nil {
+		if i := slices.IndexFunc(s.pending, s.tryStoredKeys); i >= 0 {
+			path := s.pending[i]
+			s.pending = slices.Delete(s.pending, i, i+1)
+			if err := s.searchDisk(path); err != nil {
+				return err
+			}
+			continue
+		}
+		if typed == "" {
+			if typed, err = ask(); err != nil {
+				return err
+			}
+		}
+		if refusals := unlockAny(s.pending, typed); refusals != nil {
+			s.skipped = append(s.skipped, refusals...)
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// tryStoredKeys returns false if the disk stays locked.
+func (s *standbySearch) tryStoredKeys(path string) bool {
+	dir := vault.At(path)
+	if state, _ := dir.State(); state != vault.Locked { // inspectDisk reports an error
+		return true
+	}
+	id, _ := dir.ID() // State has read it
+	return slices.ContainsFunc(s.found, func(f *standby) bool { return dir.Unlock(poolleader.StoredKey(f.state, id)) == nil })
+}
+
+// unlockAny unlocks one of the disks, or else says for each why it stays locked.
+func unlockAny(paths []string, typed string) (refusals []error) {
+	for _, path := range paths {
+		dir := vault.At(path)
+		key, err := dir.KeyFor(typed)
+		if err == nil {
+			err = dir.Unlock(key)
+		}
+		if err == nil {
+			return nil
+		}
+		refusals = append(refusals, errors.New(errors.KindOf(err), "%s stays locked: %w", escape.ShellWord(path), err))
+	}
+	return refusals
+}
+
+// searchDisk also queues the disks that the standbys on this one know.
+func (s *standbySearch) searchDisk(path string) error {
+	found, skipped := inspectDisk(path)
+	if slices.ContainsFunc(skipped, func(err error) bool { return errors.Is(err, errors.KindBusy) }) {
+		return errors.New(errors.KindBusy, "a node is running on %s, and nothing was changed: stop it first, as with: "+
+			"systemctl stop dfs", escape.ShellWord(path))
+	}
+	s.found, s.skipped = append(s.found, found...), append(s.skipped, skipped...)
+	for _, f := range found {
+		disks, err := storage.LocateAmong(f.disks(), nil)
+		if err != nil {
+			return errors.New(errors.KindOf(err), "nothing was changed: %w", err)
+		}
+		for _, d := range disks {
+			if d.Found {
+				s.queue(d.Path)
+			}
+		}
+	}
+	return nil
+}
+
+// inspectDisk returns the standbys on an unlocked disk, and an error for all that it cannot read.
+func inspectDisk(path string) (found []*standby, skipped []error) {
+	skip := func(what string, err error) []error {
+		return append(skipped, errors.New(errors.KindOf(err), "%s does not open: %w", escape.ShellWord(what), err))
+	}
+	dir, err := vault.At(path).Data()
+	if err != nil {
+		return nil, skip(path, err)
+	}
+	lock, err := lockfile.Share(dir)
+	if err != nil {
+		return nil, skip(path, err)
+	}
+	defer func() { _ = lock.Close() }() // it was never written
+	listing, err := standbydir.List(dir)
+	if err != nil {
+		return nil, skip(path, err)
+	}
+	for _, whole := range listing.Whole {
+		if s, err := inspectStandby(path, whole); err != nil {
+			skipped = skip(whole, err)
+		} else {
+			found = append(found, s)
+		}
+	}
+	return found, skipped
+}
+
+func inspectStandby(diskPath, path string) (*standby, error) {
+	state, stored, err := node.Inspect(path)
+	if err := cmp.Or(err, ReturnToOwner(path)); err != nil {
+		return nil, err
+	}
+	if stored.Written.IsZero() {
+		stored.Written = lastCheckpoint(path)
+	}
+	store, err := newLoneStore(state, stored, diskPath)
+	return &standby{loneStore: store, path: path, disk: vault.At(diskPath)}, err
+}
+
+// lastCheckpoint stands in for the time of the newest entry if the log has none after its Raft manifest.
+func lastCheckpoint(data string) (newest time.Time) {
+	manifests, _ := os.ReadDir(filepath.Join(data, "raft", "snapshots")) // without them, the time stays unknown
+	for _, manifest := range manifests {
+		if info, err := manifest.Info(); err == nil && info.ModTime().After(newest) {
+			newest = info.ModTime()
+		}
+	}
+	return newest
+}
