@@ -117,7 +117,7 @@ func completePeer(src PeerSource) layerSource {
 // hashSourceOf returns a source that defers no log compaction, if src has one.
 func hashSourceOf(src layerSource) hashSource {
 	if node, ok := src.(*raftstore.Node); ok {
-		return node.Auditor()
+		return node.ForNode().Auditor
 	}
 	return src
 }

@@ -5,11 +5,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/raftstore/internal/standby"
 )
 
-// For dfs's own packages, Auditor returns this replica's part in a comparison.
-func (n *Node) Auditor() *replsync.Auditor { return n.replica.Auditor(auditHost{n.checkpointer}) }
+// For dfs's own packages: ForNode returns this replica's part in a comparison, and its side of the standbys.
+func (n *Node) ForNode() standby.Parts {
+	return standby.Parts{Auditor: n.replica.Auditor(auditHost{n.checkpointer}), Standbys: &n.feeder}
+}
 
 // auditHost implements replsync.Host.
 type auditHost struct{ *checkpointer }

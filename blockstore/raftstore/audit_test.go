@@ -59,12 +59,12 @@ func outvotedBlock(t *testing.T, n *testNode, view blockstore.View) []byte {
 
 // repairFrom takes the state of source now, and returns the function that repairs n with it.
 func repairFrom(t *testing.T, n, source *testNode) func() error {
-	releaseLog := n.Auditor().KeepLog()
-	index, state, err := source.Auditor().State(t.Context())
+	releaseLog := n.ForNode().Auditor.KeepLog()
+	index, state, err := source.ForNode().Auditor.State(t.Context())
 	expect.NoError(t, err)
 	return func() error {
 		defer releaseLog()
-		return n.Auditor().Repair(t.Context(), index, state, []blockstore.ChunkID{{VDisk: outvotedVDisk}}, []string{addrOf(source.id)})
+		return n.ForNode().Auditor.Repair(t.Context(), index, state, []blockstore.ChunkID{{VDisk: outvotedVDisk}}, []string{addrOf(source.id)})
 	}
 }
 
@@ -144,7 +144,7 @@ func TestAuditRefusesALeaderAndADamagedState(t *testing.T) {
 		c.leader().check(t, w.last, outvotedVDisk, 0, 4, 'x')
 		state := c.leader().encodedState()
 		state[len(state)-1] ^= 1
-		expect.Error(t, bad.Auditor().Repair(t.Context(), w.last, state, nil, nil), errors.KindCorrupt, "checksum")
+		expect.Error(t, bad.ForNode().Auditor.Repair(t.Context(), w.last, state, nil, nil), errors.KindCorrupt, "checksum")
 	})
 }
 
@@ -152,10 +152,12 @@ func TestAuditHashesStatesOfDifferentIndexes(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c, w, follower := withOutvoted(t)
 		copyState := func(n *testNode) func() string {
-			index, state, err := n.Auditor().State(t.Context())
+			index, state, err := n.ForNode().Auditor.State(t.Context())
 			expect.NoError(t, err)
 			w.write(8, w.seq, 1, 'y', 1)
-			return func() string { return string(expect.Value(n.Auditor().HashState(t.Context(), state, index, w.last))) }
+			return func() string {
+				return string(expect.Value(n.ForNode().Auditor.HashState(t.Context(), state, index, w.last)))
+			}
 		}
 		early, late := copyState(follower), copyState(c.leader())
 		badmemory.Damage(follower.Node, func(s *blockstore.State) { s.Pool().Zeros ^= 1 })
@@ -163,7 +165,7 @@ func TestAuditHashesStatesOfDifferentIndexes(t *testing.T) {
 		if early() != late() || damaged() == late() {
 			t.Errorf("sound states have the hashes %x and %x, and a damaged one %x", early(), late(), damaged())
 		}
-		expect.Value(follower.Auditor().ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: outvotedVDisk}}))
+		expect.Value(follower.ForNode().Auditor.ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: outvotedVDisk}}))
 		if follower.Status().LogKept {
 			t.Error("a comparison makes the log grow")
 		}

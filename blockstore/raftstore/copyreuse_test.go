@@ -205,7 +205,7 @@ func TestRottenBlockOfAnUnchangedChunk(t *testing.T) {
 		c.cutLog(c.w)
 		n := c.start(c.away)
 		c.caughtUp(c.w.last)
-		l, err := n.Auditor().ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: agedVDisk}})
+		l, err := n.ForNode().Auditor.ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: agedVDisk}})
 		if err != nil || !bytes.HasPrefix(l.Data, firstContent(0)) || n.Status().Repairs.Repaired != 1 {
 			t.Errorf("repairs: %+v, %v", n.Status().Repairs, err)
 		}

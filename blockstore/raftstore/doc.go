@@ -22,6 +22,7 @@
 //	applier   committed entries reach the state machine and the device
 //	replsync  catch-up, repair and scrub
 //	identity  node.json, founding, joining and recovery
+//	standby   a replica of a lone voter's store that is no member
 //	logcut    the recovery of a node whose log is damaged
 //
 // A write goes from proposer to raft, through raftlog here and raftnet to the followers, and then through fsm to

@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/leading"
@@ -52,6 +53,7 @@ type Node struct {
 	fetcher   replsync.Fetcher
 	applier   *applier.Applier
 	replica   *replsync.Replica
+	feeder    standby.Feeder
 	raft      atomic.Pointer[raft.Raft]
 	transport *raftnet.Transport // set before raft
 }

@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/space/diskspace"
@@ -96,7 +97,7 @@ func (n *Node) openStores() (err error) {
 		Dir: n.opts.Dir, Kind: n.opts.LogKind, Seg: n.opts.Seg, Power: n.opts.Power, DiskDeadline: n.limits.DiskDeadline,
 		Logger: n.log, SnapshotLogger: newRaftLogger(n.log, "snapshots"), Closing: n.life.closing, RaftEnded: n.life.raftOver,
 		Promised: self.Record().Lives, MarkPromised: self.MarkPromised, Fail: n.storeFailed,
-		Needed:       func(oldest uint64) uint64 { return n.retention.neededLog(oldest) },
+		Needed:       func(oldest uint64) uint64 { return min(n.retention.neededLog(oldest), n.feeder.NeededLog(oldest)) },
 		BeforeAppend: n.beforeAppend,
 	})
 	if err != nil {
@@ -112,17 +113,21 @@ func (n *Node) openReplica() (err error) {
 	n.reader = &reader{view: n.clusterView, applier: n.applier, dev: n.device, blocks: n.device, wait: l.ReadWait,
 		readBytes: &n.meters.readBytes}
 	n.replica, err = replsync.New(n.life.ctx, replsync.Config{
-		Dir: o.Dir, Device: n.device, Fetcher: n.fetcher, Applier: n.applier, Stores: n.stores, Discovery: n.discovery, Logger: n.log,
+		Dir: o.Dir, Device: n.device, Fetcher: n.feeder.Beside(n.fetcher), Applier: n.applier, Stores: n.stores,
+		Discovery: n.discovery, Logger: n.log, RepairAddresses: n.feeder.Addresses,
 		Limits: replsync.Limits{CatchUpParallel: l.CatchUpParallel, CatchUpPending: l.CatchUpPending,
 			CatchUpStepBytes: l.CatchUpStepBytes,
 			CheckpointBytes:  l.CheckpointBytes, ScrubBytesPerSecond: l.ScrubBytesPerSecond, ScrubPause: l.ScrubPause},
 		Commit: n.commitFile, PeerAddresses: n.peerAddresses, WaitReadable: n.waitReadable,
 		LeaderAddress: func() string { return n.Leadership().Address },
 	})
-	if err == nil {
-		n.reader.repairer, n.peerService = n.replica.Repairer, n.replica.Source
+	if err != nil {
+		return err
 	}
-	return err
+	n.reader.repairer, n.peerService = n.replica.Repairer, n.replica.Source
+	n.feeder.Node = standby.Node{Applier: n.applier, Stores: n.stores, Self: n.discovery.Self, Source: n.replica.Source,
+		Members: n.configuration}
+	return nil
 }
 
 // buildParts builds the remaining parts. Each uses only those before it.

@@ -7,8 +7,11 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/vocab/cutplan"
 	basemembership "dfs/internal/vocab/membership"
+	"dfs/internal/vocab/standbyfeed"
 )
 
 // For dfs's own packages: Stopped returns the node in Dir, which must not run. ProbeQuorum also uses Dial, and the
@@ -58,6 +61,19 @@ func (o stoppedNode) Recover() (string, error) {
 		return "", err
 	}
 	return s.Recover()
+}
+
+func (o stoppedNode) Follow(link standbyfeed.Link,
+	open func(node, incarnation string, create bool) (blockstore.Device, error)) error {
+	return standby.Serve(link, standby.Config{Dir: o.Dir, Logger: o.Logger, SnapshotLogger: newRaftLogger(o.Logger, "snapshots"),
+		Lock: lockDir,
+		OpenDevice: func(owner *identity.Record, isDraft bool) (replsync.Device, error) {
+			dev, err := open(string(owner.Node), owner.Incarnation.String(), isDraft)
+			if err != nil {
+				return nil, err
+			}
+			return completeDevice(dev), nil
+		}})
 }
 
 func (o stoppedNode) PlanCut(others []string) (cutplan.Plan, error) {

@@ -6,6 +6,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/vocab/cutplan"
 	"dfs/internal/vocab/membership"
+	"dfs/internal/vocab/standbyfeed"
 )
 
 // Stopped is the data directory of a node that does not run.
@@ -18,6 +19,8 @@ type Stopped interface {
 	Redo(ctx context.Context) (*blockstore.State, cutplan.Summary, error)
 	// Recover is Survivor.Recover, but also takes the only voter. The copy of a standby needs that.
 	Recover() (cluster string, err error)
+	// Follow runs the directory as a standby, until the node closes the link. The caller closes the device afterwards.
+	Follow(link standbyfeed.Link, open func(node, incarnation string, create bool) (blockstore.Device, error)) error
 	// PlanCut plans the recovery from a damaged log. others are data directories of other members, whose logs fill holes.
 	PlanCut(others []string) (cutplan.Plan, error)
 	// ProbeQuorum finds out whether the cluster runs without the node.

@@ -49,6 +49,8 @@ type Config struct {
 	LeaderAddress func() string
 	// PeerAddresses returns the other members' addresses, the leader's first.
 	PeerAddresses func() []string
+	// RepairAddresses returns further replicas, which only a repair asks. It may be nil.
+	RepairAddresses func() []string
 	// WaitReadable waits briefly until the replica may be read at index. It fails with KindNotReached.
 	WaitReadable func(ctx context.Context, index uint64) error
 }
@@ -86,6 +88,9 @@ func New(life context.Context, cfg Config) (*Replica, error) {
 	state := loadScrubFile(cfg.Dir, cfg.Logger)
 	repairer := &Repairer{node: node, dev: dev, fetcher: cfg.Fetcher, lost: lostBlocks{dev, state},
 		peers: cfg.PeerAddresses, applier: cfg.Applier, copier: copier, log: cfg.Logger}
+	if cfg.RepairAddresses != nil {
+		repairer.peers = func() []string { return append(cfg.PeerAddresses(), cfg.RepairAddresses()...) }
+	}
 	return &Replica{
 		Copier:   copier,
 		Repairer: repairer,

@@ -1,0 +1,128 @@
+package standby
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/base/errors"
+)
+
+// Entries are applied once none has arrived for applyAfterIdle, but at least every applyEvery.
+const applyAfterIdle, applyEvery = 2 * time.Second, 30 * time.Second
+
+// cursor is the last entry that the applier or the copier has got.
+type cursor struct {
+	index, term uint64
+	members     raft.Configuration
+}
+
+// applyLoop applies the standby's log until the run ends or fails.
+func (r *replica) applyLoop(at *cursor) {
+	for r.awaitTurn(at) {
+		last, _ := r.stores.Entries.LastIndex()
+		if err := cmp.Or(r.applyUpTo(at, last), r.reclaim(at)); err != nil {
+			r.fail(err)
+			return
+		}
+	}
+}
+
+// awaitTurn waits for entries, and then for the end of their burst. It returns false when the run ends.
+func (r *replica) awaitTurn(at *cursor) bool {
+	select {
+	case <-r.appended:
+	case <-r.life.Done():
+		return false
+	}
+	latest := time.After(applyEvery)
+	for !r.isDraft && r.stores.Entries.BytesSince(at.index+1) < r.logBytes/checkpointDivisor {
+		select {
+		case <-r.appended:
+			continue
+		case <-r.life.Done():
+			return false
+		case <-time.After(applyAfterIdle):
+		case <-latest:
+		case <-r.hurry:
+		}
+		break
+	}
+	return true
+}
+
+func (r *replica) applyUpTo(at *cursor, last uint64) error {
+	for at.index < last && !r.applier.Stopped() {
+		l := new(raft.Log)
+		if err := r.stores.Entries.GetLog(at.index+1, l); err != nil {
+			return errors.New(errors.KindCorrupt, "its log entry %d cannot be read: %w", at.index+1, err)
+		}
+		if l.Type == raft.LogConfiguration {
+			at.members = raft.DecodeConfiguration(l.Data)
+		}
+		r.sync.Copier.Deliver(l)
+		at.index, at.term = l.Index, l.Term
+		redoBytes := r.stores.BytesSinceSnapshot() - r.stores.Entries.BytesSince(at.index+1)
+		if redoBytes < r.logBytes/checkpointDivisor && !r.applier.CheckpointWanted() {
+			continue
+		}
+		if err := r.checkpoint(at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reclaim frees the blocks of deleted snapshots.
+func (r *replica) reclaim(at *cursor) error {
+	for more := !r.isDraft; more && r.applier.Progress.Settled() && !r.applier.Stopped(); {
+		var err error
+		if more, err = r.dev.Reclaim(); err != nil {
+			return err
+		}
+		if more || !r.applier.CheckpointWanted() {
+			continue
+		}
+		return r.checkpoint(at)
+	}
+	return nil
+}
+
+// checkpoint makes the device durable at the cursor, and cuts the log before that entry. It does nothing during a
+// copy, and while the device is ahead of the cursor, as after a crash before a manifest was stored.
+func (r *replica) checkpoint(at *cursor) error {
+	if r.applier.Copying() || r.applier.Stopped() || r.applier.Applied() != at.index {
+		return nil
+	}
+	c, err := r.applier.BeginCheckpoint()
+	if err != nil {
+		return errors.Ignore(err, errors.KindBusy) // a repair is making one
+	}
+	if err := c.Finish(); err != nil || at.index == r.stores.SnapshotIndex() {
+		return errors.Ignore(err, errors.KindInvalid)
+	}
+	if err := r.storeManifest(&replsync.Manifest{Applied: c.Index, State: c.State}, at.term, at.members); err != nil {
+		return err
+	}
+	return r.stores.Entries.DeleteRange(0, at.index-1)
+}
+
+// storeManifest does what raft does at a snapshot, so that a node can start from the directory.
+func (r *replica) storeManifest(m *replsync.Manifest, term uint64, members raft.Configuration) error {
+	_, peerCodec := raft.NewInmemTransport("") // raft asks a transport to encode the addresses
+	sink, err := r.stores.Snapshots.Create(raft.SnapshotVersionMax, m.Applied, term, members, m.Applied, peerCodec)
+	if err != nil {
+		return err
+	}
+	if _, err := sink.Write(m.Encode()); err != nil {
+		_ = sink.Cancel() // the next start removes what is left
+		return err
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	r.stores.NoteSnapshot()
+	return nil
+}

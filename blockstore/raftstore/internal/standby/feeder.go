@@ -1,0 +1,94 @@
+package standby
+
+import (
+	"context"
+	"math"
+	"net/rpc"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/base/errors"
+	"dfs/internal/vocab/standbyfeed"
+)
+
+// address stands for the standby among the sources of a repair. It is no host:port.
+const address = "the standby"
+
+// Parts is what a node offers to dfs's own packages.
+type Parts struct {
+	Auditor  *replsync.Auditor
+	Standbys standbyfeed.Source
+}
+
+// Node is what a Feeder needs of the node's replica.
+type Node struct {
+	Applier *applier.Applier
+	Stores  *raftlog.Stores
+	Self    *identity.Self
+	Source  *replsync.Source
+	Members func() raft.Configuration
+}
+
+// Feeder is the node's side of its standbys. Only Feed needs Node to be set.
+type Feeder struct {
+	Node
+	keepFrom atomic.Pointer[uint64]
+	follower atomic.Pointer[rpc.Client] // of a whole standby that follows the log
+}
+
+var _ standbyfeed.Source = (*Feeder)(nil)
+
+// KeepLogFrom implements standbyfeed.Source.
+func (f *Feeder) KeepLogFrom(index uint64) { f.keepFrom.Store(&index) }
+
+// NeededLog is the standbys' part of raftlog.Options.Needed.
+func (f *Feeder) NeededLog(oldest uint64) uint64 {
+	if from := f.keepFrom.Load(); from != nil {
+		return max(oldest, *from)
+	}
+	return math.MaxUint64
+}
+
+// Addresses returns the standby's address for a repair, if one follows the log.
+func (f *Feeder) Addresses() []string {
+	if f.follower.Load() == nil {
+		return nil
+	}
+	return []string{address}
+}
+
+// Beside returns a fetcher that reaches the members and the standby.
+func (f *Feeder) Beside(members replsync.Fetcher) replsync.Fetcher { return bothFetcher{members, f} }
+
+type bothFetcher struct {
+	replsync.Fetcher
+	feeder *Feeder
+}
+
+var errNoStandby = errors.New(errors.KindUnavailable, "the standby cannot give that block now")
+
+func (b bothFetcher) FetchVersion(ctx context.Context, addr string, q replsync.VersionRequest) (replsync.PeerBlock, error) {
+	if addr != address {
+		return b.Fetcher.FetchVersion(ctx, addr, q)
+	}
+	client := b.feeder.follower.Load()
+	if client == nil {
+		return replsync.PeerBlock{}, errNoStandby
+	}
+	return call[replsync.PeerBlock](ctx, client, "Version", q)
+}
+
+// FetchChunk is called only for a replica that is ahead of this one, which a standby is not.
+func (b bothFetcher) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID,
+	minApplied uint64) (blockstore.ChunkData, uint64, error) {
+	if addr == address {
+		return blockstore.ChunkData{}, 0, errNoStandby
+	}
+	return b.Fetcher.FetchChunk(ctx, addr, id, minApplied)
+}

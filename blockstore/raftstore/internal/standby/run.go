@@ -1,0 +1,243 @@
+package standby
+
+import (
+	"context"
+	stderrors "errors"
+	"net/rpc"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
+	"dfs/internal/vocab/standbyfeed"
+)
+
+const (
+	// appendPause lies between two appends that are not full, because each costs the standby's disk a seek.
+	appendPause = 500 * time.Millisecond
+	appendBytes = 8 << 20
+	// entryOverhead is about what an entry takes in memory beside its data.
+	entryOverhead = 128
+	// quietMax is how long quiet entries are held back, so that the disk of an idle box may sleep.
+	quietMax = time.Hour
+	// pingEvery is how often an idle standby is asked whether it still works. That does not touch its disk.
+	pingEvery = 3 * time.Second
+	// flushWait bounds the last appends of a run.
+	flushWait = 2 * time.Second
+)
+
+// run is the node's side of one run of a standby.
+type run struct {
+	*Feeder
+	opt    standbyfeed.Options
+	client *rpc.Client
+
+	status       Status
+	progress     standbyfeed.Progress
+	covered      atomic.Uint64 // progress.Covered, for other goroutines
+	pending      []*raft.Log   // the entries after status.Synced that have been read
+	pendingBytes int
+	pendingSince time.Time
+}
+
+// Feed implements standbyfeed.Source.
+func (f *Feeder) Feed(ctx context.Context, link standbyfeed.Link, opt standbyfeed.Options) error {
+	defer link.Close()
+	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushWait, cancel) })()
+
+	r := &run{Feeder: f, opt: opt, client: rpc.NewClient(link.Feed)}
+	defer f.follower.CompareAndSwap(r.client, nil)
+	go serve(link.Fetch, &fetchService{ctx: calls, run: r})
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	for {
+		isLast := ctx.Err() != nil
+		hasMore, err := r.step(calls)
+		switch {
+		case err != nil, opt.IsDraft && r.status.IsWhole:
+			return err
+		case isLast && (opt.IsDraft || !hasMore):
+			return ctx.Err()
+		case !hasMore:
+			r.pause(ctx)
+		}
+	}
+}
+
+// begin opens and starts the standby, if the log continues it.
+func (r *run) begin(ctx context.Context) error {
+	open, start := OpenRequest{LogBytes: r.opt.LogBytes}, StartRequest{Record: *r.Self.Record()}
+	if r.opt.IsDraft {
+		open.Draft = &start.Record
+	}
+	position, err := call[Position](ctx, r.client, "Open", open)
+	if err != nil {
+		return err
+	}
+	if r.opt.IsDraft {
+		err = r.describeStore(&start)
+		position.Index = start.Entry.Index
+	} else {
+		err = r.judge(position)
+	}
+	if err != nil {
+		return err
+	}
+	r.status.Synced = position.Index
+	r.progress.Moved = time.Now()
+	_, err = call[struct{}](ctx, r.client, "Start", start)
+	return err
+}
+
+// describeStore fills in what a draft starts from.
+func (r *run) describeStore(start *StartRequest) (err error) {
+	var index uint64
+	var encode func() ([]byte, error)
+	r.Applier.Paused(func(s *blockstore.State) { index, encode = r.Applier.Applied(), s.EncodeLater() })
+	if start.State, err = encode(); err != nil {
+		return err
+	}
+	start.Members = r.Members()
+	return r.read(index, &start.Entry)
+}
+
+// judge fails unless the standby's last entry is in the log. Terms alone prove nothing: they repeat after a rollback.
+func (r *run) judge(p Position) error {
+	last, _ := r.Stores.Entries.LastIndex()
+	if p.Index > max(last, r.Stores.SnapshotIndex()) {
+		return standbyfeed.AheadError{Written: p.Written}
+	}
+	var own raft.Log
+	switch err := r.read(p.Index, &own); {
+	case err != nil:
+		return err
+	case own.Term != p.Term || !own.AppendedAt.Equal(p.Written):
+		return standbyfeed.AheadError{Written: p.Written}
+	case p.Server != r.Self.ServerID(): // its block files are bound to an earlier data directory
+		return standbyfeed.ErrBehind
+	}
+	return nil
+}
+
+func (r *run) read(index uint64, out *raft.Log) error {
+	err := r.Stores.Entries.GetLog(index, out)
+	if stderrors.Is(err, raft.ErrLogNotFound) {
+		return standbyfeed.ErrBehind
+	}
+	return err
+}
+
+// lastRead returns the index of the last entry that is synced or pending.
+func (r *run) lastRead() uint64 { return r.status.Synced + uint64(len(r.pending)) }
+
+// step makes one append. It reports whether another one is worth making at once.
+func (r *run) step(ctx context.Context) (hasMore bool, _ error) {
+	if err := r.readPending(); err != nil {
+		return false, err
+	}
+	r.report()
+	isFull := r.pendingBytes >= appendBytes
+	hasChange := r.progress.Covered < r.lastRead()
+	var due []*raft.Log
+	if hasChange || isFull || r.opt.IsDraft || time.Since(r.pendingSince) >= quietMax {
+		due = r.pending
+	}
+	before := r.status
+	now, err := call[Status](ctx, r.client, "Append", due)
+	if errors.Is(err, errors.KindCorrupt) {
+		r.Stores.DropCached() // an entry may have been damaged in this node's memory
+	}
+	if err != nil {
+		return false, err
+	}
+	r.status = now
+	isSynced := now.Synced > before.Synced
+	if isSynced {
+		r.pending, r.pendingBytes = nil, 0
+	}
+	if isIdle := len(due) == 0 && now.IsWhole; isIdle || isSynced || now.Steps != before.Steps {
+		r.progress.Moved = time.Now()
+	}
+	if !r.opt.IsDraft {
+		r.follower.CompareAndSwap(nil, r.client)
+	}
+	hasMore = isSynced && isFull
+	if !hasMore { // else the next step reports, with the age of what is left
+		r.report()
+	}
+	return hasMore, nil
+}
+
+// readPending reads the applied entries, which are committed, up to the size of an append.
+func (r *run) readPending() error {
+	if len(r.pending) == 0 {
+		r.pendingSince = time.Now()
+	}
+	for applied := r.Applier.Applied(); r.lastRead() < applied && r.pendingBytes < appendBytes; {
+		l := new(raft.Log)
+		if err := r.read(r.lastRead()+1, l); err != nil {
+			return err
+		}
+		r.pending = append(r.pending, l)
+		r.pendingBytes += len(l.Data) + entryOverhead
+	}
+	return nil
+}
+
+func (r *run) report() {
+	p := &r.progress
+	p.Synced, p.UsedBytes = r.status.Synced, r.status.UsedBytes
+	p.Covered, p.Lacks = r.lastRead(), time.Time{}
+	if i := slices.IndexFunc(r.pending, isChange); i >= 0 {
+		p.Covered, p.Lacks = p.Synced+uint64(i), r.pending[i].AppendedAt
+	}
+	r.covered.Store(p.Covered)
+	r.opt.Report(*p)
+}
+
+// quietKinds are the commands that change no file and no setting of the owner's. The end of a session frees slots of
+// the pool, but only those that no file has adopted.
+var quietKinds = []blockstore.CommandKind{
+	blockstore.CmdOpenWriter, blockstore.CmdCloseWriter, blockstore.CmdFenceWriter, blockstore.CmdBeginEpoch,
+	blockstore.CmdAttachWriter, blockstore.CmdTakeInodes, blockstore.CmdReserve, blockstore.CmdUnreserve,
+	blockstore.CmdReserveBeyond, blockstore.CmdSetSetting, blockstore.CmdSetHeld, blockstore.CmdGrantAllowance,
+	blockstore.CmdForgetRetired,
+}
+
+// isChange reports whether an entry is not quiet.
+func isChange(l *raft.Log) bool {
+	if !applier.IsCommand(l) {
+		return l.Type == raft.LogConfiguration
+	}
+	cmd, err := applier.DecodeEntry(l)
+	return err != nil || !slices.Contains(quietKinds, cmd.Kind)
+}
+
+// pause returns when there may be something to do.
+func (r *run) pause(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pingEvery)
+	defer cancel()
+	_ = retry.Sleep(ctx, appendPause) // the caller checks ctx
+	if r.opt.IsDraft || r.progress.Covered < r.lastRead() {
+		return
+	}
+	_ = r.Applier.Progress.Wait(ctx, func() bool { return r.Applier.Applied() > r.lastRead() }) // likewise
+}
+
+// awaitCovered waits until the standby has all changes up to an index.
+func (r *run) awaitCovered(ctx context.Context, index uint64) error {
+	for r.covered.Load() < index {
+		if err := retry.Sleep(ctx, appendPause/10); err != nil {
+			return err
+		}
+	}
+	return nil
+}

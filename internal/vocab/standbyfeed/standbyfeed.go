@@ -1,0 +1,60 @@
+// Package standbyfeed is the contract between a lone voter's replica, which feeds a standby, and the part of the node
+// that decides where standbys run.
+package standbyfeed
+
+import (
+	"context"
+	stderrors "errors"
+	"io"
+	"time"
+)
+
+// Link is one end of the two connections between a node and a standby.
+type Link struct {
+	Feed  io.ReadWriteCloser // the node calls the standby
+	Fetch io.ReadWriteCloser // the standby calls the node
+}
+
+// Close ends the calls on both connections. The standby then ends.
+func (l Link) Close() {
+	_ = l.Feed.Close() // nothing is buffered
+	_ = l.Fetch.Close()
+}
+
+// Source is the node's replica.
+type Source interface {
+	// Feed sends the committed log to the standby at the other end of the link, and closes the link. It returns nil when
+	// a draft has become whole. When ctx ends, it first tries briefly to send what a whole standby lacks.
+	Feed(ctx context.Context, link Link, opt Options) error
+	// KeepLogFrom keeps the log from an index on, within the bound for followers. math.MaxUint64 keeps nothing.
+	KeepLogFrom(index uint64)
+}
+
+// Options describes one run of a standby.
+type Options struct {
+	IsDraft  bool  // the directory is empty, and gets a copy of the store first
+	LogBytes int64 // the room for the standby's log and its double-write area
+	// Report is called once the standby is known to follow the node's log, and then at least every few seconds while it
+	// replies. It must not block.
+	Report func(Progress)
+}
+
+// Progress says how far a standby has come.
+type Progress struct {
+	Synced uint64 // the last index of its log
+	// Covered is Synced, or beyond: the entries in between change no file, and free nothing that a file has used.
+	Covered   uint64
+	Lacks     time.Time // when the oldest change that it lacks was made; zero if there is none
+	Moved     time.Time // when it last made progress, or had nothing to do
+	UsedBytes uint64    // of its disk
+}
+
+// ErrBehind means that the node's log cannot continue the standby.
+var ErrBehind = stderrors.New("it is too far behind the store")
+
+// AheadError means that the standby has an entry which the node's log lacks.
+type AheadError struct {
+	Written time.Time // the time of the standby's last entry
+}
+
+func (AheadError) Error() string { return "it has changes that the store lacks" }
