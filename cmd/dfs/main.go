@@ -46,6 +46,10 @@ func main() {
 		runReplayHelper(os.Args[2])
 		return
 	}
+	if len(os.Args) == 5 && os.Args[1] == standbyCommand {
+		runStandby(os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if c, err := commandFor(filepath.Base(os.Args[0])).ExecuteContextC(ctx); err != nil {

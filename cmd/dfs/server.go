@@ -20,6 +20,7 @@ import (
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/node/shutdown"
+	"dfs/internal/node/standby"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
 	"dfs/internal/ops/backup/repo/unattended"
@@ -150,6 +151,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 		return serveStorage(ctx, opt, configured, server)
 	}
 	gcpace.ForNode()
+	opt.StartStandby = standby.InChild("dfs", standbyCommand, f.logLevel, f.logFormat)
 	return serveNode(ctx, opt, configured, server)
 }
 

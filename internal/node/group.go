@@ -57,8 +57,9 @@ type group struct {
 	autoCheck *autocheck.Runner
 	disks     *storage.Service // set before the node serves
 
-	cancel context.CancelFunc // of the background work; nil before start
-	wg     sync.WaitGroup
+	cancel       context.CancelFunc // of the background work; nil before start
+	stopStandbys func()             // likewise
+	wg           sync.WaitGroup
 }
 
 // lockService has all calls of the lock service.
@@ -193,6 +194,7 @@ func (g *group) members() ([]cluster.Member, uint64) {
 func (g *group) start(fatal func(error)) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
+	g.stopStandbys = g.runStandbys()
 	g.wg.Go(func() { g.watcher.Run(ctx) })
 	g.wg.Go(func() { g.jobs.Run(ctx) })
 	g.startLeaderWork(ctx)
@@ -215,6 +217,7 @@ func (g *group) start(fatal func(error)) error {
 func (g *group) stop() error {
 	if g.cancel != nil {
 		g.cancel()
+		g.stopStandbys()
 	}
 	if g.replica == nil {
 		return nil

@@ -21,6 +21,7 @@ import (
 	"dfs/internal/net/transport"
 	"dfs/internal/node/jobs"
 	"dfs/internal/node/shutdown"
+	"dfs/internal/node/standby"
 	"dfs/internal/node/storage"
 	"dfs/internal/node/unlock"
 	"dfs/internal/observe/web"
@@ -61,6 +62,8 @@ type Options struct {
 	// NarrowAfter is that of poolleader.Options.
 	NarrowAfter time.Duration
 
+	// StartStandby starts a standby of the store. With nil, the node keeps none.
+	StartStandby standby.Starter
 	// Jobs does the work of backup jobs. With nil, the node takes none.
 	Jobs jobs.Worker
 
@@ -131,6 +134,9 @@ func Start(opt Options) (*Node, error) {
 	if IsStorageDir(opt.Data) {
 		return nil, errors.New(errors.KindInvalid,
 			"%s is the data directory of a storage node: add --storage, or give another with --data", opt.Data)
+	}
+	if err := checkNoStandby(opt.Data); err != nil {
+		return nil, err
 	}
 	if err := os.MkdirAll(opt.Data, 0o700); err != nil {
 		return nil, errors.New(errors.KindOf(err), "the data directory: %w", err)

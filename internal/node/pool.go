@@ -6,28 +6,30 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver"
-	"dfs/internal/node/jobs"
 	"dfs/internal/node/poolleader"
+	"dfs/internal/node/standby"
 	"dfs/internal/pool/poolrpc"
 )
 
 // groupPool is what a member does for the pool while it leads.
 type groupPool struct {
-	leader *poolleader.Leader
-	client *poolrpc.Client
-	mover  *fileserver.Mover
+	leader   *poolleader.Leader
+	client   *poolrpc.Client
+	mover    *fileserver.Mover
+	standbys *standby.Manager // may be nil
 }
 
 func (g *group) openPool(opt *Options, h *host) {
 	g.pool.client = poolrpc.Dial(g.peers, poolrpc.Options{Log: g.log, LocalNode: string(opt.ID)})
 	g.pool.mover = fileserver.NewMover(g.replica, g.device, g.peers, string(opt.ID), g.log)
+	g.pool.standbys = g.newStandbys(opt)
 	g.pool.leader = poolleader.New(poolleader.Options{
 		Replica: g.replica, Sessions: g.locks, Orphans: g.locks.KeptOrphans(), Log: g.log,
 		Activator: g.activator(), Inspector: g.pool.client, Readable: g.pool.client.Readable,
 		Backlog: g.pool.mover.Status, Rewrite: g.pool.mover.Rewrite, Repair: g.pool.mover.Repair,
 		NarrowAfter: opt.NarrowAfter, Encryption: poolEncryption{g}, Peers: g.peers, Failed: h.checks.Report,
-		HasBackupJob: func() bool { return len(jobs.In(g.replica)) > 0 },
-		StoreDrives:  func() []string { return g.disks.StoreDrives() },
+		Standbys:    g.pool.standbys,
+		StoreDrives: func() []string { return g.disks.StoreDrives() },
 	})
 	g.pool.leader.Register(h)
 }

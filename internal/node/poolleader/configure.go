@@ -122,7 +122,7 @@ func needs(s table.Settings) string {
 }
 
 // chooseSettings returns the settings that a request asks for, if they suit the cluster's members.
-func (t *term) chooseSettings(ctx context.Context, tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
+func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
 	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
 	if !enabled(tab) && !enabling {
 		return next, errNotEnabled()
@@ -135,12 +135,12 @@ func (t *term) chooseSettings(ctx context.Context, tab *table.Table, in *poolpb.
 		return next, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
 			"run dfs pool set %s --heal-after %ds%s", flagFor(next), next.HealAfterSeconds, homeFlags(tab.Settings, next))
 	}
-	return next, t.checkLoneMember(ctx, tab, next, in)
+	return next, t.checkLoneMember(tab, next, in)
 }
 
 func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *poolpb.ArrangeResponse) error {
 	tab, _ := t.survey()
-	next, err := t.chooseSettings(ctx, tab, in)
+	next, err := t.chooseSettings(tab, in)
 	if err != nil {
 		return err
 	}
@@ -158,14 +158,15 @@ func (t *term) configure(ctx context.Context, in *poolpb.ArrangeRequest, out *po
 		if err := reports.checkDrives(after); err != nil {
 			return err
 		}
-		out.Notes = t.homeNotes(after, &reports)
+		out.Notes = homeNotes(after, &reports)
 	}
 	if drive := t.unmirroredDrive(next.MirroredStore); drive != "" && in.GetStoreIsMirrored() {
 		out.Notes = append(out.Notes, "warning: the store lies on one drive, "+drive+
 			", so it has no mirror unless the hardware makes one; see dfs status")
 	}
+	disks, standbyNotes := t.withFirstStandby(disks)
 	forecast(after, disks, out)
-	out.Notes = slices.Concat(out.Notes, t.settingsNotes(next, in.Settings.GetEnable()), layoutNotes(tab, after, disks))
+	out.Notes = slices.Concat(out.Notes, standbyNotes, t.settingsNotes(next, in.Settings.GetEnable()), layoutNotes(tab, after, disks))
 	if in.DryRun {
 		out.Notes = append(reports.moveInNotes(after, disks), out.Notes...)
 	}

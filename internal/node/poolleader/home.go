@@ -2,15 +2,12 @@ package poolleader
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
-	"dfs/internal/fsimage"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -92,7 +89,7 @@ func homeFlags(old, next table.Settings) (flags string) {
 }
 
 // checkLoneMember refuses a new pool or a switch that would promise more than the only store can keep.
-func (t *term) checkLoneMember(ctx context.Context, tab *table.Table, next table.Settings, in *poolpb.ArrangeRequest) error {
+func (t *term) checkLoneMember(tab *table.Table, next table.Settings, in *poolpb.ArrangeRequest) error {
 	lone := t.loneMember()
 	switch {
 	case lone == "", enabled(tab) && next.Home == tab.Home:
@@ -109,19 +106,8 @@ func (t *term) checkLoneMember(ctx context.Context, tab *table.Table, next table
 		}
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool across boxes: add members first; "+
 			"or to survive a dead disk in this box, run: dfs pool enable %s --across disks", flags)
-	case next.MirroredStore != lone && !t.HasBackupJob() && !t.hasNoFiles(ctx):
-		return errors.New(errors.KindInvalid, "the store of node %s has the names of all files, and the pool does not "+
-			"protect it: if that node has its --data on a mirror, add --store-is-mirrored; otherwise first run: "+
-			"dfs backup job add NAME TARGET", lone)
 	}
 	return nil
-}
-
-// hasNoFiles reports whether the root directory is empty or not made yet. Such a cluster may need its pool for a
-// restore, and can get its job only afterwards.
-func (t *term) hasNoFiles(ctx context.Context) bool {
-	root, err := fsimage.OfStore(t.Replica.ReadLocal, nil, 0).Inode(ctx, layout.RootIno)
-	return err == nil && (root == nil || root.Dir.Entries == 0)
 }
 
 // checkSwitch refuses a switch that cannot finish. after has the new settings.
@@ -159,7 +145,7 @@ func keptBytes(tab *table.Table) uint64 {
 }
 
 // homeNotes says what a pool survives after a change of its home node.
-func (t *term) homeNotes(after *table.Table, reports *reportSet) []string {
+func homeNotes(after *table.Table, reports *reportSet) []string {
 	switch {
 	case after.Home == "" && after.Switching:
 		return []string{"until the conversion ends, the data survives dead disks as before, but not the loss of its box"}
@@ -168,9 +154,6 @@ func (t *term) homeNotes(after *table.Table, reports *reportSet) []string {
 	}
 	notes := []string{fmt.Sprintf("with this setting, large files survive the loss of %d of the disks of node %s, "+
 		"but not the loss of that box", after.Spare(), after.Home)}
-	if lone := t.loneMember(); lone != "" && after.MirroredStore != lone {
-		notes = append(notes, "if the store's disk dies, you need the last backup, and lose the changes since then")
-	}
 	return append(notes, reports.driveNotes(after)...)
 }
 

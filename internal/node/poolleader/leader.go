@@ -27,6 +27,7 @@ import (
 	"dfs/internal/node/poolleader/collector"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/node/poolleader/remains"
+	"dfs/internal/node/standby"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
@@ -63,8 +64,8 @@ type Options struct {
 	Rewrite func(owners []slot.Owner)
 	// Repair is Rewrite for pieces that lack redundancy. It may be nil, and Rewrite then gets those too.
 	Repair func(owners []slot.Owner)
-	// HasBackupJob reports whether the cluster has a backup job.
-	HasBackupJob func() bool
+	// Standbys is nil on a node that keeps no standby.
+	Standbys *standby.Manager
 	// StoreDrives names the drives below this node's store, if dfs can tell.
 	StoreDrives func() []string
 	// NarrowAfter replaces healing.NarrowAfter, unless it is 0. Simulations set it.

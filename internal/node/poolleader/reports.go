@@ -60,6 +60,7 @@ func (s poolService) Report(ctx context.Context, in *poolpb.ReportRequest) (*poo
 			chans.Wake(t.wake)
 		}
 	})
+	out.EraseLimit = t.eraseLimit()
 	out.Recovery, out.RecoveryMade = recovery.Public, recovery.Made
 	if len(out.Clusters) == 0 {
 		out.Clusters = []string{cluster}

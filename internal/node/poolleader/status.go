@@ -89,6 +89,7 @@ func (t *term) status() report.Pool {
 	in.stalled = t.collector.Stalled()
 	out := in.describe()
 	t.describeLosses(&out)
+	t.describeStandby(&out)
 	return out
 }
 

@@ -48,8 +48,8 @@ func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
 	}
 	needsSpace, now := k.needsSpace(), time.Now()
 	for id, e := range k.erasures {
-		s := e.steps[e.next()]
-		if !needsSpace && now.Before(s.due) {
+		s, isAllowed := k.nextStep(e, needsSpace)
+		if !isAllowed || !needsSpace && now.Before(s.due) {
 			continue
 		}
 		if next == nil || cmp.Or(e.retryAt.Compare(next.retryAt), s.due.Compare(oldest.due), id.Compare(part)) < 0 {
@@ -68,7 +68,7 @@ func (k *keeper) nextErasure() (part slot.Part, next *erasure, oldest step) {
 func (k *keeper) attemptErasure(ctx context.Context, part slot.Part, e *erasure, s step) {
 	tally, err := k.poll(ctx, part, s)
 	k.mu.Lock()
-	isCancelled := k.erasures[part] != e || k.storeIsOld
+	isCancelled := k.erasures[part] != e || k.storeIsOld || k.standbyMayNeed(s, k.needsSpace())
 	k.mu.Unlock()
 	if isCancelled || ctx.Err() != nil {
 		return

@@ -63,6 +63,27 @@ func (e *erasure) next() (i int) {
 	return i
 }
 
+// standbyMayNeed reports whether a standby of the store may still point to what a step erases. It needs mu.
+func (k *keeper) standbyMayNeed(s step, needsSpace bool) bool {
+	switch {
+	case k.limit == nil:
+		return false
+	case needsSpace:
+		return s.index > k.limit.ShortIndex
+	}
+	return s.index > k.limit.Index
+}
+
+// nextStep is the step at erasure.next, or the newest earlier one that no standby needs. It needs mu.
+func (k *keeper) nextStep(e *erasure, needsSpace bool) (_ step, isAllowed bool) {
+	for _, s := range slices.Backward(e.steps[:e.next()+1]) {
+		if !k.standbyMayNeed(s, needsSpace) {
+			return s, true
+		}
+	}
+	return step{}, false
+}
+
 // planErasure adds a step to a copy's erasure, unless that has the step already. It needs mu.
 func (k *keeper) planErasure(part slot.Part, free slot.Set, order slot.Stamp, bytes uint64) {
 	e := k.erasures[part]
@@ -122,7 +143,10 @@ func (k *keeper) problemOf(e *erasure) string {
 
 // isUnderWay reports whether an erasure, which may be nil, is about to free space. It needs mu.
 func (k *keeper) isUnderWay(e *erasure, needsSpace bool) bool {
-	return e != nil && k.problemOf(e) == "" && (needsSpace || time.Until(e.steps[0].due) <= 0)
+	if e == nil || k.problemOf(e) != "" {
+		return false
+	}
+	return needsSpace || time.Until(e.steps[0].due) <= 0 && !k.standbyMayNeed(e.steps[0], needsSpace)
 }
 
 // isErasing needs mu.

@@ -38,6 +38,7 @@ type agenda struct {
 	listed    bool       // copies has all that the table lists on this disk
 	stamp     slot.Stamp // of the leader's last reply
 	draining  bool
+	limit     *poolpb.EraseLimit // of that reply; nil without a standby
 	copies    map[slot.Part]*listedCopy
 	repairs   map[slot.Part]*repair
 	erasures  map[slot.Part]*erasure
@@ -101,16 +102,21 @@ func (k *keeper) lookup(part slot.Part) (listedCopy, bool) {
 }
 
 // follow takes in the stamp of a reply, before its segments. A recovery voids what the old cluster has given up.
-func (k *keeper) follow(stamp slot.Stamp, draining bool) {
+func (k *keeper) follow(reply *poolpb.ReportResponse) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	stamp := stampFromWire(reply.Stamp)
 	if stamp.Timeline != k.stamp.Timeline {
 		for part := range k.erasures {
 			k.cancelErasure(part)
 		}
 	}
 	k.stamp = stamp
-	k.draining = draining
+	k.draining = slices.Contains(reply.Draining, uint64(k.id))
+	if k.limit != nil {
+		chans.Wake(k.wakeErasures)
+	}
+	k.limit = reply.EraseLimit
 }
 
 // list takes in segments of the table, and schedules a check where the disk may have to change.

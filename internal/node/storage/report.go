@@ -220,7 +220,7 @@ func (r *reporter) apply(req *poolpb.ReportRequest, reply *poolpb.ReportResponse
 	for _, d := range drives {
 		if d.keeper != nil {
 			d.keeper.followAge(reply)
-			d.keeper.follow(stampFromWire(reply.Stamp), slices.Contains(reply.Draining, uint64(d.ID)))
+			d.keeper.follow(reply)
 			d.keeper.list(segments, r.rounds)
 			d.keeper.order(req.Discarded, reply.Discards)
 			if shrunk {

@@ -18,6 +18,8 @@
 // from stores whose drives lie about flushes. A disk that is short of space or draining does not wait (erasures.go).
 // Reports count the waiting bytes as free, and as no backlog. Just before it erases, the node reads the segment from the
 // members' tables, and two of them must agree (erase.go). No lack of space skips that.
+// Nothing is erased beyond the index that a standby of the store has synced, unless that standby has stopped and the disk
+// needs the space.
 // Nothing is erased while the leader calls the store old, which it concludes from the disks' frontiers (oldstore.go).
 // One file is deleted without an order, a wait or the members' agreement: another store's copy that is in the way of
 // healing, once the pool is resumed (namesake.go).

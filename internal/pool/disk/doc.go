@@ -5,6 +5,7 @@
 //	dfs.probe                     one block, whose daily read shows that an idle disk works
 //	SEGMENT-TIMELINE-INDEX.copy   a copy; the name has the copy's id, so a rename raises the id atomically
 //	SEGMENT-TIMELINE-INDEX.kWIDTH.SHARD.shard   the same for one shard of a wider layout
+//	standby-N/                    a standby of the node's store; see package standbydir
 //
 // An encrypted disk is a vault. These files then lie in its encrypted directory, and the label.json outside is a sentinel
 // that repeats the label.

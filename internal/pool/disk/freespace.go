@@ -30,7 +30,9 @@ type roomState struct {
 	allocated    map[slot.Part]uint64 // to writes under way: no longer in Status.FreeBytes, and not yet in UsedBytes
 	recounts     map[slot.Part]recount
 	settledBytes uint64
+	sizeBytes    uint64 // of the file system
 	otherBytes   uint64
+	standby      StandbyRoom
 	noInodes     bool
 	limit        *limit
 }
@@ -102,7 +104,9 @@ func (d *Disk) measure() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.room.noInodes = v.NoInodes
-	d.room.otherBytes = minus(v.SizeBytes, v.FreeBytes+v.ReservedBytes+d.status.UsedBytes)
+	d.room.sizeBytes = v.SizeBytes
+	d.room.otherBytes = minus(v.SizeBytes, v.FreeBytes+v.ReservedBytes+d.status.UsedBytes+d.room.standby.UsedBytes)
+	free = minus(free, minus(d.room.standby.Bytes, d.room.standby.UsedBytes))
 	taken := minus(d.status.UsedBytes, usedBefore) + d.room.allocatedBytes()
 	freed := minus(usedBefore, d.status.UsedBytes)
 	least, most := minus(free, taken), free+freed

@@ -1874,8 +1874,8 @@ func (x *ReportResponse) GetEraseLimit() *EraseLimit {
 // EraseLimit keeps the data that a standby of the store may still point to.
 type EraseLimit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`     // a disk erases only what the table had given up at this log index
-	Stopped       bool                   `protobuf:"varint,2,opt,name=stopped,proto3" json:"stopped,omitempty"` // the standby makes no progress, so a disk that needs space ignores the limit
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                             // a disk erases only what the table had given up at this log index
+	ShortIndex    uint64                 `protobuf:"varint,2,opt,name=short_index,json=shortIndex,proto3" json:"short_index,omitempty"` // the same for a disk that needs space; it leaves out a standby that has stopped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1917,11 +1917,11 @@ func (x *EraseLimit) GetIndex() uint64 {
 	return 0
 }
 
-func (x *EraseLimit) GetStopped() bool {
+func (x *EraseLimit) GetShortIndex() uint64 {
 	if x != nil {
-		return x.Stopped
+		return x.ShortIndex
 	}
-	return false
+	return 0
 }
 
 var File_pool_proto protoreflect.FileDescriptor
@@ -2091,11 +2091,12 @@ const file_pool_proto_rawDesc = "" +
 	"\x04home\x18\r \x01(\tR\x04home\x122\n" +
 	"\tstore_age\x18\x0e \x01(\x0e2\x15.dfs.pool.v1.StoreAgeR\bstoreAge\x128\n" +
 	"\verase_limit\x18\x0f \x01(\v2\x17.dfs.pool.v1.EraseLimitR\n" +
-	"eraseLimit\"<\n" +
+	"eraseLimit\"C\n" +
 	"\n" +
 	"EraseLimit\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x18\n" +
-	"\astopped\x18\x02 \x01(\bR\astopped*e\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
+	"\vshort_index\x18\x02 \x01(\x04R\n" +
+	"shortIndex*e\n" +
 	"\x06Health\x12\r\n" +
 	"\tHEALTH_OK\x10\x00\x12\x12\n" +
 	"\x0eHEALTH_MISSING\x10\x01\x12\x11\n" +

@@ -1,0 +1,215 @@
+// Package standby keeps a replica of a lone voter's store on one of the node's pool disks. It decides where standbys
+// run, and starts their processes. Package raftstore feeds them.
+//
+// # Contract
+//
+// No writer waits for a standby, and no fault of one stops the node. Only a standby's own goroutine touches its disk.
+//
+// Manager.EraseLimit keeps the pool's disks from erasing what a standby may point to (spec/standby.pml). A standby counts
+// from the moment at which its build begins. The node remembers it before it is whole, so it counts after a restart too.
+//
+// A whole standby is removed only in two cases. Another one follows the log and has caught up. Or none is wanted,
+// because the owner has turned it off, or the cluster works with a second voter. After a recovery, and while the store
+// is marked as old, a standby may have more than the store. Then none is removed.
+//
+//	draft ── whole ──► unjudged ──► follows ──► behind, once the node's log no longer reaches it
+//	                      └───────► ahead, which proves the store old
+//
+// Manager.mu is a leaf lock, but for the figures that a disk keeps in memory.
+package standby
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/retry"
+	"dfs/internal/node/storage"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/standbyfeed"
+	"dfs/internal/wire/poolpb"
+)
+
+const roundEvery = time.Second
+
+// Options are the parts of a node that a Manager uses.
+type Options struct {
+	Data    string // the store's directory
+	Replica *raftstore.Node
+	Source  standbyfeed.Source
+	Start   Starter
+	Sites   func() []storage.Site
+	// Passphrase returns the cluster's, from memory. It is zero if there is none.
+	Passphrase func() vault.Recipient
+	// MarkOld marks the store as older than a standby, whose last entry was written at the given time.
+	MarkOld func(ctx context.Context, disk slot.DiskID, written time.Time) error
+	Log     *slog.Logger
+}
+
+// Manager keeps a node's standby.
+type Manager struct {
+	opt        Options
+	protection vault.State // of the store
+	memory     memory
+	wg         sync.WaitGroup
+
+	mu sync.Mutex
+	fleet
+}
+
+// New returns a Manager. It must precede the start of the replica, which would otherwise cut the log that a standby needs.
+func New(opt Options) *Manager {
+	m := &Manager{opt: opt, protection: protectionOf(opt.Data), memory: memory{dir: opt.Data}}
+	m.hosts, m.started = map[slot.DiskID]*host{}, time.Now()
+	if remembered, exists := m.memory.load(); exists {
+		m.current = &standby{whereabouts: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
+	}
+	opt.Source.KeepLogFrom(m.neededLog())
+	return m
+}
+
+// Run works until ctx ends. It then sends the standby its last entries, but waits only briefly for a hanging disk.
+func (m *Manager) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		m.round(ctx)
+		_ = retry.Sleep(ctx, roundEvery) // the loop checks ctx
+	}
+	ended := make(chan struct{})
+	go func() {
+		m.wg.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(2 * exitWait):
+	}
+}
+
+func (m *Manager) round(ctx context.Context) {
+	s := m.observe()
+	if !s.hasPool {
+		return
+	}
+	m.mu.Lock()
+	m.followDisks(ctx, s)
+	p := m.plan(s)
+	m.carryOut(p, s)
+	m.tendDisks(s)
+	m.opt.Source.KeepLogFrom(m.neededLog())
+	current := m.current
+	m.mu.Unlock()
+
+	var err error
+	if current != nil {
+		err = m.memory.store(current.whereabouts)
+	} else if p.endsAll {
+		err = m.memory.clear()
+	}
+	if err == nil && p.proof != nil {
+		err = m.opt.MarkOld(ctx, p.proof.Disk, p.proof.written)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.opt.Log.Warn("cannot record the state of the standby, and will retry", "error", err)
+	}
+}
+
+// followDisks ends the standbys of a disk that has closed, and looks into one that has opened. It needs mu.
+func (m *Manager) followDisks(ctx context.Context, s *situation) {
+	for id, h := range m.hosts {
+		if s.place(id).Disk == h.disk {
+			continue
+		}
+		h.close()
+		delete(m.hosts, id)
+		m.all = slices.DeleteFunc(m.all, func(sb *standby) bool { return sb.host == h })
+		if m.current != nil && m.current.host == h {
+			m.current = &standby{whereabouts: m.current.whereabouts, progress: m.current.progress}
+		}
+	}
+	for _, p := range s.places {
+		if p.Disk == nil || m.hosts[p.ID] != nil {
+			continue
+		}
+		h := &host{whereabouts: whereabouts{Disk: p.ID, Path: p.Path}, disk: p.Disk}
+		h.life, h.close = context.WithCancel(ctx)
+		m.hosts[p.ID] = h
+		m.wg.Go(func() { m.scan(h) })
+	}
+}
+
+// carryOut needs mu.
+func (m *Manager) carryOut(p plan, s *situation) {
+	for _, sb := range p.remove {
+		if sb.isDraft && s.hasStopped(sb) {
+			sb.host.noteFailure(errNoProgress, s.patience)
+		}
+		m.all = slices.DeleteFunc(m.all, func(other *standby) bool { return other == sb })
+		m.wg.Go(func() { m.remove(sb) })
+	}
+	if p.endsAll {
+		m.current = nil
+	}
+	if p.buildOn != nil {
+		draft := m.hosts[p.buildOn.ID].newStandby("")
+		draft.isDraft = true
+		m.all = append(m.all, draft)
+		p.start = append(p.start, draft)
+	}
+	for _, sb := range p.start {
+		life, stop := context.WithCancel(sb.host.life)
+		sb.stop, sb.ended = stop, make(chan struct{})
+		m.wg.Go(func() {
+			defer close(sb.ended)
+			m.keepRunning(life, sb, s.patience)
+		})
+	}
+}
+
+// tendDisks withholds the room of standbys from the pool, and lets the passphrase open their disks. It needs mu.
+func (m *Manager) tendDisks(s *situation) {
+	for id, h := range m.hosts {
+		var room disk.StandbyRoom
+		var passphrase vault.Recipient
+		hasStandby := false
+		for _, sb := range m.all {
+			if sb.host != h {
+				continue
+			}
+			hasStandby, passphrase = true, s.passphrase
+			if !sb.isObsolete() {
+				room.Bytes += s.place(id).roomBytes
+				room.UsedBytes += sb.progress.UsedBytes
+			}
+		}
+		h.disk.SetStandbyRoom(room)
+		isUnknown := !h.isScanned || hasStandby && passphrase.Public == ""
+		if h.disk.Protection().State.IsEncrypted() && !isUnknown && h.wrap.isDue(passphrase) {
+			m.wg.Go(func() { m.keepPassphrase(h, passphrase) })
+		}
+	}
+}
+
+// EraseLimit returns what the leader tells the pool's disks, or nil. The caller must have read the table before.
+func (m *Manager) EraseLimit() *poolpb.EraseLimit {
+	s := m.observeStore()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.eraseLimit(s)
+}
+
+// neededLog returns the first entry that a standby may need, which is its last one.
+func (f *fleet) neededLog() uint64 {
+	from := uint64(math.MaxUint64)
+	for _, sb := range f.known() {
+		if !sb.isObsolete() {
+			from = min(from, sb.progress.Synced)
+		}
+	}
+	return from
+}

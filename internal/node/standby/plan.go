@@ -1,0 +1,205 @@
+package standby
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
+)
+
+const (
+	// caughtUpLag is the most that a standby may lack when it takes the place of another.
+	caughtUpLag = 5 * time.Second
+	// settleWait is how long the node's disks get to open, and how long a second voter must have worked.
+	settleWait = 10 * time.Second
+)
+
+// fleet is what a Manager knows of the node's standbys. Its methods only decide.
+type fleet struct {
+	hosts map[slot.DiskID]*host // the open disks
+	all   []*standby            // on those
+	// current is the whole standby that has worked last, or nil. While its disk is closed, it has no host.
+	current *standby
+
+	started time.Time
+	wasLone time.Time // when the node last was the only voter
+}
+
+// plan is the work of one round.
+type plan struct {
+	start, remove []*standby
+	buildOn       *place
+	endsAll       bool     // no standby is wanted
+	proof         *standby // that the store is old
+
+	// For the status:
+	isWaiting bool   // a build is due, once the disks have opened
+	problem   string // why a build is due and cannot begin
+}
+
+// known is all, and a current standby without a host.
+func (f *fleet) known() []*standby {
+	if f.current != nil && f.current.host == nil {
+		return append(slices.Clone(f.all), f.current)
+	}
+	return f.all
+}
+
+func (f *fleet) find(matches func(*standby) bool) *standby {
+	if i := slices.IndexFunc(f.all, matches); i >= 0 {
+		return f.all[i]
+	}
+	return nil
+}
+
+func (f *fleet) draft() *standby { return f.find(func(sb *standby) bool { return sb.isDraft }) }
+
+// plan also updates current and wasLone.
+func (f *fleet) plan(s *situation) (p plan) {
+	if s.isLone {
+		f.wasLone = s.now
+	}
+	if s.choice.Off || !s.isLone {
+		// The entry that adds a voter takes effect before it is committed. If that voter is dead, there is soon no leader.
+		isSettled := s.choice.Off || s.hasLeader && s.now.Sub(f.wasLone) >= settleWait
+		if isSettled && !s.isRecovered {
+			p.endsAll, p.remove = true, slices.Clone(f.all)
+		}
+		return p
+	}
+	for _, sb := range f.all {
+		if sb.stop == nil && !s.place(sb.Disk).isExposed {
+			p.start = append(p.start, sb)
+		}
+		if s.follows(sb) && (!s.follows(f.current) || f.isBetter(s, sb) && s.hasCaughtUp(sb)) {
+			f.current = sb
+		}
+	}
+	p.proof = f.find(s.provesOld)
+	hasNewer := f.find(func(sb *standby) bool { return sb.fate == ahead }) != nil
+	if p.proof != nil || s.isOld || s.isRecovered && hasNewer {
+		if !s.follows(f.current) {
+			p.problem = "none is built before the pool is resumed"
+		}
+		return p
+	}
+	f.planBuild(s, &p)
+	for _, sb := range f.all {
+		if !s.isRecovered && f.isSuperseded(s, sb) {
+			p.remove = append(p.remove, sb)
+		}
+	}
+	return p
+}
+
+// provesOld leaves out a standby from before the last recovery or mark, whose timeline is its time in seconds. Such a
+// standby is ahead by design.
+func (s *situation) provesOld(sb *standby) bool {
+	return sb.fate == ahead && !s.isRecovered && sb.written.Unix() >= int64(s.timeline)
+}
+
+func (s *situation) hasCaughtUp(sb *standby) bool {
+	return s.follows(sb) && (sb.progress.Lacks.IsZero() || s.now.Sub(sb.progress.Lacks) < caughtUpLag)
+}
+
+// isBetter reports whether a standby's disk is preferable to that of the current one.
+func (f *fleet) isBetter(s *situation, sb *standby) bool {
+	isMisplaced := s.place(f.current.Disk).obstacle() != "" || sb.Disk == s.choice.Disk
+	return isMisplaced && sb.Disk != f.current.Disk && s.place(sb.Disk).obstacle() == ""
+}
+
+// isSuperseded reports whether the current standby makes another whole one useless.
+func (f *fleet) isSuperseded(s *situation, sb *standby) bool {
+	if sb.isDraft || sb == f.current || !s.hasCaughtUp(f.current) {
+		return false
+	}
+	return s.hasStopped(sb) || sb.isObsolete() || sb.fate == follows && !f.isBetter(s, sb)
+}
+
+// planBuild begins a draft if one is due, and ends one that is useless.
+func (f *fleet) planBuild(s *situation, p *plan) {
+	isAnyDiskDue, isChosenDue := f.due(s)
+	if d := f.draft(); d != nil {
+		isWanted := isAnyDiskDue || isChosenDue && d.Disk == s.choice.Disk
+		if !isWanted || s.hasStopped(d) || d.problem != nil || s.place(d.Disk).obstacle() != "" {
+			p.remove = append(p.remove, d)
+			p.isWaiting = isAnyDiskDue || isChosenDue
+		}
+		return
+	}
+	isAwaited := func(sb *standby) bool { return sb != f.current && !sb.isObsolete() && !s.hasStopped(sb) }
+	isUnread := func(at place) bool { return f.hosts[at.ID] == nil || !f.hosts[at.ID].isScanned }
+	switch {
+	case !isAnyDiskDue && !isChosenDue:
+	case f.find(isAwaited) != nil, s.now.Sub(f.started) < settleWait && slices.ContainsFunc(s.places, isUnread):
+		p.isWaiting = true
+	case isAnyDiskDue:
+		p.buildOn, p.problem = f.choose(s, s.places)
+	default:
+		p.buildOn, p.problem = f.choose(s, []place{s.place(s.choice.Disk)})
+	}
+	if p.buildOn != nil && isUnread(*p.buildOn) {
+		p.buildOn, p.isWaiting = nil, true
+	}
+}
+
+// due reports whether a new standby is needed on any disk, and whether one is needed on the disk of the owner's choice.
+func (f *fleet) due(s *situation) (onAny, onChosen bool) {
+	c := f.current
+	if c == nil || c.isObsolete() || s.hasStopped(c) {
+		return true, false
+	}
+	at := s.place(c.Disk)
+	mayReturn := at.ID != 0 && at.Disk == nil
+	return !mayReturn && at.obstacle() != "", c.Disk != s.choice.Disk && s.place(s.choice.Disk).ID != 0
+}
+
+// choose returns the chosen disk, or else the roomiest. Without one, it says why the first of them cannot take a standby.
+func (f *fleet) choose(s *situation, places []place) (_ *place, problem string) {
+	rank := func(p place) int {
+		hasFailed := f.current != nil && f.current.Disk == p.ID && !f.current.isObsolete()
+		switch {
+		case p.obstacle() != "":
+			return 3
+		case hasFailed:
+			return 2
+		case p.ID != s.choice.Disk:
+			return 1
+		}
+		return 0
+	}
+	order := func(a, b place) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(b.freeBytes, a.freeBytes)) }
+	for _, p := range slices.SortedStableFunc(slices.Values(places), order) {
+		reason := cmp.Or(p.obstacle(), p.shortage(p.ID == s.choice.Disk))
+		if h := f.hosts[p.ID]; reason == "" && h != nil && s.now.Before(h.retryAt) {
+			reason = fmt.Sprintf("an attempt on %s has failed: %v", escape.ShellWord(p.Path), h.failure)
+		}
+		if reason == "" {
+			return &p, ""
+		}
+		problem = cmp.Or(problem, reason)
+	}
+	return nil, cmp.Or(problem, "the node has no pool disk")
+}
+
+// eraseLimit leaves out a stopped standby while another follows the log, because dfs node adopt takes the newest.
+func (f *fleet) eraseLimit(s *situation) *poolpb.EraseLimit {
+	if len(f.known()) == 0 {
+		return nil
+	}
+	limit := &poolpb.EraseLimit{Index: math.MaxUint64, ShortIndex: math.MaxUint64}
+	for _, sb := range f.known() {
+		if !s.hasStopped(sb) {
+			limit.ShortIndex = min(limit.ShortIndex, sb.progress.Covered)
+		}
+		if !s.hasStopped(sb) || !s.follows(f.current) {
+			limit.Index = min(limit.Index, sb.progress.Covered)
+		}
+	}
+	return limit
+}

@@ -1,0 +1,157 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/parse"
+	"dfs/internal/node/storage"
+	"dfs/internal/pool/slot"
+	"dfs/wal"
+)
+
+const (
+	// A standby has stopped after patienceMax without progress, or after the pool's heal-after if that is shorter.
+	patienceMin, patienceMax = 10 * time.Second, time.Minute
+
+	// The room for a standby's log is a part of its disk, within these bounds.
+	logDivisor, logBytesMin, logBytesMax = 16, 256 << 20, 2 << 30
+)
+
+// situation is all that a decision depends on, apart from the standbys themselves.
+type situation struct {
+	now      time.Time
+	patience time.Duration
+
+	hasPool     bool // also false until the node knows the members
+	isLone      bool // this node is the only voter
+	hasLeader   bool
+	isRecovered bool // or marked as old
+	isOld       bool
+	timeline    slot.Timeline
+	storeBytes  uint64
+
+	choice     choice
+	choiceErr  error
+	passphrase vault.Recipient
+	places     []place
+}
+
+// place is a disk of the node.
+type place struct {
+	storage.Site
+	freeBytes uint64
+	roomBytes uint64 // that a standby takes there
+	isExposed bool   // it is less protected than the store, whose catalog has the keys of the disks
+}
+
+// observeStore leaves out the disks and the owner's choice.
+func (m *Manager) observeStore() *situation {
+	s := &situation{now: time.Now(), hasLeader: m.opt.Replica.Leadership().Leader != ""}
+	voters := slices.DeleteFunc(m.opt.Replica.Members(), func(m raftstore.Member) bool { return !m.Voter })
+	s.isLone = len(voters) == 1 && voters[0].Self
+	m.opt.Replica.View(func(state *blockstore.State, _ uint64) {
+		tab := state.Pool()
+		s.hasPool = tab.Copies > 0 && len(voters) > 0
+		s.isRecovered, s.isOld, s.timeline = tab.Recovered, tab.StoreIsOld(), tab.Timeline
+		s.patience = min(max(time.Duration(tab.HealAfterSeconds)*time.Second, patienceMin), patienceMax)
+		s.storeBytes = state.Space().UsedBlocks * wal.BlockSize
+	})
+	return s
+}
+
+func (m *Manager) observe() *situation {
+	sites := m.opt.Sites() // first: a disk is accepted only after it has had its say on the store's age
+	s := m.observeStore()
+	entry := choiceKind.Get(m.opt.Replica, "")
+	s.choice, s.choiceErr = entry.Value, entry.Err
+	s.passphrase = m.opt.Passphrase()
+	for _, site := range sites {
+		p := place{Site: site}
+		if d := site.Disk; d != nil {
+			p.freeBytes = d.Room().FreeBytes
+			p.roomBytes = s.storeBytes + s.storeBytes/2 + logBytes(d.SizeBytes())
+			p.isExposed = strength(d.Protection().State) < strength(m.protection)
+		}
+		s.places = append(s.places, p)
+	}
+	return s
+}
+
+func logBytes(diskBytes uint64) uint64 {
+	return min(max(diskBytes/logDivisor, logBytesMin), logBytesMax)
+}
+
+// protectionOf takes the directory that has the store's files.
+func protectionOf(data string) vault.State {
+	if _, err := fscrypt.PolicyOf(data); err == nil {
+		return vault.Unlocked
+	}
+	state, _ := vault.At(data).State() // the node has just opened it
+	return state
+}
+
+func strength(s vault.State) int {
+	switch {
+	case s.IsEncrypted():
+		return 2
+	case s == vault.Admitted:
+		return 1
+	}
+	return 0
+}
+
+// place returns the zero place for a disk that the node does not have.
+func (s *situation) place(id slot.DiskID) place {
+	if i := slices.IndexFunc(s.places, func(p place) bool { return p.ID == id }); i >= 0 {
+		return s.places[i]
+	}
+	return place{}
+}
+
+// obstacle says why no standby should be on the disk, or returns "".
+func (p place) obstacle() string {
+	path := escape.ShellWord(p.Path)
+	switch {
+	case p.ID == 0:
+		return "its disk has left the node"
+	case p.Disk == nil:
+		return path + " is out of use"
+	case p.Draining:
+		return path + " is draining"
+	case p.SharesStoreDrive:
+		return path + " is on the store's drive"
+	case p.isExposed:
+		return path + " is not encrypted, and the store is"
+	}
+	return ""
+}
+
+// shortage says why a new standby does not fit, or returns "". Unless the owner has chosen the disk, the standby leaves
+// half of the free space, so that it never fills the pool.
+func (p place) shortage(isChosen bool) string {
+	needed := 2 * p.roomBytes
+	if isChosen {
+		needed = p.roomBytes
+	}
+	if p.freeBytes >= needed {
+		return ""
+	}
+	return fmt.Sprintf("%s has %s free, and needs %s", escape.ShellWord(p.Path), parse.SizeText(p.freeBytes), parse.SizeText(needed))
+}
+
+// hasStopped reports whether a standby is no longer expected to make progress.
+func (s *situation) hasStopped(sb *standby) bool {
+	return sb.fate == behind || s.now.Sub(sb.progress.Moved) >= s.patience
+}
+
+// follows reports whether a standby, which may be nil, is whole and gets the log.
+func (s *situation) follows(sb *standby) bool {
+	return sb != nil && sb.fate == follows && !s.hasStopped(sb)
+}
