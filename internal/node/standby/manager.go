@@ -21,14 +21,12 @@ package standby
 import (
 	"context"
 	"log/slog"
-	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/retry"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
@@ -57,6 +55,7 @@ type Manager struct {
 	opt        Options
 	protection vault.State // of the store
 	memory     memory
+	wake       chan struct{} // asks for a round
 	wg         sync.WaitGroup
 
 	mu sync.Mutex
@@ -65,12 +64,12 @@ type Manager struct {
 
 // New returns a Manager. It must precede the start of the replica, which would otherwise cut the log that a standby needs.
 func New(opt Options) *Manager {
-	m := &Manager{opt: opt, protection: protectionOf(opt.Data), memory: memory{dir: opt.Data}}
+	m := &Manager{opt: opt, protection: protectionOf(opt.Data), memory: memory{dir: opt.Data}, wake: make(chan struct{}, 1)}
 	m.hosts, m.started = map[slot.DiskID]*host{}, time.Now()
 	if remembered, exists := m.memory.load(); exists {
 		m.current = &standby{whereabouts: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
 	}
-	opt.Source.KeepLogFrom(m.neededLog())
+	opt.Source.Expect(m.expected(&situation{now: time.Now(), patience: patienceMax}))
 	return m
 }
 
@@ -78,7 +77,11 @@ func New(opt Options) *Manager {
 func (m *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		m.round(ctx)
-		_ = retry.Sleep(ctx, roundEvery) // the loop checks ctx
+		select {
+		case <-time.After(roundEvery):
+		case <-m.wake:
+		case <-ctx.Done():
+		}
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -101,7 +104,7 @@ func (m *Manager) round(ctx context.Context) {
 	p := m.plan(s)
 	m.carryOut(p, s)
 	m.tendDisks(s)
-	m.opt.Source.KeepLogFrom(m.neededLog())
+	m.opt.Source.Expect(m.expected(s))
 	current := m.current
 	m.mu.Unlock()
 
@@ -201,15 +204,4 @@ func (m *Manager) EraseLimit() *poolpb.EraseLimit {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.eraseLimit(s)
-}
-
-// neededLog returns the first entry that a standby may need, which is its last one.
-func (f *fleet) neededLog() uint64 {
-	from := uint64(math.MaxUint64)
-	for _, sb := range f.known() {
-		if !sb.isObsolete() {
-			from = min(from, sb.progress.Synced)
-		}
-	}
-	return from
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
@@ -108,6 +109,7 @@ func (m *Manager) scan(h *host) {
 		return
 	}
 	h.isScanned = true
+	chans.Wake(m.wake)
 	wasHere := func() bool { return m.current != nil && m.current.host == nil && m.current.Disk == h.Disk }
 	for _, dir := range found.Whole {
 		sb := h.newStandby(dir)

@@ -93,6 +93,9 @@ func (f *fleet) describeCurrent(s *situation, out *report.Standby) {
 		cause = at.obstacle()
 	}
 	paused := s.now.Sub(c.progress.Moved)
+	if c.fate != follows {
+		out.LagSeconds = max(out.LagSeconds, seconds(paused))
+	}
 	if s.hasStopped(c) || c.isObsolete() || cause != "" && paused >= patienceMin {
 		out.State, out.StoppedSeconds = report.StandbyStopped, seconds(paused)
 		out.LagSeconds = max(out.LagSeconds, out.StoppedSeconds)

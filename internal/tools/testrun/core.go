@@ -75,8 +75,10 @@ func checkTables(packages []testPackage) error {
 		}
 	}
 	for _, suite := range slices.Sorted(maps.Keys(fixedStories)) {
-		if test := fixedStories[suite]; !slices.Contains(byPath[suite].long, test) {
-			return fmt.Errorf("update fixedStories in internal/tools/testrun: %s %s is no long test", suite, test)
+		for _, test := range fixedStories[suite] {
+			if !slices.Contains(byPath[suite].long, test) {
+				return fmt.Errorf("update fixedStories in internal/tools/testrun: %s %s is no long test", suite, test)
+			}
 		}
 	}
 	return nil

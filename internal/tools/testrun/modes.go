@@ -195,7 +195,7 @@ func slowestOfTurnFirst(packages []testPackage) []testPackage {
 		switch {
 		case p.ImportPath == releaseSuite || p.ImportPath == suitePrefix+"year":
 			return math.MaxInt
-		case fixedStories[p.ImportPath] != "":
+		case len(fixedStories[p.ImportPath]) > 0:
 			return p.turnSeconds + storySeconds
 		}
 		return p.turnSeconds

@@ -17,18 +17,18 @@ const groupCount = 12
 // turns itself.
 const releaseSuite = suitePrefix + "release"
 
-// fixedStories names the test that a suite runs in every turn. The other suites have a short test as their story.
-var fixedStories = map[string]string{
-	suitePrefix + "browser":    "TestAFamilysEvening",
-	suitePrefix + "console":    "TestInBrowser",
-	suitePrefix + "diagnose":   "TestDoctorAndDebug",
-	suitePrefix + "encryption": "TestFromOneBoxToThree",
-	suitePrefix + "hostile":    "TestDeadAndSharing",
-	suitePrefix + "monitoring": "TestLostPoolDiskIsSeenEverywhere",
-	suitePrefix + "partition":  "TestWeather",
-	suitePrefix + "recipes":    "TestRecipes",
-	suitePrefix + "service":    "TestEnableRepeatAndDisable",
-	suitePrefix + "year":       "TestYear",
+// fixedStories names the tests that a suite runs in every turn. The other suites have a short test as their story.
+var fixedStories = map[string][]string{
+	suitePrefix + "browser":    {"TestAFamilysEvening"},
+	suitePrefix + "console":    {"TestInBrowser"},
+	suitePrefix + "diagnose":   {"TestDoctorAndDebug"},
+	suitePrefix + "encryption": {"TestFromOneBoxToThree", "TestABoxSurvivesItsSSD"},
+	suitePrefix + "hostile":    {"TestDeadAndSharing"},
+	suitePrefix + "monitoring": {"TestLostPoolDiskIsSeenEverywhere"},
+	suitePrefix + "partition":  {"TestWeather"},
+	suitePrefix + "recipes":    {"TestRecipes"},
+	suitePrefix + "service":    {"TestEnableRepeatAndDisable"},
+	suitePrefix + "year":       {"TestYear"},
 }
 
 // seedOfTurn scatters the seeds. A test may use consecutive seeds, or choose a case by a seed's remainder, so the turn
@@ -37,7 +37,7 @@ func seedOfTurn(turn int) uint64 { return rand.NewPCG(uint64(turn), 0).Uint64() 
 
 // takesTurns reports whether a long test of the package belongs to a group. The others run in every turn.
 func (p testPackage) takesTurns(test string) bool {
-	return p.ImportPath != releaseSuite && fixedStories[p.ImportPath] != test
+	return p.ImportPath != releaseSuite && !slices.Contains(fixedStories[p.ImportPath], test)
 }
 
 func testsThatTakeTurns(packages []testPackage) (tests []testID) {

@@ -18,7 +18,7 @@ func TestTurnsOfThisTree(t *testing.T) {
 			waits[id]++
 		}
 		for _, p := range chosen {
-			if hasNoStory := !p.hasShort() && !slices.Contains(p.long, fixedStories[p.ImportPath]); p.isSuite() && hasNoStory {
+			if hasNoStory := !p.hasShort() && len(fixedStories[p.ImportPath]) == 0; p.isSuite() && hasNoStory {
 				t.Errorf("%s has no short test, so fixedStories must name one of its long tests", p.ImportPath)
 			}
 		}
@@ -29,7 +29,7 @@ func TestTurnsOfThisTree(t *testing.T) {
 	for _, p := range packages {
 		for _, test := range p.long {
 			id, want := testID{p.ImportPath, test}, 1
-			if id.pkg == "dfs/tests/release" || fixedStories[id.pkg] == test {
+			if id.pkg == "dfs/tests/release" || slices.Contains(fixedStories[id.pkg], test) {
 				want = groupCount
 			}
 			if runs[id] != want || waits[id] != groupCount-want {

@@ -26,8 +26,16 @@ type Source interface {
 	// Feed sends the committed log to the standby at the other end of the link, and closes the link. It returns nil when
 	// a draft has become whole. When ctx ends, it first tries briefly to send what a whole standby lacks.
 	Feed(ctx context.Context, link Link, opt Options) error
-	// KeepLogFrom keeps the log from an index on, within the bound for followers. math.MaxUint64 keeps nothing.
-	KeepLogFrom(index uint64)
+	// Expect replaces what the replica knows of the standbys, also of those that do not run.
+	Expect(Expected)
+}
+
+// Expected describes a node's standbys together.
+type Expected struct {
+	// LogFrom is the first entry to keep, within the bound for followers. math.MaxUint64 keeps nothing.
+	LogFrom uint64
+	// MayRepair says that a whole standby runs, or is about to. The repair of a damaged block waits for it.
+	MayRepair bool
 }
 
 // Options describes one run of a standby.

@@ -14,6 +14,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/vocab/standbyfeed"
 )
 
@@ -38,26 +39,26 @@ type Node struct {
 // Feeder is the node's side of its standbys. Only Feed needs Node to be set.
 type Feeder struct {
 	Node
-	keepFrom atomic.Pointer[uint64]
+	expected atomic.Pointer[standbyfeed.Expected]
 	follower atomic.Pointer[rpc.Client] // of a whole standby that follows the log
 }
 
 var _ standbyfeed.Source = (*Feeder)(nil)
 
-// KeepLogFrom implements standbyfeed.Source.
-func (f *Feeder) KeepLogFrom(index uint64) { f.keepFrom.Store(&index) }
+// Expect implements standbyfeed.Source.
+func (f *Feeder) Expect(e standbyfeed.Expected) { f.expected.Store(&e) }
 
 // NeededLog is the standbys' part of raftlog.Options.Needed.
 func (f *Feeder) NeededLog(oldest uint64) uint64 {
-	if from := f.keepFrom.Load(); from != nil {
-		return max(oldest, *from)
+	if e := f.expected.Load(); e != nil {
+		return max(oldest, e.LogFrom)
 	}
 	return math.MaxUint64
 }
 
-// Addresses returns the standby's address for a repair, if one follows the log.
+// Addresses returns the standby's address for a repair, if there is one to ask.
 func (f *Feeder) Addresses() []string {
-	if f.follower.Load() == nil {
+	if e := f.expected.Load(); e == nil || !e.MayRepair {
 		return nil
 	}
 	return []string{address}
@@ -77,11 +78,14 @@ func (b bothFetcher) FetchVersion(ctx context.Context, addr string, q replsync.V
 	if addr != address {
 		return b.Fetcher.FetchVersion(ctx, addr, q)
 	}
-	client := b.feeder.follower.Load()
-	if client == nil {
-		return replsync.PeerBlock{}, errNoStandby
+	for {
+		if client := b.feeder.follower.Load(); client != nil {
+			return call[replsync.PeerBlock](ctx, client, "Version", q)
+		}
+		if retry.Sleep(ctx, pollPause) != nil { // it starts some seconds after the node
+			return replsync.PeerBlock{}, errNoStandby
+		}
 	}
-	return call[replsync.PeerBlock](ctx, client, "Version", q)
 }
 
 // FetchChunk is called only for a replica that is ahead of this one, which a standby is not.

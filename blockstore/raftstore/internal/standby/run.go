@@ -29,6 +29,7 @@ const (
 	pingEvery = 3 * time.Second
 	// flushWait bounds the last appends of a run.
 	flushWait = 2 * time.Second
+	pollPause = 50 * time.Millisecond
 )
 
 // run is the node's side of one run of a standby.
@@ -235,7 +236,7 @@ func (r *run) pause(ctx context.Context) {
 // awaitCovered waits until the standby has all changes up to an index.
 func (r *run) awaitCovered(ctx context.Context, index uint64) error {
 	for r.covered.Load() < index {
-		if err := retry.Sleep(ctx, appendPause/10); err != nil {
+		if err := retry.Sleep(ctx, pollPause); err != nil {
 			return err
 		}
 	}
