@@ -47,6 +47,7 @@ type standbySearch struct {
 	queued, pending []string // the paths of disks
 	found           []*standby
 	skipped         []error // each names a disk or a standby that cannot be read
+	locked          []error // each names a disk that no key has opened
 }
 
 // chooseStandby returns the newest standby of the node that has the disks in dirs. current may be nil.
@@ -67,8 +68,13 @@ func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []s
 	if err := search.run(ctx, opt.AskForKey); err != nil {
 		return nil, err
 	}
-	if len(search.found) == 0 {
-		return nil, errNoStandby(opt.Data, slices.Concat(search.skipped, unlabelled))
+	a.Skipped = slices.Concat(search.skipped, search.locked)
+	causes := listOf(slices.Concat(a.Skipped, unlabelled))
+	if len(search.found) == 0 && len(search.locked) > 0 {
+		return nil, errors.New(errors.KindAccess, "what you typed opens no disk with a standby, and nothing was changed:%s\n"+
+			"The passphrase opens only the standby's disk, so give each pool disk with --disk.", causes)
+	} else if len(search.found) == 0 {
+		return nil, errNoStandby(opt.Data, causes)
 	}
 	newest := slices.MaxFunc(search.found, func(a, b *standby) int { return a.stamp().Compare(b.stamp()) })
 	switch name := escape.ShellWord(newest.path); {
@@ -80,14 +86,13 @@ func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []s
 			"changed: they have the store, so see dfs join --help for --replace; if all are lost, see dfs salvage --help",
 			name, strings.Join(newest.OtherVoters, ", "))
 	}
-	a.Skipped = search.skipped
 	return newest, nil
 }
 
-func errNoStandby(data string, causes []error) error {
+func errNoStandby(data, causes string) error {
 	return errors.New(errors.KindNotExist, `%s holds no store, and nothing was changed: mount the store's disk, and give the directory that has node.json with --data.
 If that disk is dead, mount all pool disks, and give each with --disk. No usable standby of the store was found so far.%s
-Without a standby, see dfs restore --help, or without a backup, dfs salvage --help`, escape.ShellWord(data), listOf(causes))
+Without a standby, see dfs restore --help, or without a backup, dfs salvage --help`, escape.ShellWord(data), causes)
 }
 
 // listOf begins a line for each error.
@@ -121,8 +126,7 @@ func (s *standbySearch) run(ctx context.Context, ask func() (string, error)) (er
 				return err
 			}
 		}
-		if refusals := unlockAny(s.pending, typed); refusals != nil {
-			s.skipped = append(s.skipped, refusals...)
+		if s.locked = unlockAny(s.pending, typed); s.locked != nil {
 			break
 		}
 	}
