@@ -23,6 +23,7 @@ func newStandbySite(t *testing.T) *site {
 	s.nodes = []*box{s.a}
 	s.a.plugNew(standbyDisk, "2G")
 	s.key = keyIn(t, s.a.run("dfs init --encrypt"+withStore+withDisk, ""))
+	s.a.Await(t, "dfs disk ls", " ok ")
 	s.a.run("dfs disk add "+standbyDisk, "")
 	s.a.Await(t, "dfs disk ls", `(?s)( ok .*){2}`)
 	s.a.run("dfs pool enable --copies 2 --across disks", "")

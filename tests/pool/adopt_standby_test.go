@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
@@ -17,15 +18,16 @@ import (
 	"dfs/tests/harness"
 )
 
-// adopter has disks that are too small for dfs to put a standby there. So a test decides the age of each standby.
+// adopter is a site with one node.
 type adopter struct {
 	*site
 	a *harness.Node
 }
 
+// newAdopter has disks that are too small for dfs to put a standby there. So a test decides the age of each standby.
 func newAdopter(t *testing.T) adopter {
 	s, a := newErasingBox(t)
-	s.Run(strings.Fields(enableOnOneBox + " --store-is-mirrored")...)
+	s.Run(strings.Fields(enableOnOneBox)...)
 	return adopter{s, a}
 }
 
@@ -44,7 +46,6 @@ func (b adopter) adopt(succeeds bool, pattern string, flags ...string) string {
 	b.t.Helper()
 	out, err := testcluster.TryProgram(b.t, "", harness.Binary(b.t),
 		slices.Concat([]string{"node", "adopt", "--config", b.a.Config}, flags)...)
-	b.t.Log(out)
 	if succeeds != (err == nil) {
 		b.t.Fatalf("adopt %v: %v", flags, err)
 	}
@@ -89,6 +90,10 @@ func TestAdoptTakesTheNewestWholeStandby(t *testing.T) {
 		testcluster.RunProgram(t, harness.Binary(t), "init", "--config", other, "--id", "z", "--listen", harness.FreeAddress(t))
 		must(t, os.RemoveAll(filepath.Join(other, "data")))
 		b.adopt(false, "belongs to node a, but .* is of node z", "--config", other, b.disk(0))
+		settings := expect.ReadFile(t, filepath.Join(b.a.Config, "dfs.yaml"))
+		expect.WriteFile(t, filepath.Join(b.a.Config, "dfs.yaml"), settings+"  raft-log: boltdb\n")
+		b.adopt(false, "remove raft-log", b.disk(0))
+		expect.WriteFile(t, filepath.Join(b.a.Config, "dfs.yaml"), settings)
 		if _, err := os.Stat(b.a.Data); err == nil {
 			t.Error("a refused command has made the data directory")
 		}
@@ -172,4 +177,49 @@ func TestAdoptRefusesTheStandbyOfALargerCluster(t *testing.T) {
 		b.adopt(false, `other members \(b, c\)`, "--config", t.TempDir(), "--data", t.TempDir(), b.disk(0))
 		must(t, os.RemoveAll(standby))
 	})
+}
+
+// awaitStandby writes a small file, and returns when the standby in dir has that in its log.
+func (b adopter) awaitStandby(dir, name string) {
+	text := "the content of " + name
+	expect.WriteFile(b.t, b.mount.Path(name), text)
+	must(b.t, harness.SyncPath(b.mount.Path(name)))
+	b.want[name] = expect.Value(harness.HashFile(b.mount.Path(name)))
+	harness.Eventually(b.t, patience, "the standby to get "+name, func() bool {
+		_, err := testcluster.TryProgram(b.t, "", "grep", "-rq", text, dir)
+		return err == nil
+	})
+}
+
+// The standby is built once. It follows each adopted store, and at last goes back to an earlier version of itself.
+func TestOneStandbyOutlastsSeveralSSDs(t *testing.T) {
+	tier.Long(t)
+	b := newAdopter(t)
+	b.a.AddDisk(b.NewDisk(1024 * mib))
+	b.WaitPool("a standby", func(p report.Pool) bool { return p.Standby != nil && p.Standby.State == report.StandbyFollowing })
+	standby := filepath.Join(b.a.Disks[3].Dir, "standby-1")
+	var old image
+	for _, name := range []string{"first", "second"} {
+		b.writeSeries(name, 2, mib)
+		b.awaitStandby(standby, name)
+		b.reboot(func() {
+			old = b.takeImage(standby)
+			must(t, os.RemoveAll(b.a.Data))
+			b.adopt(true, "standby +"+standby+"\n +last written", b.disk(3))
+		})
+		expect.Match(t, "frees space again", b.Run("fsck"))
+		b.Run("status", "--wait-healthy")
+		b.verify("after the " + name + " adopt")
+	}
+	b.writeSeries("newer", 2, mib)
+	b.reboot(func() {
+		b.putBack(old)
+		b.dateCopies(time.Now().Add(time.Hour))
+		must(t, os.RemoveAll(b.a.Data))
+		b.adopt(false, "had stopped", b.disk(3))
+		b.adopt(true, "dfs pool resume", b.disk(3), "--accept-old-store")
+	})
+	b.paste(b.advice(admin.FaultOldStore), "dfs pool resume")
+	b.Run("status", "--wait-healthy")
+	b.verify("on the old standby")
 }

@@ -77,16 +77,25 @@ func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []s
 		return nil, errNoStandby(opt.Data, causes)
 	}
 	newest := slices.MaxFunc(search.found, func(a, b *standby) int { return a.stamp().Compare(b.stamp()) })
-	switch name := escape.ShellWord(newest.path); {
-	case current != nil && current.ServerValue("id") != string(newest.Node):
-		return nil, errors.New(errors.KindForeign, "the standby %s belongs to node %s, but %s is of node %s, and nothing was "+
-			"changed: give this node's disks, or another --config", name, newest.Node, current.File(), current.ServerValue("id"))
-	case len(newest.OtherVoters) > 0:
-		return nil, errors.New(errors.KindInvalid, "by the standby %s, the cluster has other members (%s), and nothing was "+
+	return newest, newest.checkFits(current)
+}
+
+// checkFits refuses a standby with which the node could not run alone. current may be nil.
+func (s *standby) checkFits(current *config.Config) error {
+	switch name := escape.ShellWord(s.path); {
+	case len(s.OtherVoters) > 0:
+		return errors.New(errors.KindInvalid, "by the standby %s, the cluster has other members (%s), and nothing was "+
 			"changed: they have the store, so see dfs join --help for --replace; if all are lost, see dfs salvage --help",
-			name, strings.Join(newest.OtherVoters, ", "))
+			name, strings.Join(s.OtherVoters, ", "))
+	case current == nil:
+	case current.ServerValue("id") != string(s.Node):
+		return errors.New(errors.KindForeign, "the standby %s belongs to node %s, but %s is of node %s, and nothing was "+
+			"changed: give this node's disks, or another --config", name, s.Node, current.File(), current.ServerValue("id"))
+	case cmp.Or(current.ServerValue("raft-log"), s.LogKind) != s.LogKind:
+		return errors.New(errors.KindInvalid, "the log of the standby %s is a %s, and nothing was changed: remove "+
+			"raft-log from %s, and repeat this command", name, s.LogKind, current.File())
 	}
-	return newest, nil
+	return nil
 }
 
 func errNoStandby(data, causes string) error {
