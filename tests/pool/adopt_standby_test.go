@@ -41,6 +41,16 @@ func (b adopter) placeImage(taken image, disk int, name string) string {
 	return dir
 }
 
+// removeStandbys comes before the node's start, because what placeImage makes has no Raft manifest to follow from.
+func (b adopter) removeStandbys() {
+	for _, d := range b.a.Disks {
+		found := expect.Value(standbydir.List(d.Dir))
+		for _, dir := range slices.Concat(found.Whole, found.Drafts) {
+			must(b.t, os.RemoveAll(dir))
+		}
+	}
+}
+
 // adopt runs the command with the node's configuration, unless flags name another. Its output must match pattern.
 func (b adopter) adopt(succeeds bool, pattern string, flags ...string) string {
 	b.t.Helper()
@@ -106,6 +116,7 @@ func TestAdoptTakesTheNewestWholeStandby(t *testing.T) {
 		expect.Names(t, b.a.Data, "blocks", "disks.json", "node.json", "node.lock", "raft")
 		b.adopt(true, "keeps its keys.*dfs fsck")
 		b.want = maps.Clone(newer.want)
+		b.removeStandbys()
 	})
 	expect.Match(t, "frees space again", b.Run("fsck"))
 	b.writeSeries("later", 1, mib)
@@ -134,6 +145,7 @@ func TestAdoptRefusesAStandbyThatHadStopped(t *testing.T) {
 		b.adopt(false, `had stopped: it was last changed at 2\d+-.*--accept-old-store`, b.disk(0))
 		b.adopt(true, "older than its pool disks.*dfs pool resume", b.disk(0), "--accept-old-store")
 		b.want = maps.Clone(old.want)
+		b.removeStandbys()
 	})
 	b.advice(admin.FaultOldStore)
 	if code, out := b.Exit("fsck"); code == 0 || !strings.Contains(out, unknownData) {
@@ -164,6 +176,7 @@ func TestAdoptRefusesAStoreThatIsOlderThanItsStandby(t *testing.T) {
 		expect.Value(b.Paste("mkdir " + advice))
 		b.adopt(true, "from a standby", b.disk(1))
 		b.want = right.want
+		b.removeStandbys()
 	})
 	b.verify("from the standby")
 }
