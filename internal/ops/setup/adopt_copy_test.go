@@ -9,12 +9,16 @@ import (
 	"testing"
 	"time"
 
+	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
+	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
 	dfsnode "dfs/internal/node"
 	"dfs/internal/pool/disk"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/smalldisk"
 )
 
 // makeTree makes empty files, and a directory for each name that ends in a slash.
@@ -124,5 +128,18 @@ func TestLastCheckpointIsThatOfTheNewestManifest(t *testing.T) {
 	must(t, os.Chtimes(filepath.Join(data, "raft/snapshots/2-10"), newest, newest))
 	if got := lastCheckpoint(data); !got.Equal(newest) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestOnlyAKnownPlainStoreStaysPlain(t *testing.T) {
+	from := &standby{loneStore: &loneStore{state: blockstore.NewState()}, path: t.TempDir()}
+	must(t, claimData(from.path, "a", false))
+	_, incarnation, err := raftstore.Identity(from.path)
+	must(t, err)
+	c := standbyCopy{from: from, to: vault.At(smalldisk.New(t, "128m")), encryption: &roster.Encryption{Plain: []string{"1"}}}
+	expect.Error(t, c.prepare(false), errors.KindNotSupported, vault.AdmitFlag)
+	c.encryption.Plain = []string{incarnation}
+	if err := c.prepare(false); err != nil || c.state != vault.Plain {
+		t.Errorf("the store is to be %s: %v", c.state, err)
 	}
 }
