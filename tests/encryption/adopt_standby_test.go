@@ -31,12 +31,12 @@ func newStandbySite(t *testing.T) *site {
 	s.write("small", randomBytes(1000))
 	s.write("large", randomBytes(3<<20))
 	s.awaitIdle()
-	s.awaitStandby()
+	s.syncStandby()
 	return s
 }
 
-// awaitStandby returns when the standby's disk has all that was written, and the wrap for the passphrase.
-func (s *site) awaitStandby() {
+// syncStandby returns when the standby's disk has all that was written, and the wrap for the passphrase.
+func (s *site) syncStandby() {
 	s.t.Helper()
 	const last = "the text of the last file"
 	s.write("last", []byte(last))
