@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,7 +22,14 @@ type cursor struct {
 func (r *replica) applyLoop(at *cursor) {
 	for r.awaitTurn(at) {
 		last, _ := r.stores.Entries.LastIndex()
-		if err := cmp.Or(r.applyUpTo(at, last), r.reclaim(at)); err != nil {
+		err := r.applyUpTo(at, last)
+		if err == nil {
+			err = r.reclaim()
+		}
+		if err == nil {
+			err = r.checkpointIfDue(at) // also without new entries, since a copy may have ended with a full log
+		}
+		if err != nil {
 			r.fail(err)
 			return
 		}
@@ -64,11 +70,7 @@ func (r *replica) applyUpTo(at *cursor, last uint64) error {
 		}
 		r.sync.Copier.Deliver(l)
 		at.index, at.term = l.Index, l.Term
-		redoBytes := r.stores.BytesSinceSnapshot() - r.stores.Entries.BytesSince(at.index+1)
-		if redoBytes < r.logBytes/checkpointDivisor && !r.applier.CheckpointWanted() {
-			continue
-		}
-		if err := r.checkpoint(at); err != nil {
+		if err := r.checkpointIfDue(at); err != nil {
 			return err
 		}
 	}
@@ -76,24 +78,19 @@ func (r *replica) applyUpTo(at *cursor, last uint64) error {
 }
 
 // reclaim frees the blocks of deleted snapshots.
-func (r *replica) reclaim(at *cursor) error {
-	for more := !r.isDraft; more && r.applier.Progress.Settled() && !r.applier.Stopped(); {
-		var err error
-		if more, err = r.dev.Reclaim(); err != nil {
-			return err
-		}
-		if more || !r.applier.CheckpointWanted() {
-			continue
-		}
-		return r.checkpoint(at)
+func (r *replica) reclaim() (err error) {
+	for more := !r.isDraft; more && err == nil && r.applier.Progress.Settled() && !r.applier.Stopped(); {
+		more, err = r.dev.Reclaim()
 	}
-	return nil
+	return err
 }
 
-// checkpoint makes the device durable at the cursor, and cuts the log before that entry. It does nothing during a
-// copy, and while the device is ahead of the cursor, as after a crash before a manifest was stored.
-func (r *replica) checkpoint(at *cursor) error {
-	if r.applier.Copying() || r.applier.Stopped() || r.applier.Applied() != at.index {
+// checkpointIfDue makes the device durable at the cursor, and cuts the log before that entry. None is due during a copy,
+// nor while the device is ahead of the cursor, as after a crash before a manifest was stored.
+func (r *replica) checkpointIfDue(at *cursor) error {
+	redoBytes := r.stores.BytesSinceSnapshot() - r.stores.Entries.BytesSince(at.index+1)
+	isWanted := redoBytes >= r.logBytes/checkpointDivisor || r.applier.CheckpointWanted()
+	if !isWanted || r.applier.Copying() || r.applier.Stopped() || r.applier.Applied() != at.index {
 		return nil
 	}
 	c, err := r.applier.BeginCheckpoint()

@@ -220,6 +220,8 @@ func (r *replica) append(entries []*raft.Log) (Status, error) {
 		if err := r.store(entries); err != nil {
 			return Status{}, err
 		}
+	}
+	if len(entries) > 0 {
 		chans.Wake(r.appended)
 	}
 	copied := r.sync.Copier.Progress()

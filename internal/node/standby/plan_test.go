@@ -1,0 +1,202 @@
+package standby
+
+import (
+	stderrors "errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/node/storage"
+	"dfs/internal/pool/disk"
+	"dfs/internal/pool/slot"
+	"dfs/internal/testing/expect"
+	"dfs/internal/vocab/standbydir"
+	"dfs/internal/vocab/standbyfeed"
+)
+
+const gib = 1 << 30
+
+// box is a lone voter with the disks /1, /2 and /3, of which /2 is the roomiest.
+type box struct {
+	fleet
+	*situation
+}
+
+func newBox() *box {
+	now := time.Unix(2_000_000_000, 0)
+	b := &box{fleet: fleet{hosts: map[slot.DiskID]*host{}, started: now.Add(-time.Hour)},
+		situation: &situation{now: now, patience: time.Minute, hasPool: true, isLone: true, hasLeader: true}}
+	for id, free := range []uint64{1: 10 * gib, 2: 30 * gib, 3: 20 * gib}[1:] {
+		at := whereabouts{Disk: slot.DiskID(id + 1), Path: fmt.Sprint("/", id+1)}
+		b.places = append(b.places, place{Site: storage.Site{ID: at.Disk, Path: at.Path, Disk: new(disk.Disk)},
+			freeBytes: free, roomBytes: gib})
+		b.hosts[at.Disk] = &host{whereabouts: at, isScanned: true}
+	}
+	return b
+}
+
+// add makes a running standby that has covered index 100 just now. The first whole one is the current one.
+func (b *box) add(id slot.DiskID, changes ...func(*standby)) *standby {
+	sb := b.hosts[id].newStandby("dir")
+	sb.fate, sb.stop = follows, func() {}
+	sb.progress = standbyfeed.Progress{Synced: 100, Covered: 100, Moved: b.now}
+	for _, change := range changes {
+		change(sb)
+	}
+	b.all = append(b.all, sb)
+	if b.current == nil && !sb.isDraft {
+		b.current = sb
+	}
+	return sb
+}
+
+func asDraft(sb *standby) { sb.isDraft, sb.fate = true, unjudged }
+
+func with(f fate) func(*standby) {
+	return func(sb *standby) { sb.fate, sb.written = f, sb.progress.Moved.Add(-time.Hour) }
+}
+
+func pausedFor(d time.Duration) func(*standby) {
+	return func(sb *standby) { sb.progress.Moved, sb.progress.Covered = sb.progress.Moved.Add(-d), 50 }
+}
+
+func lagging(sb *standby) {
+	sb.progress.Lacks, sb.progress.Covered = sb.progress.Moved.Add(-time.Minute), 70
+}
+
+// remember leaves a standby whose disk is missing.
+func (b *box) remember(id slot.DiskID, since time.Duration) {
+	b.current = &standby{whereabouts: b.hosts[id].whereabouts, progress: standbyfeed.Progress{Moved: b.now.Add(-since)}}
+	b.places[id-1].Disk = nil
+	delete(b.hosts, id)
+}
+
+func (b *box) setFree(bytes uint64) {
+	for i := range b.places {
+		b.places[i].freeBytes = bytes
+	}
+}
+
+// decide returns the plan, the limit of erasing and the status in words.
+func (b *box) decide() string {
+	p := b.plan(b.situation)
+	var words []string
+	if p.buildOn != nil {
+		words = append(words, "build "+p.buildOn.Path)
+	}
+	for _, sb := range p.remove {
+		words = append(words, "remove "+sb.Path)
+	}
+	if p.proof != nil {
+		words = append(words, "mark "+p.proof.Path)
+	}
+	if l := b.eraseLimit(b.situation); l != nil {
+		words = append(words, strings.ReplaceAll(fmt.Sprintf("limit %d/%d", l.Index, l.ShortIndex), fmt.Sprint(uint64(math.MaxUint64)), "-"))
+	}
+	if b.isLone {
+		s := b.describe(b.situation)
+		parts := slices.DeleteFunc([]string{string(s.State), s.Path, s.MovingTo, s.Problem}, func(part string) bool { return part == "" })
+		words = append(words, strings.Join(parts, " "))
+	}
+	return strings.Join(words, ", ")
+}
+
+var planCases = map[string]struct {
+	change func(*box)
+	want   string
+}{
+	"the roomiest disk":  {func(*box) {}, "build /2, building /2"},
+	"the owner's choice": {func(b *box) { b.choice.Disk = 1 }, "build /1, building /1"},
+	"unfit disks": {func(b *box) { b.places[1].SharesStoreDrive, b.places[2].isExposed = true, true },
+		"build /1, building /1"},
+	"no room":                      {func(b *box) { b.setFree(gib + gib/2) }, "missing /1 has 1.5 GiB free, and needs 2.0 GiB"},
+	"a chosen disk may be fuller":  {func(b *box) { b.setFree(gib); b.choice.Disk = 3 }, "build /3, building /3"},
+	"a disk that is still opening": {func(b *box) { b.started = b.now; b.hosts[1].isScanned = false }, "building"},
+	"a disk that has failed to take one": {func(b *box) { b.hosts[2].retryAt = b.now.Add(time.Second) },
+		"build /3, building /3"},
+	"a draft counts":     {func(b *box) { b.add(2, asDraft) }, "limit 100/100, building /2"},
+	"a draft that hangs": {func(b *box) { b.add(2, asDraft, pausedFor(time.Minute)) }, "remove /2, limit 50/-, building"},
+	"all is well":        {func(b *box) { b.add(1) }, "limit 100/100, following /1"},
+	"a pause":            {func(b *box) { b.add(1, pausedFor(59*time.Second)) }, "limit 50/50, following /1"},
+	"a stop prefers another disk": {func(b *box) { b.add(2, pausedFor(time.Minute)) },
+		"build /3, limit 50/-, stopped /2 /3 it makes no progress"},
+	"a full disk spares the draft beside a stopped one": {func(b *box) { b.add(2, pausedFor(time.Hour)); b.add(3, asDraft) },
+		"limit 50/100, stopped /2 /3 it makes no progress"},
+	"the stopped one resumes": {func(b *box) { b.add(2); b.add(3, asDraft) }, "remove /3, limit 100/100, following /2 /3"},
+	"a successor that lags":   {func(b *box) { b.add(2, with(behind), pausedFor(0)); b.add(3, lagging) }, "limit 70/70, following /3"},
+	"a successor that has caught up": {func(b *box) { b.add(2, with(behind)); b.add(3) },
+		"remove /2, limit 100/100, following /3"},
+	"the only one stays without room": {func(b *box) { b.add(1, with(behind)); b.setFree(0) }, "limit 100/-, stopped /1 " +
+		"it makes no progress; a new one cannot be built: /1 has 0 B free, and needs 2.0 GiB"},
+	"a missing disk is awaited": {func(b *box) { b.remember(2, 20*time.Second) }, "limit 0/0, stopped /2 /2 is out of use"},
+	"but not for ever":          {func(b *box) { b.remember(2, time.Minute) }, "build /3, limit 0/-, stopped /2 /3 /2 is out of use"},
+	"a drain":                   {func(b *box) { b.add(2); b.places[1].Draining = true }, "build /3, limit 100/100, following /2 /3"},
+	"a move waits for the new one": {func(b *box) { b.add(2); b.add(1, lagging); b.choice.Disk = 1 },
+		"limit 70/70, following /2 /1"},
+	"a move ends": {func(b *box) { b.add(2); b.add(1); b.choice.Disk = 1 }, "remove /2, limit 100/100, following /1"},
+	"a choice that is too full": {func(b *box) { b.add(2); b.choice.Disk = 1; b.places[0].freeBytes = 0 },
+		"limit 100/100, following /2 /1 has 0 B free, and needs 1.0 GiB"},
+	"an unjudged one stays": {func(b *box) { b.add(2); b.add(1, with(unjudged), pausedFor(0)) }, "limit 50/50, following /2 /1"},
+	"one that is ahead":     {func(b *box) { b.add(1); b.add(2, with(ahead)) }, "mark /2, limit 100/100, following /1"},
+	"an old store builds none": {func(b *box) { b.isOld, b.isRecovered = true, true },
+		"missing none is built before the pool is resumed"},
+	"a recovery keeps one that is ahead": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.isRecovered = true },
+		"limit 100/100, following /1"},
+	"a resume gives it up": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.timeline = slot.Timeline(b.now.Unix()) },
+		"remove /2, limit 100/100, following /1"},
+	"off":                 {func(b *box) { b.add(1); b.choice.Off = true }, "remove /1, limit 100/100, off"},
+	"off in an old store": {func(b *box) { b.add(1); b.choice.Off, b.isRecovered = true, true }, "limit 100/100, off"},
+	"a second voter":      {func(b *box) { b.add(1); b.isLone = false }, "remove /1, limit 100/100"},
+	"a new second voter":  {func(b *box) { b.add(1); b.isLone, b.wasLone = false, b.now }, "limit 100/100"},
+	"a dead second voter": {func(b *box) { b.add(1); b.isLone, b.hasLeader = false, false }, "limit 100/100"},
+}
+
+func TestPlan(t *testing.T) {
+	for name, c := range planCases {
+		b := newBox()
+		c.change(b)
+		if got := b.decide(); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAnUnusedStandbyIsRemoved(t *testing.T) {
+	pool := t.TempDir()
+	dir := filepath.Join(pool, "standby-1")
+	expect.NoError(t, os.Mkdir(dir, 0o700))
+	expect.Error(t, removeStandby(dir), errors.KindInvalid, "in use as a store")
+
+	expect.WriteFile(t, filepath.Join(dir, standbydir.Mark), "")
+	lock := expect.Value(lockfile.Lock(filepath.Join(dir, "node.lock"), 0o600))
+	if err := removeStandby(dir); !errors.Is(err, errors.KindBusy) {
+		t.Errorf("a locked standby: %v", err)
+	}
+	expect.Names(t, pool, "standby-1")
+
+	expect.NoError(t, stderrors.Join(lock.Close(), removeStandby(dir)))
+	expect.Names(t, pool)
+}
+
+func TestADamagedRecordStillCountsAsAStandby(t *testing.T) {
+	dir, at := t.TempDir(), whereabouts{Disk: 7, Path: "/disk"}
+	first := memory{dir: dir}
+	expect.NoError(t, stderrors.Join(first.storeFirst(at), first.storeFirst(whereabouts{Disk: 8})))
+	if got, exists := (&memory{dir: dir}).load(); got != at || !exists {
+		t.Errorf("loaded %v, %v", got, exists)
+	}
+	expect.WriteFile(t, filepath.Join(dir, memoryName), "{")
+	second := memory{dir: dir}
+	if got, exists := second.load(); got != (whereabouts{}) || !exists {
+		t.Errorf("loaded %v, %v", got, exists)
+	}
+	expect.NoError(t, second.clear())
+	expect.Names(t, dir)
+}
