@@ -18,6 +18,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/internal/base/chans"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/standbyfeed"
 	"dfs/wal"
@@ -125,7 +126,12 @@ func (r *standbyRig) build() {
 
 func (r *standbyRig) awaitSynced() {
 	r.t.Helper()
-	r.c.eventually("the standby has synced", func() bool { return r.progress.Load().Synced >= r.last })
+	r.c.eventually("the standby has synced", func() bool {
+		if chans.Closed(r.ended) {
+			r.t.Fatal("the run has ended: ", r.stop())
+		}
+		return r.progress.Load().Synced >= r.last
+	})
 }
 
 func (r *standbyRig) copyDir(from, to string) {
@@ -148,6 +154,7 @@ func (r *standbyRig) adopt() *testNode {
 	store := Options{Dir: dir, Device: dev, Logger: r.c.logger()}
 	_, err = store.Stopped().Recover()
 	expect.NoError(r.t, stderrors.Join(err, dev.Close()))
+	r.c.limit.TrailingBytes = 0 // the default
 	r.c.start("a")
 	return r.c.leader()
 }

@@ -112,7 +112,8 @@ func (b standbyBox) survivesItsSSD() {
 func TestTheOwnerPlacesTheStandby(t *testing.T) {
 	tier.Long(t)
 	b := newStandbyBox(t, 800, 700, 200)
-	size := b.a.Disks[0].In(b.PoolStatus()).SizeBytes
+	hasAllRoom := func(p report.Pool) bool { return b.a.Disks[0].In(p).SizeBytes > 600*mib }
+	b.WaitPool("the standby's room to be withheld", func(p report.Pool) bool { return !hasAllRoom(p) })
 	b.lineFails("pool set --standby "+b.a.Disks[2].Dir, "nothing was changed: .* free, and needs")
 	b.lineFails("pool set --standby /no/such/disk", "no .*disk")
 	b.lineSays("pool set --dry-run --standby "+b.a.Disks[1].Dir, "nothing was changed")
@@ -121,9 +122,7 @@ func TestTheOwnerPlacesTheStandby(t *testing.T) {
 	b.Run("pool", "set", "--standby", b.a.Disks[1].Dir+"/")
 	b.awaitOn(1)
 	b.awaitNoneOn(0)
-	b.WaitPool("the first disk to get its room back", func(p report.Pool) bool {
-		return b.a.Disks[0].In(p).SizeBytes > size+200*mib
-	})
+	b.WaitPool("the first disk to get its room back", hasAllRoom)
 
 	b.lineSays("pool set --standby off", "names of all files")
 	b.awaitNoneOn(1)
@@ -189,7 +188,9 @@ func TestAnotherProgramFillsTheStandbysDisk(t *testing.T) {
 		b.write(fmt.Sprint("note", n), 30_000)
 	}
 	b.mount.Sync()
-	b.awaitStopped("no space")
+	b.await("the restarts not to count as progress", func(s report.Standby) bool {
+		return s.StoppedSeconds > 25 && strings.Contains(s.Problem, "no space")
+	})
 
 	must(t, os.Remove(filler))
 	b.awaitOn(0)
@@ -230,6 +231,7 @@ func TestTheStandbyShowsThatTheStoreIsOld(t *testing.T) {
 	b := newStandbyBox(t, 800, 700)
 	var old image
 	b.reboot(func() { old = b.takeImage(b.a.Data) })
+	b.awaitOn(0)
 	b.writeSmall("newer")
 	newer := b.want
 	b.reboot(func() { b.putBack(old) })

@@ -34,7 +34,8 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-const roundEvery = time.Second
+// Rounds are more frequent while the node's disks open.
+const roundEvery, earlyRoundEvery = time.Second, 100 * time.Millisecond
 
 // Options are the parts of a node that a Manager uses.
 type Options struct {
@@ -77,8 +78,12 @@ func New(opt Options) *Manager {
 func (m *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		m.round(ctx)
+		pause := roundEvery
+		if time.Since(m.started) < settleWait {
+			pause = earlyRoundEvery
+		}
 		select {
-		case <-time.After(roundEvery):
+		case <-time.After(pause):
 		case <-m.wake:
 		case <-ctx.Done():
 		}

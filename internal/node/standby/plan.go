@@ -64,44 +64,55 @@ func (f *fleet) draft() *standby { return f.find(func(sb *standby) bool { return
 func (f *fleet) plan(s *situation) (p plan) {
 	if s.isLone {
 		f.wasLone = s.now
+		f.elect(s)
+		p.start = slices.DeleteFunc(slices.Clone(f.all), func(sb *standby) bool {
+			return sb.stop != nil || s.place(sb.Disk).isExposed
+		})
+		p.proof = f.find(s.provesOld)
 	}
-	if s.choice.Off || !s.isLone {
-		// The entry that adds a voter takes effect before it is committed. If that voter is dead, there is soon no leader.
-		isSettled := s.choice.Off || s.hasLeader && s.now.Sub(f.wasLone) >= settleWait
-		if isSettled && !s.isRecovered {
-			p.endsAll, p.remove = true, slices.Clone(f.all)
-		}
-		return p
-	}
-	for _, sb := range f.all {
-		if sb.stop == nil && !s.place(sb.Disk).isExposed {
-			p.start = append(p.start, sb)
-		}
-		if s.follows(sb) && (!s.follows(f.current) || f.isBetter(s, sb) && s.hasCaughtUp(sb)) {
-			f.current = sb
-		}
-	}
-	p.proof = f.find(s.provesOld)
-	hasNewer := f.find(func(sb *standby) bool { return sb.fate == ahead }) != nil
-	if p.proof != nil || s.isOld || s.isRecovered && hasNewer {
+	switch {
+	case p.proof != nil, s.isOld:
 		if !s.follows(f.current) {
 			p.problem = "none is built before the pool is resumed"
 		}
-		return p
-	}
-	f.planBuild(s, &p)
-	for _, sb := range f.all {
-		if !s.isRecovered && f.isSuperseded(s, sb) {
-			p.remove = append(p.remove, sb)
+	case s.choice.Off || !s.isLone:
+		f.planEnd(s, &p)
+	default:
+		f.planBuild(s, &p)
+		for _, sb := range f.all {
+			if !s.isRecovered && f.isSuperseded(s, sb) {
+				p.remove = append(p.remove, sb)
+			}
 		}
 	}
 	return p
 }
 
-// provesOld leaves out a standby from before the last recovery or mark, whose timeline is its time in seconds. Such a
-// standby is ahead by design.
+func (f *fleet) elect(s *situation) {
+	if c := f.current; c != nil && c.host == nil && s.place(c.Disk).ID == 0 {
+		c.fate = behind // its disk was forgotten
+	}
+	for _, sb := range f.all {
+		if s.follows(sb) && (!s.follows(f.current) || f.isBetter(s, sb) && s.hasCaughtUp(sb)) {
+			f.current = sb
+		}
+	}
+}
+
+// planEnd removes all standbys. A lone voter judges them first, because a rollback may have brought back an old "off".
+func (f *fleet) planEnd(s *situation, p *plan) {
+	mayBeNewer := func(sb *standby) bool { return s.isLone && !sb.isDraft && sb.fate == unjudged && !s.hasStopped(sb) }
+	// The entry that adds a voter takes effect before it is committed. If that voter is dead, there is soon no leader.
+	isVoterNew := !s.isLone && s.now.Sub(f.wasLone) < settleWait
+	if s.hasLeader && !isVoterNew && !s.isRecovered && f.find(mayBeNewer) == nil {
+		p.endsAll, p.start, p.remove = true, nil, slices.Clone(f.all)
+	}
+}
+
+// provesOld also holds after a recovery, which may have begun from an older standby or from a cut log. It ends with the
+// resume of the pool: a mark's timeline is its time in seconds, and is later than the standby's last entry.
 func (s *situation) provesOld(sb *standby) bool {
-	return sb.fate == ahead && !s.isRecovered && sb.written.Unix() >= int64(s.timeline)
+	return sb.fate == ahead && !s.isOld && (s.isRecovered || sb.written.Unix() >= int64(s.timeline))
 }
 
 func (s *situation) hasCaughtUp(sb *standby) bool {
@@ -198,7 +209,7 @@ func (f *fleet) eraseLimit(s *situation) *poolpb.EraseLimit {
 		if !s.hasStopped(sb) {
 			limit.ShortIndex = min(limit.ShortIndex, sb.progress.Covered)
 		}
-		if !s.hasStopped(sb) || !s.follows(f.current) {
+		if !s.hasStopped(sb) || !s.follows(f.current) && !sb.isGone() {
 			limit.Index = min(limit.Index, sb.progress.Covered)
 		}
 	}

@@ -147,8 +147,16 @@ var planCases = map[string]struct {
 	"one that is ahead":     {func(b *box) { b.add(1); b.add(2, with(ahead)) }, "mark /2, limit 100/100, following /1"},
 	"an old store builds none": {func(b *box) { b.isOld, b.isRecovered = true, true },
 		"missing none is built before the pool is resumed"},
-	"a recovery keeps one that is ahead": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.isRecovered = true },
+	"a recovery from an older one": {func(b *box) {
+		b.add(1)
+		b.add(2, with(ahead))
+		b.isRecovered, b.timeline = true, slot.Timeline(b.now.Unix())
+	}, "mark /2, limit 100/100, following /1"},
+	"an old store keeps one that is ahead": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.isOld, b.isRecovered = true, true },
 		"limit 100/100, following /1"},
+	"off waits for the judgement": {func(b *box) { b.add(1, with(unjudged)); b.choice.Off = true }, "limit 100/100, off"},
+	"a forgotten disk holds up nothing": {func(b *box) { b.remember(3, 0); b.places = b.places[:2]; b.setFree(0) },
+		"limit -/-, stopped /3 its disk has left the node; a new one cannot be built: /1 has 0 B free, and needs 2.0 GiB"},
 	"a resume gives it up": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.timeline = slot.Timeline(b.now.Unix()) },
 		"remove /2, limit 100/100, following /1"},
 	"off":                 {func(b *box) { b.add(1); b.choice.Off = true }, "remove /1, limit 100/100, off"},

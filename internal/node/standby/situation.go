@@ -31,7 +31,7 @@ type situation struct {
 
 	hasPool     bool // also false until the node knows the members
 	isLone      bool // this node is the only voter
-	hasLeader   bool
+	hasLeader   bool // a lone voter has then applied its whole log
 	isRecovered bool // or marked as old
 	isOld       bool
 	timeline    slot.Timeline
@@ -53,9 +53,10 @@ type place struct {
 
 // observeStore leaves out the disks and the owner's choice.
 func (m *Manager) observeStore() *situation {
-	s := &situation{now: time.Now(), hasLeader: m.opt.Replica.Leadership().Leader != ""}
+	s, leadership := &situation{now: time.Now()}, m.opt.Replica.Leadership()
 	voters := slices.DeleteFunc(m.opt.Replica.Members(), func(m raftstore.Member) bool { return !m.Voter })
 	s.isLone = len(voters) == 1 && voters[0].Self
+	s.hasLeader = leadership.Self || !s.isLone && leadership.Leader != ""
 	m.opt.Replica.View(func(state *blockstore.State, _ uint64) {
 		tab := state.Pool()
 		s.hasPool = tab.Copies > 0 && len(voters) > 0

@@ -26,6 +26,10 @@ import (
 // restartPauseMax lies between two starts of a standby that keeps failing, and retryPauseMax between two drafts on a disk.
 const restartPauseMax, retryPauseMax = 20 * time.Second, time.Hour
 
+// trialTime is how long a run must last after a failure, before it counts as progress. A standby on a full disk, for
+// example, starts well each time.
+const trialTime = 5 * time.Second
+
 var (
 	errNoProgress = stderrors.New("it makes no progress")
 	errGone       = stderrors.New("its directory is gone")
@@ -56,6 +60,9 @@ type standby struct {
 	stop  context.CancelFunc // nil until it is started
 	ended chan struct{}
 }
+
+// isGone reports whether no standby can return in the place of a remembered one.
+func (sb *standby) isGone() bool { return sb.host == nil && sb.fate == behind }
 
 func (sb *standby) isObsolete() bool { return sb.fate == behind || sb.fate == ahead }
 
@@ -206,9 +213,13 @@ func (m *Manager) runOnce(ctx context.Context, sb *standby) error {
 		return err
 	}
 	defer wait()
+	began := time.Now()
 	report := func(p standbyfeed.Progress) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
+		if isOnTrial := sb.problem != nil && time.Since(began) < trialTime; isOnTrial {
+			return
+		}
 		sb.progress, sb.problem = p, nil
 		if !sb.isDraft {
 			sb.fate = follows

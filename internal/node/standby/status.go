@@ -94,7 +94,7 @@ func (f *fleet) describeCurrent(s *situation, out *report.Standby) {
 	}
 	paused := s.now.Sub(c.progress.Moved)
 	if c.fate != follows {
-		out.LagSeconds = max(out.LagSeconds, seconds(paused))
+		out.LagSeconds = max(out.LagSeconds, seconds(paused), 1) // nothing shows that it is up to date
 	}
 	if s.hasStopped(c) || c.isObsolete() || cause != "" && paused >= patienceMin {
 		out.State, out.StoppedSeconds = report.StandbyStopped, seconds(paused)

@@ -58,3 +58,18 @@ func TestWhatTheStandbyKnowsAsFreeIsErasedFirst(t *testing.T) {
 		r.holdsAfter(time.Second, 1, 2)
 	})
 }
+
+func TestLaterFreesDoNotKeepAFullDiskFromErasing(t *testing.T) {
+	runErasing(t, func(r eraseRig) {
+		r.limitTo(0, 0)
+		r.a.disk.SetRoom(1)
+		settle()
+		r.freeSlot()
+		settle()
+		synced := r.index()
+		r.free(ref(r.segment, 1))
+		settle()
+		r.limitTo(synced, synced)
+		r.holdsAfter(time.Second, 1, 2)
+	})
+}

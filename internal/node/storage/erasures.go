@@ -92,11 +92,13 @@ func (k *keeper) planErasure(part slot.Part, free slot.Set, order slot.Stamp, by
 	}
 	last, wait := e.last(), k.drive.service.opt.EraseAfter
 	added := step{free: free, order: order, index: k.stamp.Index, due: time.Now().Add(wait + wait/stepsPerWait)}
+	// Steady frees would keep a shared step's index ahead of the standby.
+	isAwaitedSoon := k.limit != nil && k.needsSpace()
 	switch {
 	case e == nil:
 		e = &erasure{steps: []step{added}}
 	case last.free == free && last.order == order:
-	case time.Until(last.due) >= wait:
+	case time.Until(last.due) >= wait && !isAwaitedSoon:
 		added.due = last.due
 		e.steps[len(e.steps)-1] = added
 	default:

@@ -149,6 +149,7 @@ func (r *replica) start(q StartRequest) (err error) {
 		return cmp.Or(err, errors.New(errors.KindCorrupt, "it has no readable manifest"))
 	}
 	chans.Wake(r.appended)
+	chans.Wake(r.hurry) // an entry that cannot be applied ends the run at once
 	r.wg.Go(func() { r.applyLoop(&cursor{index: newest.Index, term: newest.Term, members: newest.Configuration}) })
 	if !r.isDraft {
 		r.wg.Go(func() { r.sync.Run(r.life) })
