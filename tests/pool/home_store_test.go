@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -65,10 +64,6 @@ func TestALoneBoxRestoresMoreThanItsNewStoreHolds(t *testing.T) {
 	for range 3 {
 		a.AddDisk(s.NewDisk(64 * mib))
 	}
-	must(t, os.WriteFile(s.mount.Path("note"), nil, 0o644))
-	s.mount.Sync()
-	s.lineFails(enableOnOneBox, "dfs backup job add")
-	must(t, os.Remove(s.mount.Path("note")))
 	s.mount.Unmount()
 	s.Refuses(t, "too small", "restore", repository)
 	s.lineSays(enableOnOneBox, "the pool is enabled")

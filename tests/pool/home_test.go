@@ -10,12 +10,16 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
 const enableOnOneBox = "pool enable --parity 1 --across disks"
+
+// noStandbyFits is the warning for disks of 64 MiB.
+const noStandbyFits = "warning: no disk can take a standby of the store .* free, and needs "
 
 // newLoneBox has one member with disks of 64 MiB, and no pool yet.
 func newLoneBox(t *testing.T, disks int) (*site, *harness.Node) {
@@ -43,9 +47,6 @@ func TestOneBoxWithABackupJobIsRestored(t *testing.T) {
 	s.lineFails("pool enable --across racks", "give disks or boxes")
 	s.lineFails("pool enable --on a", "give --across disks --on NODE")
 	s.lineFails("pool enable --store-is-mirrored", "add --across disks")
-	s.write("note", 1) // an empty cluster needs neither
-	s.mount.Sync()
-	s.lineFails(enableOnOneBox, "add --store-is-mirrored.*dfs backup job add")
 	repository := filepath.Join(s.NewDisk(64*mib).Dir, "repository") // on no drive of the store
 	s.Run("backup", "init", repository)
 	s.Run("backup", "job", "add", "--config", a.Config, "night", repository)
@@ -53,7 +54,7 @@ func TestOneBoxWithABackupJobIsRestored(t *testing.T) {
 	harness.Eventually(t, patience, "the forecast", func() bool {
 		return strings.Contains(s.Run(strings.Fields(enableOnOneBox+" --dry-run")...), "other files take 16.0 MiB")
 	})
-	s.lineSays(enableOnOneBox, "(?s)you need the last backup.*cannot tell which drives")
+	expect.Match(t, "(?s)cannot tell which drives.*"+noStandbyFits, s.Pipe(t, "", strings.Fields(enableOnOneBox)...))
 	s.lineFails("pool set --across boxes", "first add a member")
 	s.writePooled("film", 8*mib)
 	s.Run("backup", "job", "run", "night")
@@ -103,8 +104,9 @@ func TestOneBoxGrowsAndTheOtherOneSurvives(t *testing.T) {
 	s.Run("node", "recover", "--config", b.Config, "--yes")
 	b.Start()
 	s.WaitDisks(b)
-	s.lineFails("pool set --across disks --on b", "add --store-is-mirrored")
-	s.lineSays("pool set --across disks --on b --store-is-mirrored", "converting")
+	out := s.Pipe(t, "", "pool", "set", "--across", "disks", "--on", "b")
+	expect.Match(t, "converting", out)
+	expect.Match(t, noStandbyFits, out)
 	s.Run("node", "remove", "--force", "a")
 	s.lineSays("fsck", "frees space again")
 	s.WaitIdle()

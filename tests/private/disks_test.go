@@ -19,6 +19,7 @@ func TestDiskAddOnOneBox(t *testing.T) {
 	m := newMachine(t, harness.NewNetwork(t, 41), "a")
 	m.mountDisk(t, "data")
 	m.mountDisk(t, "disk1")
+	m.mountDisk(t, "disk2")
 	const systemDisk = "warning: /var/lib/bare[12] is on the system disk.*: run dfs disk forget"
 	m.Must(t, "mount -o remount,size=2g /run/data && mkdir /var/lib/bare1 /var/lib/bare2", "")
 	m.Must(t, "dfs init --data /mnt/data --disk /var/lib/bare1 | tee out", systemDisk)
@@ -31,8 +32,10 @@ func TestDiskAddOnOneBox(t *testing.T) {
 
 	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "--parity 1 --across disks")
 	m.fails(t, "dfs pool enable", "--parity 1 --across disks")
-	m.Must(t, "echo text >f && dfs cp f dfs:/f", "") // a store without files needs no protection
-	m.fails(t, "grep -o 'dfs pool enable.*' out | sh", "--data on a mirror")
+	m.Must(t, "echo text >f && dfs cp f dfs:/f", "")
+	m.Must(t, "dfs disk add /mnt/disk2", "")
+	m.Must(t, "grep -o 'dfs pool enable.*' out | sh 2>&1", "warning: no disk can take a standby")
+	m.Must(t, "dfs pool status", "across the disks of node a")
 }
 
 func TestJoinReplaceReturnsPoolDisks(t *testing.T) {
