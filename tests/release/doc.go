@@ -21,6 +21,7 @@
 // # The wire
 //
 // Nodes, mounts, thin clients and operator commands of both builds run against each other.
+// A lone box changes between this build and release 0.7, which knows no standby.
 //
 // # The release's binary
 //
