@@ -31,15 +31,15 @@ func newStandbySite(t *testing.T) *site {
 	s.write("small", randomBytes(1000))
 	s.write("large", randomBytes(3<<20))
 	s.awaitIdle()
-	s.syncStandby()
+	s.syncStandby("last")
 	return s
 }
 
-// syncStandby returns when the standby's disk has all that was written, and the wrap for the passphrase.
-func (s *site) syncStandby() {
+// syncStandby writes a small file. It returns when the standby's disk has that, and the wrap for the passphrase.
+func (s *site) syncStandby(name string) {
 	s.t.Helper()
-	const last = "the text of the last file"
-	s.write("last", []byte(last))
+	last := "the text of the file " + name
+	s.write(name, []byte(last))
 	s.a.Await(s.t, "cd "+standbyDisk+" && ls wraps/passphrase && grep -rq '"+last+"' encrypted/standby-? && sync -f . && echo synced",
 		"synced")
 }
@@ -66,6 +66,7 @@ func TestDeadSSDWithOnlyThePassphrase(t *testing.T) {
 	s := newStandbySite(t)
 	a := s.a
 	a.run("dfs login --config /var/lib/login "+a.token("mount")+" && sync -f /var/lib", "")
+	s.syncStandby("after-login")
 	a.replaceSSD("encrypt")
 	a.Await(t, "tail -n 1 /var/log/node.log", "is the data disk mounted.*dfs node adopt")
 
