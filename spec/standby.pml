@@ -54,13 +54,14 @@ bit replaying;          /* with BUILD_IN_REPLAY only: the table is still that of
 #define Unused 0
 #define HalfRead 1
 #define Sent 2
+#define None 255
 typedef reply {
 	byte phase;
 	byte stamp;             /* the free slots are freed[stamp] */
 	bit limited;
 	byte limit;
-	bit stopped;
-	byte silent             /* ghost, with stopped: one bit for each standby that had stopped or not reported */
+	byte shortLimit;        /* the limit for a disk that needs space; None if every standby has stopped */
+	byte silent             /* ghost: one bit for each standby that had stopped or not reported */
 }
 reply R[REPLIES];
 
@@ -99,7 +100,7 @@ byte i;         /* a loop counter, 0 between steps */
 #endif
 
 inline forget(f) { f.known = 0; f.whole = 0; f.stopped = 0; f.acked = 0 }
-inline clear(r) { r.phase = Unused; r.stamp = 0; r.limited = 0; r.limit = 0; r.stopped = 0; r.silent = 0 }
+inline clear(r) { r.phase = Unused; r.stamp = 0; r.limited = 0; r.limit = 0; r.shortLimit = 0; r.silent = 0 }
 
 inline append(moves, frees) {
 	pointer[last + 1] = pointer[last] + moves;
@@ -110,10 +111,11 @@ inline append(moves, frees) {
 /* ---- the leader's reply ---- */
 
 inline include(r, f) {
-#ifdef STOPPED_OF_LOWEST
-	r.stopped = (!r.limited || f.acked < r.limit -> f.stopped : r.stopped);
+	r.shortLimit = (r.limited -> r.shortLimit : None);
+#ifdef ONE_STOP_FREES_ALL
+	r.shortLimit = (f.stopped -> None : MIN(r.shortLimit, f.acked));
 #else
-	r.stopped = f.stopped && (!r.limited || r.stopped);
+	r.shortLimit = (f.stopped -> r.shortLimit : MIN(r.shortLimit, f.acked));
 #endif
 	r.limit = (r.limited -> MIN(r.limit, f.acked) : f.acked);
 	r.limited = 1
@@ -126,6 +128,10 @@ inline raise(r) {
 	do
 	:: r.limited && r.limit < last && isQuiet(r.limit + 1) -> r.limit++
 	:: else -> break
+	od;
+	do
+	:: r.limited && r.shortLimit < last && isQuiet(r.shortLimit + 1) -> r.shortLimit++
+	:: else -> break
 	od
 #endif
 }
@@ -136,9 +142,9 @@ inline readLimit(r) {
 	eachStandby { if :: counts(i) -> include(r, F[i]) :: else fi };
 #endif
 	raise(r);
-	eachStandby { if :: r.stopped && (F[i].stopped || !F[i].known) -> r.silent = r.silent | (1 << i) :: else fi };
+	eachStandby { if :: r.limited && r.shortLimit > r.limit && (F[i].stopped || !F[i].known) -> r.silent = r.silent | (1 << i) :: else fi };
 	i = 0;
-	printf("the leader reads the limit: present %d, index %d, stopped %d\n", r.limited, r.limit, r.stopped)
+	printf("the leader reads the limit: present %d, index %d, for a full disk %d\n", r.limited, r.limit, r.shortLimit)
 }
 
 inline readStamp(r) {
@@ -165,7 +171,7 @@ inline receive(r) {
 	:: isOld(r) -> printf("the disk drops the reply of index %d\n", r.stamp)
 	:: else ->
 		latest.stamp = r.stamp; latest.limited = r.limited; latest.limit = r.limit;
-		latest.stopped = r.stopped; latest.silent = r.silent;
+		latest.shortLimit = r.shortLimit; latest.silent = r.silent;
 		printf("the disk takes the reply of index %d\n", r.stamp)
 	fi;
 	clear(r)
@@ -258,7 +264,7 @@ inline restart() {
 #ifdef FULL_IGNORES_LIMIT
 #define isExcepted true
 #else
-#define isExcepted latest.stopped
+#define isExcepted (planned <= latest.shortLimit)
 #endif
 
 inline erase() {

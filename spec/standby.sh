@@ -30,9 +30,9 @@ REMEMBER_LATE      | -DENTRIES=2 | the build | that a standby exists is durable 
 NO_RESTART_LIMIT   | -DENTRIES=2 | the restart | the limit is 0 until a standby reports
 BUILD_ENDS_MEMORY  | -DENTRIES=2 -DSTANDBYS=2 | the restart | that standby must be whole
 IGNORE_EARLY       | -DENTRIES=2 -DSTANDBYS=2 | the reply | a stopped standby counts until its successor is whole
-STOPPED_OF_LOWEST  | -DENTRIES=2 -DSTANDBYS=2 | the reply | a limit is stopped only if every standby that counts is
+ONE_STOP_FREES_ALL | -DENTRIES=2 -DSTANDBYS=2 | the reply | a full disk still spares the standbys that have not stopped
 TAKE_OLD_REPLY     | -DENTRIES=2 -DREPLIES=2 | the disk | a reply with a lower stamp is dropped
-FULL_IGNORES_LIMIT | -DENTRIES=2 | the disk | a full disk passes only a stopped limit
+FULL_IGNORES_LIMIT | -DENTRIES=2 | the disk | a full disk obeys its own limit
 END
 }
 
