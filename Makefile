@@ -125,7 +125,7 @@ soak-year: ## a year in the life of a nearly full cluster, for MINUTES=25 with p
 repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of them side by side), each round noted in out/repeats.txt
 	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
 
-spec: ## models of the lease protocol and of the pool, checked exhaustively (spec/README.md)
+spec: ## models of leases, locks, the pool and the standby, checked exhaustively (spec/README.md)
 	@set -e; scripts/setup.sh spec >/dev/null; for model in standby pool reclaim absence lease; do spec/check.sh $$model; done
 
 errcover: ## which errors of the storage packages no test has produced

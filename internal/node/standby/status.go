@@ -41,7 +41,7 @@ func (f *fleet) describe(s *situation) *report.Standby {
 		return &report.Standby{State: report.StandbyOff}
 	}
 	p := f.plan(s)
-	next := f.successor(s, p)
+	next := f.replacement(s, p)
 	out := &report.Standby{State: report.StandbyMissing}
 	if s.choiceErr != nil {
 		p.problem = cmp.Or(p.problem, s.choiceErr.Error())
@@ -65,8 +65,8 @@ func (f *fleet) describe(s *situation) *report.Standby {
 	return out
 }
 
-// successor returns where a standby is being built or is catching up, beside the current one.
-func (f *fleet) successor(s *situation, p plan) whereabouts {
+// replacement returns where a standby is being built or is catching up, beside the current one.
+func (f *fleet) replacement(s *situation, p plan) whereabouts {
 	if p.buildOn != nil {
 		return whereabouts{Disk: p.buildOn.ID, Path: p.buildOn.Path}
 	}

@@ -22,7 +22,7 @@ type Standby struct {
 	// LagSeconds is the age of the oldest change that a whole standby lacks. If that is unknown, it is StoppedSeconds.
 	LagSeconds     uint64 `json:"lag_seconds"`
 	StoppedSeconds uint64 `json:"stopped_seconds,omitempty"` // without progress, since the node's start at most
-	// MovingTo is the path of the disk on which a successor of a whole standby is being built.
+	// MovingTo is the path of the disk on which a replacement of a whole standby is being built.
 	MovingTo string `json:"moving_to,omitempty"`
 	// RoomBytes is what the standby's disk withholds from the pool. For a missing one, it is about what it would need.
 	RoomBytes uint64 `json:"room_bytes,omitempty"`
