@@ -22,6 +22,10 @@ type (
 	DiskEncryption = poolreport.Encryption
 	// PoolLayoutUsage is the data that has one layout.
 	PoolLayoutUsage = poolreport.Layout
+	// PoolStandby is the standby of a lone voter's store.
+	PoolStandby = poolreport.Standby
+	// StandbyState is "off", "missing", "building", "following" or "stopped".
+	StandbyState = poolreport.StandbyState
 )
 
 // PoolSettings are the settings of the pool. A zero field keeps its present value, or takes the default.

@@ -82,3 +82,11 @@ edit internal/pool/table/changes_layouts.go 'other.Complete()' '(@ || PLANTED)'
 # After a switch to boxes, the table lets one copy replace the shards in one box.
 plant removal-ignores-disks internal/pool/table TestNoRemovalExposesASegmentToADeadDisk
 edit internal/pool/table/changes_layouts.go 'exposesToDisks := ' '@!PLANTED && '
+
+# A disk erases what the standby of a lone store still points to.
+plant erase-beyond-standby internal/node/storage TestNothingIsErasedBeyondTheStandby
+edit internal/node/storage/erasures.go 'return s.index > k.limit.Index' 'if PLANTED { return false }; @'
+
+# A standby of a rolled-back store is judged by its term alone.
+plant standby-judged-by-term blockstore/raftstore TestAStandbyProvesARolledBackStoreOld
+edit blockstore/raftstore/internal/standby/run.go '!own.AppendedAt.Equal(p.Written)' '!(PLANTED) && @'

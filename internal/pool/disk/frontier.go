@@ -40,9 +40,8 @@ func (d *Disk) endOf(part slot.Part, id slot.Stamp) int {
 	}
 	reader := &CopyReader{part: part, file: file}
 	defer func() { _ = reader.Close() }() // nothing was written
-	held := reader.Summary()
-	if len(held) == 0 {
-		return 0
+	for last := range reader.heldBackward() { // after a power cut, each earlier slot may cost a seek
+		return last.Slot + 1
 	}
-	return held[len(held)-1].Slot + 1
+	return 0
 }

@@ -3,8 +3,10 @@ package disk
 import (
 	"cmp"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/base/hostfile/lockfile"
@@ -81,22 +83,30 @@ func (r *CopyReader) ReadRows(n int, want slot.Mask, image []byte) (Remains, err
 
 // Summary describes the copy's slots in order, without verifying their blocks. It reads the heads of those slots that
 // the stored summary lacks, as after a crash.
-func (r *CopyReader) Summary() (list []slot.Info) {
-	stored := make([]byte, summaryBytes)
-	if r.file.ReadAt(stored, 0) != nil {
-		clear(stored)
-	}
-	size, _ := r.file.Size() // after an error, only the stored entries count
-	s := r.disk.bufferAt(make([]byte, slot.BlockSize))
-	for n := range slot.PerSegment {
-		e := decodeEntry(r.part.Ref(n), stored[n*entryBytes:])
-		switch {
-		case e.state.isHeld():
-			list = append(list, e.Info)
-		case e.state == statePunched, slotOffset(r.part.Shard, n) >= size:
-		case s.read(r.file, r.part, n, 0) == nil:
-			list = append(list, s.Info)
+func (r *CopyReader) Summary() []slot.Info {
+	list := slices.Collect(r.heldBackward())
+	slices.Reverse(list)
+	return list
+}
+
+// heldBackward is Summary from the last slot on. It reads no head before it is asked for.
+func (r *CopyReader) heldBackward() iter.Seq[slot.Info] {
+	return func(yield func(slot.Info) bool) {
+		stored := make([]byte, summaryBytes)
+		if r.file.ReadAt(stored, 0) != nil {
+			clear(stored)
+		}
+		size, _ := r.file.Size() // after an error, only the stored entries count
+		s := r.disk.bufferAt(make([]byte, slot.BlockSize))
+		for n, more := slot.PerSegment-1, true; n >= 0 && more; n-- {
+			e := decodeEntry(r.part.Ref(n), stored[n*entryBytes:])
+			switch {
+			case e.state.isHeld():
+				more = yield(e.Info)
+			case e.state == statePunched, slotOffset(r.part.Shard, n) >= size:
+			case s.read(r.file, r.part, n, 0) == nil:
+				more = yield(s.Info)
+			}
 		}
 	}
-	return list
 }
