@@ -152,6 +152,9 @@ func (r *standbyRig) adopt() *testNode {
 	dev := expect.Value(device.Open(filepath.Join(dir, "blocks"),
 		device.Options{NodeID: "a", ClusterID: incarnation, Logger: r.c.logger(), NoDirect: true}))
 	store := Options{Dir: dir, Device: dev, Logger: r.c.logger()}
+	if _, stored, err := store.Stopped().Inspect(); err != nil || stored.Written.IsZero() {
+		r.t.Errorf("the standby has no date: %+v, %v", stored, err)
+	}
 	_, err = store.Stopped().Recover()
 	expect.NoError(r.t, stderrors.Join(err, dev.Close()))
 	r.c.limit.TrailingBytes = 0 // the default
@@ -209,6 +212,14 @@ func TestADraftWhoseLogFillsDuringItsCopyBecomesWhole(t *testing.T) {
 		}
 		expect.NoError(t, r.result())
 		r.adopt().check(t, r.last, 20, 0, 120, 49)
+	})
+}
+
+func TestAStandbyWithoutLaterEntriesBecomesAStore(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		r := newStandbyRig(t)
+		r.build()
+		r.adopt().check(t, r.last, 3, 0, 1, 'o')
 	})
 }
 

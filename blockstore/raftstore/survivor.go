@@ -165,7 +165,10 @@ func (s *Survivor) readLog() error {
 			conf = raft.DecodeConfiguration(l.Data)
 		}
 		if l.Index > s.LastIndex {
-			s.LastIndex, s.LastTerm, s.LastTime = l.Index, l.Term, l.AppendedAt
+			s.LastIndex, s.LastTerm = l.Index, l.Term
+		}
+		if !l.AppendedAt.IsZero() { // the entry of a recovery has no time
+			s.LastTime = l.AppendedAt
 		}
 	}
 	s.state = replay.State()

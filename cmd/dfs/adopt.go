@@ -44,7 +44,7 @@ stopped.`,
 	addPlaceFlags(c, &opt.NodeOptions)
 	addAdmitFlag(c, &opt.AllowUnencrypted)
 	c.Flags().BoolVar(&opt.AcceptOldStore, "accept-old-store", false,
-		"go on although the pool disks hold data that the store does not know")
+		"go on although the pool disks hold data that the store does not know, or a missing disk may")
 	c.Flag("disk").Usage = "a pool disk's `DIR`, if that is not its old path or the store is lost (repeatable)"
 	c.Flag("listen").Usage = "`HOST:PORT` to listen on (default: every interface, at the old port)"
 	c.Flag("advertise").Usage = "`HOST:PORT` at which others reach this node (default: the old address if this machine " +

@@ -22,6 +22,9 @@ type Cut struct {
 
 // PlanCut opens the data directory of a stopped node; see raftstore.Options.Stopped.
 func PlanCut(data string, others []string, log *slog.Logger) (*Cut, error) {
+	if err := checkNoStandby(data); err != nil {
+		return nil, err
+	}
 	dev, err := openStoppedDevice(data, log)
 	if err != nil {
 		return nil, err

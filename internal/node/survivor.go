@@ -19,6 +19,9 @@ type Survivor struct {
 
 // OpenSurvivor opens the data directory of a stopped node; see raftstore.OpenSurvivor.
 func OpenSurvivor(data string, log *slog.Logger) (*Survivor, error) {
+	if err := checkNoStandby(data); err != nil {
+		return nil, err
+	}
 	dev, err := openStoppedDevice(data, log)
 	if err != nil {
 		return nil, err

@@ -94,11 +94,11 @@ func (b standbyBox) writeSmall(name string) {
 }
 
 // survivesItsSSD ends a test: the standby must have every file.
-func (b standbyBox) survivesItsSSD() {
+func (b standbyBox) survivesItsSSD(flags ...string) {
 	b.t.Helper()
 	b.reboot(func() {
 		must(b.t, os.RemoveAll(b.a.Data))
-		args := []string{"node", "adopt", "--config", b.a.Config}
+		args := append([]string{"node", "adopt", "--config", b.a.Config}, flags...)
 		for _, d := range b.a.Disks {
 			if harness.Mounted(d.Dir) {
 				args = append(args, "--disk", d.Dir)
@@ -146,7 +146,7 @@ func TestTheStandbyLeavesADiskThatDrainsOrDies(t *testing.T) {
 	b.writeSmall("after the death")
 	b.awaitOn(2)
 	b.a.Disks[1].Unplug()
-	b.survivesItsSSD()
+	b.survivesItsSSD("--accept-old-store") // the dead disk might have had a newer standby
 }
 
 func TestWritersGoOnWhileTheStandbysDiskHangs(t *testing.T) {
@@ -275,4 +275,37 @@ func TestAFullPoolKeepsWorkingBesideAStandby(t *testing.T) {
 	b.WaitIdle()
 	b.awaitOn(0)
 	b.survivesItsSSD()
+}
+
+// The first disk has missed all that came after its standby, so it cannot show that the standby is old.
+func TestAnOldStandbyDestroysNoNewerOne(t *testing.T) {
+	tier.Long(t)
+	b := newStandbyBox(t, 900, 800, 300)
+	var plugFirst func()
+	b.reboot(func() { plugFirst = b.a.Disks[0].Unplug() })
+	b.awaitOn(1)
+	b.writePooled("newer", mib)
+	adopter := adopter{b.site, b.a}
+	b.reboot(func() {
+		must(t, os.RemoveAll(b.a.Data))
+		plugFirst()
+		plugSecond, plugThird := b.a.Disks[1].Unplug(), b.a.Disks[2].Unplug()
+		adopter.adopt(false, "may have a newer standby", adopter.disk(0))
+		adopter.adopt(true, "MISSING", adopter.disk(0), "--accept-old-store")
+		plugSecond()
+		plugThird()
+
+		standby := b.standbysOn(0)[0]
+		for _, command := range []string{"server --id a", "node recover --yes", "node recover --yes --cut-log"} {
+			out, _ := testcluster.TryProgram(t, "", harness.Binary(t), append(strings.Fields(command), "--data", standby)...)
+			expect.Match(t, "is a standby, and no store", out)
+		}
+	})
+	b.advice(admin.FaultOldStore)
+	if code, out := b.Exit("fsck"); code == 0 {
+		t.Errorf("fsck has resumed the pool:\n%s", out)
+	}
+	if len(b.standbysOn(1)) != 1 {
+		t.Error("the newer standby is gone")
+	}
 }

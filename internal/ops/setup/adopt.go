@@ -18,11 +18,13 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
+	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/transport"
 	"dfs/internal/node/storage"
 	"dfs/internal/ops/systemd"
+	"dfs/internal/pool/disk"
 )
 
 // Adoption is the result of Adopt.
@@ -254,7 +256,30 @@ func (a *Adoption) Await(ctx context.Context, progress func(admin.Event)) error 
 	if len(a.Disks) == 0 {
 		return nil
 	}
-	return a.AwaitDisks(ctx)
+	if err := a.AwaitDisks(ctx); err != nil || a.Standby == "" {
+		return err
+	}
+	return a.awaitOpenDisks(ctx, client)
+}
+
+// awaitOpenDisks precedes fsck, which would call the data on a disk that is still opening unreachable. After a while, it
+// leaves a disk to fsck's report.
+func (a *Adoption) awaitOpenDisks(ctx context.Context, client *admin.Client) error {
+	isOpening := func(d admin.PoolDisk) bool {
+		isFound := slices.ContainsFunc(a.Disks, func(l storage.Location) bool { return l.Found && l.ID.String() == d.ID })
+		return isFound && !d.State.Readable()
+	}
+	hasOpeningDisk := func(n admin.PoolNode) bool { return slices.ContainsFunc(n.Disks, isOpening) }
+	for began := time.Now(); time.Since(began) < 2*disk.HangAfter; {
+		pool, err := client.PoolStatus(ctx)
+		if err != nil || !slices.ContainsFunc(pool.Nodes, hasOpeningDisk) {
+			return err
+		}
+		if err := retry.Sleep(ctx, membersPoll); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isOnlyVoterMoved is false beside other voters, where a node at a new address may be a clone of the member.

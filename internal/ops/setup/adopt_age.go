@@ -131,6 +131,21 @@ func errOldStandby(s *standby, newerDisk string, skipped []error) error {
 		escape.ShellWord(s.path), timeText(s.Written), escape.ShellWord(newerDisk), listOf(skipped))
 }
 
+// isUnread reports whether a disk is missing, or has stayed locked.
+func isUnread(d storage.Location) bool {
+	_, err := vault.At(d.Path).Data()
+	return !d.Found || err != nil
+}
+
+// errUnreadDisk prevents this loss: the standby's disk was away, a newer standby was built on another disk, and now only
+// the first disk is mounted. Nothing then shows that the standby is old, and a clean fsck would free the newer files.
+func errUnreadDisk(s *standby, path string, skipped []error) error {
+	return errors.New(errors.KindStale, `the pool disk %s is missing or does not open, and may have a newer standby. Nothing was changed.%s
+  Mount it, and give it with --disk if its path is new.
+  If it is gone for good, repeat this command with --accept-old-store. That takes %s, last changed at %s.`,
+		escape.ShellWord(path), listOf(skipped), escape.ShellWord(s.path), timeText(s.Written))
+}
+
 func timeText(t time.Time) string {
 	if t.IsZero() {
 		return "an unknown time"

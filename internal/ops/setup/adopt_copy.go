@@ -78,6 +78,9 @@ func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []str
 	if a.NewerDisk = from.findDiskWrittenLater(ctx, a.Disks); a.NewerDisk != "" && !opt.AcceptOldStore {
 		return "", nil, errOldStandby(from, a.NewerDisk, a.Skipped)
 	}
+	if i := slices.IndexFunc(a.Disks, isUnread); i >= 0 && !opt.AcceptOldStore {
+		return "", nil, errUnreadDisk(from, a.Disks[i].Path, a.Skipped)
+	}
 	a.IsRecovered = a.NewerDisk == ""
 	c := standbyCopy{from: from, to: vault.At(opt.Data), disks: a.Disks, isOld: !a.IsRecovered,
 		encryption: cmp.Or(from.roster.Encryption, EncryptionOf(current))}

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
@@ -120,15 +119,6 @@ func TestALoneNodeWithoutDataNamesAdopt(t *testing.T) {
 	node := mustInit(t, newOptions(t))
 	opt := dfsnode.Options{ID: "a", Listen: node.Address, Data: t.TempDir()}
 	expect.Error(t, FindCluster(&opt, node.Config), errors.KindInvalid, "dfs node adopt")
-}
-
-func TestLastCheckpointIsThatOfTheNewestManifest(t *testing.T) {
-	data, newest := makeTree(t, t.TempDir(), "raft/snapshots/2-9/", "raft/snapshots/2-10/"), time.Unix(2000, 0)
-	must(t, os.Chtimes(filepath.Join(data, "raft/snapshots/2-9"), newest, newest.Add(-time.Hour)))
-	must(t, os.Chtimes(filepath.Join(data, "raft/snapshots/2-10"), newest, newest))
-	if got := lastCheckpoint(data); !got.Equal(newest) {
-		t.Errorf("got %v", got)
-	}
 }
 
 func TestOnlyAKnownPlainStoreStaysPlain(t *testing.T) {

@@ -3,11 +3,8 @@ package setup
 import (
 	"cmp"
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
@@ -223,20 +220,6 @@ func inspectStandby(diskPath, path string) (*standby, error) {
 	if err := cmp.Or(err, ReturnToOwner(path)); err != nil {
 		return nil, err
 	}
-	if stored.Written.IsZero() {
-		stored.Written = lastCheckpoint(path)
-	}
 	store, err := newLoneStore(state, stored, diskPath)
 	return &standby{loneStore: store, path: path, disk: vault.At(diskPath)}, err
-}
-
-// lastCheckpoint stands in for the time of the newest entry if the log has none after its Raft manifest.
-func lastCheckpoint(data string) (newest time.Time) {
-	manifests, _ := os.ReadDir(filepath.Join(data, "raft", "snapshots")) // without them, the time stays unknown
-	for _, manifest := range manifests {
-		if info, err := manifest.Info(); err == nil && info.ModTime().After(newest) {
-			newest = info.ModTime()
-		}
-	}
-	return newest
 }
