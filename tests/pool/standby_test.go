@@ -285,7 +285,7 @@ func TestAnOldStandbyDestroysNoNewerOne(t *testing.T) {
 	b.reboot(func() { plugFirst = b.a.Disks[0].Unplug() })
 	b.awaitOn(1)
 	b.writePooled("newer", mib)
-	adopter := adopter{b.site, b.a}
+	adopter := adopter(b)
 	b.reboot(func() {
 		must(t, os.RemoveAll(b.a.Data))
 		plugFirst()

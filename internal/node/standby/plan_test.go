@@ -130,7 +130,7 @@ var planCases = map[string]struct {
 	"a full disk spares the draft beside a stopped one": {func(b *box) { b.add(2, pausedFor(time.Hour)); b.add(3, asDraft) },
 		"limit 50/100, stopped /2 /3 it makes no progress"},
 	"the stopped one resumes": {func(b *box) { b.add(2); b.add(3, asDraft) }, "remove /3, limit 100/100, following /2 /3"},
-	"a replacement that lags":   {func(b *box) { b.add(2, with(behind), pausedFor(0)); b.add(3, lagging) }, "limit 70/70, following /3"},
+	"a replacement that lags": {func(b *box) { b.add(2, with(behind), pausedFor(0)); b.add(3, lagging) }, "limit 70/70, following /3"},
 	"a replacement that has caught up": {func(b *box) { b.add(2, with(behind)); b.add(3) },
 		"remove /2, limit 100/100, following /3"},
 	"the only one stays without room": {func(b *box) { b.add(1, with(behind)); b.setFree(0) }, "limit 100/-, stopped /1 " +

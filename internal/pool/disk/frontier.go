@@ -39,7 +39,7 @@ func (d *Disk) endOf(part slot.Part, id slot.Stamp) int {
 		return 0
 	}
 	reader := &CopyReader{part: part, file: file}
-	defer func() { _ = reader.Close() }() // nothing was written
+	defer func() { _ = reader.Close() }()     // nothing was written
 	for last := range reader.heldBackward() { // after a power cut, each earlier slot may cost a seek
 		return last.Slot + 1
 	}
