@@ -12,6 +12,7 @@ step_encryption() {
 	encrypt_new_disks
 	change_keys
 	reinstall_lone_box
+	replace_encrypted_ssd
 }
 
 # is_unlocked NAME DIR looks for a name that the kernel shows only while it has the key.
@@ -149,6 +150,29 @@ reinstall_lone_box() {
 	on_lone_box 'dfs unlock /srv/dfs' "$recovery_key"
 	on_lone_box 'dfs node adopt'
 	enter box4 'dfs read /notes | grep kept'
+	eventually enter box4 'dfs unlock --check' "$recovery_key"
+}
+
+replace_encrypted_ssd() {
+	say "that box loses its system and its store, and has only its pool disks"
+	local number
+	for number in 1 2; do pool_disk box4 /mnt/disk$number; done
+	enter box4 'dfs disk add /mnt/disk1 && dfs disk add /mnt/disk2 && dfs pool enable --copies 2 --across disks'
+	on box4 'head -c 4M /dev/zero | dfs write /large && dfs pool status --wait-idle --wait 2m'
+	await_current_standby box4
+	pull_plug box4
+	install_system box4
+	power_on box4
+	on box4 'apt install ./dfs_*.deb && mkdir /srv/dfs'
+	for number in 1 2; do mount_pool_disk box4 /mnt/disk$number; done
+	pool_disk box4 /srv/dfs
+	on box4 'umount /srv/dfs'
+	stands_for=([/dev/nvme0n1]=/${device##*/} [mkfs.ext4]='mkfs.ext4 -F')
+	on_lone_box 'mkfs.ext4 -O encrypt /dev/nvme0n1'
+	stands_for=()
+	on_lone_box 'dfs node adopt --data /srv/dfs --disk' "$recovery_key"
+	enter box4 'dfs read /notes | grep kept && dfs read /large | cmp - <(head -c 4M /dev/zero)'
+	is_unlocked box4 /srv/dfs
 	eventually enter box4 'dfs unlock --check' "$recovery_key"
 	power_off box4
 }

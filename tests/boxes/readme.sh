@@ -8,6 +8,7 @@ step_readme() {
 	install_boxes
 	start_on_one_box
 	reinstall_home_node
+	replace_the_ssd
 	grow_to_three
 }
 
@@ -36,6 +37,24 @@ reinstall_home_node() {
 	follow docs/guides/repair.md 'Reinstall a lone box'
 	on box1 'dfs status --wait-healthy && dfs read /film | cmp - /srv/disk1/film && test -O /srv/disk1/film'
 }
+
+replace_the_ssd() {
+	say "that box loses its SSD, and takes its store from the standby"
+	on box1 'echo kept | dfs write /notes'
+	await_current_standby box1
+	pull_plug box1
+	new_disk box1
+	power_on box1
+	on box1 'systemctl start /srv/dfs /srv/disk{1,2,3} && systemctl stop dfs'
+	stands_for=([/mnt/disk1]=/srv/disk1/pool [/mnt/disk2]=/srv/disk2/pool [/mnt/disk3]=/srv/disk3/pool)
+	type_line docs/guides/repair.md 'dfs node adopt --data /srv/dfs --disk /mnt/disk1 --disk' box1
+	stands_for=()
+	printed 'has passed the check'
+	on box1 'dfs status --wait-healthy && dfs read /film | cmp - /srv/disk1/film && dfs read /notes | grep kept'
+	await_current_standby box1
+}
+
+await_current_standby() { eventually on "$1" 'dfs status | grep "^standby of the store: on .*up to date"'; }
 
 grow_to_three() {
 	say "the rest of the README's lines"
