@@ -56,6 +56,8 @@ type Status struct {
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Warnings lists what is slow or will soon fail. They do not affect Verdict.
 	Warnings []Warning `json:"warnings,omitempty"`
+	// Protection says what the files are protected against. It does not affect Verdict, and is empty without a leader.
+	Protection []Protection `json:"protection,omitempty"`
 	// Nodes lists the members by id. If no node knows a member list, it lists the addresses given to Dial.
 	Nodes []Node `json:"nodes"`
 	// Others lists the nodes that replied and are no members.
@@ -134,7 +136,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	j := verdict.Judge(f, time.Now())
 	return &Status{Cluster: c.cluster.ID(), Verdict: j.Verdict, Full: j.Full, Cause: j.Cause, Next: j.Next,
 		Critical: j.Critical, Survives: j.Survives, Space: j.Space, LimitedBy: j.LimitedBy,
-		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings,
+		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings, Protection: verdict.Protection(f, time.Now()),
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader, AutoCheck: f.Checks,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
 		Encryption: j.Encryption, CannotAnnounce: tooOldToAnnounce(f.Sessions), Absent: absentOf(f.Sessions),

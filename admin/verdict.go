@@ -1,6 +1,9 @@
 package admin
 
-import "dfs/admin/internal/verdict"
+import (
+	"dfs/admin/internal/verdict"
+	"dfs/internal/vocab/protection"
+)
 
 type (
 	// Verdict sums up a cluster's availability.
@@ -12,6 +15,9 @@ type (
 	Warning = verdict.Warning
 	// WarningKind names a condition for programs.
 	WarningKind = verdict.WarningKind
+	// Protection says for one Risk whether the files are protected. It has a State, and a Fact or a Command.
+	// docs/reference/status.md describes the fields.
+	Protection = protection.Line
 	// Space has SizeBytes, UsedBytes and AvailableBytes, as df shows them for the whole file system.
 	Space = verdict.Space
 	// Encryption has the Mode and the public Recovery key of an encrypted cluster, its Directories, its Notes and its

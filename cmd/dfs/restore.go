@@ -87,10 +87,9 @@ func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
 		", and set up again:")
 	status, err := o.client.Status(ctx)
 	if err != nil {
-		status = &admin.Status{}
+		status = &admin.Status{} // in doubt, the list is longer
 	}
-	targets, _ := o.client.NotifyTargets(ctx) // in doubt, the list is longer
-	for _, r := range doctor.MissingRoutines(status, targets) {
+	for _, r := range doctor.MissingRoutines(status) {
 		o.notice("  " + r.Name + ": " + r.Command + configArgument(c))
 	}
 	o.notice("  the accounts of the homes in /home, if any: dfs user add NAME --adopt" + configArgument(c))

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/setup"
+	"dfs/internal/vocab/protection"
 	"dfs/wal"
 )
 
@@ -40,6 +41,9 @@ running out, an expiring certificate, a failed scrub, a failing snapshot schedul
 a disk that is left to encrypt, rescued files, a machine that has failed a check, a missing standby.
 dfs notify sends the verdict and the warnings to you.
 An absent mount, such as a sleeping laptop, is listed but is no warning.
+
+Five lines say what the files are protected against: a dead pool disk, a dead SSD, deletion, fire or theft,
+and unnoticed faults. Each has a fact, or the command that closes the gap. They change no exit code.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470
@@ -148,8 +152,21 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	for _, name := range s.CannotAnnounce {
 		o.printf("%s\n", cannotAnnounceLine(name))
 	}
-	if advises := s.Next != "" || len(s.Warnings) > 0; advises && f.namesConfig && o.usesTLS() {
+	f.printAdvice(o, s)
+	return nil
+}
+
+// printAdvice prints the parts that may suggest commands, and the verdict last.
+func (f *statusFlags) printAdvice(o *operator, s *admin.Status) {
+	hasCommand := func(l protection.Line) bool { return l.Command != "" }
+	advises := s.Next != "" || len(s.Warnings) > 0 || slices.ContainsFunc(s.Protection, hasCommand)
+	if advises && f.namesConfig && o.usesTLS() {
 		o.printf("before the commands below, run: export %s=%s\n", config.Variable, escape.ShellWord(o.target.Config.Dir))
+	}
+	if len(s.Protection) > 0 {
+		o.printf("\n")
+		o.printProtection(s)
+		o.printf("\n")
 	}
 	for _, w := range s.Warnings {
 		o.printf("warning: %s. Next: %s\n", w.Cause, w.Next)
@@ -164,7 +181,6 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		last.Cause = "the file system is unavailable"
 	}
 	o.printf("%s\n", last.Summary())
-	return nil
 }
 
 func statusRow(n admin.Node) string {

@@ -10,7 +10,7 @@ import (
 	"dfs/internal/pool/report"
 )
 
-// printPoolSummary prints the pool's space, the standby, and a line for each disk that is not simply in use.
+// printPoolSummary prints the pool's space, and a line for each disk that is not simply in use.
 func (o *operator) printPoolSummary(s *admin.Status) {
 	if s.LimitedBy != "" {
 		o.printf("node %s has the least disk space and limits the store, which holds metadata and small files\n", s.LimitedBy)
@@ -37,9 +37,6 @@ func (o *operator) printPoolSummary(s *admin.Status) {
 	if df := s.Space; df != nil {
 		o.printf("together, as in df: %s of %s used, %s available for large files\n",
 			parse.SizeText(df.UsedBytes), parse.SizeText(df.SizeBytes), parse.SizeText(df.AvailableBytes))
-	}
-	if text := report.StandbyText(p); text != "" {
-		o.printf("standby of the store: %s\n", text)
 	}
 	for _, n := range p.Nodes {
 		for _, d := range n.Disks {

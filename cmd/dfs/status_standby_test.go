@@ -11,11 +11,10 @@ import (
 	"dfs/internal/testing/expect"
 )
 
-func printedStatuses(p *admin.Pool) (status, poolStatus string) {
-	var first, second strings.Builder
-	(&operator{out: &first, progress: newStepLine(io.Discard)}).printPoolSummary(&admin.Status{Pool: p})
-	(&operator{out: &second, progress: newStepLine(io.Discard)}).showPool(p)
-	return first.String(), second.String()
+func printedPoolStatus(p *admin.Pool) string {
+	var out strings.Builder
+	(&operator{out: &out, progress: newStepLine(io.Discard)}).showPool(p)
+	return out.String()
 }
 
 func TestTheStandbyHasOneLine(t *testing.T) {
@@ -28,8 +27,7 @@ func TestTheStandbyHasOneLine(t *testing.T) {
 		"stopped on /d, 1m30s behind":    {State: report.StandbyStopped, Path: "/d", LagSeconds: 90, Problem: "it hangs"},
 		"unheard of":                     {State: "unheard of"},
 	} {
-		status, poolStatus := printedStatuses(&admin.Pool{Enabled: true, Standby: &s})
-		expect.Contains(t, status, "\nstandby of the store: "+want+"\n")
+		poolStatus := printedPoolStatus(&admin.Pool{Enabled: true, Standby: &s})
 		if s.Problem != "" {
 			want += ": " + s.Problem
 		}
@@ -42,8 +40,8 @@ func TestAnUnknownStandbyHasNoLine(t *testing.T) {
 		{Enabled: true},
 		{Enabled: true, Settling: true, Standby: &report.Standby{State: report.StandbyMissing}},
 	} {
-		if status, poolStatus := printedStatuses(p); strings.Contains(status+poolStatus, "standby") {
-			t.Errorf("got:\n%s%s", status, poolStatus)
+		if got := printedPoolStatus(p); strings.Contains(got, "standby") {
+			t.Errorf("got:\n%s", got)
 		}
 	}
 }

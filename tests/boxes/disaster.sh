@@ -57,7 +57,7 @@ step_disaster() {
 	[ "$(hash_tree)" = "$files" ]
 }
 
-await_standby() { eventually on box1 'dfs status | grep "^standby of the store: on "'; }
+await_standby() { eventually on box1 'dfs status | grep "^a dead SSD  *yes: standby on "'; }
 
 # A plain disk stands in for the mirror, because a container cannot assemble one.
 step_mirror() {

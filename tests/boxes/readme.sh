@@ -54,7 +54,7 @@ replace_the_ssd() {
 	await_current_standby box1
 }
 
-await_current_standby() { eventually on "$1" 'dfs status | grep "^standby of the store: on .*up to date"'; }
+await_current_standby() { eventually on "$1" 'dfs status | grep "^a dead SSD  *yes: standby on .*up to date"'; }
 
 grow_to_three() {
 	say "the rest of the README's lines"

@@ -24,6 +24,7 @@ import (
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/protection"
 	"dfs/tests/harness"
 )
 
@@ -81,6 +82,7 @@ func testDevCluster(b chromium.Browser) {
 	b.Emulate(desktop, "light")
 	b.Open(url)
 	b.Await("#verdict", "Healthy", "ll 3 nodes are up")
+	b.Await("#protection", "3 nodes have a copy", "dfs snapshot schedule", "Nobody is told", "Last full scrub", "Last fsck")
 	b.Await("#nodes", "leader", "follower", "Disk free")
 	b.Await("#sessions", markup, "active")
 	b.Await("#locks", "Nobody waits")
@@ -125,7 +127,8 @@ func (hostile) client(id uint64, state lockstate.State) lockstate.Client {
 
 func (hostile) Status(context.Context) (*admin.Status, error) {
 	return &admin.Status{Verdict: admin.Degraded, Cause: nasty("cause"), Next: nasty("next"),
-		Warnings: []admin.Warning{{Cause: nasty("warning"), Next: nasty("remedy")}},
+		Warnings:   []admin.Warning{{Cause: nasty("warning"), Next: nasty("remedy")}},
+		Protection: []protection.Line{{Title: "fire or theft", State: protection.No, Fact: nasty("job"), Command: nasty("dfs")}},
 		Quotas: []admin.Quota{{Path: "/photos", UsedBytes: 3 << 30, LimitBytes: 4 << 30, UsedFiles: 1200},
 			{Path: nasty("/quota"), UsedFiles: 3, LimitFiles: 10, Counting: true}},
 		Nodes: []admin.Node{{ID: nasty("node"), Address: nasty("address"), State: admin.StateSilent, Error: nasty("error")}}}, nil
@@ -172,6 +175,7 @@ func testHostileText(b chromium.Browser) {
 	b.Open(server.URL + "/prefix/")
 	const shown = markup + `\u202e`
 	b.Await("#verdict", "Cause"+shown, "next"+shown, "Warning"+shown, "remedy"+shown)
+	b.Await("#protection", "Job"+shown, "dfs"+shown)
 	b.Await("#nodes", "node"+shown, "address"+shown, "error"+shown)
 	b.Await("#sessions", "/mnt/"+shown, "host"+shown, "1,000 sessions")
 	b.Await("#sessions tbody tr", "disconnected")

@@ -247,6 +247,6 @@ func TestReleasedCommandsBesideAStandby(t *testing.T) {
 	b.Run("pool", "set", "--heal-after", "1h")
 
 	b.UseBinary(b.current)
-	b.Says(t, "standby of the store: on .*healthy", "status", "--check")
+	b.Says(t, "a dead SSD +yes: standby on .*healthy", "status", "--check")
 	b.CheckNoErrorLogged()
 }

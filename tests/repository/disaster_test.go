@@ -100,9 +100,12 @@ func routines(d desk) {
 			}
 		}
 	}
+	d.dfs(0, "no: nobody is told", "status", "--strict")
 	d.job(0, "", addNightly())
 	d.dfs(0, "", strings.Fields(schedule)...)
 	d.subscribe()
+	d.dfs(0, "yes: you are told by", "status")
+	d.dfs(0, `"risk": "site_loss"`, "status", "--json")
 	if out := doctor(); !strings.Contains(out, "the cluster has a backup job") {
 		d.Errorf("with all three:\n%s", out)
 	}

@@ -56,6 +56,15 @@ func (c Commands) addDisk(node, dir string) string {
 	return c.Line(command)
 }
 
+// setUp returns the command for a gap that needs the owner's choices. dfs setup asks for them, but it manages no plain
+// cluster. There the reader fills in the capitals of byHand.
+func (c Commands) setUp(byHand string) string {
+	if c.TLS {
+		return "sudo dfs setup"
+	}
+	return c.Line(byHand)
+}
+
 func (c Commands) waitHealthy() string { return c.memberLine("status --wait-healthy") }
 
 func (c Commands) resumePool() string { return c.Line("fsck") + ", and then " + c.Line("pool resume") }

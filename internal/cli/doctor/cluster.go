@@ -61,7 +61,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	checkBackupEncryption(r.check("encryption"), status)
 	checkPool(r.check("pool"), status)
 	checkSharedQuota(r.check("accounts"), status)
-	checkRoutines(ctx, r.check("routines"), s.Cluster, status)
+	checkRoutines(r.check("routines"), status)
 	probes := probeAll(ctx, s.Cluster, status.Nodes)
 	for _, fault := range status.Faults {
 		if fault.Kind == admin.FaultNetwork {

@@ -51,7 +51,6 @@ type Report struct {
 type Cluster interface {
 	Status(ctx context.Context) (*admin.Status, error)
 	Probe(ctx context.Context, addr string) (admin.Probe, error)
-	NotifyTargets(ctx context.Context) ([]admin.NotifyTarget, error)
 }
 
 // Subject is what is to be checked. Every field may be zero.

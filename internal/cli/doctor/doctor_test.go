@@ -84,8 +84,6 @@ type fakeCluster map[string]admin.Probe
 
 func (f fakeCluster) Probe(_ context.Context, addr string) (admin.Probe, error) { return f[addr], nil }
 
-func (fakeCluster) NotifyTargets(context.Context) ([]admin.NotifyTarget, error) { return nil, nil }
-
 func (f fakeCluster) Status(context.Context) (*admin.Status, error) {
 	link := raftstore.PeerStats{Node: "far"}
 	link.RoundTrip.Counts[17] = 1

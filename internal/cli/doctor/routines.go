@@ -1,46 +1,54 @@
 package doctor
 
 import (
-	"context"
-
 	"dfs/admin"
+	"dfs/internal/vocab/protection"
 )
 
 // Routine is something that a cluster does by itself once it is set up. No backup holds these settings.
 type Routine struct {
 	Name    string
 	Command string // sets it up, or shows how
+	risk    protection.Risk
 }
 
-// MissingRoutines returns those that a cluster lacks.
-func MissingRoutines(s *admin.Status, targets []admin.NotifyTarget) (missing []Routine) {
-	if len(s.BackupJobs) == 0 {
-		missing = append(missing, Routine{"backup jobs", "dfs backup job add --help"})
-	}
-	if s.Snapshots == nil || s.Snapshots.Schedule == (admin.SnapshotSchedule{}) {
-		missing = append(missing, Routine{"snapshot schedule", "dfs snapshot schedule --hourly 24 --daily 7 --weekly 4"})
-	}
-	if len(targets) == 0 {
-		missing = append(missing, Routine{"notifications", "dfs notify add --help"})
+var routines = []Routine{
+	{"backup jobs", "dfs backup job add --help", protection.SiteLoss},
+	{"snapshot schedule", "dfs " + protection.Schedule, protection.Deletion},
+	{"notifications", "dfs notify add --help", protection.Unnoticed},
+}
+
+// MissingRoutines returns those that a cluster is not known to have.
+func MissingRoutines(s *admin.Status) (missing []Routine) {
+	for _, r := range routines {
+		if !r.lineIn(s).HasRoutine {
+			missing = append(missing, r)
+		}
 	}
 	return missing
 }
 
-func checkRoutines(ctx context.Context, c check, cluster Cluster, s *admin.Status) {
+func (r Routine) lineIn(s *admin.Status) protection.Line {
+	for _, l := range s.Protection {
+		if l.Risk == r.risk {
+			return l
+		}
+	}
+	return protection.Line{}
+}
+
+func checkRoutines(c check, s *admin.Status) {
 	if s.Snapshots == nil {
 		c.add(Skipped, "no leader has reported the backup jobs and the snapshot schedule", "")
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeWait)
-	defer cancel()
-	targets, err := cluster.NotifyTargets(ctx)
-	if err != nil {
-		c.add(Skipped, "the notifications are unknown: "+err.Error(), "")
-		return
-	}
-	missing := MissingRoutines(s, targets)
+	missing := MissingRoutines(s)
 	for _, r := range missing {
-		c.add(Warning, "the cluster has no "+r.Name, r.Command)
+		if l := r.lineIn(s); l.State == protection.Unknown {
+			c.add(Skipped, r.Name+": "+l.Fact, "")
+		} else {
+			c.add(Warning, "the cluster has no "+r.Name, r.Command)
+		}
 	}
 	if len(missing) == 0 {
 		c.ok("the cluster has a backup job, a snapshot schedule and notifications")

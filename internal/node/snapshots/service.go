@@ -109,6 +109,7 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 		runs = history{Error: unreadable.Error(), FailingSince: m.wallClock()}
 	}
 	out.Schedule = &snapshotpb.Schedule{Hourly: keep[hourly], Daily: keep[daily], Weekly: keep[weekly]}
+	out.NewestScheduledUnixNanos = new(newestScheduledUnixNanos(list))
 	if deadline := runs.waitsUntil(); !deadline.IsZero() {
 		out.WaitsUntilUnixNanos = deadline.UnixNano()
 	}
@@ -116,4 +117,14 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 		out.Failure = &snapshotpb.Failure{SinceUnixNanos: runs.FailingSince.UnixNano(), Error: runs.Error}
 	}
 	return out, nil
+}
+
+// newestScheduledUnixNanos returns 0 if the list has no scheduled snapshot.
+func newestScheduledUnixNanos(list []blockstore.Snapshot) (newest int64) {
+	for _, s := range list {
+		if isScheduled := checkManualName(s.Name) != nil; isScheduled {
+			newest = max(newest, s.Time.UnixNano())
+		}
+	}
+	return newest
 }

@@ -128,10 +128,13 @@ func (s service) TestTarget(ctx context.Context, in *watchpb.TargetRequest) (*wa
 func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
 	out := &watchpb.OverviewResponse{UnreadableAccounts: accounts.Unreadable(s.Replica), FailedChecks: s.recentFailedChecks()}
 	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
+	out.Working = &watchpb.WorkingTargets{}
 	for _, t := range s.describeAll(targetKind.List(s.Replica)) {
 		if t.GetError() != "" {
 			t.Destination = ""
 			out.Failing = append(out.Failing, t)
+		} else {
+			out.Working.Kinds = append(out.Working.Kinds, t.GetKind())
 		}
 	}
 	return out, nil

@@ -132,6 +132,9 @@ func TestHangingServerDelaysNoOtherAndIsRetried(t *testing.T) {
 		if failing := w.overview().GetFailing(); len(failing) != 1 || failing[0].GetId() != id || w.attempts > 10 {
 			t.Errorf("after %d attempts, these fail: %v", w.attempts, failing)
 		}
+		if working := w.overview().GetWorking().GetKinds(); len(working) != 1 || working[0] == string(notify.Ntfy) {
+			t.Errorf("these work: %v", working)
+		}
 		w.locked(func() { w.broken = "" })
 		w.expect(retryMax+soon, "a:problem")
 		if failing := w.overview().GetFailing(); len(failing) > 0 {

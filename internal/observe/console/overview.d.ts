@@ -12,7 +12,10 @@ export type Status = {
   cause: string; next: string; warnings: Warning[] | null; shortages: Warning[] | null;
   used_bytes: number; capacity_bytes: number; space: { available_bytes: number } | null; pool: Pool | null;
   nodes: Node[]; snapshots: SnapshotSummary | null; jobs: Job[] | null; quotas: Quota[] | null; encryption?: Encryption;
+  protection: Protection[] | null; checks: Checks;
 };
+export type Protection = { title: string; state: string; fact?: string; command?: string };
+export type Checks = { store_scrub?: string; pool_scrub?: string; fsck?: { ended?: string; problems?: number } };
 export type Warning = { cause: string; next: string };
 export type Pool = {
   copies: number; parity?: number; survives: number; saved_bytes?: number; used_bytes: number; available_bytes: number;

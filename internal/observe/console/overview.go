@@ -11,6 +11,7 @@ import (
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/protection"
 	"dfs/wal"
 )
 
@@ -93,6 +94,8 @@ type statusView struct {
 	Next          string                `json:"next"`
 	Warnings      []admin.Warning       `json:"warnings"`
 	Shortages     []admin.Warning       `json:"shortages"`
+	Protection    []protection.Line     `json:"protection"`
+	Checks        checksView            `json:"checks"`
 	Space         *admin.Space          `json:"space"`
 	UsedBytes     uint64                `json:"used_bytes"`
 	CapacityBytes uint64                `json:"capacity_bytes"` // 0 without a leader
@@ -138,7 +141,7 @@ func (v viewer) status(s *admin.Status) statusView {
 	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full, Critical: s.Critical,
 		Cause: v.diskText(s.Cause, s.Pool), Next: v.diskText(s.Next, s.Pool),
 		Warnings: v.warnings(s.Warnings), Shortages: v.warnings(s.Shortages), Space: s.Space,
-		Encryption: v.encryption(s.Encryption)}
+		Protection: v.protection(s), Checks: checksOf(s), Encryption: v.encryption(s.Encryption)}
 	if s.Leader != nil {
 		view.UsedBytes, view.CapacityBytes = s.Leader.Space.UsedBlocks*wal.BlockSize, s.Leader.Space.CapacityBlocks*wal.BlockSize
 	}

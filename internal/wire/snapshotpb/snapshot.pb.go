@@ -472,8 +472,10 @@ type OverviewResponse struct {
 	WaitsUntilUnixNanos int64                  `protobuf:"varint,8,opt,name=waits_until_unix_nanos,json=waitsUntilUnixNanos,proto3" json:"waits_until_unix_nanos,omitempty"` // when a postponed snapshot is taken at the latest; 0 if none waits
 	Holdings            *Holdings              `protobuf:"bytes,9,opt,name=holdings,proto3" json:"holdings,omitempty"`
 	FailedFsckUnixNanos int64                  `protobuf:"varint,10,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"` // as in BackupRun
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// 0 if there is no scheduled snapshot; absent from a leader of release 0.7 or older
+	NewestScheduledUnixNanos *int64 `protobuf:"varint,11,opt,name=newest_scheduled_unix_nanos,json=newestScheduledUnixNanos,proto3,oneof" json:"newest_scheduled_unix_nanos,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *OverviewResponse) Reset() {
@@ -572,6 +574,13 @@ func (x *OverviewResponse) GetHoldings() *Holdings {
 func (x *OverviewResponse) GetFailedFsckUnixNanos() int64 {
 	if x != nil {
 		return x.FailedFsckUnixNanos
+	}
+	return 0
+}
+
+func (x *OverviewResponse) GetNewestScheduledUnixNanos() int64 {
+	if x != nil && x.NewestScheduledUnixNanos != nil {
+		return *x.NewestScheduledUnixNanos
 	}
 	return 0
 }
@@ -1076,7 +1085,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"-\n" +
 	"\x0fOverviewRequest\x12\x1a\n" +
-	"\bholdings\x18\x01 \x01(\bR\bholdings\"\x85\x04\n" +
+	"\bholdings\x18\x01 \x01(\bR\bholdings\"\xe9\x04\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
@@ -1089,7 +1098,9 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x16waits_until_unix_nanos\x18\b \x01(\x03R\x13waitsUntilUnixNanos\x125\n" +
 	"\bholdings\x18\t \x01(\v2\x19.dfs.snapshot.v1.HoldingsR\bholdings\x123\n" +
 	"\x16failed_fsck_unix_nanos\x18\n" +
-	" \x01(\x03R\x13failedFsckUnixNanos\"\xe9\x01\n" +
+	" \x01(\x03R\x13failedFsckUnixNanos\x12B\n" +
+	"\x1bnewest_scheduled_unix_nanos\x18\v \x01(\x03H\x00R\x18newestScheduledUnixNanos\x88\x01\x01B\x1e\n" +
+	"\x1c_newest_scheduled_unix_nanos\"\xe9\x01\n" +
 	"\bHoldings\x121\n" +
 	"\aholders\x18\x01 \x03(\v2\x17.dfs.snapshot.v1.HolderR\aholders\x12*\n" +
 	"\x05store\x18\x02 \x03(\v2\x14.dfs.snapshot.v1.RunR\x05store\x12(\n" +
@@ -1202,6 +1213,7 @@ func file_snapshot_proto_init() {
 	if File_snapshot_proto != nil {
 		return
 	}
+	file_snapshot_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -370,6 +370,7 @@ type OverviewResponse struct {
 	PoolBytesPerDay    uint64                 `protobuf:"varint,3,opt,name=pool_bytes_per_day,json=poolBytesPerDay,proto3" json:"pool_bytes_per_day,omitempty"`
 	UnreadableAccounts []*UnreadableAccount   `protobuf:"bytes,4,rep,name=unreadable_accounts,json=unreadableAccounts,proto3" json:"unreadable_accounts,omitempty"`
 	FailedChecks       []*FailedCheck         `protobuf:"bytes,5,rep,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
+	Working            *WorkingTargets        `protobuf:"bytes,6,opt,name=working,proto3" json:"working,omitempty"` // absent from a leader of release 0.7 or older
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -439,6 +440,58 @@ func (x *OverviewResponse) GetFailedChecks() []*FailedCheck {
 	return nil
 }
 
+func (x *OverviewResponse) GetWorking() *WorkingTargets {
+	if x != nil {
+		return x.Working
+	}
+	return nil
+}
+
+// WorkingTargets are those whose last delivery has not failed.
+type WorkingTargets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"` // one for each target
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkingTargets) Reset() {
+	*x = WorkingTargets{}
+	mi := &file_watch_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkingTargets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkingTargets) ProtoMessage() {}
+
+func (x *WorkingTargets) ProtoReflect() protoreflect.Message {
+	mi := &file_watch_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkingTargets.ProtoReflect.Descriptor instead.
+func (*WorkingTargets) Descriptor() ([]byte, []int) {
+	return file_watch_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WorkingTargets) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
 type UnreadableAccount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // empty for the record of the highest uid
@@ -449,7 +502,7 @@ type UnreadableAccount struct {
 
 func (x *UnreadableAccount) Reset() {
 	*x = UnreadableAccount{}
-	mi := &file_watch_proto_msgTypes[8]
+	mi := &file_watch_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +514,7 @@ func (x *UnreadableAccount) String() string {
 func (*UnreadableAccount) ProtoMessage() {}
 
 func (x *UnreadableAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[8]
+	mi := &file_watch_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +527,7 @@ func (x *UnreadableAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableAccount.ProtoReflect.Descriptor instead.
 func (*UnreadableAccount) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{8}
+	return file_watch_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnreadableAccount) GetName() string {
@@ -502,7 +555,7 @@ type FailedCheck struct {
 
 func (x *FailedCheck) Reset() {
 	*x = FailedCheck{}
-	mi := &file_watch_proto_msgTypes[9]
+	mi := &file_watch_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +567,7 @@ func (x *FailedCheck) String() string {
 func (*FailedCheck) ProtoMessage() {}
 
 func (x *FailedCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[9]
+	mi := &file_watch_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +580,7 @@ func (x *FailedCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedCheck.ProtoReflect.Descriptor instead.
 func (*FailedCheck) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{9}
+	return file_watch_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FailedCheck) GetMachine() string {
@@ -559,7 +612,7 @@ type FailedCheckResponse struct {
 
 func (x *FailedCheckResponse) Reset() {
 	*x = FailedCheckResponse{}
-	mi := &file_watch_proto_msgTypes[10]
+	mi := &file_watch_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -571,7 +624,7 @@ func (x *FailedCheckResponse) String() string {
 func (*FailedCheckResponse) ProtoMessage() {}
 
 func (x *FailedCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[10]
+	mi := &file_watch_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -584,7 +637,7 @@ func (x *FailedCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedCheckResponse.ProtoReflect.Descriptor instead.
 func (*FailedCheckResponse) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{10}
+	return file_watch_proto_rawDescGZIP(), []int{11}
 }
 
 type DismissRequest struct {
@@ -596,7 +649,7 @@ type DismissRequest struct {
 
 func (x *DismissRequest) Reset() {
 	*x = DismissRequest{}
-	mi := &file_watch_proto_msgTypes[11]
+	mi := &file_watch_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +661,7 @@ func (x *DismissRequest) String() string {
 func (*DismissRequest) ProtoMessage() {}
 
 func (x *DismissRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[11]
+	mi := &file_watch_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +674,7 @@ func (x *DismissRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DismissRequest.ProtoReflect.Descriptor instead.
 func (*DismissRequest) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{11}
+	return file_watch_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DismissRequest) GetMachine() string {
@@ -655,13 +708,16 @@ const file_watch_proto_rawDesc = "" +
 	"\x12ListTargetsRequest\"E\n" +
 	"\x13ListTargetsResponse\x12.\n" +
 	"\atargets\x18\x01 \x03(\v2\x14.dfs.watch.v1.TargetR\atargets\"\x11\n" +
-	"\x0fOverviewRequest\"\xb0\x02\n" +
+	"\x0fOverviewRequest\"\xe8\x02\n" +
 	"\x10OverviewResponse\x12.\n" +
 	"\afailing\x18\x01 \x03(\v2\x14.dfs.watch.v1.TargetR\afailing\x12-\n" +
 	"\x13store_bytes_per_day\x18\x02 \x01(\x04R\x10storeBytesPerDay\x12+\n" +
 	"\x12pool_bytes_per_day\x18\x03 \x01(\x04R\x0fpoolBytesPerDay\x12P\n" +
 	"\x13unreadable_accounts\x18\x04 \x03(\v2\x1f.dfs.watch.v1.UnreadableAccountR\x12unreadableAccounts\x12>\n" +
-	"\rfailed_checks\x18\x05 \x03(\v2\x19.dfs.watch.v1.FailedCheckR\ffailedChecks\"=\n" +
+	"\rfailed_checks\x18\x05 \x03(\v2\x19.dfs.watch.v1.FailedCheckR\ffailedChecks\x126\n" +
+	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\"&\n" +
+	"\x0eWorkingTargets\x12\x14\n" +
+	"\x05kinds\x18\x01 \x03(\tR\x05kinds\"=\n" +
 	"\x11UnreadableAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\\\n" +
@@ -695,7 +751,7 @@ func file_watch_proto_rawDescGZIP() []byte {
 	return file_watch_proto_rawDescData
 }
 
-var file_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_watch_proto_goTypes = []any{
 	(*AddTargetRequest)(nil),     // 0: dfs.watch.v1.AddTargetRequest
 	(*Target)(nil),               // 1: dfs.watch.v1.Target
@@ -705,35 +761,37 @@ var file_watch_proto_goTypes = []any{
 	(*ListTargetsResponse)(nil),  // 5: dfs.watch.v1.ListTargetsResponse
 	(*OverviewRequest)(nil),      // 6: dfs.watch.v1.OverviewRequest
 	(*OverviewResponse)(nil),     // 7: dfs.watch.v1.OverviewResponse
-	(*UnreadableAccount)(nil),    // 8: dfs.watch.v1.UnreadableAccount
-	(*FailedCheck)(nil),          // 9: dfs.watch.v1.FailedCheck
-	(*FailedCheckResponse)(nil),  // 10: dfs.watch.v1.FailedCheckResponse
-	(*DismissRequest)(nil),       // 11: dfs.watch.v1.DismissRequest
+	(*WorkingTargets)(nil),       // 8: dfs.watch.v1.WorkingTargets
+	(*UnreadableAccount)(nil),    // 9: dfs.watch.v1.UnreadableAccount
+	(*FailedCheck)(nil),          // 10: dfs.watch.v1.FailedCheck
+	(*FailedCheckResponse)(nil),  // 11: dfs.watch.v1.FailedCheckResponse
+	(*DismissRequest)(nil),       // 12: dfs.watch.v1.DismissRequest
 }
 var file_watch_proto_depIdxs = []int32{
 	1,  // 0: dfs.watch.v1.ListTargetsResponse.targets:type_name -> dfs.watch.v1.Target
 	1,  // 1: dfs.watch.v1.OverviewResponse.failing:type_name -> dfs.watch.v1.Target
-	8,  // 2: dfs.watch.v1.OverviewResponse.unreadable_accounts:type_name -> dfs.watch.v1.UnreadableAccount
-	9,  // 3: dfs.watch.v1.OverviewResponse.failed_checks:type_name -> dfs.watch.v1.FailedCheck
-	0,  // 4: dfs.watch.v1.Watch.AddTarget:input_type -> dfs.watch.v1.AddTargetRequest
-	2,  // 5: dfs.watch.v1.Watch.RemoveTarget:input_type -> dfs.watch.v1.TargetRequest
-	4,  // 6: dfs.watch.v1.Watch.ListTargets:input_type -> dfs.watch.v1.ListTargetsRequest
-	2,  // 7: dfs.watch.v1.Watch.TestTarget:input_type -> dfs.watch.v1.TargetRequest
-	6,  // 8: dfs.watch.v1.Watch.Overview:input_type -> dfs.watch.v1.OverviewRequest
-	9,  // 9: dfs.watch.v1.Watch.RecordFailedCheck:input_type -> dfs.watch.v1.FailedCheck
-	11, // 10: dfs.watch.v1.Watch.DismissFailedChecks:input_type -> dfs.watch.v1.DismissRequest
-	1,  // 11: dfs.watch.v1.Watch.AddTarget:output_type -> dfs.watch.v1.Target
-	3,  // 12: dfs.watch.v1.Watch.RemoveTarget:output_type -> dfs.watch.v1.RemoveTargetResponse
-	5,  // 13: dfs.watch.v1.Watch.ListTargets:output_type -> dfs.watch.v1.ListTargetsResponse
-	1,  // 14: dfs.watch.v1.Watch.TestTarget:output_type -> dfs.watch.v1.Target
-	7,  // 15: dfs.watch.v1.Watch.Overview:output_type -> dfs.watch.v1.OverviewResponse
-	10, // 16: dfs.watch.v1.Watch.RecordFailedCheck:output_type -> dfs.watch.v1.FailedCheckResponse
-	10, // 17: dfs.watch.v1.Watch.DismissFailedChecks:output_type -> dfs.watch.v1.FailedCheckResponse
-	11, // [11:18] is the sub-list for method output_type
-	4,  // [4:11] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	9,  // 2: dfs.watch.v1.OverviewResponse.unreadable_accounts:type_name -> dfs.watch.v1.UnreadableAccount
+	10, // 3: dfs.watch.v1.OverviewResponse.failed_checks:type_name -> dfs.watch.v1.FailedCheck
+	8,  // 4: dfs.watch.v1.OverviewResponse.working:type_name -> dfs.watch.v1.WorkingTargets
+	0,  // 5: dfs.watch.v1.Watch.AddTarget:input_type -> dfs.watch.v1.AddTargetRequest
+	2,  // 6: dfs.watch.v1.Watch.RemoveTarget:input_type -> dfs.watch.v1.TargetRequest
+	4,  // 7: dfs.watch.v1.Watch.ListTargets:input_type -> dfs.watch.v1.ListTargetsRequest
+	2,  // 8: dfs.watch.v1.Watch.TestTarget:input_type -> dfs.watch.v1.TargetRequest
+	6,  // 9: dfs.watch.v1.Watch.Overview:input_type -> dfs.watch.v1.OverviewRequest
+	10, // 10: dfs.watch.v1.Watch.RecordFailedCheck:input_type -> dfs.watch.v1.FailedCheck
+	12, // 11: dfs.watch.v1.Watch.DismissFailedChecks:input_type -> dfs.watch.v1.DismissRequest
+	1,  // 12: dfs.watch.v1.Watch.AddTarget:output_type -> dfs.watch.v1.Target
+	3,  // 13: dfs.watch.v1.Watch.RemoveTarget:output_type -> dfs.watch.v1.RemoveTargetResponse
+	5,  // 14: dfs.watch.v1.Watch.ListTargets:output_type -> dfs.watch.v1.ListTargetsResponse
+	1,  // 15: dfs.watch.v1.Watch.TestTarget:output_type -> dfs.watch.v1.Target
+	7,  // 16: dfs.watch.v1.Watch.Overview:output_type -> dfs.watch.v1.OverviewResponse
+	11, // 17: dfs.watch.v1.Watch.RecordFailedCheck:output_type -> dfs.watch.v1.FailedCheckResponse
+	11, // 18: dfs.watch.v1.Watch.DismissFailedChecks:output_type -> dfs.watch.v1.FailedCheckResponse
+	12, // [12:19] is the sub-list for method output_type
+	5,  // [5:12] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_watch_proto_init() }
@@ -747,7 +805,7 @@ func file_watch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_watch_proto_rawDesc), len(file_watch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

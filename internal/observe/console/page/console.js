@@ -27,6 +27,8 @@ const nodeTones = { up: "good", behind: "warn", detached: "warn", moved: "warn",
 /** @type {Partial<Record<string, Tone>>} */
 const diskTones = { ok: "good", full: "warn", draining: "warn", locked: "warn", drained: "unknown" };
 /** @type {Partial<Record<string, Tone>>} */
+const protectionTones = { yes: "good", no: "warn" };
+/** @type {Partial<Record<string, Tone>>} */
 const directoryTones = { "encrypted, unlocked": "good", encrypted: "good", "encrypted, locked": "warn", "not encrypted": "warn" };
 /** @type {Partial<Record<string, string>>} */
 const unlockModes = {
@@ -110,6 +112,19 @@ function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
     pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
       el("small", redundancy(pool), pending(pool.work)), drawWaits(pool.work)],
     part("Store", used_bytes, capacity_bytes), pool?.standby && el("small", `Standby: ${pool.standby}`)];
+}
+
+/** @param {api.Status} status */
+function drawProtection({ protection, checks, pool }) {
+  if (!protection) return empty("Only a leader knows that.");
+  const row = (/** @type {api.Protection} */ l) => el("li",
+    el("b", sentence(l.title)), badge(protectionTones[l.state] ?? "unknown", l.state),
+    el("p", l.fact && `${sentence(l.fact)}. `, l.command && [l.state === "yes" ? "Undo: " : "Run: ", el("code", l.command)]));
+  const last = (/** @type {string=} */ time) => time ? moment(time) : "none yet";
+  const { store_scrub, pool_scrub, fsck } = checks;
+  return [el("ul.rows", protection.map(row)),
+    el("p.muted", `Last full scrub of the store: ${last(store_scrub)}`, pool && ` · of the pool: ${last(pool_scrub)}`,
+      fsck && [` · Last fsck: ${last(fsck.ended)}`, fsck.ended && `, ${count(fsck.problems ?? 0, "problem")}`])];
 }
 
 const diskTone = (/** @type {api.Disk} */ d) => d.slow || d.waiting ? "warn" : diskTones[d.state] ?? "bad";
@@ -299,6 +314,7 @@ function draw() {
   replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, o.node ? `seen from node ${o.node}` : "seen from dfs console");
   replace(find("#role"), o.admin ? "Read-only, with the role admin." :
     "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
+  drawPart("protection", o.status, drawProtection);
   drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map((n) => drawNode(n, s.pool))));
   find("#encryption").toggleAttribute("hidden", !o.status.data?.encryption);
   drawPart("encryption", o.status, drawEncryption);

@@ -1,0 +1,126 @@
+package verdict
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/blockstore"
+	"dfs/internal/client/backupjob"
+	"dfs/internal/vocab/protection"
+)
+
+const addAnyJob = "backup job add NAME TARGET"
+
+func lacksFeature(f *Figures) protection.Line {
+	return unprotected("an upgrade is unfinished", f.Commands.Line("upgrade finish"))
+}
+
+func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
+	s, keep := f.Snapshots, f.Snapshots.GetSchedule()
+	switch {
+	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots):
+		return lacksFeature(f)
+	case s == nil:
+		return unreported()
+	case keep.GetHourly()+keep.GetDaily()+keep.GetWeekly() == 0:
+		return unprotected("", f.Commands.Line(protection.Schedule))
+	}
+	isOlderLeader := s.NewestScheduledUnixNanos == nil
+	switch newest := s.GetNewestScheduledUnixNanos(); {
+	case s.GetFailure().GetError() != "":
+		l = unprotected("scheduled snapshots fail", "")
+	case newest != 0:
+		l = protected("snapshot " + ago(time.Unix(0, newest), now))
+	case isOlderLeader && s.GetCount() > 0:
+		l = protected("by a schedule")
+	default:
+		l = unprotected("the schedule has made no snapshot yet", "")
+	}
+	if l.State == protection.Yes {
+		l.Command = f.Commands.Line("snapshot undelete", "PATH")
+	}
+	l.HasRoutine = true
+	return l
+}
+
+// againstSiteLoss counts only the jobs that send their backups over the network. dfs cannot tell how far they go.
+func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
+	isLocal := func(j backupjob.Job) bool { return path.IsAbs(j.Target) }
+	job, hasRemote := bestJob(slices.DeleteFunc(slices.Clone(f.BackupJobs), isLocal), now)
+	switch {
+	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog):
+		l = lacksFeature(f)
+	case f.BackupJobs == nil:
+		l = unreported()
+	case hasRemote && isCurrent(job, now):
+		l = protected("job " + job.Name + " sent a backup " + ago(job.LastGood, now))
+	case hasRemote:
+		l = jobGap(f, job, now)
+	case f.Snapshots.GetStalestBackup() != nil:
+		l = protection.Line{State: protection.Unknown, Fact: "dfs does not know where your own backups are kept"}
+	case len(f.BackupJobs) > 0:
+		l = unprotected("no backup leaves its box", f.Commands.setUp(addAnyJob))
+	default:
+		l = unprotected("there is no backup job", f.Commands.setUp(addAnyJob))
+	}
+	l.HasRoutine = len(f.BackupJobs) > 0
+	return l
+}
+
+// isCurrent reports whether a job has a whole backup that is as new as its schedule promises.
+func isCurrent(j backupjob.Job, now time.Time) bool {
+	return !j.LastGood.IsZero() && j.Error == "" && j.Damage == "" && !j.Overdue(now)
+}
+
+// bestJob prefers a job that isCurrent, and then the newer backup.
+func bestJob(jobs []backupjob.Job, now time.Time) (best backupjob.Job, found bool) {
+	isBehind := func(j backupjob.Job) bool { return !isCurrent(j, now) }
+	if current := slices.DeleteFunc(slices.Clone(jobs), isBehind); len(current) > 0 {
+		jobs = current
+	}
+	if len(jobs) == 0 {
+		return best, false
+	}
+	return slices.MaxFunc(jobs, func(a, b backupjob.Job) int { return a.LastGood.Compare(b.LastGood) }), true
+}
+
+// jobGap describes a job that is not current.
+func jobGap(f *Figures, j backupjob.Job, now time.Time) protection.Line {
+	last := "no backup yet"
+	if !j.LastGood.IsZero() {
+		last = "last backup " + ago(j.LastGood, now)
+	}
+	l := unprotected("job "+j.Name+": "+j.State(now)+", "+last, "")
+	switch {
+	case j.Running || f.Members.Replying().WithID(j.Node) == nil: // no command would help
+	case j.HasLostCredentials():
+		l.Command = f.Commands.addJob(j)
+	default:
+		l.Command = f.Commands.runJob(j.Name)
+	}
+	return l
+}
+
+func againstUnnoticed(f *Figures) (l protection.Line) {
+	kinds := slices.Compact(slices.Sorted(slices.Values(f.Watch.GetWorking().GetKinds())))
+	switch {
+	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog):
+		return lacksFeature(f)
+	case f.Watch == nil:
+		return unreported()
+	case f.Watch.GetWorking() == nil:
+		return protection.Line{State: protection.Unknown, Fact: "the leader is too old to say; see dfs notify ls"}
+	case len(kinds) == 0 && len(f.Watch.GetFailing()) == 0:
+		return unprotected("nobody is told", f.Commands.setUp("notify add URL"))
+	case len(kinds) == 0:
+		l = unprotected("every target fails", f.Commands.Line("notify test"))
+	case len(f.Members) == 1 && !slices.Contains(kinds, "heartbeat"):
+		l = protected("you are told by " + strings.Join(kinds, ", ") + " while the box runs")
+	default:
+		l = protected("you are told by " + strings.Join(kinds, ", "))
+	}
+	l.HasRoutine = true
+	return l
+}

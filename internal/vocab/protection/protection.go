@@ -1,0 +1,41 @@
+// Package protection has the five lines in which dfs says what the owner's files are protected against. They are no
+// warnings: they change no verdict and no exit code, and cause no notification.
+package protection
+
+// Risk names a line for programs.
+type Risk string
+
+// The risks, in the order of their lines.
+const (
+	PoolDisk  Risk = "pool_disk"
+	StoreDisk Risk = "store_disk"
+	Deletion  Risk = "deletion"
+	SiteLoss  Risk = "site_loss" // of all boxes at once
+	Unnoticed Risk = "unnoticed"
+)
+
+// State says whether the files are protected against a risk now.
+type State string
+
+// The states.
+const (
+	Yes     State = "yes"
+	No      State = "no"
+	Unknown State = "unknown"
+	Unused  State = "unused" // the cluster has no such part
+)
+
+// Schedule is the arguments of dfs that set the suggested schedule of snapshots.
+const Schedule = "snapshot schedule --hourly 24 --daily 7 --weekly 4"
+
+// Line describes one risk. It has a Fact, a Command or both.
+type Line struct {
+	Risk  Risk   `json:"risk"`
+	Title string `json:"title"` // completes "protected against"
+	State State  `json:"state"`
+	Fact  string `json:"fact,omitempty"`
+	// Command is a shell line that closes the gap. In the state Yes, it undoes the damage instead.
+	Command string `json:"command,omitempty"`
+	// HasRoutine is set if the schedule, job or target for this risk is known to exist, even if it fails.
+	HasRoutine bool `json:"-"`
+}
