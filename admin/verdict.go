@@ -18,6 +18,10 @@ type (
 	// Protection says for one Risk whether the files are protected. It has a State, and a Fact or a Command.
 	// docs/reference/status.md describes the fields.
 	Protection = protection.Line
+	// Risk names what a Protection is against.
+	Risk = protection.Risk
+	// ProtectionState is yes, no, unknown or unused.
+	ProtectionState = protection.State
 	// Space has SizeBytes, UsedBytes and AvailableBytes, as df shows them for the whole file system.
 	Space = verdict.Space
 	// Encryption has the Mode and the public Recovery key of an encrypted cluster, its Directories, its Notes and its
