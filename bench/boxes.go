@@ -20,9 +20,10 @@ import (
 // "encrypted" and "unencrypted" are "pool" on an ext4 that can encrypt.
 // With -hdd, the disks do 150 operations a second, and the store and MooseFS's master lie on the machine's own disk.
 // With -bbr, TCP uses BBR instead of CUBIC.
-// A single box has four disks, which have 4, 4, 8 and 8 parts with -unequal.
+// A single box has four disks, which have 4, 4, 8 and 8 parts with -unequal. With -ssd or -hdd, its store has a disk of
+// its own.
 var layoutName = regexp.MustCompile(
-	`^(pool|store|moosefs|parity[12]|encrypted|unencrypted)-([13-9])(-hdd|-unequal)?(-bbr)?$`)
+	`^(pool|store|moosefs|parity[12]|encrypted|unencrypted)-([13-9])(-hdd|-unequal|-ssd)?(-bbr)?$`)
 
 const boxDiskBytesPerSecond = 36e6
 
@@ -31,7 +32,7 @@ var boxLayouts = []string{
 	"pool-3", "moosefs-3", "pool-6", "moosefs-6", "store-3", "pool-3-hdd", "moosefs-3-hdd",
 	"pool-3-bbr", "pool-6-bbr",
 	"parity1-3", "parity2-6", "parity1-3-hdd",
-	"parity1-1", "parity1-1-unequal",
+	"parity1-1", "parity1-1-unequal", "parity1-1-ssd", "parity1-1-hdd",
 }
 
 // boxLoad measures some rows on a site.
@@ -64,9 +65,14 @@ var boxLoads = []boxLoad{
 	{"rebuild", (*site).rebuildDisk, `^parity2-6$`, true},
 	{"convertread", (*site).convertBesideReader, `^parity1-3$`, true},
 	{"powercut", (*site).readAfterPowerCut, `encrypted-3$`, true},
-	{"local", (*site).useLocalMount, `^parity1-1`, true},
+	{"local", (*site).useLocalMount, `^parity1-1(-unequal)?(-bbr)?$`, true},
 	{"movein", (*site).moveIn, `^parity1-1-unequal$`, true},
 	{"grow", (*site).growAndShrink, `^parity1-1$`, true},
+	{"deadssd", (*site).loseSSDUnderWriter, `^parity1-1-hdd$`, true},
+	{"import", (*site).loseSSDInImport, `^parity1-1-hdd$`, true},
+	{"adopt", (*site).loseSSDAtRest, `^parity1-1-ssd$`, true},
+	{"seeks", (*site).loseSSDWithSeeks, `^parity1-1-hdd$`, true},
+	{"standby", (*site).compareWithoutStandby, `^parity1-1-hdd$`, true},
 }
 
 func boxLoadNames() (names []string) {
@@ -89,7 +95,8 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 	selected := strings.Split(cmp.Or(c.only, strings.Join(boxLoadNames(), ",")), ",")
 	for _, layout := range layouts {
 		unknownEncryption := strings.Contains(layout, "encrypted") && !slices.Contains(encryptionLayouts, layout)
-		isOfOneBox := strings.Contains(layout, "-1") || strings.Contains(layout, "-unequal")
+		isOfOneBox := strings.Contains(layout, "-1") || strings.Contains(layout, "-unequal") ||
+			strings.Contains(layout, "-ssd")
 		unknownOneBox := isOfOneBox && !strings.HasPrefix(layout, "parity1-1")
 		if !layoutName.MatchString(layout) || unknownEncryption || unknownOneBox {
 			return fmt.Errorf("-boxes: there is no layout %q; choose all, encryption, or from %s", layout, boxLayouts)
@@ -134,7 +141,7 @@ func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 		c.congestion = lab.BBR
 	}
 	if boxes == 1 {
-		return startOneBox(ctx, c, parts[3] == "-unequal", limits)
+		return startOneBox(ctx, c, parts[3], limits)
 	}
 	parity, _ := strconv.Atoi(strings.TrimPrefix(parts[1], "parity")) // 0 for the others
 	var sw software = siteDFS{pool: parts[1] != "store", parity: parity, storeSize: storeSize, encrypt: parts[1] == "encrypted"}

@@ -77,6 +77,18 @@ var boxBounds = []boxBound{
 	{row: "failedcalls", layouts: `^parity1-1`, never: true},
 	{row: "unsafesteps", layouts: `^parity1-1`, never: true},
 
+	{row: "wrongfiles", layouts: `^parity1-1`, never: true},
+	{row: "lostage", layouts: `^parity1-1`, most: 5},
+	{row: "importlost", layouts: `^parity1-1`, most: 60},
+	{row: "importlag", layouts: `^parity1-1`, most: 60},
+	{row: "standbysync", layouts: `^parity1-1`, least: 0.9},
+	{row: "standbycreate", layouts: `^parity1-1`, least: 0.9},
+	{row: "standbywrite", layouts: `^parity1-1`, least: 0.9},
+	{row: "adopt", layouts: `^parity1-1`, most: 3},
+	{row: "importadopt", layouts: `^parity1-1`, most: 3},
+	{row: "buildmemory", layouts: `^parity1-1`, most: 256},
+	{row: "importmemory", layouts: `^parity1-1`, most: 256},
+
 	{row: "write1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
 	{row: "read1", layouts: `^encrypted-`, ofUnencrypted: 0.97},
 	{row: "powercut", layouts: `^encrypted-`, overUnencrypted: 5},

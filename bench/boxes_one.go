@@ -19,19 +19,32 @@ var forecastSize = regexp.MustCompile(`other files take ([\d.]+ \w+) .* the pool
 
 // siteOneBox is dfs on one box, whose store lies apart from the disks. The first desktop's mount runs on that box.
 // Each load enables the pool itself.
-type siteOneBox struct{ siteDFS }
+type siteOneBox struct {
+	siteDFS
+	hasSSD bool // the store has a disk of its own, which a load may destroy
+}
 
-func startOneBox(ctx context.Context, c config, unequal bool, limits lab.Limits) (*site, error) {
-	software := siteOneBox{siteDFS{pool: true, storeSize: "256M"}}
+func startOneBox(ctx context.Context, c config, variant string, limits lab.Limits) (*site, error) {
+	software := siteOneBox{siteDFS: siteDFS{pool: true, storeSize: "256M"}}
 	disks := slices.Repeat([]int64{8 * gibi}, 4)
-	if unequal {
+	switch variant {
+	case "-ssd", "-hdd":
+		software.hasSSD = true
+		software.storeSize = "4G"
+		disks = slices.Repeat([]int64{16 * gibi}, 4)
+	case "-unequal":
 		part := max(256/c.shrink, 64) * mebi
 		disks = []int64{4 * part, 4 * part, 8 * part, 8 * part}
 	}
 	return startSite(ctx, c, software, [][]int64{disks}, limits)
 }
 
-func (d siteOneBox) startServers(s *site) error {
+func (d siteOneBox) startServers(s *site) (err error) {
+	if d.hasSSD {
+		if s.boxes[0].ssd, err = s.addSSD(); err != nil {
+			return err
+		}
+	}
 	if err := d.startNode(s, 0); err != nil {
 		return err
 	}
@@ -57,7 +70,7 @@ func (s *site) awaitDisks() error {
 }
 
 func (s *site) enableAcrossDisks(flags ...string) (string, error) {
-	args := strings.Fields("pool enable --parity 1 --across disks --store-is-mirrored")
+	args := strings.Fields("pool enable --parity 1 --across disks")
 	return s.dfs(s.boxes[0], append(args, flags...)...)
 }
 
@@ -81,7 +94,8 @@ func (s *site) useLocalMount(f figures) error {
 // moveIn takes the forecast for half-full disks. It then replaces the other files by files in dfs, and fills the pool.
 func (s *site) moveIn(f figures) error {
 	const portions = 16
-	var total, largest int64
+	var total int64
+	sizes := map[*lab.Disk]int64{}
 	otherFile := func(d *lab.Disk, portion int) string { return filepath.Join(d.Dir, fmt.Sprint("other", portion)) }
 	disks := s.boxes[0].disks
 	for _, d := range disks {
@@ -93,7 +107,7 @@ func (s *site) moveIn(f figures) error {
 			return err
 		}
 		total += free
-		largest = max(largest, free)
+		sizes[d] = free
 	}
 	forecast, err := s.enableWithForecast(total / 2)
 	for portion := 0; portion < portions && err == nil; portion++ {
@@ -105,14 +119,35 @@ func (s *site) moveIn(f figures) error {
 	if err = cmp.Or(err, s.software.settle(s)); err != nil {
 		return err
 	}
-	if _, err := s.writeUpTo("rest", total); err != nil {
-		return err
+	best, err := s.bestPoolBytes(sizes) // before the rest overflows into the store, for which the standby wants more room
+	if _, writeErr := s.writeUpTo("rest", total); cmp.Or(err, writeErr) != nil {
+		return cmp.Or(err, writeErr)
 	}
 	status, err := s.poolStatus()
-	// No layout with one parity holds more than the disks without the largest. On four disks, a mix of widths does that.
-	f["poolsize"] = float64(status.UsedBytes) / float64(total-largest)
+	f["poolsize"] = float64(status.UsedBytes) / float64(best)
 	f["forecast"] = float64(forecast) / float64(status.UsedBytes)
 	return err
+}
+
+// bestPoolBytes returns what the disks have beside the standby's room, without the largest of them. No layout with one
+// parity holds more. On four disks, a mix of widths holds that much.
+func (s *site) bestPoolBytes(sizes map[*lab.Disk]int64) (int64, error) {
+	status, err := s.poolStatus()
+	var total, largest int64
+	for d, size := range sizes {
+		size -= withheldBytes(*cmp.Or(status.Standby, &report.Standby{}), d)
+		total += size
+		largest = max(largest, size)
+	}
+	return total - largest, err
+}
+
+// withheldBytes returns the room that a disk keeps for the standby.
+func withheldBytes(standby report.Standby, d *lab.Disk) int64 {
+	if filepath.Dir(standby.Path) != d.Dir {
+		return 0
+	}
+	return int64(standby.RoomBytes)
 }
 
 // enableWithForecast returns what the dry run has promised for the time after the move.

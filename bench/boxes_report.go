@@ -61,6 +61,21 @@ var boxRowSpecs = []boxRow{
 	{"steadyfiles", "a file was written through a dead disk, growth to three boxes and back", unitTimes},
 	{"failedcalls", "such a write failed", unitTimes},
 	{"unsafesteps", "a step left a segment that could not survive a dead disk", unitTimes},
+	{"wrongfiles", "a file or a snapshot came back wrong from a dead SSD", unitTimes},
+	{"lostage", "age of the oldest change lost with the SSD", workload.Seconds},
+	{"importlost", "the same at the end of an import of small files", workload.Seconds},
+	{"importlag", "the greatest lag that the status showed during that import", workload.Seconds},
+	{"standbysync", "synced 4 KiB writes, against no standby", unitTimes},
+	{"standbycreate", "creating small files, against no standby", unitTimes},
+	{"standbywrite", "a large write, against no standby", unitTimes},
+	{"adopt", "from a new SSD to a mount with 200,000 files, against cp -a of the standby", unitTimes},
+	{"importadopt", "the same after a power cut at the end of their import", unitTimes},
+	{"buildrate", "the first build of a standby of small files", workload.FilesPerSecond},
+	{"adoptrate", "from a new SSD to a mount with those files", workload.FilesPerSecond},
+	{"buildmemory", "the standby's peak memory in its first build", unitMiB},
+	{"buildresident", "the same with mapped files", unitMiB},
+	{"importmemory", "the standby's peak memory during the import", unitMiB},
+	{"importresident", "the same with mapped files", unitMiB},
 	{"memory", "a mount's peak memory", unitMiB},
 	{"nodememory", "a storage node's peak memory", unitMiB},
 }
@@ -115,8 +130,10 @@ var boxParts = []struct {
 	format        func(rows []rowResult, layouts ...string) string
 	layouts, rows []string
 }{
-	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal"},
-		[]string{"localwrite", "localread", "poolsize", "forecast"}},
+	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal", "parity1-1-ssd", "parity1-1-hdd"},
+		[]string{"localwrite", "localread", "poolsize", "forecast", "wrongfiles", "lostage", "importlost",
+			"standbysync", "standbycreate", "standbywrite", "adopt", "importadopt", "buildrate", "adoptrate",
+			"buildmemory", "importmemory"}},
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},
 		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst"}},
 	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"}, []string{"lsbeside", "savebeside"}},
@@ -156,7 +173,8 @@ func layoutTitle(layout string) string {
 		"pool": "3 copies", "store": "no pool", "moosefs": "MooseFS", "parity1": "parity 1", "parity2": "parity 2",
 		"encrypted": "encrypted", "unencrypted": "unencrypted",
 	}
-	variant := strings.NewReplacer("-hdd", ", 150 IOPS", "-bbr", ", BBR", "-unequal", ", unequal disks")
+	variant := strings.NewReplacer("-hdd", ", 150 IOPS", "-bbr", ", BBR", "-unequal", ", unequal disks",
+		"-ssd", "")
 	boxes := parts[2] + " boxes"
 	if parts[2] == "1" {
 		boxes = "1 box"

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
+
+	"dfs/internal/testing/expect"
 )
 
 func TestBoxBounds(t *testing.T) {
@@ -36,5 +39,30 @@ func TestEncryptedBoxesAreBoundByUnencryptedOnes(t *testing.T) {
 	want := "read1 on encrypted-3: 19.0 MB/s misses 19.4 MB/s\npowercut on encrypted-3: 7.50 s misses 7.00 s"
 	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
 		t.Errorf("missed: %v", err)
+	}
+}
+
+func TestOnlyAPrefixOfTheChangesCountsAsRight(t *testing.T) {
+	const changes = 2*replacedFiles + 5
+	r := &replacer{dir: t.TempDir()}
+	for range changes {
+		expect.NoError(t, r.replaceNext())
+	}
+	holed := versionContent(replacedFiles + 8)
+	clear(holed[mebi:])
+	for wrong, harm := range []func() error{
+		func() error { return nil },
+		func() error { return os.Remove(replacedPath(r.dir, 6)) },
+		func() error { return os.WriteFile(replacedPath(r.dir, 7), versionContent(7), 0o644) }, // older than its neighbours
+		func() error { return os.WriteFile(replacedPath(r.dir, 8), holed, 0o644) },
+		func() error { return os.WriteFile(replacedPath(r.dir, 9), versionContent(replacedFiles+10), 0o644) },
+	} {
+		expect.NoError(t, harm())
+		if got := countChanges(r.dir); got != changes {
+			t.Errorf("found %d changes, want %d", got, changes)
+		}
+		if got := countWrong(r.dir, changes); got != wrong {
+			t.Errorf("counted %d wrong files, want %d", got, wrong)
+		}
 	}
 }

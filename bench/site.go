@@ -38,6 +38,7 @@ type box struct {
 	*lab.Host
 	name      string
 	disks     []*lab.Disk
+	ssd       *lab.Disk // if set, it has the store
 	mnt       string
 	processes []*exec.Cmd
 

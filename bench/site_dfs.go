@@ -99,6 +99,9 @@ func (d siteDFS) startNode(s *site, i int) (err error) {
 	} else if i < farmNodes {
 		server = append(server, "--capacity", d.storeSize)
 	}
+	if b.ssd != nil {
+		data = b.ssd.Dir
+	}
 	if d.eraseAtOnce {
 		server = append(server, "--erase-after", "0")
 	}
