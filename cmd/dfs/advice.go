@@ -43,8 +43,7 @@ func clusterCommands(root *cobra.Command) map[string]bool {
 	var visit func(*cobra.Command)
 	visit = func(parent *cobra.Command) {
 		for _, c := range parent.Commands() {
-			isGroup := c.HasSubCommands() && c.Use == c.Name()
-			commands[strings.TrimPrefix(c.CommandPath(), root.Name()+" ")] = c.Flag("cluster") != nil && !isGroup
+			commands[strings.TrimPrefix(c.CommandPath(), root.Name()+" ")] = c.Flag("cluster") != nil && !isGroup(c)
 			visit(c)
 		}
 	}

@@ -69,6 +69,7 @@ stopped.`,
 		refuseNonPaths(sub)
 	}
 	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).open(f.run)))
+	c.Args = cobra.MatchAll(checkClusterWord, c.Args)
 	addBesideDirectory(c, refuseNonPaths(newBackupInitCommand(&f)))
 	addBesideDirectory(c, refuseNonPaths(newBackupMountCommand()))
 	addBesideDirectory(c, newBackupJobCommand())

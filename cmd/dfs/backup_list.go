@@ -36,7 +36,7 @@ var verdictWords = map[backup.Verdict]string{backup.Passed: "passed", backup.Fai
 
 func newBackupListCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "ls TARGET", Aliases: []string{"list"}, Short: "list the backups in a target",
+		Use: "ls TARGET", Short: "list the backups in a target",
 		Long: `List the backups in TARGET, oldest first. ADDED, or SIZE in a chain, is what the run wrote. RESTORES
 is the space that a restore needs. No data is read; dfs backup verify reads everything.`,
 		Example: "  dfs backup ls /backup/dfs",

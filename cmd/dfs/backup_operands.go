@@ -1,14 +1,20 @@
 package main
 
 import (
+	"context"
 	stderrors "errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/net/transport"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
 	"dfs/internal/ops/backup/target"
@@ -73,17 +79,73 @@ func addBesideDirectory(parent, sub *cobra.Command) {
 	}
 }
 
+// resemblesSubcommand reports whether a word after dfs backup was probably meant as a subcommand.
+func resemblesSubcommand(c *cobra.Command, word string) bool {
+	const typoLengthMin = 5 // most shorter names resemble "ls"
+	// A name such as "month" stays a directory or a host, although it resembles a newer subcommand.
+	guarded := func(subcommand string) bool { return !slices.Contains(commandWords, subcommand) }
+	return slices.Contains(commandWords, word) ||
+		len(word) >= typoLengthMin && slices.ContainsFunc(c.SuggestionsFor(word), guarded)
+}
+
 // checkNewDirectory refuses to create a backup directory whose name was probably meant as a subcommand.
 func checkNewDirectory(c *cobra.Command, dir string) error {
-	const typoLengthMin = 5 // most shorter names resemble "ls"
-	// A name such as "month" stays a directory, although it resembles a newer subcommand.
-	guarded := func(subcommand string) bool { return !slices.Contains(commandWords, subcommand) }
-	switch {
-	case backupset.IsDirectory(dir), strings.Contains(dir, "/"):
-	case slices.Contains(commandWords, dir),
-		len(dir) >= typoLengthMin && slices.ContainsFunc(c.SuggestionsFor(dir), guarded):
-		return fmt.Errorf("%q is neither a subcommand nor an existing directory. To create that directory, write ./%s",
-			dir, dir)
+	if backupset.IsDirectory(dir) || strings.Contains(dir, "/") || !resemblesSubcommand(c, dir) {
+		return nil
+	}
+	return fmt.Errorf("%q is neither a subcommand nor an existing directory (%s). To create that directory, write ./%s",
+		dir, suggest(c, dir), dir)
+}
+
+// hostWordWait is how long a name server may take to say that a word such as "restore" is a host.
+const hostWordWait = 2 * time.Second
+
+// checkClusterWord refuses dfs backup restore /DIR and the like, unless the word is the name of a host.
+func checkClusterWord(c *cobra.Command, args []string) error {
+	if len(args) < 2 || !resemblesSubcommand(c, args[0]) {
+		return nil
+	}
+	word := args[0]
+	addrs, err := parse.Addresses(word)
+	if err != nil || len(args) > 2 {
+		return unknownCommand(c, word)
+	}
+	if isAddressList(word) || isConfiguredNode(c, addrs) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), hostWordWait)
+	defer cancel()
+	if _, err := transport.Resolve(ctx, word); err != nil {
+		return fmt.Errorf("%w (for a host of that name, write -c %s)", unknownCommand(c, word), escape.ShellWord(word))
 	}
 	return nil
+}
+
+// explainRestore makes dfs restore name the commands for single files, if it fails on a TARGET without backups.
+func explainRestore(c *cobra.Command) *cobra.Command {
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		ctx := c.Context()
+		err := run(c, args)
+		if err == nil || exitCode(err) != exitFailed || mayHoldBackups(args[len(args)-1]) {
+			return err
+		}
+		if len(args) > 1 && !isAddressList(args[0]) {
+			c.SetContext(ctx) // the word is probably a snapshot's name, so the advice must not have it as -c
+		}
+		return fmt.Errorf("%w; dfs restore needs the place of your backups; %s", err, getFilesBack)
+	}
+	return c
+}
+
+// mayHoldBackups is false for a missing path, and for a directory that has no backups.
+func mayHoldBackups(path string) bool {
+	if path == backupset.Pipe || target.IsURL(path) || backupset.IsRepository(path) || backupset.HoldsChain(path) {
+		return true
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return !os.IsNotExist(err)
+	}
+	return !info.IsDir()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/ops/setup"
 	"dfs/internal/pool/report"
@@ -50,12 +51,43 @@ func (o *operator) adviseOnPool(ctx context.Context, c *cobra.Command, diskID st
 		o.adviseOnWaitingDisks(pool)
 		return
 	}
-	if status, err := o.client.Status(ctx); err == nil && len(status.Nodes) == 1 {
-		o.printf("if this box stays alone for now, add its other disks, and then run: "+
+	switch {
+	case !o.isLoneBox(ctx):
+		o.printf("when each box has its disks, run: dfs pool enable --parity 1%s\n", configArgument(c))
+	case len(diskRows(pool)) < loneBoxDisksMin:
+		o.printLines(o.plain.Complete("a pool on one box needs a second disk: "+tooFewDisksAdvice(c)) + "\n")
+	default:
+		o.printf("if this box stays alone for now, add any other disks, and then run: "+
 			"dfs pool enable --parity 1 --across disks%s\n", configArgument(c))
-		return
 	}
-	o.printf("when each box has its disks, run: dfs pool enable --parity 1%s\n", configArgument(c))
+}
+
+// loneBoxDisksMin is the least number of disks for a pool on one box.
+const loneBoxDisksMin = 2
+
+func (o *operator) isLoneBox(ctx context.Context) bool {
+	status, err := o.client.Status(ctx)
+	return err == nil && len(status.Nodes) == 1
+}
+
+func tooFewDisksAdvice(c *cobra.Command) string {
+	return "run dfs disk add DIR" + configArgument(c) + "\n" +
+		"dfs also works without a pool, and then keeps all files in the node's data directory"
+}
+
+// explainTooFewDisks replaces a refusal of dfs pool enable, if no flags would give this box a pool.
+func (o *operator) explainTooFewDisks(ctx context.Context, c *cobra.Command, refusal error) error {
+	if !errors.Is(refusal, errors.KindInvalid) {
+		return refusal
+	}
+	ctx, cancel := context.WithTimeout(ctx, adviceWait)
+	defer cancel()
+	pool, err := o.client.PoolStatus(ctx)
+	if err != nil || pool.Enabled || len(diskRows(pool)) >= loneBoxDisksMin || !o.isLoneBox(ctx) {
+		return refusal
+	}
+	return errors.New(errors.KindInvalid, "a cluster of one node needs %d working disks for a pool, and has %d: %s",
+		loneBoxDisksMin, len(diskRows(pool)), tooFewDisksAdvice(c))
 }
 
 // returnDisks ends dfs join --replace. A disk that stays away is no failure of the join.

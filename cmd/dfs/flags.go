@@ -98,7 +98,9 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 		return addrs, args, err
 	}
 	if addrs, err = clusterAddrs(args[0]); err != nil {
-		if n > 0 {
+		if n > 0 && !resemblesAddress(args[0]) {
+			err = tooManyArguments(c)
+		} else if n > 0 {
 			err = usage(c, fmt.Errorf("the first of %d arguments must be the cluster, but %w", len(args), err))
 		}
 		return nil, nil, err
@@ -113,8 +115,8 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 		if configured {
 			other = "the configured one"
 		}
-		return nil, nil, usage(c, fmt.Errorf("%q is one argument too many, or a cluster other than %s: for a cluster write -c %s",
-			args[0], other, args[0]))
+		return nil, nil, withExample(c, fmt.Sprintf(
+			"%q is one argument too many, or a cluster other than %s: for a cluster write -c %s", args[0], other, args[0]))
 	}
 	return addrs, args[1:], nil
 }
@@ -139,6 +141,11 @@ func presetCluster(c *cobra.Command) (text string, byFlag bool) {
 func isAddressList(arg string) bool {
 	_, err := parse.Addresses(arg)
 	return err == nil && strings.ContainsAny(arg, ":,")
+}
+
+// resemblesAddress reports whether arg, which is no valid address, was probably meant as one.
+func resemblesAddress(arg string) bool {
+	return strings.Contains(arg, "://") || !isRooted(arg) && strings.ContainsAny(arg, ":,")
 }
 
 // clusterAddrs parses a list of node addresses from the command line.

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-// addCommands adds the top-level commands. dfs --help and the page dfs(1) list the groups in this order.
+// addCommands adds the top-level commands. dfs help all and the page dfs(1) list the groups in this order.
 func addCommands(root *cobra.Command) {
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})

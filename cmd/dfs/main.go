@@ -79,44 +79,53 @@ func exitCode(err error) int {
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:   "dfs",
-		Short: "a distributed file system that every mount sees alike",
-		Long: `dfs keeps each file on several machines, and lets any number of machines mount the
-file system. What one mount writes, every other mount reads at once.
-
-Try it on this machine:  dfs dev ./mnt
-Make a cluster:          dfs init`,
+		Use:          "dfs",
+		Short:        "a distributed file system that every mount sees alike",
+		Long:         rootHelp,
 		SilenceUsage: true, SilenceErrors: true,
 		Version: version.Source().Version,
 		Args:    noArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usageError{fmt.Errorf("%w (see: %s --help)", err, c.CommandPath())}
-	})
+	root.SetFlagErrorFunc(explainFlagError)
 	addCommands(root)
+	addAliases(root)
+	addHelp(root)
 	guardDataFlags(root)
 	return root
 }
 
-// noArgs, exactArgs and rangeArgs are cobra's checks, told as usage errors.
-func noArgs(c *cobra.Command, args []string) error { return usage(c, cobra.NoArgs(c, args)) }
-
-func exactArgs(n int) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error { return usage(c, cobra.ExactArgs(n)(c, args)) }
+// noArgs, exactArgs, rangeArgs and leastArgs check the number of arguments.
+func noArgs(c *cobra.Command, args []string) error {
+	if len(args) > 0 && c.HasSubCommands() {
+		return unknownCommand(c, args[0])
+	}
+	return exactArgs(0)(c, args)
 }
 
+func exactArgs(n int) cobra.PositionalArgs { return rangeArgs(n, n) }
+
 func rangeArgs(least, most int) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error { return usage(c, cobra.RangeArgs(least, most)(c, args)) }
+	return func(c *cobra.Command, args []string) error {
+		if len(args) > most {
+			return tooManyArguments(c)
+		}
+		return leastArgs(least)(c, args)
+	}
 }
 
 func leastArgs(n int) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error { return usage(c, cobra.MinimumNArgs(n)(c, args)) }
+	return func(c *cobra.Command, args []string) error {
+		if len(args) < n {
+			return withExample(c, "an argument is missing")
+		}
+		return nil
+	}
 }
 
 func usage(c *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
-	return usageError{fmt.Errorf("%w; usage: %s (see: %s --help)", err, c.UseLine(), c.CommandPath())}
+	return usageError{fmt.Errorf("%w; usage: %s (see: %s --help)", err, omitCluster(c, c.UseLine()), c.CommandPath())}
 }

@@ -49,8 +49,8 @@ func newMountCommand() *cobra.Command {
 		Short: "mount a cluster at DIR",
 		Long: `Mount a cluster's file system at DIR. The command returns when the mount is ready, unless you give --foreground.
 
-CLUSTER lists the addresses of any of the nodes: host:port,host:port,… If it is left out or is the word none,
-dfs uses --cluster, $DFS_CLUSTER or the configuration. With :/PATH or --subdir, only that directory is mounted.
+A CLUSTER before DIR lists the addresses of any of the nodes: host:port,host:port,… If it is left out or is the word
+none, dfs uses --cluster, $DFS_CLUSTER or the configuration. CLUSTER:/PATH or --subdir mounts only that directory.
 
 --via makes a thin mount, for a machine that should not access blocks directly. A thin mount has no cache, so it
 is slower. It sends each call to one node, and fails over to another. The nodes check permissions.

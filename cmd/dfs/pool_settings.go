@@ -77,7 +77,8 @@ enough room. If the store's disk dies, dfs node adopt recovers all but the last 
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		s.Enable = true
-		return o.setPool(ctx, *s, "the pool is enabled; large files move to it in the background (see: dfs pool status)")
+		err := o.setPool(ctx, *s, "the pool is enabled; large files move to it in the background (see: dfs pool status)")
+		return o.explainTooFewDisks(ctx, c, err)
 	})
 }
 

@@ -78,7 +78,7 @@ func newInitCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", Short: "make this machine the first node of a new, private cluster", Args: noArgs,
 		Long: `Make a new cluster with a certificate authority of its own, write this machine's configuration, and start the
-service. The output ends with the line to run on two more machines.
+service. One box is enough; the output also has the line that adds two more. dfs setup runs this command for you.
 
 With --encrypt, the stores and pool disks of all nodes are encrypted. That needs ext4. The command prints the recovery key.
 
@@ -109,7 +109,9 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 			if encrypt {
 				next = loneMemberNote + next
 			}
-			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+next+
+			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+
+				"One box is enough. For its pool, snapshots, backups and a mount at boot, run:\n\n"+
+				"  dfs setup"+configArgument(c)+"\n\n"+next+
 				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n"+warning)
 		},
 	}
@@ -128,7 +130,7 @@ func joinText(firstToken string, first *setup.Node, opt setup.NodeOptions) strin
 		place = "Change --data in this line where a machine needs another directory."
 	}
 	return "Each node's data directory holds all names and small files, and large files too until you enable the pool.\n" +
-		place + "\nOn each of two more machines, run this within an hour:\n\n  " + line + "\n\n"
+		place + "\nTo grow to three boxes, run this on each of the other two within an hour:\n\n  " + line + "\n\n"
 }
 
 func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {

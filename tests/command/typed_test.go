@@ -55,7 +55,8 @@ func TestFileCommandsTakeClusterAndPathAlike(t *testing.T) {
 	u.run("", "ls 12:30", 0, "^12:30\n$") // a file that is named like an address
 	u.run("", "ls 127.0.0.1:1", 1, "no such file.*write -c 127.0.0.1:1")
 	u.run("", "mv a b c", 2, `"a" is one argument too many.*write -c a`)
-	u.run("", "mv /a /b /c", 2, `the first of 3 arguments must be the cluster`)
+	u.run("", "mv /a /b /c", 2, `too many arguments; example: dfs mv `)
+	u.run("", "mv boxa:99999 /b /c", 2, `the first of 3 arguments must be the cluster`)
 	u.run("", "rm /12:30 dfs://boxa/f", 2, `ambiguous.*-c boxa and dfs:/f`)
 	u.run("", "stat -c ADDR 127.0.0.1:1 /", 2, `both --cluster .* give one`)
 	u.withEnv("a:b").run("", "ls", 2, `\$DFS_CLUSTER: node address "a:b"`)

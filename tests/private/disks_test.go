@@ -30,10 +30,11 @@ func TestDiskAddOnOneBox(t *testing.T) {
 	m.Await(t, "dfs disk add /var/lib/bare2 | tee out", systemDisk)
 	m.Must(t, paste, "is forgotten")
 
-	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "--parity 1 --across disks")
-	m.fails(t, "dfs pool enable", "--parity 1 --across disks")
+	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "needs a second disk")
+	m.fails(t, "dfs pool enable", "works without a pool")
 	m.Must(t, "echo text >f && dfs cp f dfs:/f", "")
-	m.Must(t, "dfs disk add /mnt/disk2", "")
+	m.Must(t, "dfs disk add /mnt/disk2 | tee out", "--parity 1 --across disks")
+	m.fails(t, "dfs pool enable", "--parity 1 --across disks")
 	m.Must(t, "grep -o 'dfs pool enable.*' out | sh 2>&1", "warning: no disk can take a standby")
 	m.Must(t, "dfs pool status", "across the disks of node a")
 }

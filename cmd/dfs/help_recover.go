@@ -1,0 +1,86 @@
+package main
+
+// recoverHelp is dfs help recover, a short form of docs/guides/repair.md.
+const recoverHelp = `Start with dfs status: its last line names the next step. Run these as root on a
+box. PATH starts at the root of dfs, and TARGET is where your backups are.
+If a disk may have the last copy of your files, do not write to it.
+
+Files were deleted or overwritten
+    dfs snapshot ls
+    dfs snapshot restore --only-missing NAME PATH  # brings back deleted files
+    dfs snapshot restore NAME PATH                 # also replaces changed files
+    dfs backup extract TARGET PATH DEST            # if no snapshot has them
+
+A pool disk has died
+  Mount a new disk at DIR. The pool then rebuilds the data by itself.
+    dfs disk ls                                    # shows the dead DISK
+    dfs disk add DIR
+    dfs disk forget DISK
+
+More pool disks have died than the pool survives
+  Add new disks as above. For each disk that will never work again:
+    dfs disk forget --accept-loss DISK
+    dfs pool status --lost                         # names the damaged files
+    dfs restore --lost TARGET
+
+A box is locked after a boot
+  Its data is intact. Type the passphrase or the recovery key.
+    dfs unlock
+
+A file or a directory gives "Input/output error"
+    dfs scrub                                      # repairs from other copies
+    dfs fsck                                       # says what is still damaged
+
+The only box has lost its SSD
+  Stop the node. Mount a new SSD and all pool disks, and put them into fstab.
+  Do not run dfs init. The changes of the last seconds are lost.
+    dfs node adopt --data DIR --disk DIR1 --disk DIR2
+    dfs setup                                      # for the mount and backups
+
+The only box has a reinstalled system
+  Mount the store and the pool disks, and put them into fstab. Do not run
+  dfs init. If the store was on the system disk, go on as for a lost SSD.
+    dfs node adopt --data DIR
+    dfs setup                                      # for the mount and backups
+
+One box of three has lost its SSD or its system
+  Stop its node. Mount an empty SSD, and the pool disks, at their old paths.
+    dfs join --replace                             # if /etc/dfs has survived
+  If it was reinstalled, give it its old host name or address, and:
+    dfs token create --role node                   # on another box
+    dfs join --replace --data DIR TOKEN
+
+One box of three is lost
+  The other two keep working.
+    dfs token create --role node                   # on one of them
+    dfs setup TOKEN                                # on the new box
+    dfs node remove NAME                           # the lost one
+
+One box of two is lost, or two of three
+  This can lose the newest writes, so start the other boxes instead if you can.
+  If not, make sure that they cannot come back. On the box that is left, stop
+  the node, copy its data directory, and unlock it if it is encrypted.
+    systemctl stop dfs
+    dfs node recover                               # asks before it acts
+    systemctl start dfs
+    dfs fsck
+    dfs pool status --lost
+
+The boxes are dead, but some disks are left
+  Image a failing disk first. Mount read-only. With no store, leave out --store.
+    dfs salvage --store DIR --disk DIR1 --disk DIR2 DEST
+
+Everything is lost, except a backup
+  On a new box. A restore needs a cluster without snapshots, so setup is last.
+    dfs backup ls TARGET                           # RESTORES: the space needed
+    dfs init --data DIR --disk DIR1 --disk DIR2
+    dfs pool enable --parity 1 --across disks      # if you gave pool disks
+    dfs restore --identity KEYFILE TARGET          # --identity if encrypted
+    dfs fsck
+    dfs setup
+
+After node adopt or node recover, unmount each old mount, and mount it again:
+    dfs umount --force --wait 5s DIR
+
+All steps, and rarer cases, are in docs/guides/repair.md of dfs's source.
+`
