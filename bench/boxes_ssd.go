@@ -144,7 +144,9 @@ func (s *site) destroySSDUnder(write func() error, wait time.Duration) (time.Tim
 	case <-time.After(wait):
 	}
 	cut, err := s.destroySSD()
-	<-ended
+	if <-ended == nil {
+		err = cmp.Or(err, errors.New("the writer has ended without an error"))
+	}
 	return cut, err
 }
 
