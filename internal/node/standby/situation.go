@@ -13,15 +13,13 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/standbydir"
 	"dfs/wal"
 )
 
 const (
 	// A standby has stopped after patienceMax without progress, or after the pool's heal-after if that is shorter.
 	patienceMin, patienceMax = 10 * time.Second, time.Minute
-
-	// The room for a standby's log is a part of its disk, within these bounds.
-	logDivisor, logBytesMin, logBytesMax = 16, 256 << 20, 2 << 30
 )
 
 // situation is all that a decision depends on, apart from the standbys themselves.
@@ -77,16 +75,12 @@ func (m *Manager) observe() *situation {
 		p := place{Site: site}
 		if d := site.Disk; d != nil {
 			p.freeBytes = d.Room().FreeBytes
-			p.roomBytes = s.storeBytes + s.storeBytes/2 + logBytes(d.SizeBytes())
+			p.roomBytes = standbydir.RoomBytes(s.storeBytes, d.SizeBytes())
 			p.isExposed = strength(d.Protection().State) < strength(m.protection)
 		}
 		s.places = append(s.places, p)
 	}
 	return s
-}
-
-func logBytes(diskBytes uint64) uint64 {
-	return min(max(diskBytes/logDivisor, logBytesMin), logBytesMax)
 }
 
 // protectionOf takes the directory that has the store's files.
@@ -137,7 +131,7 @@ func (p place) obstacle() string {
 // shortage says why a new standby does not fit, or returns "". Unless the owner has chosen the disk, the standby leaves
 // half of the free space, so that it never fills the pool.
 func (p place) shortage(isChosen bool) string {
-	needed := 2 * p.roomBytes
+	needed := standbydir.FreeFactor * p.roomBytes
 	if isChosen {
 		needed = p.roomBytes
 	}

@@ -225,7 +225,7 @@ func (m *Manager) runOnce(ctx context.Context, sb *standby) error {
 			sb.fate = follows
 		}
 	}
-	room := int64(logBytes(sb.host.disk.SizeBytes()))
+	room := int64(standbydir.RoomBytes(0, sb.host.disk.SizeBytes()))
 	return m.opt.Source.Feed(ctx, link, standbyfeed.Options{IsDraft: sb.isDraft, LogBytes: room, Report: report})
 }
 

@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/standbydir"
 )
 
 // Status describes the standby from memory. It is nil unless this node is the only voter, and has a pool.
@@ -57,7 +58,7 @@ func (f *fleet) describe(s *situation) *report.Standby {
 	if shown.Disk != 0 {
 		out.Disk, out.Path = shown.Disk.String(), shown.Path
 	}
-	out.RoomBytes = cmp.Or(s.place(shown.Disk).roomBytes, s.storeBytes+s.storeBytes/2+logBytesMin)
+	out.RoomBytes = cmp.Or(s.place(shown.Disk).roomBytes, standbydir.RoomBytes(s.storeBytes, 0))
 	if out.Problem != "" && p.problem != "" {
 		p.problem = "; a new one cannot be built: " + p.problem
 	}

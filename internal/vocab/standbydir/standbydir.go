@@ -23,6 +23,15 @@ const (
 
 var nameForm = regexp.MustCompile(`^` + prefix + `([1-9][0-9]{0,8})(` + regexp.QuoteMeta(DraftSuffix) + `)?$`)
 
+// FreeFactor times its room must be free on a disk that dfs chooses for a standby.
+const FreeFactor = 2
+
+// RoomBytes returns what a disk withholds from the pool for a standby. A part of that is for the standby's log.
+func RoomBytes(storeBytes, diskBytes uint64) uint64 {
+	const logDivisor, logBytesMin, logBytesMax = 16, 256 << 20, 2 << 30
+	return storeBytes + storeBytes/2 + min(max(diskBytes/logDivisor, logBytesMin), logBytesMax)
+}
+
 // Listing has the paths of the standbys on one disk.
 type Listing struct {
 	Whole, Drafts []string
