@@ -11,8 +11,8 @@ func addCommands(root *cobra.Command) {
 			root.AddCommand(c)
 		}
 	}
-	group("Set up a machine:", newInitCommand(), newJoinCommand(), newLoginCommand(), newSecureCommand(),
-		newAdoptDiskCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
+	group("Set up a machine:", newSetupCommand(), newInitCommand(), newJoinCommand(), newLoginCommand(),
+		newSecureCommand(), newAdoptDiskCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
 	group("Run, mount and share:",
 		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
 		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())

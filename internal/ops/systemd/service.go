@@ -33,7 +33,22 @@ const (
 const dataDropIn = "/etc/systemd/system/" + Unit + ".d/data.conf"
 
 // Installed reports whether systemd runs this machine and has the node's unit.
-func Installed() bool { return booted() && run(context.Background(), "systemctl", "cat", Unit) == nil }
+func Installed() bool { return HasUnit(context.Background(), Unit) }
+
+// HasUnit reports whether systemd runs this machine and has a unit.
+func HasUnit(ctx context.Context, name string) bool {
+	return booted() && run(ctx, "systemctl", "cat", name) == nil
+}
+
+// IsActive reports whether a unit has started.
+func IsActive(ctx context.Context, name string) bool {
+	return run(ctx, "systemctl", "is-active", name) == nil
+}
+
+// IsEnabled reports whether a unit starts at boot.
+func IsEnabled(ctx context.Context, name string) bool {
+	return run(ctx, "systemctl", "is-enabled", name) == nil
+}
 
 func booted() bool { return hostfile.Exists("/run/systemd/system") }
 

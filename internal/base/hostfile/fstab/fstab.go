@@ -49,6 +49,14 @@ func OfTypes(file string, types ...string) (lines []Line) {
 	return lines
 }
 
+// Lists reports whether a file in the format of fstab(5) mounts something at point, which has no symbolic links, at boot.
+func Lists(file, point string) bool {
+	return slices.ContainsFunc(read(file), func(e entry) bool {
+		target, _ := filepath.EvalSymlinks(e.point) // "" is no point
+		return target == point && !slices.Contains(e.options, "noauto")
+	})
+}
+
 func (e entry) covers(path string) bool { return strings.HasPrefix(path+"/", e.point+"/") }
 
 // MountPointOf returns the top directory of the file system that holds, or would hold, an absolute path. It compares

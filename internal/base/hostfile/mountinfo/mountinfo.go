@@ -21,6 +21,7 @@ type Mount struct {
 	Root       string // the directory of the file system that is mounted
 	Point      string
 	Type       string
+	Source     string // such as the device
 	ReadOnly   bool
 	Propagated bool // it is a slave or shared, so it receives the mounts that its master or its peers make below it
 }
@@ -56,7 +57,9 @@ func Parse(table string) (mounts []Mount) {
 			continue
 		}
 		m := Mount{ID: fields[0], ParentID: fields[1], Root: Unescape(fields[3]), Point: Unescape(fields[4])}
-		m.Type, _, _ = strings.Cut(right, " ")
+		m.Type, right, _ = strings.Cut(right, " ")
+		source, _, _ := strings.Cut(right, " ")
+		m.Source = Unescape(source)
 		m.ReadOnly = strings.HasPrefix(fields[5], "ro")
 		tags := strings.Join(fields[6:], " ")
 		m.Propagated = strings.Contains(tags, "master:") || strings.Contains(tags, "shared:")

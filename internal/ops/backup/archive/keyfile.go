@@ -36,15 +36,23 @@ func CreateKeyFile(path string) (recipient string, _ error) {
 	if err != nil {
 		return "", err
 	}
+	if err := WriteKeyFile(path, key); err != nil {
+		return "", err
+	}
+	return recipient, nil
+}
+
+// WriteKeyFile writes a key durably to path, which must not exist. Only the owner may read it.
+func WriteKeyFile(path string, key []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return "", err
+		return err
 	}
 	_, err = f.Write(key)
 	if err := cmp.Or(err, f.Sync(), f.Close(), durable.SyncDir(filepath.Dir(path))); err != nil {
-		return "", stderrors.Join(err, os.Remove(path))
+		return stderrors.Join(err, os.Remove(path))
 	}
-	return recipient, nil
+	return nil
 }
 
 // ReadIdentities reads key files in the format of age-keygen. It ignores their encoding, case and white space, and any

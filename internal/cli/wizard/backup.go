@@ -1,0 +1,266 @@
+package wizard
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+
+	"dfs/admin"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
+	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/cli/wizard/dialog"
+	"dfs/internal/cli/wizard/volume"
+	"dfs/internal/client/backupjob"
+	"dfs/internal/ops/backup/archive"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/target"
+)
+
+// firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
+const firstBackupWait = 20 * time.Second
+
+// nightly lacks the target.
+var nightly = backupjob.Settings{Name: "nightly", EverySeconds: 24 * 60 * 60, At: "03:00",
+	Keep: backupjob.Retention{Daily: 7, Weekly: 4, Monthly: 12}}
+
+func (w *wizard) jobs() []admin.BackupJob {
+	if w.cluster == nil {
+		return nil
+	}
+	return w.cluster.BackupJobs
+}
+
+func (w *wizard) chooseBackup(ctx context.Context) error {
+	if w.Backup != "" {
+		return w.takeBackup(w.Backup)
+	}
+	if !w.knowsCluster() || len(w.jobs()) > 0 || w.Yes {
+		return nil
+	}
+	w.showVolumes()
+	q := question{text: "Where should backups go?", proposal: w.numbersOf(w.proposeBackup()),
+		intro: "Only a backup survives the loss of all boxes, and only one in another place survives a fire. " +
+			"Type a number of the list, a directory, or:\n  sftp://USER@HOST/~/dfs    root's SSH key must work there\n" +
+			"  s3://BUCKET/dfs           with root's keys in ~/.aws"}
+	return w.settle(ctx, "", q, func(answer string) error {
+		if _, err := strconv.Atoi(answer); err != nil {
+			return w.takeBackup(answer)
+		}
+		paths, err := w.pathsIn(answer)
+		if err != nil {
+			return err
+		}
+		return w.takeBackup(paths[0])
+	})
+}
+
+// proposeBackup returns a disk that is meant for backups, or the only spare one of a box without a pool, or nil.
+func (w *wizard) proposeBackup() *volume.Volume {
+	hasBackups := func(v *volume.Volume) bool { return hasRepository(filepath.Join(v.Point, backupSubdir)) }
+	if i := slices.IndexFunc(w.volumes, hasBackups); i >= 0 && w.config != nil {
+		return w.volumes[i]
+	}
+	if spares := w.spareDrives(nil); len(spares) == 1 && len(w.poolDirs()) == 0 {
+		return spares[0]
+	}
+	return nil
+}
+
+func (w *wizard) takeBackup(answer string) (err error) {
+	if dialog.IsNone(answer) {
+		w.Backup = None
+		return nil
+	}
+	a, err := target.Parse(answer)
+	if err == nil && !a.Remote() {
+		answer, err = w.backupDir(answer)
+	}
+	if err != nil {
+		return err
+	}
+	isJob := func(j admin.BackupJob) bool { return j.Target == answer }
+	isKeyDue := w.encryptsBackups(a) && !slices.ContainsFunc(w.jobs(), isJob) && !hasRepository(answer)
+	if isKeyDue && hostfile.Exists(w.BackupKeyFile) {
+		_, err = recipientIn(w.BackupKeyFile)
+	} else if isKeyDue {
+		err = w.checkKeyFile(backupKey, w.BackupKeyFile)
+	}
+	if err == nil {
+		w.Backup = answer
+	}
+	return err
+}
+
+// backupDir returns the repository's directory for the disk or the directory that the owner has named.
+func (w *wizard) backupDir(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		return "", refusal("%q is no place for backups: give an absolute path, sftp://USER@HOST/PATH, s3://BUCKET/PREFIX or none", path)
+	}
+	dir, err := existing(path)
+	if err != nil {
+		return "", err
+	}
+	v, name := w.volumeOf(dir), escape.ShellWord(dir)
+	if v != nil && v.IsSystem {
+		return "", refusal("%s is on the system's file system: is its disk mounted?", name)
+	}
+	for _, own := range append(w.poolDirs(), w.storeDir()) {
+		if u := w.volumeOf(own); v != nil && u != nil && v.SharesDrive(u) {
+			return "", refusal("%s is on the same drive as %s, and would die with it", name, escape.ShellWord(own))
+		}
+	}
+	if isInside(dir, cmp.Or(w.mountDir(), defaultMount)) {
+		return "", refusal("%s is inside dfs, and would be lost with it", name)
+	}
+	if !hasRepository(dir) && filepath.Base(dir) != backupSubdir && (hasFiles(dir) || fstab.MountPointOf(dir) == dir) {
+		dir = filepath.Join(dir, backupSubdir)
+	}
+	return dir, nil
+}
+
+// encryptsBackups spares a key to the owner whose backups are no more exposed than the files themselves.
+func (w *wizard) encryptsBackups(a target.Address) bool {
+	return a.Remote() || w.isEncrypted() || w.BackupKeyFile != ""
+}
+
+func (w *wizard) planBackup(p *plan) {
+	for _, j := range w.jobs() {
+		switch {
+		case j.Node != w.config.ServerValue("id"):
+		case j.HasLostCredentials():
+			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
+		case j.Attempted.IsZero():
+			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",
+				commands: []command{dfs("backup", "job", "run", j.Name)},
+				act:      func(ctx context.Context) error { return w.startBackup(ctx, j.Name) }})
+		}
+	}
+	a, err := target.Parse(w.Backup)
+	if !isGiven(w.Backup) || err != nil || slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Target == w.Backup }) {
+		return
+	}
+	job := nightly
+	job.Target = w.Backup
+	for n := 2; slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Name == job.Name }); n++ {
+		job.Name = nightly.Name + "-" + strconv.Itoa(n)
+	}
+	s := w.jobStep("Back up to "+escape.Line(w.Backup)+", now and each night at "+job.At+".", job)
+	s.details = []string{escape.Sprintf("Keep %d daily, %d weekly and %d monthly backups.", job.Keep.Daily, job.Keep.Weekly,
+		job.Keep.Monthly)}
+	if !hasRepository(w.Backup) {
+		create := dfs("backup", "init", w.Backup)
+		if w.encryptsBackups(a) {
+			s.details[0] += " Encrypt them with a key that you keep elsewhere."
+			create.verbatim = `dfs backup init --recipient "$(dfs backup keygen ` +
+				escape.ShellWord(cmp.Or(w.BackupKeyFile, "backup.key")) + `)" ` + escape.ShellWord(w.Backup)
+		}
+		s.commands = append([]command{create}, s.commands...)
+	}
+	addJob := s.act
+	s.act = func(ctx context.Context) error {
+		if err := w.createRepository(ctx, a); err != nil {
+			return err
+		}
+		return addJob(ctx)
+	}
+	p.add(s)
+}
+
+func (w *wizard) jobStep(title string, j backupjob.Settings) step {
+	every := time.Duration(j.EverySeconds) * time.Second
+	args := []string{"backup", "job", "add", j.Name, j.Target, "--every", strings.TrimSuffix(every.String(), "0m0s")}
+	if every%time.Hour != 0 {
+		args[len(args)-1] = every.String()
+	}
+	for _, f := range [][]string{{"--at", j.At}, {"--keep", strconv.Itoa(j.Keep.Last)}, {"--keep-daily", strconv.Itoa(j.Keep.Daily)},
+		{"--keep-weekly", strconv.Itoa(j.Keep.Weekly)}, {"--keep-monthly", strconv.Itoa(j.Keep.Monthly)},
+		{"--keep-yearly", strconv.Itoa(j.Keep.Yearly)}, {"--limit-rate", strconv.FormatInt(j.BytesPerSecond, 10)},
+		{"--read-back", string(j.ReadBack)}} {
+		if f[1] != "" && f[1] != "0" {
+			args = append(args, f...)
+		}
+	}
+	if j.AllowForeign {
+		args = append(args, "--allow-foreign")
+	}
+	return step{title: title, commands: []command{dfs(args...), dfs("backup", "job", "run", j.Name)},
+		act: func(ctx context.Context) error {
+			if err := w.run(ctx, dfs(args...)); err != nil {
+				return err
+			}
+			return w.startBackup(ctx, j.Name)
+		}}
+}
+
+// startBackup ends only its wait when the time is up.
+func (w *wizard) startBackup(ctx context.Context, job string) error {
+	limited, cancel := context.WithTimeout(ctx, firstBackupWait)
+	defer cancel()
+	err := w.run(limited, dfs("backup", "job", "run", job))
+	if limited.Err() != nil && ctx.Err() == nil {
+		w.dialog.Item("      ", "The backup goes on in the background (see: dfs backup job ls).")
+		return nil
+	}
+	return err
+}
+
+// createRepository reaches the target before it makes a key, so that the owner stores no key in vain.
+func (w *wizard) createRepository(ctx context.Context, a target.Address) error {
+	credentials, err := target.FindCredentials(a, os.Getenv)
+	if err != nil {
+		return err
+	}
+	r, err := repo.Dial(ctx, a, target.Options{Credentials: credentials})
+	if err == nil {
+		r.Target.Close()
+	}
+	switch {
+	case !errors.Is(err, errors.KindNotExist):
+		return err
+	case !w.encryptsBackups(a):
+		return w.run(ctx, dfs("backup", "init", w.Backup))
+	}
+	recipient, err := w.backupRecipient(ctx)
+	if err != nil {
+		return err
+	}
+	return w.run(ctx, dfs("backup", "init", "--recipient", recipient, w.Backup))
+}
+
+// backupRecipient uses a key file that exists, and the key of an earlier attempt.
+func (w *wizard) backupRecipient(ctx context.Context) (string, error) {
+	if hostfile.Exists(w.BackupKeyFile) {
+		return recipientIn(w.BackupKeyFile)
+	}
+	if w.recipient == "" {
+		key, err := age.GenerateX25519Identity()
+		if err == nil {
+			err = w.handOverKey(ctx, backupKey, key.String(), w.BackupKeyFile)
+		}
+		if err != nil {
+			return "", err
+		}
+		w.recipient = key.Recipient().String()
+	}
+	return w.recipient, nil
+}
+
+func recipientIn(keyFile string) (string, error) {
+	keys, err := archive.ReadIdentities([]string{keyFile})
+	if err != nil {
+		return "", err
+	}
+	if key, isPlain := keys[0].(*age.X25519Identity); isPlain && len(keys) == 1 {
+		return key.Recipient().String(), nil
+	}
+	return "", refusal("%s is not one key as from dfs backup keygen: give --backup-key-file a new name", escape.ShellWord(keyFile))
+}

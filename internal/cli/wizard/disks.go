@@ -1,0 +1,286 @@
+package wizard
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/cli/wizard/volume"
+	"dfs/internal/ops/backup/repo"
+	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
+	"dfs/internal/pool/disk"
+)
+
+// This file has the rules for the store and the pool disks: what setup proposes, and what it accepts.
+
+// The directories that setup uses on a disk that has other files. Backups always get theirs.
+const storeSubdir, poolSubdir, backupSubdir = "dfs", "pool", "dfs-backup"
+
+// storePoints are where the manual mounts the store's disk.
+var storePoints = []string{"/srv/dfs", "/var/lib/dfs"}
+
+func refusal(format string, args ...any) error {
+	return errors.New(errors.KindInvalid, format, args...)
+}
+
+// hasFiles reports whether a directory has more than lost+found and the given names.
+func hasFiles(dir string, except ...string) bool {
+	entries, err := os.ReadDir(dir)
+	isOther := func(e os.DirEntry) bool { return e.Name() != "lost+found" && !slices.Contains(except, e.Name()) }
+	return err != nil && !os.IsNotExist(err) || slices.ContainsFunc(entries, isOther)
+}
+
+// usedPoolDir returns the pool disk of any cluster that dir is or has, or "".
+func usedPoolDir(dir string) string {
+	for _, path := range []string{dir, filepath.Join(dir, poolSubdir)} {
+		if _, err := disk.PeekLabel(path); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// usedStoreDir is usedPoolDir for a store.
+func usedStoreDir(dir string) string {
+	for _, path := range []string{dir, filepath.Join(dir, storeSubdir), filepath.Join(dir, "node")} {
+		if setup.DataStateOf(path) == setup.DataStore {
+			return path
+		}
+	}
+	return ""
+}
+
+func hasRepository(dir string) bool { return repo.At(target.Address{Path: dir}) }
+
+func (w *wizard) volumeOf(path string) *volume.Volume { return volume.Find(w.volumes, path) }
+
+func (w *wizard) storeDir() string {
+	if w.config != nil {
+		return w.config.ServerValue("data")
+	}
+	return cmp.Or(w.Node.Data, systemd.DataDir)
+}
+
+// poolDirs returns the pool disks that the node has after the plan.
+func (w *wizard) poolDirs() []string { return append(w.ownDisks(), w.newDisks()...) }
+
+func (w *wizard) newDisks() []string {
+	return slices.DeleteFunc(slices.Clone(w.Node.Disks), func(dir string) bool { return slices.Contains(w.ownDisks(), dir) })
+}
+
+// isSpare reports whether setup may propose a file system without being asked to.
+func (w *wizard) isSpare(v *volume.Volume) bool {
+	isSlowOrLoose := v.Kind == volume.Removable || v.Kind == volume.Card
+	hasDFS := usedPoolDir(v.Point) != "" || usedStoreDir(v.Point) != ""
+	hasBackups := hasRepository(v.Point) || hasRepository(filepath.Join(v.Point, backupSubdir)) || w.getsBackups(v)
+	return v.SuitsNode() && !v.IsSystem && !isSlowOrLoose && !hasDFS && !hasBackups
+}
+
+func (w *wizard) getsBackups(v *volume.Volume) bool {
+	targets := []string{w.Backup}
+	if w.cluster != nil {
+		for _, j := range w.cluster.BackupJobs {
+			targets = append(targets, j.Target)
+		}
+	}
+	return slices.ContainsFunc(targets, func(path string) bool { return filepath.IsAbs(path) && w.volumeOf(path) == v })
+}
+
+// spares returns the roomiest first.
+func (w *wizard) spares() []*volume.Volume {
+	spares := slices.DeleteFunc(slices.Clone(w.volumes), func(v *volume.Volume) bool { return !w.isSpare(v) })
+	slices.SortStableFunc(spares, func(a, b *volume.Volume) int { return cmp.Compare(b.FreeBytes, a.FreeBytes) })
+	return spares
+}
+
+// proposeStore leaves the SSDs of a box without hard disks to the pool, if the system has one too.
+func (w *wizard) proposeStore() *volume.Volume {
+	system := w.volumeOf(systemd.DataDir)
+	spares := slices.DeleteFunc(w.spares(), func(v *volume.Volume) bool {
+		return slices.ContainsFunc(w.Node.Disks, func(dir string) bool { return w.volumeOf(dir) == v })
+	})
+	if i := slices.IndexFunc(spares, func(v *volume.Volume) bool { return slices.Contains(storePoints, v.Point) }); i >= 0 {
+		return spares[i]
+	}
+	ssd := slices.IndexFunc(spares, func(v *volume.Volume) bool { return v.Kind == volume.SSD })
+	hasHardDisk := slices.ContainsFunc(spares, func(v *volume.Volume) bool { return v.Kind != volume.SSD })
+	if ssd >= 0 && (hasHardDisk || system == nil || system.Kind != volume.SSD) {
+		return spares[ssd]
+	}
+	return system
+}
+
+// spareDrives returns one file system of each drive that has neither the store nor a pool disk.
+func (w *wizard) spareDrives(poolDirs []string) (spares []*volume.Volume) {
+	var taken []*volume.Volume
+	for _, dir := range append(slices.Clone(poolDirs), w.storeDir()) {
+		if v := w.volumeOf(dir); v != nil {
+			taken = append(taken, v)
+		}
+	}
+	for _, v := range w.spares() {
+		if !slices.ContainsFunc(taken, v.SharesDrive) {
+			spares, taken = append(spares, v), append(taken, v)
+		}
+	}
+	return spares
+}
+
+// proposeDisks leaves the only hard disk of a lone box to the backups. Once a box has had its choice of disks, it proposes
+// only empty ones, because the owner has declined the others.
+func (w *wizard) proposeDisks() []*volume.Volume {
+	own := w.ownDisks()
+	spares := w.spareDrives(own)
+	if len(own) > 0 {
+		spares = slices.DeleteFunc(spares, func(v *volume.Volume) bool { return hasFiles(v.Point, poolSubdir) })
+	}
+	if w.isLoneBox() && len(own)+len(spares) < 2 {
+		return nil
+	}
+	return spares
+}
+
+// existing makes a path absolute, and refuses one that a disk would cover, or that a unit cannot name.
+func existing(path string) (dir string, err error) {
+	if dir, err = filepath.Abs(path); err != nil {
+		return "", err
+	}
+	if err := cmp.Or(fstab.CheckMounted(fstab.SystemFile, dir), systemd.CheckDiskPath(dir)); err != nil {
+		return "", err
+	}
+	if info, err := os.Stat(filepath.Dir(dir)); err != nil || !info.IsDir() {
+		return "", refusal("there is no directory %s: is its disk mounted?", escape.ShellWord(filepath.Dir(dir)))
+	}
+	return dir, nil
+}
+
+// takeStore accepts a disk or a directory for the store.
+func (w *wizard) takeStore(path string) error {
+	if path == systemd.DataDir {
+		w.Node.Data = ""
+		return w.checkUnused(usedStoreDir(path))
+	}
+	dir, err := existing(path)
+	if err != nil {
+		return err
+	}
+	if v := w.volumeOf(dir); v == nil || !v.SuitsNode() && !v.IsSystem {
+		return refusal("%s is not on ext4, XFS, btrfs or ZFS", escape.ShellWord(dir))
+	}
+	if err := w.checkUnused(cmp.Or(usedStoreDir(dir), usedPoolDir(dir))); err != nil {
+		return err
+	}
+	if setup.DataStateOf(dir) == setup.DataOther {
+		dir = filepath.Join(dir, storeSubdir)
+	}
+	w.Node.Data = dir
+	return systemd.CheckDataDir(dir)
+}
+
+// takeDisks accepts disks or directories for the pool.
+func (w *wizard) takeDisks(paths []string) error {
+	dirs := []string{}
+	for _, path := range paths {
+		dir, err := existing(path)
+		if err != nil {
+			return err
+		}
+		known := append(w.ownDisks(), dirs...)
+		if slices.Contains(known, dir) || slices.Contains(known, filepath.Join(dir, poolSubdir)) {
+			continue
+		}
+		if err := cmp.Or(w.checkUnused(usedPoolDir(dir)), w.checkPoolVolume(dir, known)); err != nil {
+			return err
+		}
+		if hasFiles(dir) {
+			dir = filepath.Join(dir, poolSubdir)
+		}
+		if hasFiles(dir) {
+			return refusal("%s has other files: make an empty directory on that disk, and name that", escape.ShellWord(dir))
+		}
+		dirs = append(dirs, dir)
+	}
+	if w.isLoneBox() && len(dirs) == 1 && len(w.ownDisks()) == 0 {
+		return refusal("a pool on one box needs two disks, so that one may die; a single disk can take the backups")
+	}
+	w.Node.Disks = dirs
+	return nil
+}
+
+func (w *wizard) checkPoolVolume(dir string, others []string) error {
+	v, name := w.volumeOf(dir), escape.ShellWord(dir)
+	switch {
+	case v != nil && v.IsSystem:
+		return refusal("%s is on the system's file system: is its disk mounted?", name)
+	case v == nil || !v.SuitsNode():
+		return refusal("%s is not on ext4, XFS, btrfs or ZFS", name)
+	case v == w.volumeOf(w.storeDir()):
+		return refusal("%s has the store, and a pool disk needs a file system of its own", name)
+	}
+	for _, other := range others {
+		if u := w.volumeOf(other); u != nil && !u.IsSystem && u.SharesDrive(v) {
+			return refusal("%s and %s are both on the drive %s, and would die together: choose one of them",
+				escape.ShellWord(other), name, v.Drives[0])
+		}
+	}
+	return nil
+}
+
+// checkUnused refuses the directory of an earlier node, unless that is "".
+func (w *wizard) checkUnused(dir string) error {
+	switch name := escape.ShellWord(dir); {
+	case dir == "":
+		return nil
+	case w.config != nil:
+		return errors.New(errors.KindExist, "%s has been a pool disk; if it is one of this cluster, run: dfs disk add %[1]s", name)
+	case w.Token != nil:
+		return errors.New(errors.KindExist, "%s has data of dfs; to put a reinstalled box back, run: dfs join --replace TOKEN", name)
+	}
+	return errors.New(errors.KindExist, "%s has data of dfs. To get its files back, run:\n%s\nand then dfs setup again. "+
+		"To start anew on other disks, name them with --data and --disk", escape.ShellWord(dir), w.adoptCommand())
+}
+
+// adoptCommand takes the store that it finds, or else the standby to the disk that setup would propose.
+func (w *wizard) adoptCommand() string {
+	data, disks := usedStoreDir(systemd.DataDir), ""
+	for _, v := range w.volumes {
+		if dir := usedPoolDir(v.Point); dir != "" {
+			disks += " --disk " + escape.ShellWord(dir)
+		}
+		data = cmp.Or(data, usedStoreDir(v.Point))
+	}
+	if v := w.proposeStore(); data == "" && v != nil && !v.IsSystem {
+		if data = v.Point; hasFiles(data) {
+			data = filepath.Join(data, storeSubdir)
+		}
+	}
+	return fmt.Sprintf("  dfs node adopt --data %s%s", escape.ShellWord(cmp.Or(data, systemd.DataDir)), disks)
+}
+
+// checkNoEarlierNode keeps a reinstalled box from starting anew beside its old data.
+func (w *wizard) checkNoEarlierNode() error {
+	if w.config != nil || w.Node.Data != "" || w.Node.Disks != nil {
+		return nil
+	}
+	used := usedStoreDir(systemd.DataDir)
+	for _, v := range w.volumes {
+		used = cmp.Or(used, usedStoreDir(v.Point), usedPoolDir(v.Point))
+	}
+	return w.checkUnused(used)
+}
+
+func shellWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = escape.ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
+}

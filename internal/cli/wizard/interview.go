@@ -1,0 +1,176 @@
+package wizard
+
+import (
+	"context"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"dfs/internal/auth/pki"
+	"dfs/internal/auth/token"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
+	"dfs/internal/cli/wizard/dialog"
+	"dfs/internal/observe/notify"
+	"dfs/internal/ops/setup"
+)
+
+// interview settles each open answer, by a question or by its default, and checks those of the flags.
+func (w *wizard) interview(ctx context.Context) error {
+	if err := w.checkSituation(ctx); err != nil || w.isStopped() {
+		return err
+	}
+	topics := []func(context.Context) error{w.chooseMount, w.chooseTies}
+	if w.isBox() {
+		topics = append([]func(context.Context) error{w.chooseStore, w.chooseDisks, w.chooseEncryption}, topics...)
+		topics = append(topics, w.chooseBackup, w.chooseNotify, w.chooseSpread)
+	}
+	for _, choose := range topics {
+		if err := choose(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSituation refuses a token or a flag that does not suit this machine.
+func (w *wizard) checkSituation(ctx context.Context) error {
+	if isGiven(w.Owner) && exec.CommandContext(ctx, "id", "--", w.Owner).Run() != nil { // id also knows a directory's users
+		return refusal("this machine has no user %q: give --owner the name of one, or none", w.Owner)
+	}
+	if err := w.checkToken(); err != nil {
+		return err
+	}
+	hasFlagsOfBox := w.Node.Data != "" || len(w.Node.Disks) > 0 || isYes(w.Encrypt) || isYes(w.Spread) ||
+		isGiven(w.Backup) || isGiven(w.Notify)
+	switch role := w.wantedRole(); {
+	case role == pki.RoleStorage:
+		return refusal("setup is not for a storage node: use dfs join and dfs disk add")
+	case role != pki.RoleNode && role != pki.RoleMount && role != pki.RoleAdmin:
+		return refusal("setup is for the roles node, mount and admin; for the role %s, use dfs login", role)
+	case !w.isBox() && hasFlagsOfBox:
+		return refusal("with the role %s this machine only mounts: set up disks, encryption, backups and messages on a box", role)
+	case !w.isBox():
+		return nil
+	}
+	return w.checkNoEarlierNode()
+}
+
+// checkToken lets a machine of the token's cluster ignore it, so that the same command line continues.
+func (w *wizard) checkToken() error {
+	switch t := w.Token; {
+	case t == nil:
+	case w.config == nil && time.Now().After(t.Expires):
+		return token.Expired(t.Expires)
+	case w.config == nil:
+	case !setup.IsOfCluster(w.config, t.CA):
+		return errors.New(errors.KindForeign, "the token is of another cluster than this machine (see: dfs config)")
+	case t.Role == pki.RoleNode && !w.isBox():
+		return refusal("this machine has a login already; to make it a box, run: dfs join --force TOKEN")
+	}
+	return nil
+}
+
+func isGiven(answer string) bool { return answer != "" && answer != None }
+
+// settle gives take the answer of the flag, else the owner's, else the proposal.
+func (w *wizard) settle(ctx context.Context, given string, q question, take func(answer string) error) error {
+	switch {
+	case given != "":
+		return take(given)
+	case !w.asks():
+		return take(q.proposal)
+	}
+	w.dialog.Say(q.intro)
+	return w.dialog.Ask(ctx, q.text, q.proposal, take)
+}
+
+type question struct{ intro, text, proposal string }
+
+func (w *wizard) chooseNotify(ctx context.Context) error {
+	isOpen := w.knowsCluster() && (w.cluster == nil || len(w.cluster.notified) == 0)
+	if w.Notify == "" && !isOpen {
+		return nil
+	}
+	q := question{text: "Whom should dfs tell?", proposal: None, intro: "dfs can send a message when a disk dies or a " +
+		"backup fails. Type a URL:\n  ntfy://ntfy.sh/A-SECRET-TOPIC                 a phone with the app ntfy\n" +
+		"  smtp://USER:PASSWORD@HOST?to=ADDRESS          e-mail\n  https://HOST/PATH                             a webhook"}
+	return w.settle(ctx, w.Notify, q, func(answer string) error {
+		if dialog.IsNone(answer) {
+			w.Notify = None
+			return nil
+		}
+		if _, err := notify.Parse(notify.Settings{URL: answer}); err != nil {
+			return err
+		}
+		w.Notify = answer
+		return nil
+	})
+}
+
+// maySpread reports whether a pool on one box could now survive the loss of any box.
+func (w *wizard) maySpread() bool {
+	if !w.hasPool() || w.cluster.pool.Home == "" || len(w.cluster.Nodes) < 3 {
+		return false
+	}
+	boxes := w.cluster.otherBoxesWithDisks(w.config.ServerValue("id")) + min(len(w.poolDirs()), 1)
+	return boxes > 1
+}
+
+func (w *wizard) chooseSpread(ctx context.Context) error {
+	if w.Spread != nil || !w.maySpread() || !w.asks() {
+		return nil
+	}
+	w.dialog.Say(escape.Sprintf("The large files are all on %s, and are lost with that box. Spread across the boxes, "+
+		"they survive the loss of any one. The pool then holds about as much as all boxes but the largest.", w.cluster.pool.Home))
+	spreads, err := w.dialog.Confirm(ctx, "Spread the data across the boxes?", "yes")
+	w.Spread = &spreads
+	return err
+}
+
+// chooseTies runs once, because a second round must not repeat the questions.
+func (w *wizard) chooseTies(ctx context.Context) error {
+	if w.Ties != nil {
+		return w.checkTies()
+	}
+	w.Ties = []string{}
+	if !w.asks() || !w.isBox() || w.mountDir() == "" {
+		return nil
+	}
+	for _, s := range w.services {
+		if w.isTied(ctx, s.unit) {
+			continue
+		}
+		w.dialog.Say(escape.Sprintf("%s is installed. If it keeps files in %s, it should start after that mount, and "+
+			"restart with it. It then does not run without the mount, and restarts now.", s.title, w.mountDir()))
+		wantsTie, err := w.dialog.Confirm(ctx, "Tie "+s.title+" to the mount?", "no")
+		if err != nil {
+			return err
+		}
+		if wantsTie {
+			w.Ties = append(w.Ties, s.unit)
+		}
+	}
+	return nil
+}
+
+func (w *wizard) checkTies() error {
+	units := []string{}
+	for _, name := range w.Ties {
+		isNamed := func(s service) bool { return strings.EqualFold(name, s.unit) || strings.EqualFold(name, s.title) }
+		switch i := slices.IndexFunc(w.services, isNamed); {
+		case name == None:
+		case !slices.ContainsFunc(tieable, isNamed):
+			return refusal("--tie %q: give docker, samba or none", name)
+		case i < 0:
+			return refusal("--tie %s: that service is not installed", name)
+		case w.mountDir() == "":
+			return refusal("--tie needs a mount: leave out --mount none")
+		default:
+			units = append(units, w.services[i].unit)
+		}
+	}
+	w.Ties = units
+	return nil
+}

@@ -1,0 +1,175 @@
+package wizard
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
+	"dfs/internal/cli/wizard/volume"
+	"dfs/internal/pool/placement"
+	"dfs/internal/pool/slot"
+	"dfs/internal/space"
+	"dfs/internal/vocab/standbydir"
+	"dfs/wal"
+)
+
+// This file has what a plan says beside its steps.
+
+// usablePercent of the disks' free space holds data or parity. The rest is margins, and the heads of slots.
+const usablePercent = 95
+
+// poolVolumes leaves out the disks that are not mounted.
+func (w *wizard) poolVolumes() (volumes []*volume.Volume) {
+	for _, dir := range w.poolDirs() {
+		if v := w.volumeOf(dir); v != nil && !v.IsSystem {
+			volumes = append(volumes, v)
+		}
+	}
+	return volumes
+}
+
+func (w *wizard) standbyBytes(v *volume.Volume) uint64 {
+	var storeBytes uint64
+	if w.cluster != nil {
+		storeBytes = w.cluster.Leader.Space.UsedBlocks * wal.BlockSize
+	}
+	return standbydir.RoomBytes(storeBytes, v.SizeBytes)
+}
+
+// standbyVolume returns the disk that a lone box would choose for its first standby, or nil.
+func (w *wizard) standbyVolume() (best *volume.Volume) {
+	store := w.volumeOf(w.storeDir())
+	for _, v := range w.poolVolumes() {
+		fits := space.PoolDiskOffer(v.SizeBytes, v.FreeBytes) >= standbydir.FreeFactor*w.standbyBytes(v)
+		isApart := store == nil || !store.SharesDrive(v)
+		if fits && isApart && (best == nil || v.FreeBytes > best.FreeBytes) {
+			best = v
+		}
+	}
+	return best
+}
+
+func (w *wizard) fitsStandby() bool { return w.standbyVolume() != nil }
+
+// hasOtherFiles is for a pool disk that is new, so all that its file system has is the owner's.
+func hasOtherFiles(v *volume.Volume) bool {
+	return hasFiles(v.Point, poolSubdir) && usedPoolDir(v.Point) == ""
+}
+
+// poolBytes estimates the size of a new pool across disks, now or after the other files have moved in.
+func (w *wizard) poolBytes(hasMovedIn bool) uint64 {
+	free, standby := map[string]uint64{}, w.standbyVolume()
+	for _, v := range w.poolVolumes() {
+		free[v.ID] = v.FreeBytes
+		if hasMovedIn && hasOtherFiles(v) {
+			free[v.ID] += v.UsedBytes
+		}
+		if v == standby {
+			free[v.ID] -= w.standbyBytes(v)
+		}
+	}
+	usable, _ := placement.Scheme{Spare: 1, WidthMax: slot.WidthMax}.Fill(free)
+	return usable / 100 * usablePercent
+}
+
+func (w *wizard) describeOutlook(p *plan) {
+	store := w.volumeOf(w.storeDir())
+	switch {
+	case w.enablesPool() && w.isLoneBox():
+		p.outlook = append(p.outlook, "The pool will hold about "+parse.SizeText(w.poolBytes(false))+". "+w.survivalText())
+	case w.isFirstBox() && store != nil:
+		p.outlook = append(p.outlook, "Without a pool, the store holds all files, up to about "+
+			parse.SizeText(space.EstimateOffer(0, store.FreeBytes))+". "+w.survivalText())
+	case w.config == nil && len(w.Token.Addrs) == 1:
+		p.outlook = append(p.outlook, "If this is the second box, both must run from now on, until you add a third.")
+	}
+	if w.config == nil && store != nil && (store.Kind == volume.HardDisk || store.Kind == volume.Card) {
+		p.outlook = append(p.outlook, "The store is not on an SSD. That works, but small files and each fsync are slow.")
+	}
+}
+
+// survivalText is for a lone box that gets its first pool, or stays without one.
+func (w *wizard) survivalText() string {
+	var survived, fatal []string
+	judge := func(day string, isSurvived bool) {
+		if isSurvived {
+			survived = append(survived, day)
+		} else {
+			fatal = append(fatal, day)
+		}
+	}
+	survived = append(survived, "a power cut", "deleted files")
+	if w.enablesPool() {
+		judge("one dead pool disk", true)
+	}
+	judge("the death of the store's disk", w.enablesPool() && w.fitsStandby())
+	judge("the loss of the box", false)
+	text := "The box will survive " + listOf(survived, "and") + ". "
+	if isGiven(w.Backup) || len(w.jobs()) > 0 {
+		return text + "After " + listOf(fatal, "or") + ", only the last backup remains."
+	}
+	return text + "Without a backup, " + listOf(fatal, "or") + " takes your files."
+}
+
+func listOf(items []string, conjunction string) string {
+	last := len(items) - 1
+	if last < 1 {
+		return strings.Join(items, "")
+	}
+	return strings.Join(items[:last], ", ") + " " + conjunction + " " + items[last]
+}
+
+func (w *wizard) listChores(p *plan) {
+	dirs := append(w.poolDirs(), w.storeDir())
+	if filepath.IsAbs(w.Backup) {
+		dirs = append(dirs, w.Backup)
+	}
+	var commands []string
+	for _, v := range w.volumes {
+		if !v.ReturnsAtBoot && slices.ContainsFunc(dirs, func(dir string) bool { return w.volumeOf(dir) == v }) {
+			commands = append(commands, v.FstabCommands()...)
+		}
+	}
+	if len(commands) > 0 {
+		p.chores = append(p.chores, "Left to you: /etc/fstab lacks a disk, which would be missing after a reboot. Run:\n  "+
+			strings.Join(commands, "\n  "))
+	}
+	if text := w.movingInText(); text != "" {
+		p.chores = append(p.chores, text)
+	}
+	switch {
+	case w.cluster == nil:
+	case len(w.cluster.Nodes) == 2:
+		p.chores = append(p.chores, "The cluster has two boxes, and both must run: if one is off, the files are out of reach. "+
+			"With a third box, any one may fail. A small one without disks will do.")
+	case w.maySpread() && !isYes(w.Spread):
+		p.chores = append(p.chores, escape.Sprintf("The large files are all on %s. To let them survive its loss, run:",
+			w.cluster.pool.Home)+"\n  dfs pool set --across boxes")
+	}
+}
+
+func (w *wizard) movingInText() string {
+	var points []string
+	var otherBytes uint64
+	for _, v := range w.poolVolumes() {
+		if hasOtherFiles(v) {
+			points, otherBytes = append(points, escape.ShellWord(v.Point)), otherBytes+v.UsedBytes
+		}
+	}
+	if len(points) == 0 {
+		return ""
+	}
+	text := "The " + parse.SizeText(otherBytes) + " of files on " + listOf(points, "and") + " are NOT protected until you " +
+		"move them into dfs. "
+	switch size := w.poolBytes(true); {
+	case !w.enablesPool() || !w.isLoneBox():
+		text += "dfs pool set --parity 1 --dry-run says whether they fit. "
+	case otherBytes > size:
+		text += "They do not all fit: the pool grows as they move, but only to about " + parse.SizeText(size) + ". "
+	default:
+		text += "They fit: the pool grows as they move, to about " + parse.SizeText(size) + ". "
+	}
+	return text + "To move them safely, follow \"Move\" in docs/guides/moving-in.md."
+}

@@ -1,0 +1,218 @@
+package wizard
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"dfs/admin"
+	"dfs/blockstore"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
+	"dfs/internal/client/config"
+	"dfs/internal/observe/notify"
+	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
+	"dfs/internal/vocab/feature"
+)
+
+// schedule brings a removed file back for three to four weeks.
+var schedule = admin.SnapshotSchedule{Hourly: 24, Daily: 7, Weekly: 4}
+
+// planMembership makes the machine part of its cluster, with its disks.
+func (w *wizard) planMembership(p *plan) {
+	switch {
+	case w.isFirstBox():
+		p.add(w.initStep())
+	case w.config == nil && w.isBox():
+		join := dfs(append(append([]string{"join"}, w.nodeFlags()...), "-")...).withSecret("TOKEN", w.Token.Encode())
+		join.talks = true
+		p.add(step{title: "Join the cluster, and copy its store.", details: w.placeLines(), isNeeded: true,
+			commands: append(w.makeDiskDirs(), join)})
+		p.hasSequel = true
+	case w.config == nil:
+		p.add(step{title: "Log in to the cluster.", isNeeded: true,
+			commands: []command{dfs("login", "-").withSecret("TOKEN", w.Token.Encode())}})
+	case w.isStopped():
+		p.add(step{title: "Start the node, now and at each boot.", isNeeded: true,
+			commands: []command{shell("systemctl", "enable", "--now", systemd.Unit)},
+			act:      func(ctx context.Context) error { return setup.Start(ctx, w.config) }})
+		p.hasSequel = true
+	case w.isBox():
+		w.planRunningNode(p)
+	}
+}
+
+func (w *wizard) planRunningNode(p *plan) {
+	if !w.isEnabled {
+		p.add(step{title: "Start the node at each boot.", commands: []command{shell("systemctl", "enable", systemd.Unit)}})
+	}
+	if len(w.newDisks()) == 0 {
+		return
+	}
+	s := step{title: "Add disks to the pool. The node may restart.", details: w.placeLines(), isNeeded: true,
+		commands: w.makeDiskDirs()}
+	for _, dir := range w.newDisks() {
+		s.commands = append(s.commands, dfs(slices.Concat([]string{"disk", "add"}, w.admitFlag(), []string{dir})...))
+	}
+	p.add(s)
+}
+
+func (w *wizard) initStep() step {
+	s := step{title: "Make a cluster, whose node starts at each boot.", details: w.placeLines(), isNeeded: true}
+	opt, flags := w.Node, w.nodeFlags()
+	opt.ConfigDir = config.SystemDir
+	if isYes(w.Encrypt) {
+		flags = append(flags, "--encrypt")
+		s.details = append(s.details, "Encrypt them. While the box is alone, it waits for dfs unlock after each boot.")
+		s.finality = shutsOut(blockstore.FeatureEncryption)
+	}
+	s.commands = append(w.makeDiskDirs(), dfs(append([]string{"init"}, flags...)...))
+	s.act = func(ctx context.Context) error {
+		if err := w.run(ctx, w.makeDiskDirs()...); err != nil {
+			return err
+		}
+		if isYes(w.Encrypt) {
+			opt.ShowRecoveryKey = func(key string) error { return w.handOverKey(ctx, recoveryKey, key, w.RecoveryKeyFile) }
+		}
+		node, _, err := setup.Init(ctx, opt)
+		if err != nil {
+			return err
+		}
+		return node.AwaitDisks(ctx)
+	}
+	return s
+}
+
+func (w *wizard) makeDiskDirs() (commands []command) {
+	for _, dir := range w.newDisks() {
+		if !hostfile.Exists(dir) {
+			commands = append(commands, shell("mkdir", "-p", dir))
+		}
+	}
+	return commands
+}
+
+// nodeFlags are those of dfs init and dfs join.
+func (w *wizard) nodeFlags() (flags []string) {
+	for _, f := range [][]string{{"--id", w.Node.ID}, {"--listen", w.Node.Listen}, {"--advertise", w.Node.Advertise},
+		{"--data", w.Node.Data}} {
+		if f[1] != "" {
+			flags = append(flags, f...)
+		}
+	}
+	for _, dir := range w.Node.Disks {
+		flags = append(flags, "--disk", dir)
+	}
+	return append(flags, w.admitFlag()...)
+}
+
+func (w *wizard) admitFlag() []string {
+	if w.Node.AllowUnencrypted {
+		return []string{vault.AdmitFlag}
+	}
+	return nil
+}
+
+func (w *wizard) placeLines() (lines []string) {
+	if w.config == nil {
+		lines = append(lines, "  store      "+escape.Line(w.storeDir()))
+	}
+	for _, dir := range w.newDisks() {
+		lines = append(lines, "  pool disk  "+escape.Line(dir))
+	}
+	return lines
+}
+
+func shutsOut(features blockstore.Features) string {
+	return "It shuts out the nodes and full mounts of " + feature.ShutOut(features) + "."
+}
+
+// planFeatures leaves revival to a step that enables a pool across disks.
+func (w *wizard) planFeatures(p *plan) {
+	hasPending := w.cluster != nil && len(w.cluster.upgrade.Pending) > 0
+	hasRevival := w.cluster != nil && slices.Contains(w.cluster.upgrade.Active, blockstore.FeatureRevival.String())
+	needsRevival := !hasRevival && (w.hasPool() || w.enablesPool() && !w.isLoneBox())
+	switch {
+	case needsRevival:
+		p.add(step{title: "Let deleted files return without needing space twice.", isNeeded: hasPending,
+			finality: shutsOut(blockstore.FeatureRevival), commands: []command{dfs("upgrade", "finish", "--revival")}})
+	case hasPending:
+		p.add(step{title: "Finish the upgrade, which snapshots need.", isNeeded: true,
+			finality: shutsOut(blockstore.FeatureSnapshots), commands: []command{dfs("upgrade", "finish")}})
+	}
+}
+
+// enablesPool reports whether the cluster has the two failure domains that parity needs, and no pool yet.
+func (w *wizard) enablesPool() bool {
+	switch {
+	case w.hasPool() || !w.knowsCluster():
+		return false
+	case w.isLoneBox():
+		return len(w.poolDirs()) > 1
+	}
+	return w.cluster.otherBoxesWithDisks(w.config.ServerValue("id"))+min(len(w.poolDirs()), 1) > 1
+}
+
+func (w *wizard) planPool(p *plan) {
+	switch {
+	case w.enablesPool() && w.isLoneBox():
+		s := step{title: "Keep large files in the pool, with parity across its disks.", isNeeded: true,
+			finality: shutsOut(blockstore.FeatureOneBox),
+			commands: []command{dfs("pool", "enable", "--parity", "1", "--across", "disks")}}
+		if w.fitsStandby() {
+			s.details = []string{"One of them also keeps a standby of the store."}
+		}
+		p.add(s)
+	case w.enablesPool():
+		p.add(step{title: "Keep large files in the pool, with parity across the boxes.", isNeeded: true,
+			finality: shutsOut(blockstore.FeatureParity), commands: []command{dfs("pool", "enable", "--parity", "1")}})
+	case isYes(w.Spread) && w.hasPool() && w.cluster.pool.Home != "":
+		p.add(step{title: "Spread the data across the boxes, in the background.",
+			commands: []command{dfs("pool", "set", "--across", "boxes")}})
+	}
+}
+
+func (w *wizard) hasSchedule() bool {
+	return w.cluster != nil && w.cluster.Snapshots != nil && w.cluster.Snapshots.Schedule != admin.SnapshotSchedule{}
+}
+
+func (w *wizard) planSnapshots(p *plan) {
+	if w.hasSchedule() {
+		return
+	}
+	p.add(step{title: "Take a snapshot each hour.",
+		details: []string{escape.Sprintf("Keep %d hourly, %d daily and %d weekly ones. A deleted file takes its space until "+
+			"they have expired.", schedule.Hourly, schedule.Daily, schedule.Weekly)},
+		commands: []command{dfs("snapshot", "schedule", "--hourly", strconv.Itoa(schedule.Hourly), "--daily", strconv.Itoa(schedule.Daily),
+			"--weekly", strconv.Itoa(schedule.Weekly))}})
+}
+
+// planNotify takes a target with the same server for the same target, because the cluster hides the rest of a URL.
+func (w *wizard) planNotify(p *plan) {
+	target, err := notify.Parse(notify.Settings{URL: w.Notify})
+	if err != nil { // the topic was skipped
+		return
+	}
+	isSame := func(t admin.NotifyTarget) bool { return t.Destination == target.String() }
+	if w.cluster != nil && slices.ContainsFunc(w.cluster.notified, isSame) {
+		return
+	}
+	add, test, isAdded := dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test"), false
+	p.add(step{title: "Tell " + strings.TrimSuffix(target.String(), "/…") + " when something breaks, and send a test.",
+		commands: []command{add, test},
+		act: func(ctx context.Context) error {
+			if !isAdded {
+				if err := w.run(ctx, add); err != nil {
+					return err
+				}
+			}
+			isAdded = true
+			if err := w.run(ctx, test); err != nil {
+				return refusal("%w\nThe target stays. If its URL is wrong, see dfs notify ls and dfs notify rm.", err)
+			}
+			return nil
+		}})
+}
