@@ -83,7 +83,7 @@ func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 	if err := a.Await(c.Context(), o.showEvent); err != nil {
 		return errors.New(errors.KindOf(err), "%w\nthe node was started; see dfs status, or repeat this command", err)
 	}
-	o.printf("node %s runs (see: dfs status)\n", a.ID)
+	o.printf("node %s runs (see: dfs status)\nfor this box's mount and its backup jobs, run: dfs setup\n", a.ID)
 	if a.Standby != "" && a.IsRecovered {
 		if err := o.checkAdopted(c.Context(), a); err != nil {
 			return errors.New(errors.KindOf(err), "%w\nthe node runs, but has not passed its check; see: dfs fsck", err)
