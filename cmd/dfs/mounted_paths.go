@@ -29,7 +29,7 @@ func pathsOfDFS(c *cobra.Command, err error) []string {
 	}
 	switch name {
 	case "ls", "stat", "open", "read", "write", "mkdir", "rm", "mv", "du", "watch", "quota set", "quota rm", "pool keep",
-		"snapshot restore":
+		"snapshot restore", "snapshot undelete":
 		return args // their other operands do not begin with a slash
 	case "cp":
 		return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, parse.PathPrefix) })

@@ -21,12 +21,12 @@ func newSnapshotCommand() *cobra.Command {
 		Use: "snapshot", Short: "create, restore, list, schedule and remove snapshots",
 		Long: `A snapshot is a read-only version of the whole file system. Every mount shows it under
 .dfs/snapshots/NAME. It takes space only for what is overwritten or deleted afterwards.`,
-		Example: "  dfs snapshot create before-cleanup\n  dfs snapshot restore --only-missing before-cleanup /photos",
+		Example: "  dfs snapshot create before-cleanup\n  dfs snapshot undelete /photos",
 	}
 	wait := leaderGroup(c)
 	c.AddCommand(newSnapshotCreateCommand(wait), newSnapshotListCommand(wait), newSnapshotRemoveCommand(wait),
 		newSnapshotRestoreCommand(wait), newSnapshotDiffCommand(wait), newSnapshotSpaceCommand(wait),
-		newSnapshotScheduleCommand(wait))
+		newSnapshotScheduleCommand(wait), newSnapshotUndeleteCommand(wait))
 	return c
 }
 

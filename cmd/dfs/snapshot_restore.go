@@ -26,11 +26,12 @@ import (
 	"dfs/internal/space"
 )
 
-// snapshotRestore is one run of dfs snapshot restore.
+// snapshotRestore is one run of dfs snapshot restore or dfs snapshot undelete.
 type snapshotRestore struct {
 	*operator
 	name, path            string
 	delete, onlyMissing   bool
+	undeletes             bool // the run finds the name
 	dryRun, asJSON        bool
 	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
 	result                restoreResult
@@ -96,6 +97,11 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 	if opt.Now, err = source.View(ctx, present); err != nil {
 		return err
 	}
+	if r.undeletes {
+		if opt.Old, err = r.findRemoval(ctx, opt); err != nil {
+			return err
+		}
+	}
 	r.progress.show("comparing the snapshot with the present")
 	restorer, err := snaprestore.Plan(ctx, opt)
 	if err != nil {
@@ -120,12 +126,15 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 
 func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
 	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, OnlyMissing: r.onlyMissing,
-		Change:   r.noteChange,
-		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
-		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
+		OnlyRemoved: r.undeletes,
+		Change:      r.noteChange,
+		Progress:    func(done, total int) { r.progress.show("%d of %d files", done, total) },
+		Notice:      func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
 	var err error
-	if opt.Old, err = source.View(ctx, r.name); err != nil {
-		return opt, err
+	if !r.undeletes {
+		if opt.Old, err = source.View(ctx, r.name); err != nil {
+			return opt, err
+		}
 	}
 	features, err := r.client.UpgradeStatus(ctx)
 	if err != nil {

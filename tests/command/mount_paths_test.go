@@ -32,6 +32,7 @@ func TestPathThroughAMount(t *testing.T) {
 		"ls / PATH", "ls dfs:PATH", "ls LOCAL/link/photos", "stat PATH", "open PATH", "read PATH/a", "write PATH/a",
 		"mkdir PATH/a", "rm -r PATH", "mv /photos PATH/a", "cp -r dfs:PATH LOCAL", "cp dfs:PATH/a dfs:PATH/b LOCAL",
 		"du PATH", "watch PATH", "quota set PATH --size 1G", "quota rm PATH", "pool keep PATH", "snapshot restore night PATH",
+		"snapshot undelete PATH",
 		"fsck --accept-loss PATH", "backup extract LOCAL/backups PATH LOCAL", "serve 9p --listen unix:LOCAL/socket PATH",
 		"mount --log LOCAL/log --subdir PATH LOCAL/empty", "mount -f none:PATH LOCAL/empty",
 		"mount -f -o via,subdir=PATH LOCAL/empty",

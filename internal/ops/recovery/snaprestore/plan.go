@@ -21,6 +21,8 @@ type plan struct {
 	additions []*name      // of files, at paths where the old snapshot has no file
 	addedDirs []*directory // at paths where the old snapshot has no directory, each after its parent
 
+	pathIsGone bool // the present lacks the restored path itself
+
 	byIno   map[uint64]*file
 	oldDirs map[uint64]bool // all below the path
 	stack   []*directory    // of the walk
@@ -61,6 +63,7 @@ func (n *name) entry() restoring.Name { return restoring.Name{Dir: n.dir.live, B
 // file is an inode of the old snapshot that is no directory.
 type file struct {
 	ino       uint64
+	blocks    int64   // its size, with OnlyRemoved
 	names     []*name // in the old snapshot
 	elsewhere []*name // its present names below the path, other than those
 	choice    choice
@@ -84,11 +87,15 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 	if err := diff.Walk(ctx, opt.Store.Reader, opt.Old, opt.Now, top, sides, p.visit); err != nil {
 		return nil, err
 	}
+	p.pathIsGone = sides[1].Entry.Ino == 0
 	p.connect()
 	if opt.OnlyMissing {
 		for _, f := range p.files {
 			f.elsewhere = nil // so that it does not move back
 		}
+	}
+	if opt.OnlyRemoved {
+		return p, p.keepOnlyRemoved(ctx, old, now)
 	}
 	return p, nil
 }

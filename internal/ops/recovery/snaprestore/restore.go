@@ -14,6 +14,8 @@
 //
 // A version that lacks data never takes the place of other contents. It returns only to a free name (losses.go).
 //
+// An undelete is a restore that finds its old snapshot, and brings back only what was removed (undelete.go).
+//
 // A restore keeps no state. After an interruption, the next one finds less to do.
 package snaprestore
 
@@ -43,6 +45,8 @@ type Options struct {
 	Delete   bool
 	// OnlyMissing brings missing paths back, and changes no present one. It excludes Delete.
 	OnlyMissing bool
+	// OnlyRemoved narrows OnlyMissing: a file or directory that was renamed does not return.
+	OnlyRemoved bool
 	// Revives says that the cluster has the feature that lets a file point to a snapshot's slots again.
 	Revives bool
 
