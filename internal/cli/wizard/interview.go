@@ -101,12 +101,16 @@ func (w *wizard) chooseNotify(ctx context.Context) error {
 			w.Notify = None
 			return nil
 		}
-		if _, err := notify.Parse(notify.Settings{URL: answer}); err != nil {
+		if _, err := parseTarget(answer); err != nil {
 			return err
 		}
 		w.Notify = answer
 		return nil
 	})
+}
+
+func parseTarget(url string) (*notify.Target, error) {
+	return notify.Parse(notify.Settings{URL: url, After: notify.DefaultAfter})
 }
 
 // maySpread reports whether a pool on one box could now survive the loss of any box.

@@ -12,7 +12,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/client/config"
-	"dfs/internal/observe/notify"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/vocab/feature"
@@ -192,7 +191,7 @@ func (w *wizard) planSnapshots(p *plan) {
 
 // planNotify takes a target with the same server for the same target, because the cluster hides the rest of a URL.
 func (w *wizard) planNotify(p *plan) {
-	target, err := notify.Parse(notify.Settings{URL: w.Notify})
+	target, err := parseTarget(w.Notify)
 	if err != nil { // the topic was skipped
 		return
 	}
