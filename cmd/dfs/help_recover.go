@@ -6,8 +6,8 @@ box. PATH starts at the root of dfs, and TARGET is where your backups are.
 If a disk may have the last copy of your files, do not write to it.
 
 Files were deleted or overwritten
+    dfs snapshot undelete PATH                     # brings back deleted files
     dfs snapshot ls
-    dfs snapshot restore --only-missing NAME PATH  # brings back deleted files
     dfs snapshot restore NAME PATH                 # also replaces changed files
     dfs backup extract TARGET PATH DEST            # if no snapshot has them
 

@@ -38,9 +38,6 @@ func listedIn(screen string) (names []string) {
 func checkNamedCommands(t *testing.T, text string) int {
 	t.Helper()
 	root := newRoot()
-	if subcommand(root, "setup") == nil {
-		root.AddCommand(&cobra.Command{Use: "setup"})
-	}
 	lines := regexp.MustCompile(`(?:^|[^/])(dfs [a-z][^#,.:;?)\n]*)`).FindAllStringSubmatch(text, -1)
 	for _, match := range lines {
 		line := match[1]
@@ -66,9 +63,6 @@ func TestTheHelpBeginsWithOneBoxAndIsShort(t *testing.T) {
 	var want []string
 	for _, section := range everydayCommands() {
 		want = append(want, section.names...)
-	}
-	if subcommand(newRoot(), "setup") == nil {
-		want = want[1:]
 	}
 	if got := listedIn(help); !slices.Equal(got, want) || len(got) > 22 {
 		t.Errorf("dfs --help lists %q, want %q and at most 22", got, want)

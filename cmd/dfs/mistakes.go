@@ -30,7 +30,9 @@ func adviceFor(missing string) string {
 	switch missing {
 	case "dfs repair", "dfs fix", "dfs recover", "dfs recovery", "dfs rescue":
 		return "dfs help recover goes from what has happened to the command"
-	case "dfs undelete", "dfs undo", "dfs rollback":
+	case "dfs undelete":
+		return "did you mean dfs snapshot undelete PATH? (see: dfs help recover)"
+	case "dfs undo", "dfs rollback":
 		return getFilesBack + " (see: dfs help recover)"
 	case "dfs check", "dfs verify":
 		return "dfs fsck checks the file system, dfs scrub the disks, dfs backup verify TARGET the backups, " +

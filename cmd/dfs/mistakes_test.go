@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/client/config"
 	"dfs/internal/testing/expect"
 )
 
@@ -45,7 +46,8 @@ func TestAnUnknownCommandGetsASuggestion(t *testing.T) {
 		"repair":                 `dfs help recover`,
 		"recover":                `dfs help recover`,
 		"Rescue":                 `dfs help recover`,
-		"undelete /photos":       `dfs snapshot restore NAME PATH.*dfs backup extract`,
+		"undelete /photos":       `dfs snapshot undelete PATH`,
+		"rollback":               `dfs snapshot restore NAME PATH.*dfs backup extract`,
 		"check":                  `dfs fsck.*dfs scrub.*dfs backup verify`,
 		"verify":                 `dfs fsck.*dfs scrub.*dfs backup verify`,
 		"backup restore /a /b .": `dfs restore TARGET.*dfs backup extract`,
@@ -144,7 +146,8 @@ func TestRestoreOfASnapshotNamesTheCommandsForFiles(t *testing.T) {
 }
 
 func TestALoneBoxGetsANextStepThatWorks(t *testing.T) {
-	expect.Match(t, `(?s)One box is enough.*\n  dfs setup\n.*\n  dfs join `, withConfiguration(t))
+	expect.Match(t, `(?s)One box is enough.*\n  dfs status\n.*\n  dfs join `, withConfiguration(t))
+	expect.Contains(t, loneBoxText(newRoot(), config.SystemDir), "\n  dfs setup\n")
 
 	withoutCluster(t)
 	_, address := startLeader(t)

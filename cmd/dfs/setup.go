@@ -110,8 +110,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 				next = loneMemberNote + next
 			}
 			return say(c, "This machine is the first node of a new cluster.\n"+nodeText(node)+
-				"One box is enough. For its pool, snapshots, backups and a mount at boot, run:\n\n"+
-				"  dfs setup"+configArgument(c)+"\n\n"+next+
+				loneBoxText(c, node.Config.Dir)+next+
 				"For a machine that only mounts, make a token for dfs login: dfs token create --role mount"+configArgument(c)+"\n"+warning)
 		},
 	}
@@ -119,6 +118,15 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 	c.Flags().BoolVar(&encrypt, "encrypt", false, "encrypt the stores and pool disks of this cluster")
 	c.Flags().StringVar(&from, "from", "", "move a plain node to TLS: install the `DIR` that dfs secure wrote for the node in --data")
 	return c
+}
+
+// loneBoxText has the next step for a box that stays alone. dfs setup knows only the system's configuration.
+func loneBoxText(c *cobra.Command, dir string) string {
+	if dir == config.SystemDir {
+		return "One box is enough. For its pool, snapshots, backups and a mount at boot, run:\n\n  dfs setup\n\n"
+	}
+	return "One box is enough. To see what its files are not yet protected against, run:\n\n" +
+		"  dfs status" + configArgument(c) + "\n\n"
 }
 
 // joinText has the line for the next two nodes. It repeats --data, but not --disk, because machines differ in their disks.
