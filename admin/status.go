@@ -82,14 +82,20 @@ type Status struct {
 	// Leader is the leader's own report, or nil.
 	Leader *raftstore.Status `json:"-"`
 
+	firstStep string // see verdict.Judgement
+
 	// The changes of membership work with these.
 	members, others verdict.Nodes
 	commands        verdict.Commands
 }
 
-// Summary is the verdict, its cause and the next step on one line.
+// Summary is the verdict, its cause and the next step on one line. It may leave out the rarer cases of Next.
 func (s *Status) Summary() string {
-	return verdict.Judgement{Verdict: s.Verdict, Full: s.Full, Critical: s.Critical, Cause: s.Cause, Next: s.Next}.Summary()
+	j := verdict.Judgement{Verdict: s.Verdict, Full: s.Full, Critical: s.Critical, Cause: s.Cause, Next: s.Next}
+	if s.firstStep != "" && len(s.Faults) > 0 && s.Next == s.Faults[0].Next { // a caller may have replaced Next
+		j.Next = s.firstStep
+	}
+	return j.Summary()
 }
 
 // Err returns an error of KindUnavailable if the cluster is down, else nil.
@@ -140,7 +146,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader, AutoCheck: f.Checks,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
 		Encryption: j.Encryption, CannotAnnounce: tooOldToAnnounce(f.Sessions), Absent: absentOf(f.Sessions),
-		members: f.Members, others: f.Others, commands: f.Commands}, nil
+		members: f.Members, others: f.Others, commands: f.Commands, firstStep: j.FirstStep}, nil
 }
 
 func nodesOf(list verdict.Nodes) (nodes []Node) {

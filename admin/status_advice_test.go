@@ -57,3 +57,19 @@ func TestAdviceFitsTheKindOfCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestSummaryHasTheCauseAndThenOneStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeCluster{reports: healthyReports("a", "b", "c")}
+		delete(f.reports, "c:1")
+		s, err := f.dial(t).Status(t.Context())
+		const want = "degraded: node c does not answer; one more failure stops the file system. " +
+			"Next: start node c (if it is lost or has moved, see dfs help recover)"
+		if err != nil || s.Summary() != want {
+			t.Fatalf("%+v, %v", s, err)
+		}
+		if s.Next = "a better step"; !strings.HasSuffix(s.Summary(), s.Next) {
+			t.Errorf("with another step: %s", s.Summary())
+		}
+	})
+}

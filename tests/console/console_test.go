@@ -95,7 +95,7 @@ func testDevCluster(b chromium.Browser) {
 	b.CheckDarkScheme(desktop)
 
 	kill(0)
-	b.Await("#verdict", "Degraded", "node a does not answer", "Next:")
+	b.Await("#verdict", "Degraded", "Node a does not answer", "Next:")
 	b.Await("#nodes li", "silent", "unknown")
 	b.Await("#events", "node a is silent")
 	b.Inspect("degraded-dark")

@@ -126,7 +126,7 @@ func testLockedCluster(b chromium.Browser) {
 
 	b.Emulate(desktop, "light")
 	c.Nodes[1].Start()
-	b.Await("#verdict", "Degraded", "node c does not answer")
+	b.Await("#verdict", "Degraded", "Node c does not answer")
 	b.Await("#encryption", "encrypted, unlocked", "Last unlock", "backup job night")
 	b.Screenshot("unlocked")
 	b.Open("about:blank")

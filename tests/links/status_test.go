@@ -202,7 +202,7 @@ func TestStatusTellsACutFromAStop(t *testing.T) {
 	expect.Match(t, "Next: start node "+n.ID+"; nothing passes .* if that machine is on",
 		s.dfsOn(t, s.desktop, "status"))
 	s.Network.Heal()
-	expectNone(t, blamesNetwork, s.awaitStatus(t, s.desktop, "Next: start node "+n.ID+"; if the address"))
+	expectNone(t, blamesNetwork, s.awaitStatus(t, s.desktop, "Next: start node "+n.ID+` \(if it is lost`))
 }
 
 func TestStatusBlamesNoSlowOrLossyLink(t *testing.T) {

@@ -32,7 +32,7 @@ func TestLostPoolDiskIsSeenEverywhere(t *testing.T) {
 	id := disk.In(c.PoolStatus()).ID
 	disk.Lose()
 	in.await(t, "dfs disk forget "+id)
-	c.Refuses(t, `degraded: one more failure can lose data; disk `+id+` of node b .*some data lacks copies`,
+	c.Refuses(t, `degraded: disk `+id+` of node b .*some data lacks copies.*; one more failure can lose data`,
 		"status", "--wait-healthy", "--wait", "1s")
 	archive := filepath.Join(t.TempDir(), "report.tar.gz")
 	c.Run("debug", "--output", archive, "--log", c.Nodes[1].Log)

@@ -62,7 +62,7 @@ func TestEverydayOperation(t *testing.T) {
 			m.Must(t, fmt.Sprintf("ip route add %s dev dfs0", moved.Masked()), "")
 		}
 		a.Must(t, fmt.Sprintf("ip address flush dev dfs0 && ip address add %s dev dfs0", moved), "")
-		b.Must(t, "dfs status || true", "Next: .*dfs node move")
+		b.Must(t, "dfs status --json || true", `"next": .*dfs node move`)
 		const command = "sed .* && dfs node move"
 		a.Must(t, "dfs doctor || true", command)
 		a.Await(t, "grep WARN /var/log/node.log", command)

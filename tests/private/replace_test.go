@@ -25,7 +25,8 @@ func TestJoinReplace(t *testing.T) {
 	// The token has one use, which no refusal may spend. Its creator is the node that is lost.
 	token := c.token(t, "--role node")
 	c.Must(t, "cp -a /etc/dfs old && "+reinstall, "")
-	a.Await(t, "dfs status", "Next: start node c.* dfs join --replace")
+	a.Await(t, "dfs status", "Next: start node c.* dfs help recover")
+	a.Must(t, "dfs status --json", `"next": "start node c.* dfs join --replace`)
 	a.fails(t, "dfs node remove c", "dfs join --replace TOKEN")
 	c.fails(t, "dfs join "+token, "member c has the address .* dfs join --replace")
 	c.fails(t, "dfs join --replace --id b "+token, "the id of member b and the address of member c")

@@ -32,7 +32,7 @@ func TestNewDiskAtTheSameAddress(t *testing.T) {
 				box.StartWith("--join", cluster)
 			}
 
-			v := o.waitCause("^one more failure stops the file system; node c is lost")
+			v := o.waitCause("^node c is lost.*; one more failure stops the file system")
 			if want := fmt.Sprintf("dfs node replace -c %s c %s %s", cluster, id, box.Address); v.Verdict != "degraded" || v.Next != want {
 				t.Errorf("got %+v, want degraded and %s", v, want)
 			}

@@ -21,7 +21,7 @@ func TestVerdicts(t *testing.T) {
 
 	followers := o.Followers()
 	followers[0].Kill()
-	degraded := "\ndegraded: one more failure stops the file system; node " + followers[0].ID + ` does not answer\. Next: start node`
+	degraded := "\ndegraded: node " + followers[0].ID + ` does not answer; one more failure stops the file system\. Next: start node`
 	o.expect(0, degraded, "status "+cluster)
 	o.expect(4, degraded, "status --check "+cluster)
 	o.expect(4, `"verdict": "degraded"`, "status --check --json "+cluster)

@@ -82,7 +82,7 @@ var encryptionCases = map[string]struct {
 }{
 	"all is well": {func(c *encryptedCluster) { c.jobs = jobWithDigest("0a") }, `^healthy[^\n]*\n$`},
 	"one locked": {func(c *encryptedCluster) { c.lock("c"); c.Nodes[2].Up = false },
-		`^degraded: [^;]*; node c is locked\. Next: .*run dfs unlock on node c[^\n]*\n$`},
+		`^degraded: node c is locked; [^;]*\. Next: .*run dfs unlock on node c[^\n]*\n$`},
 	"one locked, and two off": {func(c *encryptedCluster) { c.lock("b"); c.stop("a", "c") },
 		`^down: no leader: 1 of 3 nodes answer; the node at b:1 is locked\. Next: start another member, or run dfs unlock on the node at b:1\n$`},
 	"all locked": {func(c *encryptedCluster) { c.lock("a", "b", "c") },
@@ -92,7 +92,7 @@ var encryptionCases = map[string]struct {
 	"a locked member has shards": {func(c *encryptedCluster) { c.lock("c"); c.Work.AwaitDiskBytes = 1 },
 		`\nnarrowing : .*\. unlock the node or the disk`},
 	"a locked disk": {func(c *encryptedCluster) { c.Nodes[3].Disks[0].State = report.Locked },
-		`^degraded: .*disk ds of node s is locked\. Next: .*on s, run: dfs unlock '/my disk'\n$`},
+		`^degraded: .*disk ds of node s is locked; 1 more may fail\. Next: .*on s, run: dfs unlock '/my disk'\n$`},
 	"converting": {func(c *encryptedCluster) { c.states["b"].Store, c.Nodes[0].Disks[0].Encryption = "plain", "plain" },
 		`^healthy.*\nunencrypted : .*yet: b\. .*dfs join --replace; then wipe.*\nunencrypted : .*yet: da of a\. after the stores, .*wipe.*\n$`},
 	"admitted": {func(c *encryptedCluster) {

@@ -99,6 +99,15 @@ func (n Node) remedy(f *Figures) string {
 	return dfs.waitHealthy()
 }
 
+// firstStep returns the remedy of a silent member without the rarer cases, and "" for any other fault.
+func firstStep(f *Figures, fault Warning) string {
+	n := f.Members.In(StateSilent).WithID(fault.Node)
+	if fault.Kind != FaultNode || n == nil {
+		return ""
+	}
+	return "start node " + n.ID + ifRunning(f.Links, *n) + " (if it is lost or has moved, see dfs help recover)"
+}
+
 func (n Node) moveRemedy() string {
 	return "if the address of " + n.ID + " has changed, correct its advertise setting, restart it, and run dfs node move there"
 }

@@ -129,11 +129,28 @@ func (p pool) missingCopies() Warning {
 		healing = "the rewrite of a damaged piece waits: " + escape.FirstLine(p.Work.MoveWaits)
 		next = "see " + p.dfs.Line("pool status")
 	}
-	lacking := "copies"
+	return Warning{Kind: FaultCopies, Cause: p.lackText() + ", and " + healing, Next: next}
+}
+
+func (p pool) lackText() string {
 	if p.hasShards() {
-		lacking = "shards"
+		return "some data lacks shards"
 	}
-	return Warning{Kind: FaultCopies, Cause: "some data lacks " + lacking + ", and " + healing, Next: next}
+	return "some data lacks copies"
+}
+
+// causeInVerdict leaves out how healing fares while a member is silent, because that member's return heals the most.
+func (p pool) causeInVerdict(fault Warning) string {
+	if fault.Kind == FaultCopies && p.hasSilentMember() {
+		return p.lackText()
+	}
+	return fault.Cause
+}
+
+// hasSilentMember reports whether a member with pool disks does not reply.
+func (p pool) hasSilentMember() bool {
+	silent := p.members.In(StateSilent)
+	return p.countNodes(func(n report.Node) bool { return len(n.Disks) > 0 && silent.WithID(n.ID) != nil }) > 0
 }
 
 func healingText(w report.Work) string {
@@ -234,6 +251,9 @@ func (p pool) narrowing() []Warning {
 	if p.Work.NarrowStartsInSeconds > 0 {
 		cause += ", so narrowing starts to rewrite that data in " + spanText(p.Work.NarrowStartsInSeconds)
 		next += "; to wait longer, run: " + p.dfs.Line("pool narrow --in 14d")
+	}
+	if p.hasSilentMember() && !p.hasLocked() { // the verdict has the remedy
+		next = "bring the node back, or see " + p.dfs.Line("pool status")
 	}
 	return []Warning{{Kind: WarnNarrowing, Cause: cause, Next: next}}
 }

@@ -60,7 +60,7 @@ var homeVerdictCases = map[string]struct {
 		want: `^healthy: .*no second copy\nstore_unprotected: .*backup job add.*pool set --store-is-mirrored`},
 	"a dead disk": {change: func(f *Figures) {
 		f.Pool.SurvivesDisks, f.Pool.Safety.DegradedSegments, f.Pool.Work.Blocked = 0, 1, "no disk"
-	}, want: `^degraded: one more failed disk can lose data; .*Next: add a disk .*a disk of its own in node a$`},
+	}, want: `^degraded: .*; one more failed disk can lose data\. Next: add a disk .*a disk of its own in node a$`},
 	"a shared drive": {change: func(f *Figures) {
 		f.Pool.Nodes[0].Disks[0].SharesDriveWith, f.Pool.Nodes[0].Disks[1].SharesDriveWith = "d2", "d1"
 	}, want: `^healthy.*\nshared_drive: the disks d1 and d2 .*disk drain d2.*$`},
@@ -69,7 +69,7 @@ var homeVerdictCases = map[string]struct {
 	"too few boxes for parity 2": {others: []blockstore.NodeID{"b"}, change: func(f *Figures) {
 		addWaitingBox(f)
 		f.Pool.Copies, f.Pool.Parity = 3, 2
-	}, want: `^degraded: .*may fail, but no node; .*\n.*pool set --across boxes --parity 1`},
+	}, want: `^degraded: .*may fail, but no node\. .*\n.*pool set --across boxes --parity 1`},
 	"a home without disks": {change: func(f *Figures) { f.Pool.Home = "z" }, want: `pool set --across disks --on a`},
 	"a switch": {others: []blockstore.NodeID{"b", "c"}, change: func(f *Figures) { f.Pool.Home, f.Pool.Switching = "", true },
 		want: `^healthy: all 3 nodes are up; 1 more of the pool's disks may fail, but no node until the pool is converted$`},

@@ -74,13 +74,13 @@ var standbyVerdictCases = map[string]struct {
 		want: `^healthy: .*the changes that its standby lacks are lost\nstandby_stopped: .* disk d1 .*needs space now erases ` +
 			`data that the standby points to: it \\x1b hangs\. Next: check that disk.*--standby DIR.*$`},
 	"stopped for five minutes": {standby: stoppedFor(300),
-		want: `^degraded: 1 more of .*; the store's standby .* no progress for 5 minutes, .*erases.*Next: check that disk.*$`},
+		want: `^degraded: the store's standby .* no progress for 5 minutes, .*erases.*; 1 more of .*Next: check that disk.*$`},
 	"stopped, with a successor": {stoppedFor(3600), func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk1" },
 		`^healthy: .*\nstandby_stopped: .*Next: wait for the new standby.*$`},
 	"stopped on a failed disk": {stoppedFor(300), failFirstDisk,
 		`^degraded: .*disk d1 of node a has failed; the store's standby .*Next: check it \(dmesg\); to replace it.*$`},
 	"ahead of an old store": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d1" },
-		`^degraded: CRITICAL: [^;]*; the pool's disks hold [^;]*\. Next: .*newer standby.*store aside.*dfs node adopt; to go on.*$`},
+		`^degraded: CRITICAL: the pool's disks hold [^;]*; [^;]*\. Next: .*newer standby.*store aside.*dfs node adopt; to go on.*$`},
 }
 
 func boxWithStandby(s report.Standby) *Figures {

@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
 )
 
@@ -56,7 +57,7 @@ var poolVerdictCases = map[string]struct {
 	"failed disk": {func(p *pooledCluster) {
 		p.Nodes[1].Disks[0].State, p.Safety = report.Failed, report.Safety{DegradedSegments: 3}
 		p.Work = report.Work{HealBytes: 3 << 30, HealSeconds: 600}
-	}, `^degraded: one more failure can lose data; disk db of node b has failed; .*3.0 GiB will take about 10 minutes.*` +
+	}, `^degraded: disk db of node b has failed; .*3.0 GiB will take about 10 minutes; one more failure can lose data.*` +
 		`forget db.*on b, run: dfs disk add '/my disk'.*$`},
 	"a member without its list of disks": {func(p *pooledCluster) { p.Nodes[1].Up = false },
 		`node b does not report on its disks.*on b, run: dfs disk add '/my disk'`},
@@ -69,7 +70,7 @@ var poolVerdictCases = map[string]struct {
 	"a snapshot keeps a damaged piece": {func(p *pooledCluster) {
 		p.Safety = report.Safety{DamagedBytes: 1, DegradedSegments: 1}
 		p.Work = report.Work{Blocked: "snapshots keep a damaged piece", BlockingSnapshot: "my day"}
-	}, `^degraded: one more .*cannot finish: snapshots keep.*only copy.* diff .*'my day'.*dfs snapshot rm 'my day' -c a:1,b:1,c:1$`},
+	}, `^degraded: .*cannot finish: snapshots keep.*; one more .*only copy.* diff .*'my day'.*dfs snapshot rm 'my day' -c a:1,b:1,c:1$`},
 	"a damaged piece in a full pool": {func(p *pooledCluster) {
 		p.Safety = report.Safety{DamagedBytes: 1, DegradedSegments: 1}
 		p.Work.MoveWaits = "the pool is full"
@@ -80,14 +81,14 @@ var poolVerdictCases = map[string]struct {
 	"an old store comes before the data that it misses": {func(p *pooledCluster) {
 		p.Safety = report.Safety{Survives: 2, Recovered: true, NewerDisk: "db", LostBytes: 1}
 		p.Nodes[1].Disks[0].EraseProblem = report.OldStore
-	}, `^degraded: CRITICAL: 1 more may fail; the pool's disks hold data that this store does not know \(first found on ` +
-		`'/my disk' of node b\); 1 B of file data is lost\. Next: if a newer store exists.*dfs pool resume.*permanently$`},
+	}, `^degraded: CRITICAL: the pool's disks hold data that this store does not know \(first found on ` +
+		`'/my disk' of node b\); 1 B of file data is lost; 1 more may fail\. Next: if a newer store exists.*dfs pool resume.*permanently$`},
 	"an old store and an older node": {func(p *pooledCluster) {
 		p.Safety.Recovered, p.Safety.NewerDisk, p.Nodes[3].MissesOldStore = true, "db", true
 	}, `Next: upgrade the nodes whose release would not keep that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},
 	"an old store and an older leader": {func(p *pooledCluster) {
 		p.Safety.Recovered, p.MissesOldStore, p.Nodes[1].Disks[0].EraseProblem = true, true, report.OldStore
-	}, `^degraded: CRITICAL: [^;]*; the pool's disks hold data that this store does not know\. Next: upgrade .*\(a\)`},
+	}, `^degraded: CRITICAL: the pool's disks hold data that this store does not know; [^;]*\. Next: upgrade .*\(a\)`},
 	"an older leader": {func(p *pooledCluster) { p.MissesOldStore = true }, `^healthy.*\nmisses_old_store: node a runs.*$`},
 	"slow disk": {func(p *pooledCluster) {
 		p.Nodes[3].Disks[0].Slow, p.Nodes[3].Disks[0].WriteBytesPerSecond = true, 1<<20
@@ -95,11 +96,11 @@ var poolVerdictCases = map[string]struct {
 		`^healthy.*\nslow_disk: disk ds of node s is slow: it writes 1.0 MiB/s.*$`},
 	"silent storage node": {func(p *pooledCluster) {
 		p.Nodes[3].Up, p.Nodes[3].SilentSeconds, p.Safety.DegradedSegments, p.Work.HealStartsInSeconds = false, 60, 1, 540
-	}, `^degraded: 1 more may fail; storage node s has been silent for 60 s; .*starts in 9 minutes. Next: start node s`},
+	}, `^degraded: storage node s has been silent for 60 s; .*starts in 9 minutes; 1 more may fail. Next: start node s`},
 	"a silent member is named once": {func(p *pooledCluster) { p.Nodes[2].Up = false; delete(p.reports, "c:1") },
-		`^degraded: one more failure stops the file system; node c does not answer\. Next`},
+		`^degraded: node c does not answer; one more failure stops the file system\. Next`},
 	"blocked healing": {func(p *pooledCluster) { p.Safety.DegradedSegments, p.Work.Blocked = 1, "no room" },
-		`^degraded: .*cannot finish: no room. Next: add a disk.*$`},
+		`^degraded: .*cannot finish: no room; 1 more may fail. Next: add a disk.*$`},
 	"parity and a silent storage node": {func(p *pooledCluster) {
 		p.stripe()
 		p.Nodes[3].Up, p.Safety.DegradedSegments = false, 1
@@ -118,7 +119,7 @@ var poolVerdictCases = map[string]struct {
 		p.stripe()
 		p.Safety.DegradedSegments = 1
 		p.Work = report.Work{Blocked: "no disk can take the missing shards of 1.0 GiB", AwaitDiskBytes: 1 << 30}
-	}, `lacks shards, and healing cannot finish without another disk\. Next: .*\nnarrowing: no disk can take the missing`},
+	}, `lacks shards, and healing cannot finish without another disk; 1 more may fail\. Next: .*\nnarrowing: no disk can take the missing`},
 	"narrowing needs a command": {func(p *pooledCluster) { p.Work.AwaitDiskBytes = 1 << 30 },
 		`\nnarrowing: no disk can take the missing shards of 1.0 GiB$`},
 	"parity and too few nodes": {func(p *pooledCluster) {
@@ -146,9 +147,9 @@ var poolVerdictCases = map[string]struct {
 	"only snapshots have lost data": {func(p *pooledCluster) {
 		p.Safety = report.Safety{LostBytes: 1, UnusedLostBytes: 1, DegradedSegments: 1}
 		p.DamagedSnapshots = []string{"my day", "b", "c", "d", "e", "f"}
-	}, `^degraded: one more .*no current file uses.* diff .*is in 'my day', b, c, d, e and 1 more.*dfs snapshot rm .*'my day'`},
+	}, `^degraded: .*no current file uses.*; one more .* diff .*is in 'my day', b, c, d, e and 1 more.*dfs snapshot rm .*'my day'`},
 	"lost data is about to be freed": {func(p *pooledCluster) { p.Safety.LostBytes, p.Safety.UnusedLostBytes = 1, 1 },
-		`^degraded: 1 more .*Next: wait until the pool has freed`},
+		`^degraded: .*; 1 more .*Next: wait until the pool has freed`},
 	"zeroed files": {func(p *pooledCluster) { p.ZeroedFiles = 1200 },
 		`^healthy.*\nzeroed_files: .*1200 in all$`},
 	"an unreadable list of zeroed files": {func(p *pooledCluster) { p.ZeroedProblem = "move it aside" },
@@ -157,7 +158,7 @@ var poolVerdictCases = map[string]struct {
 		`^degraded: CRITICAL: .*1.0 MiB of file data is lost.*Next: dfs pool status --lost`},
 	"unreachable": {func(p *pooledCluster) { p.Safety.UnreachableBytes = 1 }, `^degraded: CRITICAL: .*erase none`},
 	"collector":   {func(p *pooledCluster) { p.Safety.Stopped = "slot 7" }, `^degraded: CRITICAL: .*slot 7.*dfs pool resume`},
-	"recovered":   {func(p *pooledCluster) { p.Safety.Recovered = true }, `^degraded: 1 more .*recovered.*dfs pool resume`},
+	"recovered":   {func(p *pooledCluster) { p.Safety.Recovered = true }, `^degraded: .*recovered; 1 more .*dfs pool resume`},
 	"new leader": {func(p *pooledCluster) { p.Settling, p.Writable, p.Safety.UnreachableBytes = true, false, 1 },
 		`^degraded: the state of the pool's disks is not known yet\. Next.*$`},
 	"no report":     {func(p *pooledCluster) { p.leaderIsMute = true }, `^degraded: the state of the pool's disks is not known`},
@@ -190,4 +191,14 @@ func TestPoolVerdicts(t *testing.T) {
 			t.Errorf("%s:\ngot  %s\nwant %s", name, got, c.want)
 		}
 	}
+}
+
+func TestASilentMemberComesBeforeItsConsequences(t *testing.T) {
+	p := newPooledCluster()
+	p.stripe()
+	delete(p.reports, "c:1")
+	p.Safety.Survives, p.Safety.DegradedSegments = 0, 1
+	p.Work = report.Work{HealBytes: 1 << 30, HealWaits: "no disk", AwaitDiskBytes: 1 << 30, NarrowStartsInSeconds: 3 * 86400}
+	expect.Match(t, `^degraded: node c does not answer; some data lacks shards; one more failure [^;]*\. Next: start node c.*\n`+
+		`narrowing: .* in 3 days\. Next: bring the node back, or see dfs pool status -c \S+$`, summaryAndWarnings(p.figures()))
 }

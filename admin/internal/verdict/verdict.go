@@ -62,6 +62,7 @@ type Figures struct {
 type Judgement struct {
 	Verdict                     Verdict
 	Cause, Next                 string
+	FirstStep                   string // a short form of the first fault's Next, if that has alternatives
 	Full, Critical              bool
 	Survives                    *int
 	Space                       *Space
@@ -98,16 +99,24 @@ func Judge(f *Figures, now time.Time) Judgement {
 	return j
 }
 
-// conclude sets the verdict, the cause and the next step of a cluster that has a leader.
+// conclude sets the verdict, the cause and the next step of a cluster that has a leader. The cause says what is
+// wrong, and then what may still fail.
 func (j *Judgement) conclude(f *Figures, space spaceView) {
 	var causes []string
+	for _, fault := range j.Faults {
+		j.Next = cmp.Or(j.Next, fault.Next)
+		causes = append(causes, poolOf(f).causeInVerdict(fault))
+	}
+	if len(j.Faults) == 0 && len(f.Members) == 2 {
+		causes = append(causes, "only two nodes vote, and both are needed")
+	}
 	if j.Survives != nil {
 		causes = append(causes, j.tolerance(f, space))
 	}
 	j.Verdict = Healthy
 	switch {
 	case len(j.Faults) > 0:
-		j.Verdict = Degraded
+		j.Verdict, j.FirstStep = Degraded, firstStep(f, j.Faults[0])
 	case len(f.Members) == 1 && report.ReliesOnDisks(f.Pool):
 		causes = []string{"the only node is up", diskTolerance(f), storeExposure(f)}
 	case len(f.Members) == 1 && poolOf(f).hasWholeStandby():
@@ -116,13 +125,8 @@ func (j *Judgement) conclude(f *Figures, space spaceView) {
 		causes = []string{"the only node is up; there is no second copy"}
 	case len(f.Members) == 2:
 		j.Verdict, j.Next = Degraded, thirdNodeRemedy(f)
-		causes = append(causes, "only two nodes vote, and both are needed")
 	default:
 		causes = slices.Insert(causes, 0, fmt.Sprintf("all %d nodes are up", len(f.Members)+poolOf(f).storageNodes()))
-	}
-	for _, fault := range j.Faults {
-		j.Next = cmp.Or(j.Next, fault.Next)
-		causes = append(causes, fault.Cause)
 	}
 	for i, short := range j.Shortages {
 		j.Next = cmp.Or(j.Next, short.Next)
