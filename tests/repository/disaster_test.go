@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/internal/testing/targettest"
 	"dfs/internal/testing/tier"
@@ -105,7 +106,9 @@ func routines(d desk) {
 	d.dfs(0, "", strings.Fields(schedule)...)
 	d.subscribe()
 	d.dfs(0, "yes: you are told by", "status")
-	d.dfs(0, `"risk": "site_loss"`, "status", "--json")
+	harness.Eventually(d.T, time.Minute, "the first scheduled snapshot in status", func() bool {
+		return strings.Contains(d.dfs(0, `"risk": "deletion"`, "status", "--json"), `"fact": "snapshot `)
+	})
 	if out := doctor(); !strings.Contains(out, "the cluster has a backup job") {
 		d.Errorf("with all three:\n%s", out)
 	}
