@@ -31,7 +31,7 @@ func startOneBox(ctx context.Context, c config, variant string, limits lab.Limit
 	case "-ssd", "-hdd":
 		software.hasSSD = true
 		software.storeSize = "4G"
-		disks = slices.Repeat([]int64{16 * gibi}, 4)
+		disks = slices.Repeat([]int64{34 * gibi}, 4) // from 32 GiB on, a standby's log has the room of a real hard disk
 	case "-unequal":
 		part := max(256/c.shrink, 64) * mebi
 		disks = []int64{4 * part, 4 * part, 8 * part, 8 * part}

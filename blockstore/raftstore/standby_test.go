@@ -290,6 +290,28 @@ func TestTheLogIsKeptForAStandbyThatIsAway(t *testing.T) {
 	})
 }
 
+func TestAnImportIsAppliedOnlyAfterItsEnd(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		r := newStandbyRig(t)
+		r.build()
+		blockBytes := func() string {
+			return string(expect.Value(exec.Command("du", "-sk", filepath.Join(r.c.dirOf("standby"), "blocks")).Output()))
+		}
+		before := blockBytes()
+		for i := range uint64(16) { // more than a checkpoint's worth, and for longer than a trickle waits
+			r.write(100+i, 0, 120, 'b', 120)
+			time.Sleep(time.Duration(min(i/3, 1)) * 5 * time.Second)
+		}
+		if now := blockBytes(); now != before || r.progress.Load().Synced < r.last {
+			t.Fatalf("during the import, the blocks went from %s to %s, and the log has %+v", before, now, r.progress.Load())
+		}
+		time.Sleep(time.Minute)
+		if blockBytes() == before {
+			t.Fatal("a minute after the import, nothing is applied")
+		}
+	})
+}
+
 func TestQuietEntriesDoNotWakeTheStandbysDisk(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		r := newStandbyRig(t)

@@ -12,6 +12,11 @@ import (
 // Entries are applied once none has arrived for applyAfterIdle, but at least every applyEvery.
 const applyAfterIdle, applyEvery = 2 * time.Second, 30 * time.Second
 
+// An import has more unapplied entries than the log's room divided by importDivisor. Applying it costs a hard disk a seek
+// for each small file, and the log's syncs would queue behind those. So it is applied only after a pause of applyEvery,
+// or when the log has less than the room divided by checkpointDivisor left.
+const importDivisor = 32
+
 // cursor is the last entry that the applier or the copier has got.
 type cursor struct {
 	index, term uint64
@@ -44,13 +49,17 @@ func (r *replica) awaitTurn(at *cursor) bool {
 		return false
 	}
 	latest := time.After(applyEvery)
-	for !r.isDraft && r.stores.Entries.BytesSince(at.index+1) < r.logBytes/checkpointDivisor {
+	for !r.isDraft && r.stores.BytesSinceSnapshot() < r.logBytes/backlogDivisor-r.logBytes/checkpointDivisor {
+		idle := applyAfterIdle
+		if isImport := r.stores.Entries.BytesSince(at.index+1) >= r.logBytes/importDivisor; isImport {
+			idle, latest = applyEvery, nil
+		}
 		select {
 		case <-r.appended:
 			continue
 		case <-r.life.Done():
 			return false
-		case <-time.After(applyAfterIdle):
+		case <-time.After(idle):
 		case <-latest:
 		case <-r.hurry:
 		}
