@@ -43,7 +43,8 @@ func (w *wizard) chooseBackup(ctx context.Context) error {
 	if w.Backup != "" {
 		return w.takeBackup(w.Backup)
 	}
-	if !w.knowsCluster() || len(w.jobs()) > 0 || w.Yes {
+	leavesBox := func(j admin.BackupJob) bool { return !filepath.IsAbs(j.Target) }
+	if !w.knowsCluster() || slices.ContainsFunc(w.jobs(), leavesBox) || w.Yes {
 		return nil
 	}
 	w.showVolumes()
@@ -51,6 +52,9 @@ func (w *wizard) chooseBackup(ctx context.Context) error {
 		intro: "Only a backup survives the loss of all boxes, and only one in another place survives a fire. " +
 			"Type a number of the list, a directory, or:\n  sftp://USER@HOST/~/dfs    root's SSH key must work there\n" +
 			"  s3://BUCKET/dfs           with root's keys in ~/.aws"}
+	if len(w.jobs()) > 0 { // status sends the owner here for a second job
+		q.text, q.proposal = "No backup leaves its box yet. Where else should backups go?", None
+	}
 	return w.settle(ctx, "", q, func(answer string) error {
 		if _, err := strconv.Atoi(answer); err != nil {
 			return w.takeBackup(answer)
@@ -89,6 +93,9 @@ func (w *wizard) takeBackup(answer string) (err error) {
 	}
 	isJob := func(j admin.BackupJob) bool { return j.Target == answer }
 	isKeyDue := w.encryptsBackups(a) && !slices.ContainsFunc(w.jobs(), isJob) && !hasRepository(answer)
+	if isKeyDue && w.BackupKeyFile != "" && filepath.Clean(w.BackupKeyFile) == filepath.Clean(w.RecoveryKeyFile) {
+		return refusal("the backup key needs a file of its own: give --backup-key-file another name")
+	}
 	if isKeyDue && hostfile.Exists(w.BackupKeyFile) {
 		_, err = recipientIn(w.BackupKeyFile)
 	} else if isKeyDue {

@@ -77,7 +77,7 @@ func (w *wizard) initStep() step {
 			opt.ShowRecoveryKey = func(key string) error { return w.handOverKey(ctx, recoveryKey, key, w.RecoveryKeyFile) }
 		}
 		node, _, err := setup.Init(ctx, opt)
-		if err != nil {
+		if err != nil || len(opt.Disks) == 0 { // a node without disks does not report
 			return err
 		}
 		return node.AwaitDisks(ctx)

@@ -42,7 +42,7 @@ func IsOfCluster(c *config.Config, ca pki.Fingerprint) bool { return trusts(c, c
 // Start enables and starts the service of a configured node, and returns when the leader knows its disks.
 func Start(ctx context.Context, c *config.Config) error {
 	n := nodeOf(c)
-	if err := n.handOver(ctx, false); err != nil {
+	if err := n.handOver(ctx, false); err != nil || len(c.Disks()) == 0 {
 		return err
 	}
 	return n.AwaitDisks(ctx)

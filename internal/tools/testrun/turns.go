@@ -28,6 +28,7 @@ var fixedStories = map[string][]string{
 	suitePrefix + "partition":  {"TestWeather"},
 	suitePrefix + "recipes":    {"TestRecipes"},
 	suitePrefix + "service":    {"TestEnableRepeatAndDisable"},
+	suitePrefix + "setup":      {"TestFromSpareDisksToProtectedFiles"},
 	suitePrefix + "year":       {"TestYear"},
 }
 
