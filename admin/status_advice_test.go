@@ -64,7 +64,7 @@ func TestSummaryHasTheCauseAndThenOneStep(t *testing.T) {
 		delete(f.reports, "c:1")
 		s, err := f.dial(t).Status(t.Context())
 		const want = "degraded: node c does not answer; one more failure stops the file system. " +
-			"Next: start node c (if it is lost or has moved, see dfs help recover)"
+			"Next: start node c (if it is lost, see dfs help recover)"
 		if err != nil || s.Summary() != want {
 			t.Fatalf("%+v, %v", s, err)
 		}

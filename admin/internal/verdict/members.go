@@ -105,7 +105,7 @@ func firstStep(f *Figures, fault Warning) string {
 	if fault.Kind != FaultNode || n == nil {
 		return ""
 	}
-	return "start node " + n.ID + ifRunning(f.Links, *n) + " (if it is lost or has moved, see dfs help recover)"
+	return "start node " + n.ID + ifRunning(f.Links, *n) + " (if it is lost, see dfs help recover)"
 }
 
 func (n Node) moveRemedy() string {
