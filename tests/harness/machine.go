@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -113,7 +114,7 @@ func (m *Machine) CutPower(t *testing.T) {
 func (m *Machine) Plug(t *testing.T, image Image, dir string) {
 	t.Helper()
 	m.Disks[dir] = image
-	m.Must(t, fmt.Sprintf("mkdir -p %s && mount -o loop,noinit_itable '%s' %[1]s", dir, image), "")
+	m.Must(t, fmt.Sprintf("mkdir -p '%s' && mount -o loop,noinit_itable '%s' '%[1]s'", dir, image), "")
 }
 
 // Break makes the disk at dir fail all I/O.
@@ -129,7 +130,7 @@ func (m *Machine) Unplug(t *testing.T, dir string) Image {
 	t.Helper()
 	image := m.Disks[dir]
 	delete(m.Disks, dir)
-	m.Await(t, "umount "+dir+" && echo unmounted", "^unmounted") // a node closes a forgotten disk at its next report
+	m.Await(t, "umount '"+dir+"' && echo unmounted", "^unmounted") // a node closes a forgotten disk at its next report
 	image.waitDetached(t)
 	return image
 }
@@ -141,15 +142,27 @@ func (m *Machine) enter(script string) []string {
 		"env", m.env[0], "sh", "-c", "cd && " + script}
 }
 
+// Output runs a shell script as root, and logs nothing.
+func (m *Machine) Output(script string) (stdout, stderr string, code int, err error) {
+	return m.Run(scriptWait, m.env, "nsenter", m.enter(script)...)
+}
+
 // Try runs a shell script as root. It returns the standard output, both outputs, and the exit code.
 func (m *Machine) Try(t *testing.T, script string) (stdout, both string, code int) {
 	t.Helper()
-	stdout, stderr, code, err := m.Run(scriptWait, m.env, "nsenter", m.enter(script)...)
+	stdout, stderr, code, err := m.Output(script)
 	if err != nil {
 		t.Fatalf("%s# %s: %v\n%s%s", m.Name, script, err, stdout, stderr)
 	}
 	t.Logf("%s# %s\n%s%s", m.Name, script, stdout, stderr)
 	return stdout, stdout + stderr, code
+}
+
+// Begin starts a shell script as root, and does not wait for it.
+func (m *Machine) Begin(t *testing.T, script string) *Process {
+	t.Helper()
+	t.Logf("%s# %s &", m.Name, script)
+	return m.Start(filepath.Join(m.dir, "scripts.log"), "env", slices.Concat(m.env, []string{"nsenter"}, m.enter(script))...)
 }
 
 // Must returns the trimmed standard output of a script that must succeed and print something that matches pattern.
