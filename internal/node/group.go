@@ -146,7 +146,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
 	sessions.RegisterFeed(server, g.locks.Server, g.replica.ReadLocal)
 	g.openWatcher(opt, server)
-	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, "backup-jobs"), Replica: g.replica,
+	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, jobs.DirName), Replica: g.replica,
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
 		DriveSharer: func(dir string) string { return g.disks.DriveSharer(dir) }})
 	g.jobs.Register(server)

@@ -23,6 +23,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/setup"
 )
 
 // firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
@@ -143,7 +144,7 @@ func (w *wizard) planBackup(p *plan) {
 	for _, j := range w.jobs() {
 		switch {
 		case j.Node != w.config.ServerValue("id"):
-		case j.HasLostCredentials():
+		case j.HasLostCredentials() || !setup.HasJobCredentials(w.config, j.ID):
 			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
 		case j.Attempted.IsZero():
 			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",

@@ -21,6 +21,9 @@ type credentialsFile struct {
 	Credentials []byte `json:"credentials"`
 }
 
+// DirName is the directory in a store that has a file of credentials for each job, named by its ID.
+const DirName = "backup-jobs"
+
 func (r *Runner) saveCredentials(id string, credentials []byte) error {
 	b, err := jsonfile.Encode(credentialsMagic, credentialsVersion, credentialsFile{credentials})
 	if err != nil {

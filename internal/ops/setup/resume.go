@@ -6,7 +6,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/pki"
+	"dfs/internal/auth/vault"
 	"dfs/internal/client/config"
+	"dfs/internal/node/jobs"
 )
 
 // This file has what dfs setup needs to continue from any state of a machine.
@@ -38,6 +40,12 @@ func DataStateOf(dir string) DataState {
 
 // IsOfCluster reports whether a configuration belongs to the cluster with that CA.
 func IsOfCluster(c *config.Config, ca pki.Fingerprint) bool { return trusts(c, ca) }
+
+// HasJobCredentials reports whether the node can run a job. The job itself tells only a moment after the node's start.
+func HasJobCredentials(c *config.Config, jobID string) bool {
+	data := c.ServerValue("data")
+	return exists(filepath.Join(data, jobs.DirName, jobID)) || exists(filepath.Join(vault.At(data).Inner(), jobs.DirName, jobID))
+}
 
 // Start enables and starts the service of a configured node, and returns when the leader knows its disks.
 func Start(ctx context.Context, c *config.Config) error {
