@@ -3,31 +3,28 @@ package wizard
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"filippo.io/age"
-
 	"dfs/admin"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/cli/wizard/dialog"
 	"dfs/internal/cli/wizard/volume"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/setup"
 )
 
 // firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
 const firstBackupWait = 20 * time.Second
+
+var networkTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "virtiofs", "9p", "fuse.sshfs", "fuse.rclone"}
 
 // nightly lacks the target.
 var nightly = backupjob.Settings{Name: "nightly", EverySeconds: 24 * 60 * 60, At: "03:00",
@@ -38,6 +35,17 @@ func (w *wizard) jobs() []admin.BackupJob {
 		return nil
 	}
 	return w.cluster.BackupJobs
+}
+
+// backupTargets returns those of the jobs after the plan.
+func (w *wizard) backupTargets() (targets []string) {
+	for _, j := range w.jobs() {
+		targets = append(targets, j.Target)
+	}
+	if isGiven(w.Backup) {
+		targets = append(targets, w.Backup)
+	}
+	return targets
 }
 
 func (w *wizard) chooseBackup(ctx context.Context) error {
@@ -97,6 +105,9 @@ func (w *wizard) takeBackup(answer string) (err error) {
 	if isKeyDue && w.BackupKeyFile != "" && filepath.Clean(w.BackupKeyFile) == filepath.Clean(w.RecoveryKeyFile) {
 		return refusal("the backup key needs a file of its own: give --backup-key-file another name")
 	}
+	if v := w.volumeOf(answer); !a.Remote() && w.BackupKeyFile != "" && v != nil && v == w.volumeOf(resolved(w.BackupKeyFile)) {
+		return refusal("the backup key must not lie on the disk of the backups: give --backup-key-file another place")
+	}
 	if isKeyDue && hostfile.Exists(w.BackupKeyFile) {
 		_, err = recipientIn(w.BackupKeyFile)
 	} else if isKeyDue {
@@ -120,6 +131,9 @@ func (w *wizard) backupDir(path string) (string, error) {
 	v, name := w.volumeOf(dir), escape.ShellWord(dir)
 	if v != nil && v.IsSystem {
 		return "", refusal("%s is on the system's file system: is its disk mounted?", name)
+	}
+	if m, _ := mountinfo.At(fstab.MountPointOf(dir)); v == nil && !slices.Contains(networkTypes, m.Type) {
+		return "", refusal("%s is neither on a disk of the list nor on a network share", name)
 	}
 	for _, own := range append(w.poolDirs(), w.storeDir()) {
 		if u := w.volumeOf(own); v != nil && u != nil && v.SharesDrive(u) {
@@ -146,7 +160,7 @@ func (w *wizard) planBackup(p *plan) {
 		case j.Node != w.config.ServerValue("id"):
 		case j.HasLostCredentials() || !setup.HasJobCredentials(w.config, j.ID):
 			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
-		case j.Attempted.IsZero():
+		case j.LastGood.IsZero() && !j.Running:
 			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",
 				commands: []command{dfs("backup", "job", "run", j.Name)},
 				act:      func(ctx context.Context) error { return w.startBackup(ctx, j.Name) }})
@@ -161,26 +175,48 @@ func (w *wizard) planBackup(p *plan) {
 	for n := 2; slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Name == job.Name }); n++ {
 		job.Name = nightly.Name + "-" + strconv.Itoa(n)
 	}
-	s := w.jobStep("Back up to "+escape.Line(w.Backup)+", now and each night at "+job.At+".", job)
-	s.details = []string{escape.Sprintf("Keep %d daily, %d weekly and %d monthly backups.", job.Keep.Daily, job.Keep.Weekly,
-		job.Keep.Monthly)}
-	if !hasRepository(w.Backup) {
-		create := dfs("backup", "init", w.Backup)
-		if w.encryptsBackups(a) {
-			s.details[0] += " Encrypt them with a key that you keep elsewhere."
-			create.verbatim = `dfs backup init --recipient "$(dfs backup keygen ` +
-				escape.ShellWord(cmp.Or(w.BackupKeyFile, "backup.key")) + `)" ` + escape.ShellWord(w.Backup)
-		}
+	p.add(w.newJobStep(a, job))
+}
+
+// newJobStep gives no limits to a job whose repository has backups, because it would prune those.
+func (w *wizard) newJobStep(a target.Address, job backupjob.Settings) step {
+	const keepsAll = "The backups that are there stay, and so do all new ones (see: dfs backup job add --help)."
+	title := "Back up to " + escape.Line(job.Target) + ", now and each night at " + job.At + "."
+	detail := escape.Sprintf("Keep %d daily, %d weekly and %d monthly backups.", job.Keep.Daily, job.Keep.Weekly, job.Keep.Monthly)
+	unlimited := job
+	unlimited.Keep = backupjob.Retention{}
+	s := w.jobStep(title, job)
+	switch create := dfs("backup", "init", job.Target); {
+	case hasRepository(job.Target):
+		s, detail = w.jobStep(title, unlimited), "Use the repository that is there, and prune none of its backups."
+	case w.encryptsBackups(a):
+		detail += " Encrypt them with a key that you keep elsewhere."
+		s.commands = append(w.encryptedInit(job.Target), s.commands...)
+	default:
 		s.commands = append([]command{create}, s.commands...)
 	}
-	addJob := s.act
+	s.details = []string{detail}
 	s.act = func(ctx context.Context) error {
-		if err := w.createRepository(ctx, a); err != nil {
+		hasBackups, err := w.prepareRepository(ctx, a)
+		if err != nil {
 			return err
 		}
-		return addJob(ctx)
+		if hasBackups {
+			w.dialog.Item("      ", keepsAll)
+			return w.jobStep(title, unlimited).act(ctx)
+		}
+		return w.jobStep(title, job).act(ctx)
 	}
-	p.add(s)
+	return s
+}
+
+// encryptedInit is for a script.
+func (w *wizard) encryptedInit(place string) []command {
+	if recipient, err := recipientIn(w.BackupKeyFile); err == nil {
+		return []command{dfs("backup", "init", "--recipient", recipient, place)}
+	}
+	return []command{{verbatim: "recipient=$(dfs backup keygen " + escape.ShellWord(cmp.Or(w.BackupKeyFile, "backup.key")) + ")"},
+		{verbatim: `dfs backup init --recipient "$recipient" ` + escape.ShellWord(place)}}
 }
 
 func (w *wizard) jobStep(title string, j backupjob.Settings) step {
@@ -219,56 +255,4 @@ func (w *wizard) startBackup(ctx context.Context, job string) error {
 		return nil
 	}
 	return err
-}
-
-// createRepository reaches the target before it makes a key, so that the owner stores no key in vain.
-func (w *wizard) createRepository(ctx context.Context, a target.Address) error {
-	credentials, err := target.FindCredentials(a, os.Getenv)
-	if err != nil {
-		return err
-	}
-	r, err := repo.Dial(ctx, a, target.Options{Credentials: credentials})
-	if err == nil {
-		r.Target.Close()
-	}
-	switch {
-	case !errors.Is(err, errors.KindNotExist):
-		return err
-	case !w.encryptsBackups(a):
-		return w.run(ctx, dfs("backup", "init", w.Backup))
-	}
-	recipient, err := w.backupRecipient(ctx)
-	if err != nil {
-		return err
-	}
-	return w.run(ctx, dfs("backup", "init", "--recipient", recipient, w.Backup))
-}
-
-// backupRecipient uses a key file that exists, and the key of an earlier attempt.
-func (w *wizard) backupRecipient(ctx context.Context) (string, error) {
-	if hostfile.Exists(w.BackupKeyFile) {
-		return recipientIn(w.BackupKeyFile)
-	}
-	if w.recipient == "" {
-		key, err := age.GenerateX25519Identity()
-		if err == nil {
-			err = w.handOverKey(ctx, backupKey, key.String(), w.BackupKeyFile)
-		}
-		if err != nil {
-			return "", err
-		}
-		w.recipient = key.Recipient().String()
-	}
-	return w.recipient, nil
-}
-
-func recipientIn(keyFile string) (string, error) {
-	keys, err := archive.ReadIdentities([]string{keyFile})
-	if err != nil {
-		return "", err
-	}
-	if key, isPlain := keys[0].(*age.X25519Identity); isPlain && len(keys) == 1 {
-		return key.Recipient().String(), nil
-	}
-	return "", refusal("%s is not one key as from dfs backup keygen: give --backup-key-file a new name", escape.ShellWord(keyFile))
 }

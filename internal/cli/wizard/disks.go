@@ -24,6 +24,8 @@ import (
 // The directories that setup uses on a disk that has other files. Backups always get theirs.
 const storeSubdir, poolSubdir, backupSubdir = "dfs", "pool", "dfs-backup"
 
+const lostAndFound = "lost+found"
+
 // storePoints are where the manual mounts the store's disk.
 var storePoints = []string{"/srv/dfs", "/var/lib/dfs"}
 
@@ -31,12 +33,16 @@ func refusal(format string, args ...any) error {
 	return errors.New(errors.KindInvalid, format, args...)
 }
 
-// hasFiles reports whether a directory has more than lost+found and the given names.
+// hasFiles reports whether a directory has more than an empty lost+found and the given names.
 func hasFiles(dir string, except ...string) bool {
 	entries, err := os.ReadDir(dir)
-	isOther := func(e os.DirEntry) bool { return e.Name() != "lost+found" && !slices.Contains(except, e.Name()) }
+	isOther := func(e os.DirEntry) bool {
+		return !slices.Contains(except, e.Name()) && (e.Name() != lostAndFound || hasRecoveredFiles(dir))
+	}
 	return err != nil && !os.IsNotExist(err) || slices.ContainsFunc(entries, isOther)
 }
+
+func hasRecoveredFiles(dir string) bool { return !isEmpty(filepath.Join(dir, lostAndFound)) }
 
 // usedPoolDir returns the pool disk of any cluster that dir is or has, or "".
 func usedPoolDir(dir string) string {
@@ -78,20 +84,16 @@ func (w *wizard) newDisks() []string {
 
 // isSpare reports whether setup may propose a file system without being asked to.
 func (w *wizard) isSpare(v *volume.Volume) bool {
-	isSlowOrLoose := v.Kind == volume.Removable || v.Kind == volume.Card
+	isBuiltIn := v.Kind == volume.HardDisk || v.Kind == volume.SSD
 	hasDFS := usedPoolDir(v.Point) != "" || usedStoreDir(v.Point) != ""
 	hasBackups := hasRepository(v.Point) || hasRepository(filepath.Join(v.Point, backupSubdir)) || w.getsBackups(v)
-	return v.SuitsNode() && !v.IsSystem && !isSlowOrLoose && !hasDFS && !hasBackups
+	return v.SuitsNode() && !v.IsSystem && isBuiltIn && !hasDFS && !hasBackups
 }
 
 func (w *wizard) getsBackups(v *volume.Volume) bool {
-	targets := []string{w.Backup}
-	if w.cluster != nil {
-		for _, j := range w.cluster.BackupJobs {
-			targets = append(targets, j.Target)
-		}
-	}
-	return slices.ContainsFunc(targets, func(path string) bool { return filepath.IsAbs(path) && w.volumeOf(path) == v })
+	return slices.ContainsFunc(w.backupTargets(), func(path string) bool {
+		return filepath.IsAbs(path) && w.volumeOf(path) != nil && w.volumeOf(path).SharesDrive(v)
+	})
 }
 
 // spares returns the roomiest first.
@@ -153,7 +155,7 @@ func existing(path string) (dir string, err error) {
 	if dir, err = filepath.Abs(path); err != nil {
 		return "", err
 	}
-	if err := cmp.Or(fstab.CheckMounted(fstab.SystemFile, dir), systemd.CheckDiskPath(dir)); err != nil {
+	if err := cmp.Or(checkMounted(dir), systemd.CheckDiskPath(dir)); err != nil {
 		return "", err
 	}
 	if info, err := os.Stat(filepath.Dir(dir)); err != nil || !info.IsDir() {
@@ -162,11 +164,24 @@ func existing(path string) (dir string, err error) {
 	return dir, nil
 }
 
+func checkMounted(path string) error {
+	return cmp.Or(fstab.CheckMounted(fstab.SystemFile, path), fstab.CheckMounted(fstab.SystemFile, resolved(path)))
+}
+
+// resolved follows the symbolic links in the part of a path that exists.
+func resolved(path string) string {
+	path, _ = filepath.Abs(path) // "" without a working directory
+	if target, err := filepath.EvalSymlinks(path); err == nil || filepath.Dir(path) == path {
+		return target
+	}
+	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
+}
+
 // takeStore accepts a disk or a directory for the store.
 func (w *wizard) takeStore(path string) error {
 	if path == systemd.DataDir {
 		w.Node.Data = ""
-		return w.checkUnused(usedStoreDir(path))
+		return cmp.Or(checkMounted(path), w.checkUnused(usedStoreDir(path)))
 	}
 	dir, err := existing(path)
 	if err != nil {
@@ -178,7 +193,7 @@ func (w *wizard) takeStore(path string) error {
 	if err := w.checkUnused(cmp.Or(usedStoreDir(dir), usedPoolDir(dir))); err != nil {
 		return err
 	}
-	if setup.DataStateOf(dir) == setup.DataOther {
+	if setup.DataStateOf(dir) == setup.DataOther || hasRecoveredFiles(dir) {
 		dir = filepath.Join(dir, storeSubdir)
 	}
 	w.Node.Data = dir
@@ -203,6 +218,9 @@ func (w *wizard) takeDisks(paths []string) error {
 		if hasFiles(dir) {
 			dir = filepath.Join(dir, poolSubdir)
 		}
+		if err := w.checkPoolVolume(dir, known); err != nil { // it may be a link or a mount point
+			return err
+		}
 		if hasFiles(dir) {
 			return refusal("%s has other files: make an empty directory on that disk, and name that", escape.ShellWord(dir))
 		}
@@ -224,6 +242,8 @@ func (w *wizard) checkPoolVolume(dir string, others []string) error {
 		return refusal("%s is not on ext4, XFS, btrfs or ZFS", name)
 	case v == w.volumeOf(w.storeDir()):
 		return refusal("%s has the store, and a pool disk needs a file system of its own", name)
+	case w.getsBackups(v):
+		return refusal("%s is on the drive of the backups, which would then die with the data", name)
 	}
 	for _, other := range others {
 		if u := w.volumeOf(other); u != nil && !u.IsSystem && u.SharesDrive(v) {
@@ -242,7 +262,8 @@ func (w *wizard) checkUnused(dir string) error {
 	case w.config != nil:
 		return errors.New(errors.KindExist, "%s has been a pool disk; if it is one of this cluster, run: dfs disk add %[1]s", name)
 	case w.Token != nil:
-		return errors.New(errors.KindExist, "%s has data of dfs; to put a reinstalled box back, run: dfs join --replace TOKEN", name)
+		return errors.New(errors.KindExist, "%s has data of dfs; to put a reinstalled box back, run: dfs join --replace TOKEN\n"+
+			"to join as a new box, name other disks with --data and --disk", name)
 	}
 	return errors.New(errors.KindExist, "%s has data of dfs. To get its files back, run:\n%s\nand then dfs setup again. "+
 		"To start anew on other disks, name them with --data and --disk", escape.ShellWord(dir), w.adoptCommand())

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/cli/wizard/dialog"
 	"dfs/internal/observe/notify"
+	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
 )
 
@@ -36,8 +37,12 @@ func (w *wizard) interview(ctx context.Context) error {
 
 // checkSituation refuses a token or a flag that does not suit this machine.
 func (w *wizard) checkSituation(ctx context.Context) error {
-	if isGiven(w.Owner) && exec.CommandContext(ctx, "id", "--", w.Owner).Run() != nil { // id also knows a directory's users
-		return refusal("this machine has no user %q: give --owner the name of one, or none", w.Owner)
+	if isGiven(w.Owner) {
+		name, err := exec.CommandContext(ctx, "id", "--user", "--name", "--", w.Owner).Output() // id also knows LDAP's users
+		if err != nil {
+			return refusal("this machine has no user %q: give --owner the name of one, or none", w.Owner)
+		}
+		w.Owner = strings.TrimSpace(string(name))
 	}
 	if err := w.checkToken(); err != nil {
 		return err
@@ -53,6 +58,10 @@ func (w *wizard) checkSituation(ctx context.Context) error {
 		return refusal("with the role %s this machine only mounts: set up disks, encryption, backups and messages on a box", role)
 	case !w.isBox():
 		return nil
+	case w.isFirstBox() && isYes(w.Spread):
+		return refusal("--across boxes is for a third box, and this is the first: leave it out")
+	case w.BackupKeyFile != "" && !isGiven(w.Backup) && !w.asks():
+		return refusal("--backup-key-file needs --backup")
 	}
 	return w.checkNoEarlierNode()
 }
@@ -133,13 +142,14 @@ func (w *wizard) chooseSpread(ctx context.Context) error {
 	return err
 }
 
-// chooseTies runs once, because a second round must not repeat the questions.
+// chooseTies asks only with a new mount, so that a later run does not repeat the questions.
 func (w *wizard) chooseTies(ctx context.Context) error {
 	if w.Ties != nil {
 		return w.checkTies()
 	}
 	w.Ties = []string{}
-	if !w.asks() || !w.isBox() || w.mountDir() == "" {
+	isMountNew := w.mountDir() != "" && w.mountAt(w.mountDir()) == mountpoint.State{}
+	if !w.asks() || !w.isBox() || !isMountNew {
 		return nil
 	}
 	for _, s := range w.services {

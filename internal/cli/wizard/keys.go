@@ -36,17 +36,17 @@ func (w *wizard) checkKeyFile(kind keyKind, path string) error {
 	case path == "":
 		return nil
 	case hostfile.Exists(path):
-		return refusal("%s exists, and may be the only copy of another key: give %s a new name", name, kind.flag)
+		return refusal("%s exists, and may be the only copy of another key: give %s a new name; "+
+			"a key that an interrupted setup has left there is not used", name, kind.flag)
 	case unix.Access(filepath.Dir(path), unix.W_OK) != nil:
 		return refusal("%s %s: that directory is missing, or cannot be written", kind.flag, name)
 	}
-	abs, err := filepath.Abs(path)
 	for _, own := range append(w.poolDirs(), w.storeDir(), cmp.Or(w.mountDir(), defaultMount)) {
-		if isInside(abs, own) {
+		if isInside(path, own) {
 			return refusal("%s %s is inside dfs, and would be lost with it: give another place", kind.flag, name)
 		}
 	}
-	return err
+	return nil
 }
 
 // handOverKey returns once the key is in its file, or the owner has confirmed a copy.
@@ -55,12 +55,13 @@ func (w *wizard) handOverKey(ctx context.Context, kind keyKind, key, path string
 		if err := archive.WriteKeyFile(path, []byte(key+"\n")); err != nil {
 			return err
 		}
-		w.keyChores = append(w.keyChores, escape.Sprintf("Move %s away from this box. It is the %s. %s",
-			escape.ShellWord(path), kind.name, kind.purpose))
+		chore := escape.Sprintf("Move %s away from this box. It is the %s. %s", escape.ShellWord(path), kind.name, kind.purpose)
+		w.keyChores = append(w.keyChores, chore)
+		w.dialog.Item("      ", chore) // now too, because the run may not reach its end
 		return nil
 	}
 	w.dialog.Say("This is the " + kind.name + ". " + kind.purpose + " It is shown only now:\n\n  " + key + "\n\n" +
-		"Keep it away from this box, on paper or in a password manager.")
+		"If an interrupted setup has shown another, use this one. Keep it away from this box, on paper or in a password manager.")
 	err := w.dialog.Ask(ctx, "Type yes when you have done that:", "", func(answer string) error {
 		if isYes, _ := dialog.YesOrNo(answer); !isYes { // any other answer is a no
 			return refusal("setup waits for your yes; Ctrl-C ends it, and the key is then not used")
@@ -79,7 +80,9 @@ func (w *wizard) chooseEncryption(ctx context.Context) error {
 	case w.config != nil && isYes(w.Encrypt) && !setup.IsEncrypted(w.config):
 		return refusal("this cluster has data in the clear, so encrypting it means replacing each disk " +
 			"(see: dfs encryption enable --help)")
-	case w.config != nil && setup.IsEncrypted(w.config):
+	case w.config != nil && !setup.IsEncrypted(w.config):
+		return w.takeEncryption(false)
+	case w.config != nil:
 		return w.checkEncryptable(w.newDisks())
 	case w.config == nil && w.Token != nil && isYes(w.Encrypt):
 		return refusal("a further box is encrypted if its cluster is: leave out --encrypt")

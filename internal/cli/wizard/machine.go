@@ -47,9 +47,10 @@ type machine struct {
 // cluster is what the leader says.
 type cluster struct {
 	*admin.Status
-	pool     *admin.Pool // also if it is not enabled
-	upgrade  *admin.UpgradeStatus
-	notified []admin.NotifyTarget
+	pool      *admin.Pool // also if it is not enabled
+	upgrade   *admin.UpgradeStatus
+	notified  []admin.NotifyTarget
+	snapshots []admin.Snapshot
 }
 
 func checkHost() error {
@@ -127,9 +128,13 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 	if c.Leader == nil {
 		return nil, errors.New(errors.KindUnavailable, "%s", c.Summary())
 	}
-	if len(c.upgrade.Pending) == 0 {
-		c.notified, err = client.NotifyTargets(ctx)
+	if len(c.upgrade.Pending) > 0 {
+		return c, nil
 	}
+	if c.snapshots, err = client.Snapshots(ctx); err != nil {
+		return nil, err
+	}
+	c.notified, err = client.NotifyTargets(ctx)
 	return c, err
 }
 

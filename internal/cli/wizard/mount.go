@@ -1,14 +1,20 @@
 package wizard
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/hostfile/mountinfo"
+	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/dialog"
+	"dfs/internal/client/config"
 	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/systemd"
 )
@@ -39,7 +45,7 @@ func (w *wizard) chooseMount(ctx context.Context) error {
 	if w.Mount != "" {
 		return w.takeMount(w.Mount)
 	}
-	if i := slices.IndexFunc(w.mounts, func(m mountpoint.State) bool { return m.Unit != "" }); i >= 0 && w.config != nil {
+	if i := slices.IndexFunc(w.mounts, func(m mountpoint.State) bool { return m.Unit != "" && !w.isForeign(m.Dir) }); i >= 0 {
 		return w.takeMount(w.mounts[i].Dir)
 	}
 	err := w.takeMount(defaultMount)
@@ -57,26 +63,38 @@ func (w *wizard) takeMount(answer string) error {
 	if !filepath.IsAbs(answer) {
 		return refusal("the mount point must be an absolute path, such as %s, or none", defaultMount)
 	}
-	dir := filepath.Clean(answer)
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = resolved
-	}
+	dir := resolved(answer)
 	name := escape.ShellWord(dir)
 	isNested := func(own string) bool { return isInside(own, dir) || isInside(dir, own) }
 	switch isMounted := w.mountAt(dir).Mounted; {
-	case isMounted && w.config == nil:
-		return refusal("%s has a mount of another cluster: unmount it, or give another directory with --mount", name)
+	case isMounted && w.config == nil, w.isForeign(dir):
+		return refusal("%s is for another file system: give another directory with --mount", name)
 	case w.isBox() && slices.ContainsFunc(append(w.poolDirs(), w.storeDir()), isNested):
 		return refusal("%s is for the store or the pool: give another directory with --mount", name)
 	case !isMounted && !isEmpty(dir):
 		return refusal("%s is not empty, and a mount would hide its files: move them, or give another directory with --mount", name)
 	}
 	w.Mount = dir
-	return nil
+	return checkMounted(filepath.Dir(dir))
+}
+
+// isForeign reports whether a mount or a line of fstab puts anything but the whole of this machine's cluster at dir.
+func (w *wizard) isForeign(dir string) bool {
+	if m, isMounted := mountinfo.At(dir); isMounted && !m.IsDFS() && m.Type != "autofs" {
+		return true
+	}
+	for _, line := range fstab.OfTypes(fstab.SystemFile, "dfs", mountinfo.TypePlain, mountinfo.TypeBlock) {
+		if resolved(line.Point) == dir {
+			addrs, _ := parse.Addresses(line.Source) // none for a subdirectory
+			namesCluster := line.Source == "none" || w.config != nil && w.config.Owns(addrs)
+			return !namesCluster || cmp.Or(line.Value("config"), config.SystemDir) != config.SystemDir
+		}
+	}
+	return fstab.Lists(fstab.SystemFile, dir)
 }
 
 func isInside(path, dir string) bool {
-	below, err := filepath.Rel(dir, path)
+	below, err := filepath.Rel(resolved(dir), resolved(path))
 	return err == nil && filepath.IsLocal(below)
 }
 
@@ -110,13 +128,26 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 				shell("find", dir, "-maxdepth", "0", "-empty", "-user", "root", "-exec", "chown", w.Owner+":", "{}", "+"),
 				shell("sync", dir)}})
 	}
-	for _, unit := range w.Ties {
-		if !w.isTied(ctx, unit) {
-			p.add(step{title: "Tie " + unit + " to the mount, and restart it.", commands: append(
-				writeFile(unitsDir+unit+".service.d/with-dfs.conf", systemd.TieLines(dir)...),
-				shell("systemctl", "enable", unit), shell("systemctl", "restart", unit))})
+	for _, s := range w.services {
+		if slices.Contains(w.Ties, s.unit) && !w.isTied(ctx, s.unit) {
+			p.add(tieStep(ctx, s, dir, cmp.Or(m.Unit, systemd.MountUnit(dir))))
 		}
 	}
+}
+
+// tieStep first checks the mount, without which the service would stay down. It keeps a tie that the owner has written,
+// and leaves a disabled service off.
+func tieStep(ctx context.Context, s service, dir, mountUnit string) step {
+	lines, path := systemd.TieLines(dir), unitsDir+s.unit+".service.d/with-dfs.conf"
+	if old, _ := os.ReadFile(path); len(old) > 0 && string(old) != strings.Join(lines, "\n")+"\n" { // none without a file
+		path = strings.TrimSuffix(path, ".conf") + "-" + systemd.FstabUnit(dir) + ".conf"
+	}
+	commands := append([]command{shell("systemctl", "is-active", mountUnit)}, writeFile(path, lines...)...)
+	if !systemd.IsEnabled(ctx, s.unit) {
+		return step{title: "Tie " + s.title + " to the mount.", commands: append(commands, shell("systemctl", "daemon-reload"))}
+	}
+	return step{title: "Tie " + s.title + " to the mount, and restart it.",
+		commands: append(commands, shell("systemctl", "enable", s.unit), shell("systemctl", "restart", s.unit))}
 }
 
 // mountStep leaves a mount that was made by hand in place, because programs may be using it.

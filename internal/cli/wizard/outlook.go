@@ -8,6 +8,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/volume"
+	"dfs/internal/ops/backup/target"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
@@ -20,10 +21,10 @@ import (
 // usablePercent of the disks' free space holds data or parity. The rest is margins, and the heads of slots.
 const usablePercent = 95
 
-// poolVolumes leaves out the disks that are not mounted.
+// poolVolumes has one for each drive, and leaves out the disks that are not mounted.
 func (w *wizard) poolVolumes() (volumes []*volume.Volume) {
 	for _, dir := range w.poolDirs() {
-		if v := w.volumeOf(dir); v != nil && !v.IsSystem {
+		if v := w.volumeOf(dir); v != nil && !v.IsSystem && !slices.ContainsFunc(volumes, v.SharesDrive) {
 			volumes = append(volumes, v)
 		}
 	}
@@ -82,8 +83,15 @@ func (w *wizard) describeOutlook(p *plan) {
 	case w.isFirstBox() && store != nil:
 		p.outlook = append(p.outlook, "Without a pool, the store holds all files, up to about "+
 			parse.SizeText(space.EstimateOffer(0, store.FreeBytes))+". "+w.survivalText())
-	case w.config == nil && len(w.Token.Addrs) == 1:
+	case w.enablesPool():
+		p.outlook = append(p.outlook, "The pool will hold about as much as all boxes but the largest. Large files will "+
+			"survive the loss of any one box or disk.")
+	case w.config == nil && w.Token != nil && len(w.Token.Addrs) == 1:
 		p.outlook = append(p.outlook, "If this is the second box, both must run from now on, until you add a third.")
+	}
+	isHidden := func(v *volume.Volume) bool { return v.Kind == volume.Unknown }
+	if w.enablesPool() && w.isLoneBox() && slices.ContainsFunc(w.poolVolumes(), isHidden) {
+		p.outlook = append(p.outlook, "Setup cannot see the drives below each pool disk. Make sure that no two share one.")
 	}
 	if w.config == nil && store != nil && (store.Kind == volume.HardDisk || store.Kind == volume.Card) {
 		p.outlook = append(p.outlook, "The store is not on an SSD. That works, but small files and each fsync are slow.")
@@ -92,25 +100,24 @@ func (w *wizard) describeOutlook(p *plan) {
 
 // survivalText is for a lone box that gets its first pool, or stays without one.
 func (w *wizard) survivalText() string {
-	var survived, fatal []string
-	judge := func(day string, isSurvived bool) {
-		if isSurvived {
-			survived = append(survived, day)
-		} else {
-			fatal = append(fatal, day)
-		}
-	}
-	survived = append(survived, "a power cut", "deleted files")
+	survived := []string{"a power cut", "the deletion of files that a snapshot has"}
 	if w.enablesPool() {
-		judge("one dead pool disk", true)
+		survived = append(survived, "one dead pool disk")
 	}
-	judge("the death of the store's disk", w.enablesPool() && w.fitsStandby())
-	judge("the loss of the box", false)
-	text := "The box will survive " + listOf(survived, "and") + ". "
-	if isGiven(w.Backup) || len(w.jobs()) > 0 {
-		return text + "After " + listOf(fatal, "or") + ", only the last backup remains."
+	var storeLoss string
+	switch targets := w.backupTargets(); {
+	case w.enablesPool() && w.fitsStandby():
+		survived = append(survived, "the death of the store's disk, but for the last seconds")
+	case len(targets) > 0:
+		storeLoss = "If the store's disk dies, only the last backup remains. "
+	default:
+		storeLoss = "If the store's disk dies, your files are lost. "
 	}
-	return text + "Without a backup, " + listOf(fatal, "or") + " takes your files."
+	boxLoss := "Fire or theft takes all your files, because no backup leaves the box."
+	if slices.ContainsFunc(w.backupTargets(), target.IsURL) {
+		boxLoss = "After fire or theft, the last backup remains."
+	}
+	return "The box will survive " + listOf(survived, "and") + ". " + storeLoss + boxLoss
 }
 
 func listOf(items []string, conjunction string) string {
@@ -128,8 +135,13 @@ func (w *wizard) listChores(p *plan) {
 	}
 	var commands []string
 	for _, v := range w.volumes {
-		if !v.ReturnsAtBoot && slices.ContainsFunc(dirs, func(dir string) bool { return w.volumeOf(dir) == v }) {
-			commands = append(commands, v.FstabCommands()...)
+		switch isUsed := slices.ContainsFunc(dirs, func(dir string) bool { return w.volumeOf(dir) == v }); {
+		case !isUsed || v.ReturnsAtBoot:
+		case v.FstabCommand() == "":
+			p.chores = append(p.chores, "Left to you: /etc/fstab lacks "+escape.ShellWord(v.Point)+", so the node may start "+
+				"without it. Add its line; for ZFS, see \"Start\" in docs/guides/pool.md.")
+		default:
+			commands = append(commands, v.FstabCommand())
 		}
 	}
 	if len(commands) > 0 {
@@ -138,6 +150,10 @@ func (w *wizard) listChores(p *plan) {
 	}
 	if text := w.movingInText(); text != "" {
 		p.chores = append(p.chores, text)
+	}
+	if w.knowsCluster() && !w.hasPool() && !w.enablesPool() && len(w.poolDirs()) > 0 {
+		p.chores = append(p.chores, "The pool's disks are not in use yet. Parity needs two working drives in a lone box, "+
+			"or disks in two boxes. Add those, and run dfs setup again.")
 	}
 	switch {
 	case w.cluster == nil:

@@ -66,7 +66,7 @@ func (s step) lines() []string {
 // script is the plan for root's shell. What is no step is a comment.
 func (p *plan) script() string {
 	comment := func(text string) string { return dialog.Wrap("# ", "# ", text) + "\n" }
-	parts := []string{comment("The plan of dfs setup. Nothing was changed.")}
+	parts := []string{comment("The plan of dfs setup. Nothing was changed.") + "set -e\n"}
 	for _, s := range p.steps {
 		part := comment(strings.Join(s.lines(), "\n"))
 		for _, c := range s.commands {

@@ -17,9 +17,6 @@ import (
 	"dfs/internal/vocab/feature"
 )
 
-// schedule brings a removed file back for three to four weeks.
-var schedule = admin.SnapshotSchedule{Hourly: 24, Daily: 7, Weekly: 4}
-
 // planMembership makes the machine part of its cluster, with its disks.
 func (w *wizard) planMembership(p *plan) {
 	switch {
@@ -117,7 +114,11 @@ func (w *wizard) admitFlag() []string {
 
 func (w *wizard) placeLines() (lines []string) {
 	if w.config == nil {
-		lines = append(lines, "  store      "+escape.Line(w.storeDir()))
+		line := "  store      " + escape.Line(w.storeDir())
+		if v := w.volumeOf(w.storeDir()); v != nil && v.IsSystem {
+			line += ", beside the system"
+		}
+		lines = append(lines, line)
 	}
 	for _, dir := range w.newDisks() {
 		lines = append(lines, "  pool disk  "+escape.Line(dir))
@@ -150,7 +151,7 @@ func (w *wizard) enablesPool() bool {
 	case w.hasPool() || !w.knowsCluster():
 		return false
 	case w.isLoneBox():
-		return len(w.poolDirs()) > 1
+		return len(w.poolVolumes()) > 1
 	}
 	return w.cluster.otherBoxesWithDisks(w.config.ServerValue("id"))+min(len(w.poolDirs()), 1) > 1
 }
@@ -158,7 +159,7 @@ func (w *wizard) enablesPool() bool {
 func (w *wizard) planPool(p *plan) {
 	switch {
 	case w.enablesPool() && w.isLoneBox():
-		s := step{title: "Keep large files in the pool, with parity across its disks.", isNeeded: true,
+		s := step{title: "Keep large files in the pool, with parity across its disks.",
 			finality: shutsOut(blockstore.FeatureOneBox),
 			commands: []command{dfs("pool", "enable", "--parity", "1", "--across", "disks")}}
 		if w.fitsStandby() {
@@ -166,7 +167,7 @@ func (w *wizard) planPool(p *plan) {
 		}
 		p.add(s)
 	case w.enablesPool():
-		p.add(step{title: "Keep large files in the pool, with parity across the boxes.", isNeeded: true,
+		p.add(step{title: "Keep large files in the pool, with parity across the boxes.",
 			finality: shutsOut(blockstore.FeatureParity), commands: []command{dfs("pool", "enable", "--parity", "1")}})
 	case isYes(w.Spread) && w.hasPool() && w.cluster.pool.Home != "":
 		p.add(step{title: "Spread the data across the boxes, in the background.",
@@ -178,10 +179,21 @@ func (w *wizard) hasSchedule() bool {
 	return w.cluster != nil && w.cluster.Snapshots != nil && w.cluster.Snapshots.Schedule != admin.SnapshotSchedule{}
 }
 
+// keptCount leaves room for the snapshots of an earlier schedule and a new one, so that none of those expires at once.
+func (w *wizard) keptCount(period string, usual int) int {
+	if w.cluster == nil {
+		return usual
+	}
+	isOfOtherKind := func(s admin.Snapshot) bool { return !strings.HasPrefix(s.Name, "auto-"+period+"-") }
+	return max(usual, 1+len(slices.DeleteFunc(slices.Clone(w.cluster.snapshots), isOfOtherKind)))
+}
+
 func (w *wizard) planSnapshots(p *plan) {
 	if w.hasSchedule() {
 		return
 	}
+	schedule := admin.SnapshotSchedule{Hourly: w.keptCount("hourly", 24), Daily: w.keptCount("daily", 7),
+		Weekly: w.keptCount("weekly", 4)}
 	p.add(step{title: "Take a snapshot each hour.",
 		details: []string{escape.Sprintf("Keep %d hourly, %d daily and %d weekly ones. A deleted file takes its space until "+
 			"they have expired.", schedule.Hourly, schedule.Daily, schedule.Weekly)},
@@ -197,6 +209,8 @@ func (w *wizard) planNotify(p *plan) {
 	}
 	isSame := func(t admin.NotifyTarget) bool { return t.Destination == target.String() }
 	if w.cluster != nil && slices.ContainsFunc(w.cluster.notified, isSame) {
+		p.chores = append(p.chores, "Messages go to "+escape.Line(target.String())+" already. To try that, run dfs notify "+
+			"test. If its URL is wrong, see dfs notify ls and dfs notify rm.")
 		return
 	}
 	add, test, isAdded := dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test"), false

@@ -39,6 +39,16 @@ func (l Line) HasAny(options ...string) bool {
 	return slices.ContainsFunc(l.options, func(option string) bool { return slices.Contains(options, option) })
 }
 
+// Value returns the value of an option such as config=DIR, or "".
+func (l Line) Value(option string) string {
+	for _, o := range l.options {
+		if value, found := strings.CutPrefix(o, option+"="); found {
+			return value
+		}
+	}
+	return ""
+}
+
 // OfTypes returns the lines for these types of file system, from a file in the format of fstab(5).
 func OfTypes(file string, types ...string) (lines []Line) {
 	for _, e := range read(file) {

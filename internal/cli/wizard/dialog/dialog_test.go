@@ -44,7 +44,9 @@ func TestNoAnswerIsNoYes(t *testing.T) {
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
 	for name, ask := range map[string]func() (bool, error){
-		"Ctrl-D": func() (bool, error) { return New(strings.NewReader(""), io.Discard).Confirm(t.Context(), "Go on?", "yes") },
+		"Ctrl-D": func() (bool, error) {
+			return New(strings.NewReader(""), io.Discard).Confirm(t.Context(), "Go on?", "yes")
+		},
 		"Ctrl-C": func() (bool, error) { return New(silent, io.Discard).Confirm(interrupted, "Go on?", "yes") },
 	} {
 		if isYes, err := ask(); isYes || !errors.Is(err, errors.KindInterrupted) {

@@ -11,16 +11,19 @@ import (
 
 var fstabEscaper = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`)
 
-// FstabCommands returns root's commands that make the file system return at a boot.
-func (v *Volume) FstabCommands() (lines []string) {
+// FstabCommand returns the command that makes the file system return at a boot. It returns "" if one line cannot do
+// that, as for a bind mount, or for ZFS, which needs a change that also unmounts a dataset's children.
+func (v *Volume) FstabCommand() string {
 	options := "nofail"
-	if v.Type == "zfs" {
-		lines = append(lines, "zfs set mountpoint=legacy "+escape.ShellWord(v.Source))
-		options += ",x-systemd.requires=zfs-import.target"
+	switch {
+	case v.Type == "btrfs":
+		options += ",subvol=" + fstabEscaper.Replace(v.Root)
+	case v.Type == "zfs", v.Root != "/":
+		return ""
 	}
 	source := stableName("/dev/disk/by-uuid", v.Source)
 	line := strings.Join([]string{fstabEscaper.Replace(source), fstabEscaper.Replace(v.Point), v.Type, options, "0 0"}, " ")
-	return append(lines, "printf '\\n%s\\n' "+escape.ShellWord(line)+" | sudo tee -a "+fstab.SystemFile)
+	return `printf '\n%s\n' ` + escape.ShellWord(line) + " | sudo tee -a " + fstab.SystemFile
 }
 
 // stableName returns the UUID of a device, because its name may change at a boot. Without one, it returns the device.

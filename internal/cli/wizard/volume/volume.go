@@ -35,6 +35,7 @@ type Volume struct {
 	ID          string // as from diskspace.ID
 	Point, Type string
 	Source      string
+	Root        string   // the directory or subvolume that is mounted
 	Drives      []string // the kernel's names, or else the ID
 	Kind        Kind
 
@@ -118,7 +119,7 @@ func describe(m mountinfo.Mount) (*Volume, error) {
 		return nil, err
 	}
 	unit := uint64(st.Frsize)
-	v := &Volume{ID: id, Point: m.Point, Type: m.Type, Source: m.Source, Drives: disk.OS{}.Drives(m.Point),
+	v := &Volume{ID: id, Point: m.Point, Type: m.Type, Source: m.Source, Root: m.Root, Drives: disk.OS{}.Drives(m.Point),
 		SizeBytes: st.Blocks * unit, FreeBytes: st.Bavail * unit, UsedBytes: (st.Blocks - st.Bfree) * unit,
 		IsSystem: slices.Contains(systemPoints, m.Point)}
 	hasUnit := hostfile.Exists("/etc/systemd/system/" + systemd.FstabUnit(m.Point))
@@ -133,19 +134,25 @@ func describe(m mountinfo.Mount) (*Volume, error) {
 	return v, nil
 }
 
-// kindOf judges a RAID by its first drive.
+// kindOf judges a RAID by its worst drive.
 func kindOf(sysfs string, drives []string) Kind {
-	if len(drives) == 0 {
-		return Unknown
+	for _, worst := range []Kind{Removable, Card, HardDisk, SSD} {
+		if slices.ContainsFunc(drives, func(drive string) bool { return kindOfDrive(sysfs, drive) == worst }) {
+			return worst
+		}
 	}
-	dir, _ := filepath.EvalSymlinks(sysfs + "/block/" + drives[0]) // "" for an NVMe controller
+	return Unknown
+}
+
+func kindOfDrive(sysfs, drive string) Kind {
+	dir, _ := filepath.EvalSymlinks(sysfs + "/block/" + drive) // "" for an NVMe controller
 	rotational, _ := os.ReadFile(dir + "/queue/rotational")
 	switch {
 	case strings.Contains(dir, "/usb"):
 		return Removable
-	case strings.HasPrefix(drives[0], "mmcblk"):
+	case strings.HasPrefix(drive, "mmcblk"):
 		return Card
-	case strings.HasPrefix(drives[0], "nvme"), string(rotational) == "0\n":
+	case strings.HasPrefix(drive, "nvme"), string(rotational) == "0\n":
 		return SSD
 	}
 	return HardDisk

@@ -50,7 +50,8 @@ func TestKindOf(t *testing.T) {
 		must(t, os.WriteFile(dir+"/queue/rotational", []byte(rotational), 0o600))
 		must(t, os.Symlink(dir, filepath.Join(sysfs, "block", filepath.Base(path))))
 	}
-	for drives, want := range map[string]Kind{"sda": SSD, "sdb": HardDisk, "sdc": Removable, "mmcblk0": Card, "nvme0": SSD, "": Unknown} {
+	for drives, want := range map[string]Kind{"sda": SSD, "sdb": HardDisk, "sdc": Removable, "mmcblk0": Card, "nvme0": SSD,
+		"sda sdc": Removable, "": Unknown} {
 		if got := kindOf(sysfs, strings.Fields(drives)); got != want {
 			t.Errorf("%q is %s, want %s", drives, got, want)
 		}
@@ -65,10 +66,21 @@ func TestTheLineForFstabListsTheDisk(t *testing.T) {
 	if fstab.Lists(file, point) {
 		t.Fatal("the disk is listed already")
 	}
-	command := (&Volume{Source: "/dev/none", Point: point, Type: "xfs"}).FstabCommands()[0]
+	command := (&Volume{Source: "/dev/none", Point: point, Root: "/", Type: "xfs"}).FstabCommand()
 	must(t, exec.Command("sh", "-c", strings.Replace(command, "sudo tee -a "+fstab.SystemFile, "tee -a "+file, 1)).Run())
 	if !fstab.Lists(file, point) || !fstab.Lists(file, "/") {
 		t.Errorf("after %s, a disk is not listed", command)
+	}
+}
+
+func TestNoLineForFstabMountsSomethingElse(t *testing.T) {
+	for _, v := range []Volume{{Type: "zfs", Root: "/"}, {Type: "ext4", Root: "/photos"}} {
+		if command := v.FstabCommand(); command != "" {
+			t.Errorf("%+v gets %s", v, command)
+		}
+	}
+	if command := (&Volume{Type: "btrfs", Root: "/@data"}).FstabCommand(); !strings.Contains(command, "subvol=/@data") {
+		t.Errorf("a subvolume gets %s", command)
 	}
 }
 
