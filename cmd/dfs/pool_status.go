@@ -63,8 +63,8 @@ func newPoolStatusCommand(wait *time.Duration) *cobra.Command {
 
 func (o *operator) showPool(p *admin.Pool) {
 	if !p.Enabled {
-		o.printf("the pool is not enabled: add disks with dfs disk add DIR, then run dfs pool enable --parity 1; " +
-			"on one box, run dfs pool enable --parity 1 --across disks\n")
+		o.printf("the pool is not enabled: add disks with dfs disk add DIR, then run dfs pool enable --parity 1\n" +
+			"on one box, run: dfs pool enable --parity 1 --across disks\n")
 	} else {
 		space := parse.SizeText(p.UsedBytes) + " used, " + parse.SizeText(p.AvailableBytes) + " available"
 		if p.SnapshotBytes > 0 {

@@ -86,7 +86,7 @@ func look(ctx context.Context) (m *machine, err error) {
 		return m, nil
 	}
 	m.isEnabled = systemd.IsEnabled(ctx, systemd.Unit)
-	if err := checkStore(m.config.ServerValue("data")); err != nil || !systemd.IsActive(ctx, systemd.Unit) {
+	if err := checkStore(m.config.ServerValue("data"), m.volumes); err != nil || !systemd.IsActive(ctx, systemd.Unit) {
 		return m, err
 	}
 	m.cluster, err = askCluster(ctx, m.config)
@@ -94,19 +94,24 @@ func look(ctx context.Context) (m *machine, err error) {
 }
 
 // checkStore refuses the store of a node that only its owner can start.
-func checkStore(data string) error {
+func checkStore(data string, volumes []*volume.Volume) error {
 	if err := fstab.CheckMounted(fstab.SystemFile, data); err != nil {
 		return err
 	}
 	if state, _ := vault.At(data).State(); state == vault.Locked { // the node reports any error
 		return errors.New(errors.KindAccess, "the store is locked: run dfs unlock, and then dfs setup again")
 	}
-	if setup.DataStateOf(data) == setup.DataEmpty {
-		return errors.New(errors.KindNotExist, "this box has lost its store in %s; is that disk mounted? If it is new:\n"+
-			"on the only box, run: dfs node adopt --disk DIR, with each pool disk\n"+
-			"beside other boxes, run: dfs join --replace", escape.ShellWord(data))
+	if setup.DataStateOf(data) != setup.DataEmpty {
+		return nil
 	}
-	return nil
+	adopt := []string{"dfs", "node", "adopt"}
+	for _, v := range volumes {
+		if dir := usedPoolDir(v.Point); dir != "" {
+			adopt = append(adopt, "--disk", dir)
+		}
+	}
+	return errors.New(errors.KindNotExist, "this box has lost its store in %s; is that disk mounted? If it is new:\n"+
+		"beside other boxes, run: dfs join --replace\non the only box, run: %s", escape.ShellWord(data), shellWords(adopt))
 }
 
 func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error) {

@@ -122,7 +122,8 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 	case !works && !m.OnDemand:
 		p.add(step{title: "Mount " + escape.Line(dir) + " again.", commands: []command{shell("systemctl", "restart", m.Unit)}})
 	}
-	if isGiven(w.Owner) && w.knowsCluster() && (!works || isNewFileSystem(dir)) {
+	mayBeNew := w.isFirstBox() || w.cluster != nil && w.cluster.pool.UsedBytes == 0 && (!works || isNewFileSystem(dir))
+	if isGiven(w.Owner) && mayBeNew {
 		p.add(step{title: "Let " + escape.Line(w.Owner) + " own its top directory, if the file system is new.",
 			commands: []command{shell("mountpoint", dir),
 				shell("find", dir, "-maxdepth", "0", "-empty", "-user", "root", "-exec", "chown", w.Owner+":", "{}", "+"),

@@ -20,8 +20,10 @@ import (
 	"strings"
 
 	"dfs/admin"
+	"dfs/fuse"
 	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/cli/wizard/dialog"
 	"dfs/internal/ops/setup"
 )
@@ -62,6 +64,7 @@ type wizard struct {
 	Options
 	*machine
 	dialog     *dialog.Dialog
+	isSequel   bool     // this is the second round
 	passphrase string   // from PassphraseFile
 	recipient  string   // of the backup key that the owner has confirmed
 	keyChores  []string // for the key files that this run has written
@@ -81,6 +84,7 @@ func Run(ctx context.Context, opt Options) (*admin.Status, error) {
 	w := &wizard{Options: opt, dialog: dialog.New(opt.In, talk)}
 	p, err := w.round(ctx)
 	if err == nil && p.isDone && p.hasSequel {
+		w.isSequel = true
 		p, err = w.round(ctx)
 	}
 	if p.isDone || err == nil && len(p.steps) == 0 && !opt.DryRun {
@@ -104,7 +108,9 @@ func (w *wizard) round(ctx context.Context) (p *plan, err error) {
 		return p, err
 	}
 	if len(p.steps) == 0 {
-		w.dialog.Say("Setup has nothing to add.")
+		if !w.isSequel {
+			w.dialog.Say("Setup has nothing to add.")
+		}
 		return p, nil
 	}
 	p.show(w.dialog)
@@ -171,6 +177,9 @@ func (w *wizard) attempt(ctx context.Context, s step) error {
 
 // finish says what is left to the owner.
 func (w *wizard) finish(ctx context.Context, p *plan) *admin.Status {
+	if !w.isBox() && w.mountDir() != "" && fuse.Mounted(w.mountDir()) {
+		w.dialog.Say("The files are in " + escape.Line(w.mountDir()) + ".")
+	}
 	for _, text := range append(p.chores, w.keyChores...) {
 		w.dialog.Say(text)
 	}
