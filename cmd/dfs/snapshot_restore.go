@@ -31,7 +31,7 @@ type snapshotRestore struct {
 	*operator
 	name, path            string
 	delete, onlyMissing   bool
-	undeletes             bool // the run finds the name
+	undeletes             bool // the run finds the name, unless it is given
 	dryRun, asJSON        bool
 	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
 	result                restoreResult
@@ -98,7 +98,7 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 		return err
 	}
 	if r.undeletes {
-		if opt.Old, err = r.findRemoval(ctx, opt); err != nil {
+		if err := r.findRemoval(ctx, &opt); err != nil {
 			return err
 		}
 	}
@@ -126,10 +126,9 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 
 func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
 	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, OnlyMissing: r.onlyMissing,
-		OnlyRemoved: r.undeletes,
-		Change:      r.noteChange,
-		Progress:    func(done, total int) { r.progress.show("%d of %d files", done, total) },
-		Notice:      func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
+		Change:   r.noteChange,
+		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
+		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
 	var err error
 	if !r.undeletes {
 		if opt.Old, err = source.View(ctx, r.name); err != nil {

@@ -39,8 +39,10 @@ type restoreResult struct {
 	MissingQuotas []missingQuota `json:"missing_quotas,omitempty"`
 
 	// Of an undelete: the snapshot that it has chosen, and how many removed paths only others have.
-	Snapshot     string `json:"snapshot,omitempty"`
-	OtherRemoved int    `json:"other_removed,omitempty"`
+	Snapshot      string         `json:"snapshot,omitempty"`
+	OtherRemoved  int            `json:"other_removed,omitempty"`
+	OtherRemovals []otherRemoval `json:"other_removals,omitempty"`
+	MovedOut      int            `json:"moved_out,omitempty"` // see snaprestore.Removals
 }
 
 // missingQuota is a quota that has ended with its directory. A limit of 0 is none.
@@ -211,8 +213,8 @@ func (r *snapshotRestore) printAdvice(report snaprestore.Report, isFinished bool
 	if report.Replaced > 0 && r.dryRun && !r.delete {
 		r.printf("to bring back the missing paths and replace none, add --only-missing\n")
 	}
-	if others := r.result.OtherRemoved; others > 0 && isFinished {
-		r.printf("removed paths that only other snapshots have: %d; for the largest group of them, run the undelete once more\n", others)
+	if isFinished {
+		r.printLeftOut()
 	}
 	if undo := r.result.Undo; undo != "" {
 		if report.Replaced > 0 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,12 +21,14 @@ func newSnapshotUndeleteCommand(wait *time.Duration) *cobra.Command {
 		Long: `Bring back the removed files at or below PATH, which starts at the root of dfs. No file that
 exists is changed, and files that were renamed or moved stay where they are.
 
-If PATH itself is gone, it returns from the newest snapshot that has it. Otherwise the command
-takes the last snapshot before the largest removal below PATH. It says if other snapshots have
-more removed files. To choose the snapshot yourself, use dfs snapshot restore --only-missing.`,
+One run brings back one removal: the files whose last version is in the same snapshot. It takes
+the largest removal in the snapshots of the last 7 days. If they have none, or if PATH itself is
+gone, it takes the latest removal. A file never returns in an older version than its last one.
+The report lists the other removals, each with the command that brings it back.`,
 		Example: "  dfs snapshot undelete /photos\n  dfs snapshot undelete --dry-run /",
 	}
 	r := snapshotRestore{onlyMissing: true, undeletes: true}
+	c.Flags().StringVar(&r.name, "from", "", "bring back the removal that has followed the snapshot `NAME`")
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the changes, and make none")
 	c.Flags().BoolVar(&r.asJSON, "json", false, "print the result as JSON")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) (err error) {
@@ -37,31 +40,75 @@ more removed files. To choose the snapshot yourself, use dfs snapshot restore --
 	})
 }
 
-// findRemoval chooses the snapshot of an undelete.
-func (r *snapshotRestore) findRemoval(ctx context.Context, opt snaprestore.Options) (blockstore.View, error) {
+// findRemoval chooses the snapshot and the paths of an undelete.
+func (r *snapshotRestore) findRemoval(ctx context.Context, opt *snaprestore.Options) error {
 	list, err := r.client.Snapshots(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	list = slices.DeleteFunc(list, func(s admin.Snapshot) bool { return blockstore.View(s.Index) >= opt.Now })
 	if len(list) == 0 {
-		return 0, errors.New(errors.KindNotExist, "there is no snapshot, so only a backup can have the files: see "+
+		return errors.New(errors.KindNotExist, "there is no snapshot, so only a backup can have the files: see "+
 			"dfs backup extract --help; for the future, run: dfs snapshot schedule --hourly 24 --daily 7 --weekly 4")
 	}
 	snapshots := make([]blockstore.Snapshot, len(list))
 	for i, s := range list {
 		snapshots[i] = blockstore.Snapshot{Name: s.Name, View: blockstore.View(s.Index), Time: s.Time}
 	}
-	opt.Progress = func(done, total int) { r.progress.show("looking for removed files: %d of %d snapshots", done, total) }
-	found, err := snaprestore.FindRemoval(ctx, opt, snapshots)
+	search := *opt
+	search.Progress = func(done, total int) { r.progress.show("looking for removed files: %d of %d snapshots", done, total) }
+	found, err := snaprestore.FindRemovals(ctx, search, snapshots)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	r.name = found.Before.Name
-	r.result.Snapshot = r.name
-	r.result.OtherRemoved = found.OtherPaths
+	removal, err := r.chooseRemoval(found)
+	if err != nil {
+		return err
+	}
+	opt.Old = removal.Before.View
+	opt.Only = removal.Paths
 	if !r.asJSON {
-		r.printf("from the snapshot %s, taken %s\n", escape.Name(r.name), found.Before.Time.Local().Format(timeLayout))
+		r.printf("from the snapshot %s, taken %s\n", escape.Name(r.name), removal.Before.Time.Local().Format(timeLayout))
 	}
-	return found.Before.View, nil
+	return nil
+}
+
+// otherRemoval is a removal that an undelete leaves out.
+type otherRemoval struct {
+	Snapshot string `json:"snapshot"`
+	Paths    int    `json:"paths"`
+	example  string
+}
+
+// chooseRemoval also notes in the result what the choice leaves out.
+func (r *snapshotRestore) chooseRemoval(found snaprestore.Removals) (snaprestore.Removal, error) {
+	chosen := found.Choose(time.Now())
+	if r.name != "" {
+		chosen = slices.IndexFunc(found.List, func(o snaprestore.Removal) bool { return o.Before.Name == r.name })
+	}
+	if chosen < 0 {
+		return snaprestore.Removal{}, errors.New(errors.KindNotExist, "no snapshot named %q has the last version of a removed "+
+			"file; to list those that do, run: dfs snapshot undelete --dry-run %s", r.name, escape.ShellWord(r.path))
+	}
+	r.name = found.List[chosen].Before.Name
+	r.result.Snapshot = r.name
+	r.result.MovedOut = found.MovedOut
+	for i, o := range found.List {
+		if i != chosen {
+			other := otherRemoval{Snapshot: o.Before.Name, Paths: len(o.Paths), example: slices.Min(slices.Collect(maps.Keys(o.Paths)))}
+			r.result.OtherRemovals = append(r.result.OtherRemovals, other)
+			r.result.OtherRemoved += other.Paths
+		}
+	}
+	return found.List[chosen], nil
+}
+
+func (r *snapshotRestore) printLeftOut() {
+	for _, o := range r.result.OtherRemovals {
+		r.printf("removed paths left out: %d, such as %q; for them, run: dfs snapshot undelete --from %s %s\n",
+			o.Paths, o.example, escape.ShellWord(o.Snapshot), escape.ShellWord(r.path))
+	}
+	if moved := r.result.MovedOut; moved > 0 {
+		r.printf("paths that were moved elsewhere and then removed: %d; to find them, run: dfs snapshot undelete --dry-run /\n", moved)
+	}
 }

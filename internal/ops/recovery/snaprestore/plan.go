@@ -63,7 +63,6 @@ func (n *name) entry() restoring.Name { return restoring.Name{Dir: n.dir.live, B
 // file is an inode of the old snapshot that is no directory.
 type file struct {
 	ino       uint64
-	blocks    int64   // its size, with OnlyRemoved
 	names     []*name // in the old snapshot
 	elsewhere []*name // its present names below the path, other than those
 	choice    choice
@@ -94,8 +93,8 @@ func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error
 			f.elsewhere = nil // so that it does not move back
 		}
 	}
-	if opt.OnlyRemoved {
-		return p, p.keepOnlyRemoved(ctx, old, now)
+	if opt.Only != nil {
+		p.keepOnly(opt.Only)
 	}
 	return p, nil
 }

@@ -45,8 +45,8 @@ type Options struct {
 	Delete   bool
 	// OnlyMissing brings missing paths back, and changes no present one. It excludes Delete.
 	OnlyMissing bool
-	// OnlyRemoved narrows OnlyMissing: a file or directory that was renamed does not return.
-	OnlyRemoved bool
+	// Only, unless it is nil, narrows OnlyMissing to the paths of a Removal.
+	Only map[string]bool
 	// Revives says that the cluster has the feature that lets a file point to a snapshot's slots again.
 	Revives bool
 

@@ -5,144 +5,197 @@ import (
 	"context"
 	stderrors "errors"
 	"slices"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 )
 
-// Removal is the snapshot that an undelete restores from.
+// Removal has the removed paths whose last version is in one snapshot.
+//
+// An undelete brings back one removal. Files of different ages, such as a database and an old journal, may not fit together.
 type Removal struct {
 	Before blockstore.Snapshot
-	// OtherPaths counts the removed paths that only other snapshots have.
-	OtherPaths int
-}
-
-// FindRemoval chooses among snapshots, which are listed oldest first, and ignores opt.Old. If the path itself is gone, it
-// takes the newest snapshot that has it. Otherwise it takes the last one before the removal that has freed the most, so
-// that a temporary file which was removed later does not hide an rm -rf. It fails with KindNotExist if nothing is removed.
-//
-// An undelete never merges snapshots. Files of different ages, such as a database and an old journal, may not fit together.
-func FindRemoval(ctx context.Context, opt Options, snapshots []blockstore.Snapshot) (Removal, error) {
-	var best candidate
-	counted := countedPaths{paths: map[string]bool{}, inos: map[uint64]bool{}}
-	total := 0
-	opt.OnlyMissing, opt.OnlyRemoved = true, true
-	for i, s := range slices.Backward(snapshots) {
-		if opt.Progress != nil {
-			opt.Progress(len(snapshots)-1-i, len(snapshots))
-		}
-		opt.Old = s.View
-		p, err := makePlan(ctx, newSnapshot(opt.Store, opt.Old), newSnapshot(opt.Store, opt.Now), opt)
-		lacksPath := errors.Is(err, errors.KindNotExist)
-		hasExpired := stderrors.Is(removedMeanwhile(err), ErrSnapshotRemoved)
-		if lacksPath || hasExpired {
-			continue
-		} else if err != nil {
-			return Removal{}, err
-		}
-		removed := p.removedPaths()
-		paths, blocks := counted.add(removed)
-		total += paths
-		if isSettled := p.pathIsGone && best.paths > 0; !isSettled && blocks > best.blocks {
-			best = candidate{snapshot: s, paths: len(removed), blocks: blocks}
-		}
-	}
-	if best.paths == 0 {
-		return Removal{}, errors.New(errors.KindNotExist, "no snapshot has a removed file at or below %q (a file that was "+
-			"renamed or moved to a trash is not removed); PATH starts at the root of dfs, without the mount point", opt.Path)
-	}
-	return Removal{Before: best.snapshot, OtherPaths: max(0, total-best.paths)}, nil
-}
-
-// candidate is a snapshot that has removed paths.
-type candidate struct {
-	snapshot blockstore.Snapshot
-	paths    int
-	blocks   int64 // of those that no newer snapshot has
-}
-
-type removedPath struct {
-	path   string
-	ino    uint64
+	Paths  map[string]bool // for Options.Only
 	blocks int64
 }
 
-// countedPaths has what newer snapshots have shown. An older version or an older name of a file is no further removal.
-type countedPaths struct {
-	paths map[string]bool
+// Removals is what the snapshots have of the removed files at or below a path.
+type Removals struct {
+	List []Removal // newest first
+	// MovedOut counts the paths that were removed after a move to another place. A snapshot has them there.
+	MovedOut   int
+	pathIsGone bool
+}
+
+// Choose returns the index of the removal that the owner most likely means, or 0 if there is none.
+//
+// That is the largest one of the last week, so that neither an old cleanup nor a temporary file hides an rm -rf. It is the
+// latest one if the week has none, or if the path itself is gone.
+func (r Removals) Choose(now time.Time) (best int) {
+	const week = 7 * 24 * time.Hour
+	if r.pathIsGone {
+		return 0
+	}
+	for i, removal := range r.List {
+		if isRecent := now.Sub(removal.Before.Time) < week; isRecent && removal.blocks > r.List[best].blocks {
+			best = i
+		}
+	}
+	return best
+}
+
+// FindRemovals compares snapshots, which are listed oldest first, with opt.Now. It fails with KindNotExist if it finds none.
+func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snapshot) (Removals, error) {
+	s := search{opt: opt, next: opt.Now, isDir: map[string]bool{}, inos: map[uint64]bool{}}
+	for i, before := range slices.Backward(snapshots) {
+		if opt.Progress != nil {
+			opt.Progress(len(snapshots)-1-i, len(snapshots))
+		}
+		err := s.add(ctx, before)
+		if hasExpired(err) {
+			continue
+		} else if lacksPath := errors.Is(err, errors.KindNotExist); err != nil && !lacksPath {
+			return Removals{}, err
+		}
+		s.next = before.View
+	}
+	switch {
+	case len(s.found.List) > 0:
+		return s.found, nil
+	case s.found.MovedOut > 0:
+		return Removals{}, errors.New(errors.KindNotExist, "the files of %q were moved elsewhere before they were removed; "+
+			"to find their last versions, run: dfs snapshot undelete --dry-run /", opt.Path)
+	}
+	return Removals{}, errors.New(errors.KindNotExist, "no snapshot has a removed file at or below %q (a file that was "+
+		"renamed or moved to a trash is not removed); PATH starts at the root of dfs, without the mount point", opt.Path)
+}
+
+func hasExpired(err error) bool { return stderrors.Is(removedMeanwhile(err), ErrSnapshotRemoved) }
+
+// search visits the snapshots, newest first. An older version or an older name of a file is no further removal.
+type search struct {
+	opt   Options
+	found Removals
+	next  blockstore.View // the one visited last
+
+	// What the visited snapshots have, where they differ from the present.
+	isDir map[string]bool // by path
 	inos  map[uint64]bool
 }
 
-// add returns the number and the size of the paths that are new.
-func (c countedPaths) add(removed []removedPath) (paths int, blocks int64) {
-	for _, r := range removed {
-		if !c.paths[r.path] && !c.inos[r.ino] {
-			paths++
-			blocks += r.blocks
-		}
-	}
-	for _, r := range removed { // afterwards, so that each hard link counts
-		c.paths[r.path] = true
-		c.inos[r.ino] = true
-	}
-	return paths, blocks
+// oldPath is a path of a snapshot that may differ from the present.
+type oldPath struct {
+	path      string
+	dir       *directory // that has it
+	ino       uint64
+	isDir     bool
+	isMissing bool
 }
 
-// removedPaths lists what a plan with OnlyRemoved brings back.
-func (p *plan) removedPaths() (removed []removedPath) {
-	for _, d := range p.dirs {
-		if d.now == nil {
-			removed = append(removed, removedPath{path: d.path, ino: d.old.Ino, blocks: 1})
-		}
+// add notes the removal that has followed a snapshot.
+func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
+	opt := s.opt
+	opt.Old = before.View
+	old, now := newSnapshot(opt.Store, opt.Old), newSnapshot(opt.Store, opt.Now)
+	p, err := makePlan(ctx, old, now, opt)
+	if err != nil {
+		return err
 	}
-	for _, f := range p.files {
-		for _, n := range f.names {
-			if n.now == 0 {
-				removed = append(removed, removedPath{path: n.path(), ino: f.ino, blocks: f.blocks})
-			}
-		}
-	}
-	return removed
-}
-
-// keepOnlyRemoved drops from the plan what exists, under its old name or another one. A renamed file would return as a
-// copy, for which a full pool has no room.
-func (p *plan) keepOnlyRemoved(ctx context.Context, old, now snapshot) error {
-	isMissing := func(n *name) bool { return n.now == 0 && !n.isTaken }
-	for _, d := range p.dirs {
-		d.isListed = false
-	}
-	files := slices.DeleteFunc(p.files, func(f *file) bool { return !slices.ContainsFunc(f.names, isMissing) })
-	dirs := slices.DeleteFunc(p.dirs, func(d *directory) bool { return d.now != nil || d.isAbove || d.isTaken })
-	p.files, p.dirs, p.additions, p.addedDirs = nil, nil, nil, nil
+	paths := p.oldPaths()
+	missing := slices.DeleteFunc(slices.Clone(paths), func(o oldPath) bool { return !o.isMissing || s.hasNewerAt(o) })
 	var inos []uint64
-	for _, f := range files {
-		inos = append(inos, f.ino)
-	}
-	for _, d := range dirs {
-		inos = append(inos, d.old.Ino)
+	for _, o := range missing {
+		inos = append(inos, o.ino)
 	}
 	was, oldErr := old.footprints(ctx, inos)
 	is, nowErr := now.footprints(ctx, inos)
-	if err := cmp.Or(oldErr, nowErr); err != nil {
+	next, nextErr := newSnapshot(opt.Store, s.next).footprints(ctx, inos)
+	if hasExpired(nextErr) {
+		nextErr = nil
+	}
+	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
 		return err
 	}
+	removal := Removal{Before: before, Paths: map[string]bool{}}
+	for _, o := range missing {
+		exists := is[o.ino].links > 0
+		switch {
+		case exists && (o.isDir || is[o.ino].links >= was[o.ino].links):
+			// It was renamed. It would return as a copy, for which a full pool has no room.
+		case !exists && s.inos[o.ino]:
+			// A newer snapshot has it under another name.
+		case !exists && next[o.ino].links > 0:
+			s.found.MovedOut++
+		default:
+			removal.Paths[o.path] = true
+			removal.blocks += max(1, was[o.ino].blocks)
+		}
+	}
+	if len(removal.Paths) > 0 {
+		s.found.List = append(s.found.List, removal)
+	}
+	s.found.pathIsGone = p.pathIsGone
+	s.remember(paths)
+	return nil
+}
+
+func (s *search) remember(paths []oldPath) {
+	for _, o := range paths {
+		s.inos[o.ino] = true
+		if _, isKnown := s.isDir[o.path]; !isKnown {
+			s.isDir[o.path] = o.isDir
+		}
+	}
+}
+
+// hasNewerAt reports whether a visited snapshot has the path, or has a file in place of a directory above it.
+func (s *search) hasNewerAt(o oldPath) bool {
+	for d := o.dir; d != nil; d = d.parent {
+		if isDir, isKnown := s.isDir[d.path]; isKnown && !isDir && d.now == nil {
+			return true
+		}
+	}
+	_, isKnown := s.isDir[o.path]
+	return isKnown
+}
+
+func (p *plan) oldPaths() (paths []oldPath) {
+	for _, d := range p.dirs {
+		isMissing := d.now == nil && !d.isAbove && !d.isTaken
+		paths = append(paths, oldPath{path: d.path, dir: d.parent, ino: d.old.Ino, isDir: true, isMissing: isMissing})
+	}
+	for _, f := range p.files {
+		for _, n := range f.names {
+			paths = append(paths, oldPath{path: n.path(), dir: n.dir, ino: f.ino, isMissing: n.now == 0 && !n.isTaken})
+		}
+	}
+	return paths
+}
+
+// keepOnly drops from the plan all but some missing paths, the directories above them, and their present hard links.
+func (p *plan) keepOnly(paths map[string]bool) {
+	isWanted := func(n *name) bool { return paths[n.path()] }
+	dirs, files := p.dirs, p.files
+	p.files, p.dirs, p.additions, p.addedDirs = nil, nil, nil, nil
 	for _, d := range dirs {
-		if is[d.old.Ino].links == 0 {
+		d.isListed = false
+	}
+	for _, d := range dirs {
+		if paths[d.path] {
 			p.list(d)
 		}
 	}
 	for _, f := range files {
-		if links := is[f.ino].links; links > 0 && links >= was[f.ino].links {
+		if !slices.ContainsFunc(f.names, isWanted) {
 			continue
 		}
-		f.blocks = max(1, was[f.ino].blocks)
+		f.names = slices.DeleteFunc(f.names, func(n *name) bool { return n.now == 0 && !isWanted(n) })
 		p.files = append(p.files, f)
 		for _, n := range f.names {
 			p.list(n.dir)
 		}
 	}
-	return nil
 }
 
 // footprint is the number of an inode's names, and its size as a quota counts it.

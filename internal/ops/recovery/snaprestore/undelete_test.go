@@ -3,6 +3,7 @@ package snaprestore
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -40,20 +41,25 @@ func (l *timeline) take(name string) {
 	l.list = append(l.list, blockstore.Snapshot{Name: name, View: l.snapshot()})
 }
 
-func (l *timeline) find(path string) (Removal, error) {
+func (l *timeline) find(path string) (Removals, error) {
 	store := logical.Store{Reader: expiringReader{l.snapshots, l.expired}, Pool: l.disk.Pool()}
-	return FindRemoval(ctx, Options{Store: store, Now: l.snapshot(), Path: path}, l.list)
+	return FindRemovals(ctx, Options{Store: store, Now: l.snapshot(), Path: path}, l.list)
 }
 
 // undelete checks the choice, restores from it, and checks that no pooled data was copied.
 func (l *timeline) undelete(path, wantSnapshot string, wantOthers int) {
 	l.t.Helper()
-	found, err := l.find(path)
+	all, err := l.find(path)
 	must(l.t, err)
-	if found.Before.Name != wantSnapshot || found.OtherPaths != wantOthers {
-		l.t.Fatalf("%+v, want %s and %d other paths", found, wantSnapshot, wantOthers)
+	found := all.List[all.Choose(time.Time{})]
+	others := -len(found.Paths)
+	for _, removal := range all.List {
+		others += len(removal.Paths)
 	}
-	report := l.restoreAsForecast(found.Before.View, Options{Path: path, Revives: true, OnlyMissing: true, OnlyRemoved: true})
+	if found.Before.Name != wantSnapshot || others != wantOthers {
+		l.t.Fatalf("%s of %+v, want %s and %d other paths", found.Before.Name, all, wantSnapshot, wantOthers)
+	}
+	report := l.restoreAsForecast(found.Before.View, Options{Path: path, Revives: true, OnlyMissing: true, Only: found.Paths})
 	if report.Copied+report.Kept+report.Replaced+report.Removed+len(report.Failures) > 0 {
 		l.t.Errorf("%+v", report)
 	}
@@ -154,4 +160,94 @@ func TestUndeletePassesOverASnapshotThatExpires(t *testing.T) {
 	l.removeAll("/album")
 	l.expired = l.list[0].View
 	l.undelete("/album", "last", 0)
+}
+
+// wait makes all snapshots older. The present is the zero time.
+func (l *timeline) wait(days time.Duration) {
+	for i := range l.list {
+		l.list[i].Time = l.list[i].Time.Add(-days * 24 * time.Hour)
+	}
+}
+
+// cleanUp takes the snapshot "cleanup", and makes a large removal after it.
+func (l *timeline) cleanUp() {
+	l.writePooled("/album/large", 5, 20)
+	l.take("cleanup")
+	l.removeAll("/album/large")
+}
+
+func TestUndeletePrefersARecentRemovalToALargerOldOne(t *testing.T) {
+	l := newTimeline(t)
+	l.cleanUp()
+	l.wait(21)
+	l.write("/album/note", 0, 7, 9000)
+	l.take("last")
+	want := l.tree()["/album/note"]
+	l.removeAll("/album/note")
+	l.write("/album/temporary", 0, 1, 10)
+	l.take("too late")
+	l.removeAll("/album/temporary")
+	l.undelete("/album", "last", 2)
+	if got := l.tree()["/album/note"]; !got.equals(want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestUndeleteTakesTheLatestOfOldRemovals(t *testing.T) {
+	l := newTimeline(t)
+	l.cleanUp()
+	l.take("last")
+	l.wait(8)
+	l.removeAll("/album/note")
+	l.undelete("/album", "last", 1)
+	l.undelete("/album", "cleanup", 0)
+}
+
+func TestUndeleteNeverReturnsAnOlderVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		edit     func(*timeline)
+		lastPath string
+	}{
+		"in place": {func(*timeline) {}, "/album/note"},
+		"saved by a rename": {func(l *timeline) {
+			l.write("/album/new", 0, 7, 10)
+			l.rename("/album/new", "/album/note")
+		}, "/album/note"},
+		"renamed": {func(l *timeline) { l.rename("/album/note", "/album/text") }, "/album/text"},
+		"in place of a directory": {func(l *timeline) {
+			l.removeAll("/album/summer")
+			l.rename("/album/note", "/album/summer")
+		}, "/album/summer"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTimeline(t)
+			l.cleanUp()
+			c.edit(l)
+			l.write(c.lastPath, 0, 8, 9000)
+			l.take("last")
+			want := l.tree()
+			l.removeAll(c.lastPath)
+			l.undelete("/album", "cleanup", 1)
+			l.undelete("/album", "last", 0)
+			l.wantNothingRemoved("/album")
+			l.removeAll("/album/large")
+			if got := l.tree(); !slices.Equal(got.paths(), want.paths()) || !got[c.lastPath].equals(want[c.lastPath]) {
+				t.Errorf("%v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestUndeleteLeavesOutAFileThatWasRemovedElsewhere(t *testing.T) {
+	l := newTimeline(t)
+	l.rename("/album/note", "/trash/note")
+	l.write("/trash/note", 0, 7, 9000)
+	l.take("last")
+	l.removeAll("/trash/note")
+	l.wantNothingRemoved("/album")
+	l.removeAll("/album/one")
+	if found, err := l.find("/album"); err != nil || found.MovedOut != 1 || len(found.List) != 1 {
+		t.Errorf("%+v, %v", found, err)
+	}
+	l.undelete("/", "last", 0)
 }
