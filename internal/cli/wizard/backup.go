@@ -105,7 +105,7 @@ func (w *wizard) takeBackup(answer string) (err error) {
 	if isKeyDue && w.BackupKeyFile != "" && filepath.Clean(w.BackupKeyFile) == filepath.Clean(w.RecoveryKeyFile) {
 		return refusal("the backup key needs a file of its own: give --backup-key-file another name")
 	}
-	if v := w.volumeOf(answer); !a.Remote() && w.BackupKeyFile != "" && v != nil && v == w.volumeOf(resolved(w.BackupKeyFile)) {
+	if v := w.volumeOf(answer); w.BackupKeyFile != "" && v != nil && v == w.volumeOf(resolved(w.BackupKeyFile)) {
 		return refusal("the backup key must not lie on the disk of the backups: give --backup-key-file another place")
 	}
 	if isKeyDue && hostfile.Exists(w.BackupKeyFile) {

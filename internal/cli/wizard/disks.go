@@ -66,7 +66,12 @@ func usedStoreDir(dir string) string {
 
 func hasRepository(dir string) bool { return repo.At(target.Address{Path: dir}) }
 
-func (w *wizard) volumeOf(path string) *volume.Volume { return volume.Find(w.volumes, path) }
+func (w *wizard) volumeOf(path string) *volume.Volume {
+	if !filepath.IsAbs(path) { // such as a URL
+		return nil
+	}
+	return volume.Find(w.volumes, path)
+}
 
 func (w *wizard) storeDir() string {
 	if w.config != nil {
@@ -92,7 +97,7 @@ func (w *wizard) isSpare(v *volume.Volume) bool {
 
 func (w *wizard) getsBackups(v *volume.Volume) bool {
 	return slices.ContainsFunc(w.backupTargets(), func(path string) bool {
-		return filepath.IsAbs(path) && w.volumeOf(path) != nil && w.volumeOf(path).SharesDrive(v)
+		return w.volumeOf(path) != nil && w.volumeOf(path).SharesDrive(v)
 	})
 }
 
