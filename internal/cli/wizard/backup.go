@@ -19,6 +19,7 @@ import (
 	"dfs/internal/client/backupjob"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
 )
 
 // firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
@@ -160,6 +161,8 @@ func (w *wizard) planBackup(p *plan) {
 		case j.Node != w.config.ServerValue("id"):
 		case j.HasLostCredentials() || !setup.HasJobCredentials(w.config, j.ID):
 			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
+		case filepath.IsAbs(j.Target) && hasRepository(j.Target) && !systemd.HasAdoptedRepository(j.Target):
+			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its directory again, and run it.", j.Settings))
 		case j.LastGood.IsZero() && !j.Running:
 			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",
 				commands: []command{dfs("backup", "job", "run", j.Name)},

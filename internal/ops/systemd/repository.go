@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/hostfile"
 )
 
 // AdoptRepository is AdoptDisk for a backup repository on the file system at mountPoint.
@@ -19,11 +21,17 @@ func AdoptRepository(ctx context.Context, dir, mountPoint string) (undo func() e
 	}
 	// exFAT has no owners, and NFS may refuse root. The node's own trial decides whether it can write.
 	given := GiveDataDir(ctx, dir) == nil
-	file := fmt.Sprintf("%s/backup-%.8x.conf", filepath.Dir(dataDropIn), sha256.Sum256([]byte(dir)))
-	return addDropIn(ctx, file, dropInText("a backup repository", opened), func() error {
+	return addDropIn(ctx, repositoryDropIn(dir), dropInText("a backup repository", opened), func() error {
 		if err := giveBack(dir, &before); given {
 			return err
 		}
 		return nil
 	})
+}
+
+// HasAdoptedRepository reports whether AdoptRepository has run for dir on this system.
+func HasAdoptedRepository(dir string) bool { return hostfile.Exists(repositoryDropIn(dir)) }
+
+func repositoryDropIn(dir string) string {
+	return fmt.Sprintf("%s/backup-%.8x.conf", filepath.Dir(dataDropIn), sha256.Sum256([]byte(dir)))
 }
