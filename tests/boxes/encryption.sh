@@ -30,9 +30,9 @@ check_unlocked() {
 
 read_recovery_key() { recovery_key=$(grep -oE 'AGE-SECRET-KEY-1\w+' "$out/run/output"); }
 
-# disk_in_fstab NAME DIR mounts a new disk, also at each boot.
+# disk_in_fstab NAME DIR [SIZE] mounts a new disk, also at each boot.
 disk_in_fstab() {
-	pool_disk "$1" "$2"
+	pool_disk "$1" "$2" ext4 "${3:-}"
 	on "$1" "echo '/${device##*/} $2 ext4 nofail 0 0' >>/etc/fstab && systemctl daemon-reload"
 }
 

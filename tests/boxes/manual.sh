@@ -30,14 +30,20 @@ fill_in() {
 }
 
 # enter MACHINE LINE [INPUT] runs a line, on the machine of its prompt if it has one. The output is kept for printed.
+# The prompt NAME$ is that of the owner, who has a terminal.
 enter() {
-	local machine=$1 line=$2 token
-	if [[ $line =~ ^([a-z0-9]+)#\ (.*) ]]; then
+	local machine=$1 line=$2 prompt='#' token
+	if [[ $line =~ ^([a-z0-9]+)([#$])\ (.*) ]]; then
 		machine=${BASH_REMATCH[1]}
-		line=${BASH_REMATCH[2]}
+		prompt=${BASH_REMATCH[2]}
+		line=${BASH_REMATCH[3]}
 	fi
-	echo "$machine# $line"
-	on "$machine" "$(fill_in "$line")" <<<"${3:-$password$'\n'$password}" 2>&1 | tee "$out/run/output" || return
+	echo "$machine$prompt $line"
+	if [ "$prompt" = '$' ]; then
+		as_owner "$machine" "$(fill_in "$line")" || return
+	else
+		on "$machine" "$(fill_in "$line")" <<<"${3:-$password$'\n'$password}" 2>&1 | tee "$out/run/output" || return
+	fi
 	if token=$(grep -oE -m 1 'dfs1[a-z0-9]{40,}' "$out/run/output"); then stands_for[TOKEN]=$token; fi
 }
 

@@ -3,6 +3,12 @@
 
 # start_webhook collects the cluster's notifications in the file messages on the desktop.
 start_webhook() {
+	serve_webhook
+	on box1 'dfs notify add --after 2s http://desk:8080/'
+	eventually on box1 'dfs notify test'
+}
+
+serve_webhook() {
 	cat >"$out/run/desk/root/webhook" <<-'PERL'
 		use IO::Socket::INET;
 		$| = 1;
@@ -15,8 +21,6 @@ start_webhook() {
 		}
 	PERL
 	on desk 'systemd-run --unit webhook --property StandardOutput=truncate:/root/messages perl /root/webhook'
-	on box1 'dfs notify add --after 2s http://desk:8080/'
-	eventually on box1 'dfs notify test'
 }
 
 stop_webhook() {

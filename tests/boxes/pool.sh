@@ -3,9 +3,9 @@
 
 declare -A pool_device # by NAME:DIR
 
-# pool_disk NAME DIR [TYPE] mounts a new disk.
+# pool_disk NAME DIR [TYPE [SIZE]] mounts a new disk.
 pool_disk() {
-	new_device "${3:-ext4}" 2G
+	new_device "${3:-ext4}" "${4:-2G}"
 	pool_device[$1:$2]=$device
 	mount_pool_disk "$1" "$2"
 }

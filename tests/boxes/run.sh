@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the Debian package and the manual on several machines, each a container with its own systemd: tests/boxes/run.sh
 #
-#   STEPS     what follows the README's lines: any of the steps below, in that order (default: all)
+#   STEPS     what follows the first cluster: any of the steps below, in that order (default: all)
 #   ROUNDS    how often the step failover cuts off the box of its database (default: 5)
 #   PACKAGE   the package to test (default: one built from this tree)
 #   MIRROR    the Debian mirror of the base image

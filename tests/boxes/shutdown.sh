@@ -26,11 +26,8 @@ unit_of() {
 
 # add_mount WAY NAME DIR mounts by hand, by fstab or by unit. The login that mounts ends before the mount is used.
 add_mount() {
-	local line
 	if [ "$1" = hand ]; then
-		line=$(find_line README.md 'desk# mkdir -p /mnt/dfs')
-		line=${line#desk# }
-		on "$2" "${line//\/mnt\/dfs/$3}"
+		on "$2" "mkdir -p $3 && dfs mount $3"
 	else
 		list_mount "$@"
 		on "$2" "systemctl start $(unit_of "$1" "$3")"

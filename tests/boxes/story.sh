@@ -4,8 +4,8 @@ set -Eeuo pipefail
 [ $$ = 1 ] || { echo "run this with: make test-boxes" >&2; exit 2; }
 out=$1
 shift
-for part in machines manual notify backup shares household recipes pool disaster readme shutdown mountpoint encryption \
-	docker services; do
+for part in machines manual terminal notify backup shares household recipes pool disaster readme shutdown mountpoint \
+	encryption docker services; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
@@ -48,22 +48,27 @@ install_boxes() {
 join_boxes() {
 	local name
 	install_boxes
-	type_line README.md 'dfs init' box1
-	type_line README.md '--role node' box1
+	enter box1 'apt install ./dfs_*.deb && dfs init --data /srv/dfs'
+	enter box1 'dfs token create --role node --uses 2'
 	for name in box2 box3; do enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs TOKEN'; done
 }
 
 mount_and_back_up() {
 	on box1 'mount --mkdir -t tmpfs usb /media/usb'
-	follow README.md 'Mount it elsewhere'
-	follow README.md 'Take a snapshot and a backup'
+	enter box1 'dfs token create --role mount'
+	enter desk 'apt install ./dfs_*.deb && dfs login TOKEN && mkdir -p /mnt/dfs && dfs mount /mnt/dfs'
+	enter desk 'echo hello >/mnt/dfs/notes'
+	enter box1 'dfs snapshot create monday'
+	enter desk 'rm /mnt/dfs/notes'
+	enter box1 'dfs snapshot restore --only-missing monday /notes'
+	enter box1 'dfs backup init /media/usb/dfs && dfs backup /media/usb/dfs'
 	on desk 'grep hello /mnt/dfs/notes && head -c 16M /dev/urandom >large && cp large /mnt/dfs && sync /mnt/dfs'
 	on box1 'dfs backup verify /media/usb/dfs && test -d /media/usb/dfs/roots'
 }
 
 # The first cluster has no pool yet, so that step_pool enables one on existing files.
 first_steps() {
-	say "the README's lines, without its disks"
+	say "three boxes and a desktop, by single commands"
 	make_network
 	make_login_key
 	join_boxes

@@ -11,7 +11,24 @@ import (
 	"dfs/tests/harness"
 )
 
-// owner types the commands of the README and of the guides.
+// The README's cluster, by the commands that dfs setup stands for.
+const (
+	oneBox = `
+    box1# dfs init --data /srv/dfs
+    box1# for d in /srv/disk[123]; do mkdir $d/pool && dfs disk add $d/pool; done
+    box1# dfs pool enable --parity 1 --across disks
+    box1# mkdir -p /mnt/dfs && dfs mount /mnt/dfs`
+	threeBoxesAndDesktop = `
+    box1# dfs token create --role node --uses 2
+    box2# dfs join --data /srv/dfs --disk /srv/disk1 TOKEN
+    box3# dfs join --data /srv/dfs --disk /srv/disk1 TOKEN
+    box1# dfs pool set --across boxes
+    box1# dfs token create --role mount
+    desk# dfs login TOKEN
+    desk# mkdir -p /mnt/dfs && dfs mount /mnt/dfs`
+)
+
+// owner types commands as the guides write them.
 type owner struct {
 	*site
 	boxes map[string]*box
@@ -23,16 +40,21 @@ var (
 	tokenForm  = regexp.MustCompile(`dfs1\w+`)
 )
 
-// follow runs the commands below a heading, each on the box of its prompt. It returns their output.
-func (o *owner) follow(page, heading string) (output string) {
+// follow enters the commands below a heading.
+func (o *owner) follow(page, heading string) {
 	o.t.Helper()
 	_, section, _ := strings.Cut(string(readFile(o.t, "../../"+page)), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	commands := promptForm.FindAllStringSubmatch(section, -1)
-	if len(commands) == 0 {
+	if !promptForm.MatchString(section) {
 		o.t.Fatalf("%s has no commands below %q", page, heading)
 	}
-	for _, command := range commands {
+	o.enter(section)
+}
+
+// enter runs the commands of a text, each on the box of its prompt. It returns their output.
+func (o *owner) enter(text string) (output string) {
+	o.t.Helper()
+	for _, command := range promptForm.FindAllStringSubmatch(text, -1) {
 		adapt := strings.NewReplacer("apt install ./dfs_*.deb && ", "", "/srv/dfs", store, "/srv", "/mnt", "~", o.files,
 			"TOKEN", o.token, "dfs init", "dfs init --encrypt", "dfs node adopt", typed(o.key)+"dfs node adopt")
 		printed := o.boxes[command[1]].run(adapt.Replace(command[2]), "")
@@ -47,7 +69,7 @@ func (o *owner) follow(page, heading string) (output string) {
 	return output
 }
 
-// TestFromOneBoxToThree follows the README with encryption, and with files on the first box's unequal disks.
+// TestFromOneBoxToThree builds the README's cluster with encryption, and with files on the first box's unequal disks.
 func TestFromOneBoxToThree(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -69,8 +91,7 @@ func TestFromOneBoxToThree(t *testing.T) {
 		o.verify(s.a)
 	})
 	s.step("three boxes", func() {
-		o.follow("README.md", "Grow to three")
-		o.follow("README.md", "Mount it elsewhere")
+		o.enter(threeBoxesAndDesktop)
 		o.addFilm(desk, "during-the-switch")
 		o.awaitHealthy()
 		s.a.run("dfs fsck && dfs compare", "")
@@ -88,7 +109,7 @@ func (o *owner) startAndMoveIn() {
 	o.a.plugNew("/mnt/disk3", "256M")
 	o.a.run(`for d in /mnt/disk?; do mkdir $d/media && echo $d >$d/media/note &&
 		for film in 1 2 3 4; do head -c 5M /dev/urandom >$d/media/$film; done; done`, "")
-	o.key = keyIn(o.t, o.follow("README.md", "Start on one box"))
+	o.key = keyIn(o.t, o.enter(oneBox))
 	o.follow("docs/guides/moving-in.md", "Move")
 	o.a.run("dfs umount /mnt/move && find /mnt/disk?/media -type f | wc -l", `(?m)^0$`)
 	o.a.run("wc -l "+o.sums(), "^15 ")
