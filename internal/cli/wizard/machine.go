@@ -25,6 +25,10 @@ import (
 // standbyWait is how long the last status waits for the first standby. That of a new store takes a second or two.
 const standbyWait = 10 * time.Second
 
+// listingWait is how long the leader may take to list a new node's disks, which it hears of one by one. It is short,
+// because the settings also name forgotten disks, which never appear.
+const listingWait = 3 * time.Second
+
 // tieable are the services that setup offers to tie to the mount.
 var tieable = []service{{"docker", "Docker"}, {"smbd", "Samba"}}
 
@@ -124,7 +128,7 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 	if c.upgrade, err = client.UpgradeStatus(ctx); err != nil { // it waits for a leader
 		return nil, err
 	}
-	if c.pool, err = settledPool(ctx, client); err != nil {
+	if c.pool, err = settledPool(ctx, client, own); err != nil {
 		return nil, err
 	}
 	if c.Status, err = client.StatusWithLeader(ctx); err != nil {
@@ -144,7 +148,7 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 }
 
 // settledPool gives a new leader a moment to hear of the disks, and to build a first standby.
-func settledPool(ctx context.Context, client *admin.Client) (*admin.Pool, error) {
+func settledPool(ctx context.Context, client *admin.Client, own *config.Config) (*admin.Pool, error) {
 	const pause = 200 * time.Millisecond
 	for began := time.Now(); ; {
 		pool, err := client.PoolStatus(ctx)
@@ -152,10 +156,21 @@ func settledPool(ctx context.Context, client *admin.Client) (*admin.Pool, error)
 			return nil, err
 		}
 		isBusy := pool.Settling || pool.Standby != nil && pool.Standby.State == report.StandbyBuilding
+		isBusy = isBusy || time.Since(began) < listingWait && !listsDisks(pool, own.ServerValue("id"), own.Disks())
 		if !isBusy || time.Since(began) > standbyWait || retry.Sleep(ctx, pause) != nil {
 			return pool, nil
 		}
 	}
+}
+
+func listsDisks(pool *admin.Pool, id string, dirs []string) bool {
+	var listed []string
+	if node := (&cluster{pool: pool}).poolNode(id); node != nil {
+		for _, d := range node.Disks {
+			listed = append(listed, d.Path)
+		}
+	}
+	return !slices.ContainsFunc(dirs, func(dir string) bool { return !slices.Contains(listed, dir) })
 }
 
 // settledStatus returns nil if there is none, because dfs status says why.

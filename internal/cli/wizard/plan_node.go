@@ -77,7 +77,11 @@ func (w *wizard) initStep() step {
 		if err != nil || len(opt.Disks) == 0 { // a node without disks does not report
 			return err
 		}
-		return node.AwaitDisks(ctx)
+		if err := node.AwaitDisks(ctx); err != nil {
+			return err
+		}
+		_, err = askCluster(ctx, node.Config) // it waits for the other disks
+		return err
 	}
 	return s
 }

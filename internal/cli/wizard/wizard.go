@@ -99,7 +99,9 @@ func (w *wizard) round(ctx context.Context) (p *plan, err error) {
 	if w.machine, err = look(ctx); err != nil {
 		return p, err
 	}
-	if err := w.interview(ctx); err != nil {
+	if err := w.interview(ctx); err != nil && w.isSequel {
+		return p, fmt.Errorf("%w\nthe steps above are done; dfs setup continues with what is missing", err)
+	} else if err != nil {
 		return p, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	p = w.plan(ctx)

@@ -62,8 +62,8 @@ func OfTypes(file string, types ...string) (lines []Line) {
 // Lists reports whether a file in the format of fstab(5) mounts something at point, which has no symbolic links, at boot.
 func Lists(file, point string) bool {
 	return slices.ContainsFunc(read(file), func(e entry) bool {
-		target, _ := filepath.EvalSymlinks(e.point) // "" is no point
-		return target == point && !slices.Contains(e.options, "noauto")
+		target, _ := filepath.EvalSymlinks(e.point) // "" for a directory that systemd has yet to make
+		return cmp.Or(target, e.point) == point && !slices.Contains(e.options, "noauto")
 	})
 }
 

@@ -1,0 +1,45 @@
+package wizard
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"dfs/admin"
+	"dfs/internal/pool/report"
+)
+
+func TestANewScheduleExpiresNoEarlierSnapshot(t *testing.T) {
+	c := &cluster{Status: new(admin.Status)}
+	for day := range 60 {
+		c.snapshots = append(c.snapshots, admin.Snapshot{Name: fmt.Sprint("auto-daily-", day)})
+	}
+	w, p := &wizard{machine: &machine{cluster: c}}, new(plan)
+	w.planSnapshots(p)
+	if got, want := p.steps[0].commands[0].String(), "dfs snapshot schedule --hourly 24 --daily 61 --weekly 4"; got != want {
+		t.Errorf("the plan has %q; want %q", got, want)
+	}
+}
+
+func TestAReportOfOneDiskIsNotAll(t *testing.T) {
+	pool := &admin.Pool{Nodes: []admin.PoolNode{{ID: "box1", Disks: []report.Disk{{Path: "/b"}}}}}
+	if listsDisks(pool, "box1", []string{"/a", "/b"}) || listsDisks(pool, "box2", []string{"/b"}) {
+		t.Error("an unlisted disk passes for listed")
+	}
+	if !listsDisks(pool, "box1", []string{"/b"}) || !listsDisks(pool, "box2", nil) {
+		t.Error("setup would wait for nothing")
+	}
+}
+
+// A service that is tied to a failed mount would stay down.
+func TestATieFirstChecksTheMount(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // without systemctl, each service is disabled
+	s := tieStep(t.Context(), service{"no-such-service", "None"}, "/mnt/dfs", "dfs-mount@mnt-dfs.service")
+	if got, want := s.commands[0].words, []string{"systemctl", "is-active", "dfs-mount@mnt-dfs.service"}; !slices.Equal(got, want) {
+		t.Errorf("the step begins with %q; want %q", got, want)
+	}
+	starts := func(c command) bool { return slices.Contains(c.words, "enable") || slices.Contains(c.words, "restart") }
+	if slices.ContainsFunc(s.commands, starts) {
+		t.Errorf("the step starts a disabled service: %v", s.commands)
+	}
+}
