@@ -123,13 +123,13 @@ func TestDryRunIsAScript(t *testing.T) {
 func TestUnreachableBackupTarget(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	machine.Need(t, machine.Program("ssh-keygen"))
+	machine.Need(t, machine.Program("ssh-keygen"), machine.Program("/usr/sbin/sshd"))
 	b := newLoneBox(t)
 	b.plugThree()
 	b.run("mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 && "+
 		"echo [127.0.0.1]:2222 $(cat .ssh/id_ed25519.pub) >.ssh/known_hosts", "")
-	// Nothing listens on the box's own loopback.
-	const target = " --backup sftp://ann@127.0.0.1:2222/dfs --backup-key-file " + keys + "/backup"
+	// Nothing listens on the box's own loopback yet.
+	const target = " --backup sftp://ann@127.0.0.1:2222/var/lib/far/dfs --backup-key-file " + keys + "/backup"
 	b.fails(sudo+"dfs setup --yes"+withDisks+target, "(?s)refused.*the other steps are done")
 	b.wantProtection(protection.SiteLoss, protection.Unnoticed)
 	b.wantMount()
@@ -140,6 +140,17 @@ func TestUnreachableBackupTarget(t *testing.T) {
 	s.answers("Try this step again", "yes")
 	s.answers("Try this step again", "")
 	s.ends(1)
+
+	t.Log("the server comes up")
+	b.run("mkdir /run/sshd && install -d -o ann /var/lib/far && install -m 644 .ssh/id_ed25519.pub /run/authorized && "+
+		"echo 'ann:*:1::::::' >>/etc/shadow && /usr/sbin/sshd -f /dev/null -h $PWD/.ssh/id_ed25519 -o ListenAddress=127.0.0.1:2222 "+
+		"-o AuthorizedKeysFile=/run/authorized -o 'Subsystem=sftp internal-sftp'", "")
+	b.run("dfs setup --yes"+target+" --notify "+b.newWebhook().url, "Move "+keys+"/backup away")
+	b.wantProtection()
+	b.run("dfs backup verify --identity "+keys+"/backup /var/lib/far/dfs", "")
+	s = b.onTerminal(sudo + "dfs setup")
+	s.shows(nothingToAdd)
+	s.ends(0)
 }
 
 func TestExpiredToken(t *testing.T) {
