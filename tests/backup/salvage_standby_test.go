@@ -16,7 +16,7 @@ import (
 	"dfs/tests/harness"
 )
 
-// copyAsStandby kills a node, and copies its store to a disk.
+// copyAsStandby kills a node, and copies its store.
 func copyAsStandby(t *testing.T, n *harness.Node, path string) {
 	t.Helper()
 	n.Kill()
@@ -48,7 +48,7 @@ func TestSalvageFindsAStandby(t *testing.T) {
 	old, newer, draft := box.Disks[0].Dir+"/standby-7", box.Disks[1].Dir+"/standby-1", box.Disks[1].Dir+"/standby-8.tmp"
 	expect.WriteFile(t, local+"/letter", "words")
 	c.Do(t, "cp", local+"/letter", "dfs:/letter")
-	trees := map[string]map[string]string{}
+	trees, aside := map[string]map[string]string{}, t.TempDir() // a running node would take the standbys over
 	for i, standby := range []string{old, newer, draft} {
 		name := []string{"first", "second", "third"}[i]
 		if i > 0 {
@@ -61,7 +61,10 @@ func TestSalvageFindsAStandby(t *testing.T) {
 		c.WaitPooled((i + 1) << 20)
 		c.Do(t, "snapshot", "create", name)
 		trees[standby] = harness.Hashes(t, local)
-		copyAsStandby(t, box, standby)
+		copyAsStandby(t, box, filepath.Join(aside, filepath.Base(standby)))
+	}
+	for standby := range trees {
+		smalldisk.Run(t, "cp", "-r", "--sparse=always", filepath.Join(aside, filepath.Base(standby)), standby)
 	}
 	remount := func(flags uintptr) {
 		for _, d := range box.Disks {
