@@ -16,8 +16,6 @@ const (
 
 // newStandbySite makes one encrypted box with a passphrase, whose standby has all files.
 func newStandbySite(t *testing.T) *site {
-	tier.Long(t)
-	t.Parallel()
 	s := &site{t: t, network: harness.NewNetwork(t, 1), sizes: roomy, files: t.TempDir()}
 	s.a = s.newBox("a")
 	s.nodes = []*box{s.a}
@@ -63,6 +61,8 @@ func (s *site) checkUnlocksWith(secret string) {
 
 // TestDeadSSDWithOnlyThePassphrase keeps /etc. Its first attempt fails amid the copy, and then the power does.
 func TestDeadSSDWithOnlyThePassphrase(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
 	s := newStandbySite(t)
 	a := s.a
 	a.run("dfs login --config /var/lib/login "+a.token("mount")+" && sync -f /var/lib", "")
@@ -99,6 +99,8 @@ func TestDeadSSDWithOnlyThePassphrase(t *testing.T) {
 
 // TestDeadSSDWithOnlyTheRecoveryKey also loses /etc, and kills the first attempt.
 func TestDeadSSDWithOnlyTheRecoveryKey(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
 	s := newStandbySite(t)
 	a := s.a
 	a.replaceSSD("encrypt")
@@ -118,6 +120,8 @@ func TestDeadSSDWithOnlyTheRecoveryKey(t *testing.T) {
 }
 
 func TestNewSSDThatCannotBeEncrypted(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
 	s := newStandbySite(t)
 	a := s.a
 	a.replaceSSD("^encrypt")
