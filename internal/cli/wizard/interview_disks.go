@@ -129,7 +129,7 @@ func (w *wizard) chooseDisks(ctx context.Context) error {
 	w.showVolumes()
 	q := question{text: "Which ones join the pool?", proposal: w.numbersOf(proposed...),
 		intro: "The pool holds the large files. Its disks may differ in size, and each needs a drive of its own. " +
-			"Files that are on them stay. Leave out a disk that is to take the backups."}
+			"Files that are on them stay. If you want one of them for backups, leave it out."}
 	return w.settle(ctx, "", q, func(answer string) error {
 		if dialog.IsNone(answer) {
 			return w.takeDisks(nil)

@@ -187,5 +187,6 @@ func (w *wizard) movingInText() string {
 	default:
 		text += "They fit: the pool grows as they move, to about " + parse.SizeText(size) + ". "
 	}
-	return text + "To move them safely, follow \"Move\" in docs/guides/moving-in.md."
+	return text + "Copy them to the mount, and run sync on the mount before you delete the originals. " +
+		"Without room for both, follow docs/guides/moving-in.md of dfs's source."
 }

@@ -131,7 +131,7 @@ func (w *wizard) placeLines() (lines []string) {
 }
 
 func shutsOut(features blockstore.Features) string {
-	return "It shuts out the nodes and full mounts of " + feature.ShutOut(features) + "."
+	return "It deletes no file, but the cluster then shuts out dfs " + feature.ShutOut(features) + "."
 }
 
 // planFeatures leaves revival to a step that enables a pool across disks.
