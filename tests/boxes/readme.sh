@@ -33,6 +33,7 @@ start_on_one_box() {
 	disk_in_fstab box1 /srv/disk2 512M
 	disk_in_fstab box1 /srv/backup
 	on box1 'head -c 8M /dev/urandom >/srv/disk1/film'
+	on box1 'systemctl --quiet enable --now smbd' # as its package leaves it
 	plug_blank_disk
 	serve_webhook
 	answers=(['Which one gets the store?']='' ['Which ones join the pool?']='/srv/disk1 /srv/disk2 /srv/disk3'
