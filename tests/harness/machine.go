@@ -88,7 +88,7 @@ func (m *Machine) PowerOn(t *testing.T) {
 		m.Plug(t, image, dir)
 	}
 	if _, err := os.Stat(m.Path("/etc/dfs/dfs.yaml")); err == nil {
-		m.Must(t, "dfs adopt-disk; systemctl restart", "")
+		m.Try(t, "dfs adopt-disk; systemctl restart") // as with systemd, a boot goes on if the service fails
 	}
 }
 

@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/advice"
@@ -182,12 +185,24 @@ func giveTree(dir string, uid, gid int) error {
 	if err := root.Chmod(".", 0o700); err != nil {
 		return err
 	}
-	return fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
+	if err := fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		return root.Lchown(path, uid, gid)
-	})
+	}); err != nil {
+		return err
+	}
+	return syncFileSystem(root)
+}
+
+// syncFileSystem makes new owners durable. After a power cut, the service would otherwise start without its directories.
+func syncFileSystem(root *os.Root) error {
+	dir, err := root.Open(".")
+	if err != nil {
+		return err
+	}
+	return cmp.Or(os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd()))), dir.Close())
 }
 
 // writeDataDropIn writes the drop-in for dataDir to file, or removes file if dataDir needs none.
