@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"dfs/internal/cli/wizard/dialog"
 )
 
 // helpColumns is the width of dfs --help and of the topics of dfs help.
@@ -97,26 +99,13 @@ func listCommands(root *cobra.Command, sections []helpSection) string {
 		list.WriteString(section.title + "\n")
 		for _, name := range section.names {
 			if c := subcommand(root, name); c != nil {
-				list.WriteString(wrapAfter(fmt.Sprintf("  %-*s ", width, name), c.Short))
+				label := fmt.Sprintf("  %-*s  ", width, name)
+				list.WriteString(dialog.Fill(helpColumns, label, strings.Repeat(" ", len(label)), c.Short) + "\n")
 			}
 		}
 		list.WriteString("\n")
 	}
 	return list.String()
-}
-
-// wrapAfter fills lines of helpColumns with text, in a column to the right of label.
-func wrapAfter(label, text string) string {
-	var lines strings.Builder
-	line := label
-	for word := range strings.FieldsSeq(text) {
-		if len(line)+1+len(word) > helpColumns {
-			lines.WriteString(line + "\n")
-			line = strings.Repeat(" ", len(label))
-		}
-		line += " " + word
-	}
-	return lines.String() + line + "\n"
 }
 
 // omitCluster takes the optional cluster out of a usage line, if a configuration supplies it.

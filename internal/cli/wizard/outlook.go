@@ -117,15 +117,15 @@ func (w *wizard) survivalText() string {
 	if slices.ContainsFunc(w.backupTargets(), target.IsURL) {
 		boxLoss = "After fire or theft, the last backup remains."
 	}
-	return "The box will survive " + listOf(survived, "and") + ". " + storeLoss + boxLoss
+	return "The box will survive " + listOf(survived) + ". " + storeLoss + boxLoss
 }
 
-func listOf(items []string, conjunction string) string {
+func listOf(items []string) string {
 	last := len(items) - 1
 	if last < 1 {
 		return strings.Join(items, "")
 	}
-	return strings.Join(items[:last], ", ") + " " + conjunction + " " + items[last]
+	return strings.Join(items[:last], ", ") + " and " + items[last]
 }
 
 func (w *wizard) listChores(p *plan) {
@@ -177,7 +177,7 @@ func (w *wizard) movingInText() string {
 	if len(points) == 0 {
 		return ""
 	}
-	text := "The " + parse.SizeText(otherBytes) + " of files on " + listOf(points, "and") + " are NOT protected until you " +
+	text := "The " + parse.SizeText(otherBytes) + " of files on " + listOf(points) + " are NOT protected until you " +
 		"move them into dfs. "
 	switch size := w.poolBytes(true); {
 	case !w.enablesPool() || !w.isLoneBox():

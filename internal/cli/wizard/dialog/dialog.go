@@ -15,7 +15,7 @@ import (
 	"dfs/internal/base/escape"
 )
 
-const columns = 79
+const promptColumns = 79
 
 // Dialog is a conversation. A failed write is not reported, because the terminal is the only place for the report.
 type Dialog struct {
@@ -37,9 +37,12 @@ func (d *Dialog) Item(label, text string) {
 	d.Line(Wrap(label, strings.Repeat(" ", utf8.RuneCountInString(label)), text))
 }
 
-// Wrap breaks a text at spaces. Its first line begins with first, and each other one with rest.
+// Wrap is Fill for a dialog, whose prompts need the last column for the cursor.
+func Wrap(first, rest, text string) string { return Fill(promptColumns, first, rest, text) }
+
+// Fill breaks a text at spaces. Its first line begins with first, and each other one with rest.
 // A line that begins with a space is a command, and stays whole.
-func Wrap(first, rest, text string) string {
+func Fill(columns int, first, rest, text string) string {
 	var lines []string
 	line := first
 	for paragraph := range strings.SplitSeq(escape.Text(text), "\n") {
