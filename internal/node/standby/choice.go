@@ -14,7 +14,7 @@ import (
 	"dfs/internal/pool/slot"
 )
 
-// choice is the owner's word on the standby. With the zero value, the node chooses the disk.
+// choice is the value of dfs pool set --standby. With the zero value, the node chooses the disk.
 type choice struct {
 	Off  bool        `json:"off,omitempty"`
 	Disk slot.DiskID `json:"disk,string,omitempty"`

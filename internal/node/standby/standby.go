@@ -275,7 +275,7 @@ func removeStandby(dir string) error {
 
 // passphraseWrap is what is known of a disk's wrap for the passphrase.
 type passphraseWrap struct {
-	isKept bool // for public, or it is being written
+	isKept bool // the disk has the wrap for public, or is getting it
 	public string
 	isBusy bool
 }
