@@ -25,6 +25,7 @@ type farm struct {
 	addrs  []string
 	mounts []*farmMount
 	spaces int
+	size   int // the number of nodes; 0 means farmNodes
 
 	namespaceOf map[string]string   // the path of a process's network namespace, by the name of its log
 	enrolFlags  [farmNodes][]string // further flags of each node's dfs init or dfs join
@@ -57,7 +58,7 @@ func startFarm(c config, name string) (*farm, error) {
 
 // chooseAddresses finds a free port for each node.
 func (f *farm) chooseAddresses() error {
-	for range farmNodes {
+	for range cmp.Or(f.size, farmNodes) {
 		l, err := net.Listen("tcp", f.host+":0")
 		if err != nil {
 			return err

@@ -99,13 +99,14 @@ func main() {
 		"awaygaps leaves out the gaps above 5 minutes divided by it;\n"+
 		"it also divides the files and the time of the set link, and the pause of farrest")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
-		"plain-pool (with a pool, without TLS), before and before-pool (dfs and pool with the binary of -before),\n"+
+		"plain-pool (with a pool, without TLS), parity (with TLS and parity 1), box (one node with TLS, three disks and parity 1),\n"+
+		"before-X (one of these with the binary of -before; before is before-dfs),\n"+
 		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+
 		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+
-		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs")
+		"dfs-0.5ms (dfs with a round trip of 0.5 ms between its machines), moosefs, glusterfs, mergerfs")
 	flag.StringVar(&c.boxes, "boxes", "", fmt.Sprint("measure on boxes with their own links and disks: all, encryption, or some of ", boxLayouts,
 		";\n-run then chooses from ", boxLoadNames()))
-	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the systems \"before\" and \"before-pool\"")
+	flag.StringVar(&c.before, "before", "", "another dfs binary, measured as the systems \"before\" and \"before-X\"")
 	flag.StringVar(&c.tree, "tree", "", "the source tree to unpack (default: Go's, or its directory crypto in the set far)")
 	flag.Float64Var(&c.seconds, "seconds", 2, "the length of the rows that are bounded by time")
 	flag.Int64Var(&c.warmMiB, "warm", -1, "MiB that each system writes before the rows write, sync and sync16 (-1: 512 divided by -shrink)")

@@ -78,7 +78,13 @@ func (m *mounted) measure(ctx context.Context, plan workload.Group, report repor
 	}
 	syscall.Sync() // the previous system's dirty pages must not slow this one
 	site := workload.Site{Dir: m.dir, Sizes: m.c.sizes(), Cold: m.cold, Observe: m.observe, Disposable: true}
-	return site.Run(ctx, plan, func(row workload.Row, value float64, err error) { report(row, value, m.last, err) })
+	return site.Run(ctx, plan, func(row workload.Row, value float64, err error) {
+		used := m.last
+		if row.Unit == workload.OpsPerSecond && used.operations == 0 {
+			used.operations = value * used.seconds
+		}
+		report(row, value, used, err)
+	})
 }
 
 func (m *mounted) observe(row workload.Row) func() {

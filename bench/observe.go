@@ -23,6 +23,27 @@ type costs struct {
 	seconds  float64
 	cpu      map[string]float64 // seconds by process
 	requests map[string]int64   // FUSE requests by operation
+
+	switches   int64   // context switches of all processes
+	operations float64 // 0 unless the row counts operations
+}
+
+// operationCost is what the servers and the mounts together use for one operation. The workload's own use is not in it.
+type operationCost struct {
+	CPUMillis       float64 `json:"cpu_ms"`
+	ContextSwitches float64 `json:"context_switches"`
+}
+
+// perOperation returns the zero value if there are no operations, or no processes.
+func (c costs) perOperation() (each operationCost) {
+	if c.operations == 0 {
+		return each
+	}
+	for _, seconds := range c.cpu {
+		each.CPUMillis += 1000 * seconds / c.operations
+	}
+	each.ContextSwitches = float64(c.switches) / c.operations
+	return each
 }
 
 // observe starts to count the costs of some processes and of the dfs mount at dir, if there is one. With a prefix, it
@@ -37,11 +58,17 @@ func observe(processes []process, dir, profilePrefix string) func() costs {
 	if len(profiles) > 0 {
 		time.Sleep(50 * time.Millisecond) // net/http/pprof does not report that a profile has started
 	}
-	requestsBefore, cpuBefore, start := fuseRequests(dir), cpuTimes(processes), time.Now()
+	requestsBefore := fuseRequests(dir)
+	switchesBefore, cpuBefore, start := switchCounts(processes), cpuTimes(processes), time.Now()
 	return func() costs {
 		c := costs{seconds: time.Since(start).Seconds(), cpu: map[string]float64{}, requests: map[string]int64{}}
 		for name, used := range cpuTimes(processes) {
 			c.cpu[name] = (used - cpuBefore[name]).Seconds()
+		}
+		for pid, after := range switchCounts(processes) {
+			if before, ok := switchesBefore[pid]; ok {
+				c.switches += max(after-before, 0) // a thread that ends takes its count with it
+			}
 		}
 		for _, p := range profiles {
 			p.stop()
@@ -68,6 +95,17 @@ func cpuTimes(processes []process) map[string]time.Duration {
 		}
 	}
 	return times
+}
+
+// switchCounts returns the context switches so far, by pid.
+func switchCounts(processes []process) map[int]int64 {
+	counts := map[int]int64{}
+	for _, p := range processes {
+		if count, err := contextSwitches(p.pid); err == nil {
+			counts[p.pid] = count
+		}
+	}
+	return counts
 }
 
 // fuseRequests returns the counts of .dfs/stats, or none for another file system. Reading the file adds a few requests.

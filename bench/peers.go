@@ -35,6 +35,10 @@ type peer struct {
 
 func storeName(i int) string { return fmt.Sprint("store", i) }
 
+func notInstalled(program string) error {
+	return fmt.Errorf("%s is not installed (scripts/setup.sh peers installs it)", program)
+}
+
 // peerSystem runs a peer in a sandbox.
 type peerSystem struct {
 	peer
@@ -47,7 +51,7 @@ var _ system = (*peerSystem)(nil)
 func (s *peerSystem) start(dir string) error {
 	for _, program := range s.programs {
 		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%s is not installed (scripts/setup.sh peers installs it)", program)
+			return notInstalled(program)
 		}
 	}
 	for i := range peerCopies {

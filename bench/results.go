@@ -64,9 +64,10 @@ type figure struct {
 	Run    string    `json:"run,omitempty"` // a label that the figures of one run share
 
 	// The costs of the timed part of the last round.
-	Seconds    float64            `json:"seconds,omitempty"`
-	CPUSeconds map[string]float64 `json:"cpu_seconds,omitempty"`
-	Requests   map[string]int64   `json:"fuse_requests,omitempty"`
+	Seconds      float64            `json:"seconds,omitempty"`
+	CPUSeconds   map[string]float64 `json:"cpu_seconds,omitempty"`
+	Requests     map[string]int64   `json:"fuse_requests,omitempty"`
+	PerOperation operationCost      `json:"per_operation,omitzero"`
 }
 
 // readResults returns empty results if the file does not exist.

@@ -95,16 +95,17 @@ func describeRow(row workload.Row) rowResult {
 }
 
 func rowRunsOn(row, system string) bool {
+	system, _ = cutBefore(system)
 	switch specOf(row).set {
 	case setSharing:
-		return system != systemLoopback && system != systemLocal
+		return system != systemLoopback && system != systemLocal && system != systemMergerFS
 	case setCPU:
-		ours := []string{systemDFS, systemTLS, systemPool, systemPlainPool, systemBefore, systemBeforePool}
-		return slices.Contains(ours, system)
+		_, isOurs := dfsSystems[system]
+		return isOurs
 	case setTools:
-		return system == systemDFS || system == systemTLS || system == systemBefore
+		return system == systemDFS || system == systemTLS
 	case setScale:
-		return system == systemDFS || system == systemBefore
+		return system == systemDFS
 	}
 	return true
 }
@@ -116,6 +117,7 @@ func (m *mounted) groups() []workload.Group {
 	groups := workload.Groups(m.tree)
 	groups[0] = m.withCPURow(groups[0], "write", "written")
 	groups[0] = m.withCPURow(groups[0], "read", "read cold")
+	groups[0] = m.withPooledFile(groups[0])
 	return slices.Concat(groups, m.listingGroups(), []workload.Group{m.copyRows()}, sharingGroups(m.withSecondMount),
 		[]workload.Group{m.scaleRows()})
 }

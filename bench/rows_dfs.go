@@ -45,6 +45,19 @@ func (m *mounted) withCPURow(g workload.Group, name, verb string) workload.Group
 		}})
 }
 
+// withPooledFile adds a step before randread. On a dfsSystem with a pool, it fails unless the large file gets there.
+func (m *mounted) withPooledFile(g workload.Group) workload.Group {
+	i := slices.IndexFunc(g, func(row workload.Row) bool { return row.Name == "randread" })
+	step := workload.Row{Name: "pooled", Needs: g[i].Needs, Run: func(t *workload.Trial) (float64, error) {
+		if s, ok := m.system.(*dfsSystem); ok {
+			return 0, s.awaitPooled(t.LargeBytes)
+		}
+		return 0, nil
+	}}
+	g[i].Needs = step.Name
+	return slices.Insert(g, i, step)
+}
+
 func (m *mounted) copyRows() workload.Group {
 	return workload.Group{{Name: "cp", Title: "time of dfs cp -r for 3,000 small files, against cp -r on a mount",
 		Unit: unitTimes, Run: m.compareCopies}}

@@ -141,6 +141,7 @@ func (r *runner) record(row workload.Row, system string, value float64, used cos
 		f.Rounds = append(f.Rounds, value)
 		f.Median, f.Shrink = median(f.Rounds), r.c.shrink
 		f.Seconds, f.CPUSeconds, f.Requests = used.seconds, used.cpu, used.requests
+		f.PerOperation = used.perOperation()
 	}
 	fmt.Fprintf(os.Stderr, "%s %-10s %-6s %s\n", time.Now().Format(time.TimeOnly), row.Name, system, outcome)
 	r.results.set(describeRow(row), system, f)

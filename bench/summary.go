@@ -15,6 +15,9 @@ import (
 // describeCosts returns the costs for a progress line, with the most frequent requests first.
 func describeCosts(c costs) string {
 	text := fmt.Sprintf(" in %.2f s", c.seconds)
+	if each := c.perOperation(); each != (operationCost{}) {
+		text += fmt.Sprintf("; each: %.3f ms CPU, %.1f switches", each.CPUMillis, each.ContextSwitches)
+	}
 	if len(c.cpu) > 0 {
 		text += "; CPU s:"
 	}

@@ -2,10 +2,10 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 )
@@ -37,6 +37,8 @@ const (
 	systemTLS         = "tls"
 	systemPool        = "pool"
 	systemPlainPool   = "plain-pool"
+	systemParity      = "parity"
+	systemBox         = "box"
 	systemBefore      = "before"
 	systemBeforePool  = "before-pool"
 	systemEncrypted   = "encrypted"
@@ -46,24 +48,40 @@ const (
 	systemRaft        = "raft" // no file system; see bareRaft
 )
 
+// dfsSystems are the variants of dfs on loopback. Each has a twin that runs the binary of -before; see cutBefore.
+var dfsSystems = map[string]dfsSystem{
+	systemDFS:       {},
+	systemTLS:       {tls: true},
+	systemPool:      {tls: true, pool: true},
+	systemPlainPool: {pool: true},
+	systemParity:    {tls: true, pool: true, poolFlags: strings.Fields("--parity 1")},
+	systemBox: {tls: true, pool: true, nodes: 1,
+		poolFlags: strings.Fields("--parity 1 --across disks --standby off")},
+}
+
+// cutBefore returns X for the name "before-X", and dfs for "before". It returns other names unchanged.
+func cutBefore(name string) (base string, isBefore bool) {
+	if name == systemBefore {
+		return systemDFS, true
+	}
+	return strings.CutPrefix(name, systemBefore+"-")
+}
+
 var errNoSuchSystem = errors.New("there is no such system; see -help")
 
 func newSystem(c config, name string) (system, error) {
-	switch name {
-	case systemDFS:
-		return &dfsSystem{c: c}, nil
-	case systemTLS:
-		return &dfsSystem{c: c, tls: true}, nil
-	case systemPool:
-		return &dfsSystem{c: c, tls: true, pool: true}, nil
-	case systemPlainPool:
-		return &dfsSystem{c: c, pool: true}, nil
-	case systemBefore, systemBeforePool:
-		if c.dfs = c.before; c.dfs == "" {
-			return nil, fmt.Errorf("name its dfs binary with -before")
+	base, isBefore := cutBefore(name)
+	if s, ok := dfsSystems[base]; ok {
+		if isBefore {
+			c.dfs = c.before
 		}
-		pool := name == systemBeforePool
-		return &dfsSystem{c: c, tls: pool, pool: pool}, nil
+		if c.dfs == "" {
+			return nil, errors.New("name its dfs binary with -before")
+		}
+		s.c = c
+		return &s, nil
+	}
+	switch name {
 	case systemEncrypted, systemUnencrypted:
 		return &ext4System{dfsSystem: dfsSystem{c: c, tls: true, pool: true}, encrypt: name == systemEncrypted}, nil
 	case systemDistant:
@@ -72,6 +90,8 @@ func newSystem(c config, name string) (system, error) {
 		return &peerSystem{peer: mooseFS}, nil
 	case systemGlusterFS:
 		return &peerSystem{peer: glusterFS}, nil
+	case systemMergerFS:
+		return &mergerSystem{}, nil
 	case systemLoopback:
 		return &loopbackSystem{}, nil
 	case systemLocal:

@@ -1,24 +1,31 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
+
+	"dfs/bench/lab"
+	"dfs/internal/cli/workload"
 )
 
-// dfsSystem is a cluster of three nodes on loopback. Nodes and mounts have their default options.
+// dfsSystem is a cluster on loopback. Nodes and mounts have their default options.
 type dfsSystem struct {
 	c    config
 	tls  bool
 	pool bool
 	farm *farm
 
+	nodes     int      // 0 means farmNodes
 	poolFlags []string // of dfs pool enable
+	loopDisks *lab.Lab // nil if the disks are directories
 }
 
 func (s *dfsSystem) start(dir string) error {
-	s.farm = &farm{c: s.c, dir: dir, host: "127.0.0.1"}
+	s.farm = &farm{c: s.c, dir: dir, host: "127.0.0.1", size: s.nodes}
 	startNodes := s.farm.startPlainNodes
 	if s.tls {
 		startNodes = s.farm.startTLSNodes
@@ -29,10 +36,14 @@ func (s *dfsSystem) start(dir string) error {
 	return s.startPool()
 }
 
-// startPool gives each node a directory as its disk, and enables the pool.
+// poolDisks is the number of disks in the pool of a dfsSystem.
+const poolDisks = 3
+
+// startPool gives disks to the nodes in turn, and enables the pool.
 func (s *dfsSystem) startPool() error {
-	for i := range farmNodes {
-		dir, err := os.MkdirTemp(s.farm.dir, "disk")
+	for disk := range poolDisks {
+		i := disk % len(s.farm.nodes)
+		dir, err := s.newDisk(disk)
 		if err != nil {
 			return err
 		}
@@ -41,6 +52,22 @@ func (s *dfsSystem) startPool() error {
 		}
 	}
 	return s.administer(0, append([]string{"pool", "enable"}, s.poolFlags...)...)
+}
+
+// newDisk returns a directory. A node takes only one disk on each file system, so a lone node gets loop devices.
+func (s *dfsSystem) newDisk(n int) (string, error) {
+	if len(s.farm.nodes) >= poolDisks {
+		return os.MkdirTemp(s.farm.dir, "disk")
+	}
+	if s.loopDisks == nil {
+		s.loopDisks = new(lab.Lab)
+	}
+	// It lies beside the farm's directory, which is removed first.
+	disk, err := s.loopDisks.AddDisk(fmt.Sprint(s.farm.dir, "-disk", n), 16*gibi, lab.Limits{})
+	if err != nil {
+		return "", err
+	}
+	return disk.Dir, nil
 }
 
 // administer repeats a command on a node's machine until it succeeds.
@@ -52,6 +79,34 @@ func (s *dfsSystem) administer(node int, args ...string) error {
 		_, err := s.farm.command(fmt.Sprint("n", node), args...)
 		return err
 	})
+}
+
+// awaitPooled waits until the store is too empty to hold a tenth of a file of that size, so that the pool has the rest.
+func (s *dfsSystem) awaitPooled(fileBytes int64) error {
+	if !s.pool {
+		return nil
+	}
+	return await(func() error {
+		stored, err := s.storedBytes()
+		if err == nil && stored > fileBytes/10 {
+			return fmt.Errorf("a file of %d MiB is not in the pool: the store holds %d MiB", fileBytes/mebi, stored/mebi)
+		}
+		return err
+	})
+}
+
+func (s *dfsSystem) storedBytes() (int64, error) {
+	args := []string{"status", "--json", "--cluster", strings.Join(s.farm.addrs, ",")}
+	if s.tls {
+		args = append(args, "--config", s.farm.configOf("n0"))
+	}
+	status, err := exec.Command(s.c.dfs, args...).Output() // a warning fails it too
+	match := storeUsed.FindSubmatch(status)
+	if match == nil {
+		return 0, fmt.Errorf("dfs status does not report the store's use: %v", err)
+	}
+	blocks, err := strconv.ParseInt(string(match[1]), 10, 64)
+	return blocks * workload.BlockBytes, err
 }
 
 // configFlags returns the flags that give a mount or a file command its certificate.
@@ -94,4 +149,10 @@ func (s *dfsSystem) processes() []process {
 	return list
 }
 
-func (s *dfsSystem) stop() error { return s.farm.stop() }
+func (s *dfsSystem) stop() error {
+	err := s.farm.stop()
+	if s.loopDisks != nil {
+		err = cmp.Or(err, s.loopDisks.Close())
+	}
+	return err
+}
