@@ -13,14 +13,15 @@ import (
 
 // mounted runs rows on a file system.
 type mounted struct {
-	c      config
-	name   string
-	tree   func() (*workload.Tree, error)
-	system system
-	dir    string // of mount 0
-	lost   error  // why mount 0 is gone; rows would then measure the directory beneath it
-	warmed bool
-	last   costs // of the latest timed part
+	c        config
+	name     string
+	tree     func() (*workload.Tree, error)
+	postgres func() (*postgres, error)
+	system   system
+	dir      string // of mount 0
+	lost     error  // why mount 0 is gone; rows would then measure the directory beneath it
+	warmed   bool
+	last     costs // of the latest timed part
 }
 
 func (m *mounted) start(context.Context) error {

@@ -47,9 +47,12 @@ type target struct {
 	Value    float64 `json:"value"`
 }
 
+// baselinePeers stands for the faster of MooseFS and GlusterFS.
+const baselinePeers = "peers"
+
 // system returns the system that is to reach the target.
 func (t target) system() string {
-	if t.Baseline == systemBeforePool {
+	if t.Baseline == systemBeforePool || t.Baseline == baselinePeers {
 		return systemPool
 	}
 	return systemDFS
@@ -135,6 +138,11 @@ func (r results) figure(row, system string) figure {
 
 // ratio returns the speed of a system divided by that of the baseline. Both must have been measured at the same size.
 func (r rowResult) ratio(system, baseline string) (float64, bool) {
+	if baseline == baselinePeers {
+		moose, hasMoose := r.ratio(system, systemMooseFS)
+		gluster, hasGluster := r.ratio(system, systemGlusterFS)
+		return min(moose, gluster), hasMoose && hasGluster
+	}
 	ours, theirs := r.Systems[system], r.Systems[baseline]
 	if ours.Median <= 0 || theirs.Median <= 0 || ours.Shrink != theirs.Shrink {
 		return 0, false

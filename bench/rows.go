@@ -19,6 +19,7 @@ import (
 const (
 	setSpeed     = "speed"     // rows that run on any directory
 	setSharing   = "sharing"   // rows that need two mounts
+	setDatabases = "databases" // rows of programs that wait for each request
 	setCPU       = "cpu"       // rows that report the processor time of another row
 	setTools     = "tools"     // rows that only dfs has
 	setScale     = "scale"     // rows of dfs with many files; they take minutes and run once
@@ -44,6 +45,8 @@ type rowSpec struct {
 	title     string // replaces the workload's title, to name the sizes
 }
 
+var fasterPeer = target{baselinePeers, 1}
+
 var rowSpecs = []rowSpec{
 	{"write", setSpeed, target{systemRaft, 0.85}, "write 1 GiB in order + fsync"},
 	{"read", setSpeed, target{systemLoopback, 0.6}, "read 1 GiB in order"},
@@ -66,6 +69,10 @@ var rowSpecs = []rowSpec{
 	{"gitadd", setSpeed, target{systemLoopback, 1.25}, ""},
 	{"gitstatus", setSpeed, target{systemLoopback, 2}, ""},
 	{"rm", setSpeed, target{systemLoopback, 1.5}, ""},
+	{"sqlitewal", setDatabases, fasterPeer, ""},
+	{"pgbench1", setDatabases, fasterPeer, ""},
+	{"pgbench8", setDatabases, fasterPeer, ""},
+	{"rmgit", setDatabases, fasterPeer, ""},
 	{"writecpu", setCPU, target{systemBeforePool, 1.43}, ""},
 	{"readcpu", setCPU, target{systemBeforePool, 1.43}, ""},
 	{"cp", setTools, target{Value: 1.5}, ""},
@@ -99,6 +106,8 @@ func rowRunsOn(row, system string) bool {
 	switch specOf(row).set {
 	case setSharing:
 		return system != systemLoopback && system != systemLocal && system != systemMergerFS
+	case setDatabases:
+		return system != systemLoopback // it admits no other user, such as postgres
 	case setCPU:
 		_, isOurs := dfsSystems[system]
 		return isOurs
@@ -118,8 +127,8 @@ func (m *mounted) groups() []workload.Group {
 	groups[0] = m.withCPURow(groups[0], "write", "written")
 	groups[0] = m.withCPURow(groups[0], "read", "read cold")
 	groups[0] = m.withPooledFile(groups[0])
-	return slices.Concat(groups, m.listingGroups(), []workload.Group{m.copyRows()}, sharingGroups(m.withSecondMount),
-		[]workload.Group{m.scaleRows()})
+	return slices.Concat(groups, m.listingGroups(), m.databaseGroups(), []workload.Group{m.copyRows()},
+		sharingGroups(m.withSecondMount), []workload.Group{m.scaleRows()})
 }
 
 // setMembers returns the names in a set, or nil if there is no such set.
@@ -143,8 +152,8 @@ func setMembers(set string) (names []string) {
 	return names
 }
 
-var allSets = []string{setSpeed, setSharing, setCPU, setTools, setScale, setScenarios, setWatch, setAway, setLink,
-	setSalvage, setFar}
+var allSets = []string{setSpeed, setSharing, setDatabases, setCPU, setTools, setScale, setScenarios, setWatch,
+	setAway, setLink, setSalvage, setFar}
 
 func describeSets() string {
 	var lines []string

@@ -89,12 +89,13 @@ func (r *runner) measureAll(ctx context.Context, entrants []*entrant) {
 // entrants returns the systems that at least one selected row runs on.
 func (r *runner) entrants() []*entrant {
 	tree := sync.OnceValues(r.c.packTree)
+	postgres := sync.OnceValues(r.c.preparePostgres)
 	var list []*entrant
 	for name := range strings.SplitSeq(r.c.systems, ",") {
 		if slices.ContainsFunc(list, func(e *entrant) bool { return e.name == name }) {
 			continue
 		}
-		m := &mounted{c: r.c, name: name, tree: tree}
+		m := &mounted{c: r.c, name: name, tree: tree, postgres: postgres}
 		e := &entrant{name: name, subject: m}
 		if name == systemRaft {
 			e.subject = &bareRaft{c: r.c}

@@ -14,7 +14,8 @@
 #   scripts/setup.sh deb       what `make deb` needs
 #   scripts/setup.sh vm        what `make test-vm` needs, root among it
 #   scripts/setup.sh boxes     what `make test-boxes` needs, root among it
-#   scripts/setup.sh peers     MooseFS, GlusterFS and restic for the benchmarks; their services stay off
+#   scripts/setup.sh peers     MooseFS, GlusterFS, mergerfs, restic, SQLite and PostgreSQL for the benchmarks;
+#                              their services stay off
 #
 # The last line of its standard output is the go command to use.
 set -euo pipefail
@@ -174,6 +175,10 @@ if [ "$purpose" = peers ]; then # the benchmark reports a peer that is missing
 	install_peer restic restic || true
 	install_peer mfsmount moosefs-client || true
 	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service" || true
+	install_peer mergerfs mergerfs || true
+	install_peer sqlite3 sqlite3 || true
+	# Its server is not on the PATH. Any release will do, and may be in use.
+	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || install_peer "" postgresql postgresql.service || true
 fi
 if [ "$purpose" != check ] && [ "$purpose" != lint ]; then
 	need fusermount3 fuse3
