@@ -174,7 +174,24 @@ func (f *farSite) endMounts() {
 	f.unmount()
 }
 
-// measureRow stores the round with the median time, for each round-trip time.
+// needsRound reports whether another round follows the given ones, which have taken so long together.
+func (c config) needsRound(row farRow, system string, done int, took time.Duration) bool {
+	if row.slowestOf > 0 {
+		return done < row.slowestOf
+	}
+	return done < c.farRounds(row, system) && took < farRoundsTime
+}
+
+// counted returns the round that counts.
+func (row farRow) counted(samples []farSample) farSample {
+	slices.SortFunc(samples, func(a, b farSample) int { return cmp.Compare(a.took, b.took) })
+	if row.slowestOf > 0 {
+		return samples[len(samples)-1]
+	}
+	return samples[len(samples)/2]
+}
+
+// measureRow stores the round that counts, for each round-trip time.
 func (f *farSite) measureRow(row farRow, into map[farCell]farSample) error {
 	roundTrips := f.c.far.roundTrips
 	if row.isLong {
@@ -185,7 +202,7 @@ func (f *farSite) measureRow(row farRow, into map[farCell]farSample) error {
 			break
 		}
 		var samples []farSample
-		for start := time.Now(); len(samples) < f.c.farRounds(row, f.system) && time.Since(start) < farRoundsTime; {
+		for start := time.Now(); f.c.needsRound(row, f.system, len(samples), time.Since(start)); {
 			sample, err := f.measureRound(row, roundTrip)
 			if err != nil {
 				return fmt.Errorf("%s at %v: %w", row.name, roundTrip, err)
@@ -194,8 +211,7 @@ func (f *farSite) measureRow(row farRow, into map[farCell]farSample) error {
 				sample.timeCell(), sample.began.Format("15:04:05.000"))
 			samples = append(samples, sample)
 		}
-		slices.SortFunc(samples, func(a, b farSample) int { return cmp.Compare(a.took, b.took) })
-		into[farCell{row.name, f.system, roundTrip}] = samples[len(samples)/2]
+		into[farCell{row.name, f.system, roundTrip}] = row.counted(samples)
 	}
 	return nil
 }
@@ -213,7 +229,8 @@ func (f *farSite) measureRound(row farRow, roundTrip time.Duration) (farSample, 
 			f.endMounts()
 		}
 	}
-	if err := f.far.link.SetLink(hop.Both(hop.Shape{BitsPerSecond: farLinkBits, Delay: roundTrip / 2})); err != nil {
+	shape := hop.Shape{BitsPerSecond: farLinkBits, Queue: row.queue, Delay: roundTrip / 2}
+	if err := f.far.link.SetLink(hop.Both(shape)); err != nil {
 		return farSample{}, err
 	}
 	defer f.c.network.Heal()

@@ -26,6 +26,7 @@ var farPageRows = []struct {
 	{name: "farhead", title: "those of each further photo"},
 	{name: "farphoto", title: "a whole photo of 1.6 MB"},
 	{name: "farread", title: "read 32 MiB", isRate: true},
+	{name: "farqueue", title: "the same behind a queue of 20 ms, the slowest of five", isRate: true},
 	{name: "farwrite", title: "write 32 MiB with fsync", isRate: true},
 	{name: "farread256", title: "read 256 MiB", isRate: true},
 	{name: "farwrite256", title: "write 256 MiB with fsync", isRate: true},

@@ -9,6 +9,8 @@ type farRow struct {
 	changesData bool                  // so each round gets its own copy
 	hasCreator  bool                  // the mount that made that copy stays, and holds its locks
 	isLong      bool                  // so it runs only at the longest round trip
+	queue       time.Duration         // of the link; 0 is hop.DefaultQueue
+	slowestOf   int                   // if set, so many rounds run, and the slowest counts instead of the median
 	load        func(*farRound) error // nil measures the mounting
 	bound       farBound
 }
@@ -51,6 +53,8 @@ var farRows = []farRow{
 	{name: "farphoto", data: farAlbum, load: (*farRound).readPhotos, bound: levelWithPeers},
 	{name: "farread", data: film(32 * mebi), load: readFilm(32 * mebi), bound: levelWithPeers},
 	{name: "farread256", data: film(256 * mebi), isLong: true, load: readFilm(256 * mebi), bound: fillsTheLink},
+	{name: "farqueue", data: film(32 * mebi), isLong: true, queue: 20 * time.Millisecond, slowestOf: 5,
+		load: readFilm(32 * mebi), bound: farBound{linkShare: 0.7, peerShare: 0.85}},
 	{name: "farselect", data: database, load: (*farRound).selectCached, bound: farBound{trips: 1}},
 	{name: "farsqlite", data: database, changesData: true, load: (*farRound).insert, bound: farBound{trips: 6}},
 	{name: "farsave", data: emptyFolder, changesData: true, load: (*farRound).save, bound: aheadOfPeers},

@@ -45,6 +45,22 @@ func TestFarVerdicts(t *testing.T) {
 	}
 }
 
+func TestSlowestOfFiveRoundsCounts(t *testing.T) {
+	c := config{rounds: 3}
+	for _, row := range []struct {
+		farRow
+		want time.Duration
+	}{{farRow{}, 2 * time.Second}, {farRow{slowestOf: 5}, 5 * time.Second}} {
+		var samples []farSample
+		for c.needsRound(row.farRow, systemDFS, len(samples), time.Duration(len(samples))*time.Second) {
+			samples = append(samples, farSample{took: time.Duration(len(samples)+1) * time.Second})
+		}
+		if got := row.counted(samples).took; got != row.want {
+			t.Errorf("with slowestOf %d, the round of %v counts, want %v", row.slowestOf, got, row.want)
+		}
+	}
+}
+
 func TestStoppedProgramsAreMarked(t *testing.T) {
 	for lines, want := range map[int]string{0: "> 4000 ms", 25: "≈ 16000 ms"} {
 		sample := farSample{took: 4 * time.Second}
