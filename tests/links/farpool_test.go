@@ -1,6 +1,7 @@
 package links
 
 import (
+	"regexp"
 	"testing"
 	"time"
 
@@ -29,4 +30,29 @@ func TestFarMountReadsThePoolAfterARestWithoutADial(t *testing.T) {
 	must(t, m.Host.SetLink(hop.Both(far)))
 	harness.SameTree(t, "after the rest", want, harness.Hashes(t, m.Dir))
 	c.CheckNoErrorLogged()
+}
+
+func TestNodesPaceAFarRead(t *testing.T) {
+	tier.Long(t)
+	const filmBytes = 4 << 20
+	limitedRate := regexp.MustCompile(`pacing_rate \S+/`)
+	c := testcluster.Start(t, testcluster.Options{Hosts: true, Parity: 1, Mounts: 1})
+	defer c.Network.Heal()
+	m := c.Mounts[0]
+	want := map[string]string{"film": harness.WriteRandom(t, m.Path("film"), "film", 1, filmBytes)}
+	c.WaitPooled(filmBytes)
+	m.Unmount()
+
+	must(t, m.Host.SetLink(hop.Both(hop.Shape{Delay: 10 * time.Millisecond})))
+	m.Start()
+	harness.SameTree(t, "from afar", want, harness.Hashes(t, m.Dir))
+	var sockets string
+	for _, n := range c.Nodes {
+		out, _, _, err := n.Host.Run(time.Minute, nil, "ss", "-Hti", "dst", m.Host.Address)
+		must(t, err)
+		sockets += out
+	}
+	if !limitedRate.MatchString(sockets) {
+		t.Errorf("no socket is paced:\n%s", sockets)
+	}
 }

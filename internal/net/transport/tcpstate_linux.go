@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"math"
 	"net"
 	"strings"
 	"time"
@@ -58,6 +59,15 @@ func AvoidBBR(conn net.Conn) {
 			_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno") // a route may forbid it
 		}
 	})
+}
+
+// PaceFrom makes TCP spread each window over the round trip, if that takes at least roundTrip. Otherwise CUBIC sends a
+// reply that follows a pause in one burst, which overflows a short queue. Any limit on the rate turns pacing on, for as
+// long as conn lives (SO_MAX_PACING_RATE in sk_setsockopt).
+func PaceFrom(conn net.Conn, roundTrip time.Duration) {
+	if state, _ := TCPStateOf(conn); state.LeastRoundTrip >= roundTrip {
+		Control(conn, func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, math.MaxInt32) })
+	}
 }
 
 // LimitUnsent keeps the data of a gRPC connection out of the socket's buffer, where a fast link has made room for

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"math"
 	"net"
 	"testing"
 	"time"
@@ -59,4 +60,15 @@ func TestAClosedWindowIsNoLoss(t *testing.T) {
 	awaitTCPInfo(t, near, isPeerFull)
 	dropInput(t, far)
 	awaitTCPInfo(t, near, func(info *unix.TCPInfo) bool { return !isPeerFull(info) })
+}
+
+func TestOnlyDistantConnectionsArePaced(t *testing.T) {
+	for from, want := range map[time.Duration]bool{time.Hour: false, 0: true} {
+		conn, _ := socketPair(t)
+		PaceFrom(conn, from)
+		info := awaitTCPInfo(t, conn, func(*unix.TCPInfo) bool { return true })
+		if isPaced := info.Max_pacing_rate == math.MaxInt32; isPaced != want {
+			t.Errorf("from a round trip of %v, the rate's limit is %d", from, info.Max_pacing_rate)
+		}
+	}
 }

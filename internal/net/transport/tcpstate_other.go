@@ -19,5 +19,8 @@ func RetransmitSteadily(net.Conn) {}
 // LimitUnsent does nothing on this system.
 func LimitUnsent(net.Conn) {}
 
+// PaceFrom does nothing on this system.
+func PaceFrom(net.Conn, time.Duration) {}
+
 // AvoidBBR does nothing on this system.
 func AvoidBBR(net.Conn) {}

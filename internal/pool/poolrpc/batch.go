@@ -10,8 +10,6 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
-	"dfs/internal/base/progress"
-	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -196,7 +194,7 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 		blocks += int64(w.mask.Count())
 	}
 	p := b.client.peers.at(from.Address)
-	q.pipelined = progress.IsFar(b.client.peers.way) && pool.IsSequential(ctx) && !b.client.peers.losses.down.Load()
+	q.pipelined = b.client.peers.pipelines(ctx)
 	p.outstanding.Add(blocks)
 	defer p.outstanding.Add(-blocks)
 	limit := p.gets

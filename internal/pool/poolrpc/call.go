@@ -23,6 +23,8 @@ type call struct {
 	received atomic.Uint64
 	detach   func() bool // keeps the end of the call's context from closing the connection
 
+	replyStart atomic.Pointer[replyStart] // nil before the first byte, and on a near link
+
 	// Only progress uses these, apart from a store to carrier.
 	carrier     atomic.Pointer[conn]
 	transfer    link.Transfer
@@ -55,6 +57,7 @@ func (ps *peers) exchange(ctx context.Context, p *peer, limit permits, q request
 		err = c.start(ctx, q)
 	}
 	if err == nil {
+		c.noteReplyStart()
 		err = exchange(c)
 		c.finish(err)
 	}

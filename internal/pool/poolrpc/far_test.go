@@ -167,7 +167,7 @@ func TestSpreadReadOfScatteredBlocksWithoutANode(t *testing.T) {
 func TestSequentialReadsShareAConnectionUnlessItIsLossy(t *testing.T) {
 	for _, outOfOrder := range []uint32{0, 100} {
 		fromAfar(t, func(t *testing.T, c *farClient) {
-			c.peers.losses.note(transport.TCPState{PacketsReceived: 1000, PacketsOutOfOrder: outOfOrder})
+			c.peers.losses.note(transport.TCPState{PacketsReceived: 1000, PacketsOutOfOrder: outOfOrder}, slowReply)
 			must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
 			if shared := c.dials.Load() == 3; shared != (outOfOrder == 0) {
 				t.Errorf("%d dials with %d packets out of order", c.dials.Load(), outOfOrder)
@@ -221,7 +221,7 @@ func TestPipelineSurvivesFaults(t *testing.T) {
 func TestFarWriterStaysWithOneNodeUnlessItLosesPackets(t *testing.T) {
 	for resent, want := range map[uint32]int{0: 1, 10: 3} {
 		fromAfar(t, func(t *testing.T, c *farClient) {
-			c.peers.losses.note(transport.TCPState{Acked: 1 << 20, PacketsSent: 1000, PacketsResent: resent})
+			c.peers.losses.note(transport.TCPState{Acked: 1 << 20, PacketsSent: 1000, PacketsResent: resent}, arrival{})
 			writer := c.Writer(2, [16]byte{})
 			g, err := writer.Grant(t.Context(), 1, slot.PerSegment)
 			must(t, err)
@@ -251,4 +251,43 @@ func TestReadsBehindALongProbeBlameNoDisk(t *testing.T) {
 		must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
 		c.wantNoSuspects()
 	})
+}
+
+// streamPastFirstNode leaves pipelines to the second data shard and the parity, as a segment with its parity on the first
+// node would.
+func (c *farClient) streamPastFirstNode() {
+	c.suspects.add(c.nodes[0].Disk, time.Nanosecond)
+	must(c.w.t, readBack(pool.Sequential(c.w.t.Context()), c, c.slots[:batchSlots]))
+}
+
+func TestStreamKeepsItsDisks(t *testing.T) {
+	for name, test := range map[string]struct {
+		meanwhile     func(*farClient)
+		isLone        bool
+		asksFirstNode bool
+	}{
+		"at once":      {meanwhile: func(*farClient) {}},
+		"a lone read":  {meanwhile: func(*farClient) {}, isLone: true, asksFirstNode: true},
+		"after a rest": {meanwhile: func(*farClient) { time.Sleep(pipelineRecentFor) }, asksFirstNode: true},
+		"dead parity":  {meanwhile: func(c *farClient) { c.nodes[2].setDead(true) }, asksFirstNode: true},
+		"rotten parity": {asksFirstNode: true, meanwhile: func(c *farClient) {
+			c.w.locked(func() { c.nodes[2].rot(9, 0) })
+		}},
+		"a rotten data shard": {asksFirstNode: true, meanwhile: func(c *farClient) {
+			c.w.locked(func() { c.nodes[1].rot(9, 0) })
+		}},
+	} {
+		fromAfar(t, func(t *testing.T, c *farClient) {
+			c.streamPastFirstNode()
+			test.meanwhile(c)
+			ctx := t.Context()
+			if !test.isLone {
+				ctx = pool.Sequential(ctx)
+			}
+			must(t, readBack(ctx, c, c.slots))
+			if asked := c.peers.at(c.nodes[0].Address).received.Load() > 0; asked != test.asksFirstNode {
+				t.Errorf("%s: whether the first node has replied is %v", name, asked)
+			}
+		})
+	}
 }

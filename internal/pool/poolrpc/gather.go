@@ -23,6 +23,9 @@ func (b *batch) gather(ctx context.Context, sources []source) {
 		if i > 0 {
 			b.client.locations.set(b.segment, nil)
 		}
+		if b.client.peers.pipelines(ctx) {
+			l = b.client.peers.preferPipelined(l)
+		}
 		b.gatherFrom(ctx, l)
 	}
 }

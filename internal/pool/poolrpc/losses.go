@@ -2,6 +2,7 @@ package poolrpc
 
 import (
 	"sync/atomic"
+	"time"
 
 	"dfs/internal/base/progress"
 	"dfs/internal/net/transport"
@@ -13,19 +14,47 @@ const (
 	// judgedPacketsMin is how many packets a connection must have carried to tell. An upload's first loss counts at
 	// once, because its whole queue is about to choose connections.
 	judgedPacketsMin = 200
+	// With 1 loss in lostShare, TCP carries about 22 packets in a round trip. A reply is slow below twice that. It shows
+	// its rate only after judgedTripsMin, because the repair of an overflow also takes a few trips.
+	slowTripPackets, judgedTripsMin = 44, 4
 )
 
 // losses says in which directions a far link is lossy. TCP then limits the rate of each connection, so that a stream
 // does better on several. It is safe for concurrent use.
 type losses struct{ up, down atomic.Bool }
 
-func (l *losses) note(s transport.TCPState) {
+// replyStart is the time of a reply's first byte, and how many packets its connection had received by then.
+type replyStart struct {
+	at      time.Time
+	packets uint32
+}
+
+// arrival is how much of a reply has arrived, in order or not, and in how many round trips.
+type arrival struct{ packets, trips float64 }
+
+func (a arrival) isSlow() bool {
+	return a.trips >= judgedTripsMin && a.packets < a.trips*slowTripPackets
+}
+
+// note judges a connection. Packets also arrive out of order when a fast stream overflows a short queue, where more
+// connections would only lose more. So a download counts as lossy only if its reply is slow too.
+func (l *losses) note(s transport.TCPState, reply arrival) {
 	switch {
 	case max(s.PacketsSent, s.PacketsReceived) < judgedPacketsMin && s.PacketsResent == 0:
 	case s.Acked > s.Received:
 		l.up.Store(s.PacketsResent > s.PacketsSent/lostShare)
-	default:
-		l.down.Store(s.PacketsOutOfOrder > s.PacketsReceived/outOfOrderShare)
+	case s.PacketsOutOfOrder <= s.PacketsReceived/outOfOrderShare:
+		l.down.Store(false)
+	case reply.isSlow():
+		l.down.Store(true)
+	}
+}
+
+// noteReplyStart runs when the first byte has arrived.
+func (c *call) noteReplyStart() {
+	if progress.IsFar(c.peers.way) {
+		state, _ := transport.TCPStateOf(c.socket) // a closed socket will tell nothing later either
+		c.replyStart.Store(&replyStart{at: time.Now(), packets: state.PacketsReceived})
 	}
 }
 
@@ -33,6 +62,15 @@ func (l *losses) note(s transport.TCPState) {
 func (c *call) noteLosses() {
 	if carrier := c.carrier.Load(); carrier != nil && progress.IsFar(c.peers.way) {
 		state, _ := transport.TCPStateOf(carrier.socket) // the zero state tells nothing
-		c.peers.losses.note(state)
+		c.peers.losses.note(state, c.arrival(state))
 	}
+}
+
+func (c *call) arrival(now transport.TCPState) arrival {
+	start := c.replyStart.Load()
+	if start == nil {
+		return arrival{}
+	}
+	trips := time.Since(start.at).Seconds() / c.peers.way.RoundTrip().Seconds()
+	return arrival{packets: float64(now.PacketsReceived - start.packets), trips: trips}
 }

@@ -47,11 +47,12 @@ type peer struct {
 	probes       atomic.Int32              // calls that wait for the first byte on a connection that has rested
 
 	// Guarded by peers.mu:
-	idle       []*conn                        // the most recently used is last
-	lastPlaces map[slot.DiskID]*pipelinePlace // of each pipeline
-	pipelined  *conn                          // has carried the pipeline that ended last
-	opening    bool                           // the dials of openAhead are in progress
-	opensAfter time.Time                      // openAhead does nothing until then
+	idle         []*conn                        // the most recently used is last
+	lastPlaces   map[slot.DiskID]*pipelinePlace // of each pipeline
+	pipelineEnds map[slot.DiskID]time.Time      // when each disk's last pipeline ended
+	pipelined    *conn                          // has carried the pipeline that ended last
+	opening      bool                           // the dials of openAhead are in progress
+	opensAfter   time.Time                      // openAhead does nothing until then
 }
 
 // conn is the caller's end of a pool connection.
@@ -82,7 +83,7 @@ func (ps *peers) at(address string) *peer {
 	p := ps.byAddress[address]
 	if p == nil {
 		p = &peer{address: address, sameHost: cluster.SameHost(address), lastPlaces: map[slot.DiskID]*pipelinePlace{},
-			gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
+			pipelineEnds: map[slot.DiskID]time.Time{}, gets: make(permits, peerGetsMax), others: make(permits, peerOtherMax)}
 		ps.byAddress[address] = p
 	}
 	return p

@@ -2,10 +2,17 @@ package poolrpc
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/progress"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
+
+// pipelineRecentFor is TCP's shortest time-out. After that much rest, a connection's window begins to shrink.
+const pipelineRecentFor = 200 * time.Millisecond
 
 // pipelinePlace is a read's place in a pipeline: the sequential reads of a far client from one disk, which follow each
 // other on one connection without waiting for replies. With a connection for each, those that begin behind a queue
@@ -20,6 +27,36 @@ type pipelinePlace struct {
 	conn  *conn         // nil if the request was not sent
 	ended chan struct{} // closed when the next reply may be read
 	ok    bool          // false if the connection is closed instead
+}
+
+// pipelines reports whether a read with this context belongs into a pipeline.
+func (ps *peers) pipelines(ctx context.Context) bool {
+	return progress.IsFar(ps.way) && pool.IsSequential(ctx) && !ps.losses.down.Load()
+}
+
+// preferPipelined returns a layout whose trusted sources are only the disks with a recent pipeline, if those suffice.
+// Parity lies on another disk in each segment, so a stream then decodes some segments. That is faster than a new
+// pipeline: it would begin behind the queue of the others, leave slow start early, and hold up the reader for a second.
+func (ps *peers) preferPipelined(l layout) layout {
+	var recent, others []source
+	for _, s := range l.sources[:l.trusted] {
+		if ps.hasRecentPipeline(s) {
+			recent = append(recent, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	if len(recent) < l.width {
+		return l
+	}
+	return layout{width: l.width, sources: slices.Concat(recent, others, l.sources[l.trusted:]), trusted: len(recent)}
+}
+
+func (ps *peers) hasRecentPipeline(s source) bool {
+	p := ps.at(s.Address)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return p.lastPlaces[s.Disk] != nil || time.Since(p.pipelineEnds[s.Disk]) < pipelineRecentFor
 }
 
 // enterPipeline makes the call the last one in its disk's pipeline.
@@ -96,6 +133,7 @@ func (c *call) leavePipeline(ok bool) (passedOn bool) {
 	if isLast {
 		delete(c.peer.lastPlaces, place.disk)
 		c.peer.pipelined = place.conn
+		c.peer.pipelineEnds[place.disk] = time.Now()
 	}
 	place.noteSent(nil)
 	place.ok = ok

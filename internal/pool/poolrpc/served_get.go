@@ -6,12 +6,17 @@ import (
 	"sync"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
 )
 
 // get serves a request for blocks or for rows.
 func (c *served) get(ctx context.Context, q request) error {
 	c.owed.Store(int32(len(q.wants)))
+	if isLong := len(q.wants) > 1; isLong {
+		transport.PaceFrom(c.socket, progress.FarRoundTrip)
+	}
 	limit := c.server.gets
 	if q.background {
 		limit = c.server.others
