@@ -91,7 +91,7 @@ bench: build ## measure dfs and its baselines (RUN=scenarios for the other figur
 	@set -e; $(if $(findstring far,$(RUN)),scripts/setup.sh peers >/dev/null;) go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -run "$(RUN)" -systems dfs,tls,dfs-0.5ms,L,E,raft
 
-bench-peers: RUN ?= speed,sharing,databases
+bench-peers: RUN ?= speed,sharing,databases,farqueue
 bench-peers: SYSTEMS ?= dfs,pool,parity,box,L,E,raft,moosefs,glusterfs,mergerfs
 bench-peers: build ## the same and databases, beside MooseFS, GlusterFS and mergerfs, which it installs (SYSTEMS=box,mergerfs)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); \
