@@ -68,6 +68,7 @@ func (basicBackend) Discard(_, _ uint64)                                        
 func (basicBackend) ExpectFileLocks(uint64)                                         {}
 func (basicBackend) Abort(selfcheck.Failure)                                        {}
 func (basicBackend) Outbox() *feed.Outbox                                           { return nil }
+func (basicBackend) AllowAbsence(away.Predecessor)                                  {}
 func (basicBackend) Away() away.Clerk                                               { return nil }
 
 func (b basicBackend) AcquireReading(ctx context.Context, r lockserver.Request,

@@ -41,7 +41,7 @@ func (c *fakeCluster) laptop(predecessor away.Predecessor) *client {
 	clerk, err := NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()})
 	expect.NoError(c.t, err)
 	k.SessionClerk = clerk
-	clerk.AllowAbsence(predecessor)
+	clerk.ForFileServer().AllowAbsence(predecessor)
 	expect.NoError(c.t, clerk.Start(c.t.Context()))
 	c.t.Cleanup(clerk.abandon)
 	return k

@@ -24,9 +24,7 @@ type clerkAway struct {
 	heardUntil atomic.Int64 // by Clock: away.SilenceMax after the leader's last message
 }
 
-// For dfs's own packages: AllowAbsence lets the session outlast its lease. It must precede Start.
-// p is the same mount's previous session, or zero. The leader ends that session's absence.
-func (c *SessionClerk) AllowAbsence(p away.Predecessor) {
+func (c fileServerClerk) AllowAbsence(p away.Predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.away.isAllowed = true

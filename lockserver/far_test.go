@@ -44,7 +44,7 @@ func (c *fakeCluster) laptopAt(distance time.Duration) *countingClient {
 	}
 	k.SessionClerk = expect.Value(NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()}))
 	k.SetLink(progress.FixedLink{Distance: distance})
-	k.AllowAbsence(away.Predecessor{})
+	k.ForFileServer().AllowAbsence(away.Predecessor{})
 	expect.NoError(c.t, k.Start(c.t.Context()))
 	c.t.Cleanup(k.abandon)
 	return k

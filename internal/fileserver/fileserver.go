@@ -274,7 +274,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 		return nil, err
 	}
 	if opt.MayBeAbsent {
-		b.clerk.AllowAbsence(predecessor)
+		b.clerk.ForFileServer().AllowAbsence(predecessor)
 	}
 	if err := b.clerk.Start(ctx); err != nil {
 		return nil, err

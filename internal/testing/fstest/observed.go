@@ -28,5 +28,8 @@ func (c *Clerk) Discard(ino, index uint64) {
 	}
 }
 
+// AllowAbsence does nothing.
+func (c *Clerk) AllowAbsence(away.Predecessor) {}
+
 // Abort does nothing. The locks stay until End, which stands for the end of the lease.
 func (c *Clerk) Abort(selfcheck.Failure) {}

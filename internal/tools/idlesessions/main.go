@@ -89,7 +89,7 @@ func (k kind) open(ctx context.Context, nodes *cluster.Cluster, i int) error {
 		return err
 	}
 	if k.mayBeAbsent {
-		clerk.AllowAbsence(away.Predecessor{})
+		clerk.ForFileServer().AllowAbsence(away.Predecessor{})
 	}
 	if err := clerk.Start(ctx); err != nil || k.locks == 0 {
 		return err

@@ -12,6 +12,9 @@ import (
 type Clerk interface {
 	// Outbox returns the queue for the file server's notices, or nil if the clerk announces nothing.
 	Outbox() *feed.Outbox
+	// AllowAbsence lets the session outlast its lease. It must precede the clerk's Start.
+	// p is the same mount's previous session, or zero. The leader ends that session's absence.
+	AllowAbsence(p away.Predecessor)
 	// Away returns nil unless the session may be absent.
 	Away() away.Clerk
 	// ExpectFileLocks asks for a file's early delegation, because a program has opened the file to update it in place, as
