@@ -16,6 +16,8 @@ const (
 	quickPayloadMax = 32 << 10
 	// quickReadMax is more than a READ takes that is served from memory.
 	quickReadMax = 50 * time.Microsecond
+	// commitTimeMin is less than a request takes that waits for a commit.
+	commitTimeMin = 150 * time.Microsecond
 	// soloProcessorsMax is the number of processors up to which one worker also serves concurrent callers best. The
 	// callers need the other processor.
 	soloProcessorsMax = 2
@@ -31,7 +33,8 @@ const (
 // remaining worker serves a request. A request that waits still never blocks the connection:
 //
 //   - A handler calls share before it waits for its context, and before a notification that waits for other requests.
-//   - A READ may wait a millisecond for a node without that. beforeReply calls share if it has delayed another request.
+//   - A small read or commit may wait a few milliseconds for a node without that. beforeReply calls share if the wait has
+//     delayed another request.
 //   - The stall check calls share if a handler blocks on anything else.
 type workerPool struct {
 	work       func() // the loop of one worker
@@ -118,11 +121,11 @@ func (p *workerPool) gainsFromSharing(request []byte) bool {
 	return p.processors > soloProcessorsMax && pid != 0 && p.caller.Swap(pid) != pid
 }
 
-// beforeReply leaves solo mode if a READ has waited for a node while another request was queued. Otherwise concurrent
-// cold reads would be served one after another.
+// beforeReply leaves solo mode if a request has waited for a node while another one was queued. Otherwise concurrent
+// cold reads and commits would be served one after another.
 func (p *workerPool) beforeReply(request []byte, took time.Duration, hasRequest func() bool) {
-	waitedAlone := p.solo() && headerOf(request).Opcode == opcodeRead && took > quickReadMax
-	if waitedAlone && hasRequest() {
+	hasWaited := took > commitTimeMin || headerOf(request).Opcode == opcodeRead && took > quickReadMax
+	if p.solo() && hasWaited && hasRequest() {
 		p.share()
 	}
 }

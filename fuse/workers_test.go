@@ -113,18 +113,22 @@ func TestIdlePoolSetsNoTimer(t *testing.T) {
 	})
 }
 
-func TestQueuedRequestEndsARunOfColdReads(t *testing.T) {
+func TestQueuedRequestEndsARunOfWaits(t *testing.T) {
 	for _, c := range []struct {
+		opcode       uint32
 		took         time.Duration
 		queued, solo bool
 	}{
-		{took: 2 * quickReadMax, queued: true, solo: false},
-		{took: 2 * quickReadMax, queued: false, solo: true},
-		{took: quickReadMax / 2, queued: true, solo: true},
+		{opcode: opcodeRead, took: 2 * quickReadMax, queued: true, solo: false},
+		{opcode: opcodeRead, took: 2 * quickReadMax, queued: false, solo: true},
+		{opcode: opcodeRead, took: quickReadMax / 2, queued: true, solo: true},
+		{opcode: opcodeFsyncDir, took: 2 * commitTimeMin, queued: true, solo: false},
+		{opcode: opcodeFsyncDir, took: 2 * commitTimeMin, queued: false, solo: true},
+		{opcode: opcodeFsyncDir, took: 2 * quickReadMax, queued: true, solo: true},
 	} {
 		withPool(t, 2, func(r *poolRig) {
 			r.sendMany(1, 4096)
-			read := gofuse.ReadIn{InHeader: gofuse.InHeader{Opcode: opcodeRead}}
+			read := gofuse.ReadIn{InHeader: gofuse.InHeader{Opcode: c.opcode}}
 			r.send(1, 4096, func() { r.beforeReply(bytesOf(&read), c.took, func() bool { return c.queued }) })
 			if workers := r.alive.Load(); (workers == 1) != c.solo {
 				t.Errorf("%+v: %d workers", c, workers)

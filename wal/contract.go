@@ -28,6 +28,7 @@
 // copy there is) and to keep the books; no checksum is made, no callback called and nothing
 // waited for under it. The sink is called by the Writer's own goroutine, so
 // Commit never waits for the network, nor for a sink that is slow to take a record.
+// Only a Flush that takes the shortcut (writer_shortcut.go) hands over its record itself.
 //
 // # Recovery
 //

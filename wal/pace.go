@@ -34,15 +34,7 @@ type pace struct {
 	bytesPerSecond int64 // 0 before the first sample
 	contendedUntil time.Time
 	window         progress.Window
-	link           progress.Link // nil without SetLink
-}
-
-// For dfs's own packages: SetLink makes the queue start small, and stay so while the link to the sink is slow.
-// It also lets flushes overlap on a long link.
-func (w *Writer) SetLink(link progress.Link) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.gate.pace.link = link
+	link           progress.Link // nil without Equip
 }
 
 // fillsLink reports whether so many bytes are all that a slow link should have before it.

@@ -11,8 +11,8 @@ import (
 
 // Writer implements Log on a Sink. Commit adds operations to the running
 // transaction in memory; one goroutine finishes sealed records (their checksum) and
-// hands them to the sink, in order, many in flight. All methods are safe for
-// concurrent use.
+// hands them to the sink, in order, many in flight. A lone Flush may do that itself.
+// All methods are safe for concurrent use.
 //
 // mu guards everything below it. It is held while bytes are copied into the
 // running transaction, and never while the sink, OnDurable or a checksum is at work.
@@ -39,11 +39,15 @@ type Writer struct {
 	work     int64    // the blocks that they zero or give back
 	notified Gen      // OnDurable has returned for it
 	wanted   bool     // somebody waits for the running transaction: seal it at the next acknowledgement, or when gather's delay ends
+	watching bool     // the goroutine looks again within lookEvery, so a new transaction need not wake it
 	flushes  map[Gen]chan struct{}
 	gate     gate
 	gather   gatherer
 	idle     idleWatch
 	stats    Stats
+
+	shortcut   func(record []byte) (index uint64, ok bool) // see Equip
+	committing bool                                        // a Flush is in commitItself, so the queue must wait
 }
 
 var _ Log = (*Writer)(nil)
@@ -97,7 +101,9 @@ func (w *Writer) Commit(op *Op) (Gen, error) {
 	}
 	if w.running.empty() {
 		w.running.begin(w.buffer(size), time.Now())
-		w.signal() // its age is to be watched
+		if !w.watching {
+			w.signal() // its age is to be watched
+		}
 	}
 	w.stats.Ops++
 	w.stats.OpBytes += uint64(size)
@@ -172,22 +178,33 @@ func (w *Writer) Flush(ctx context.Context, gen Gen) error {
 	}
 	if gen == w.gen {
 		w.gather.waiting++
-		w.sealWanted(&w.stats.SealedWanted)
+		if w.mayCommitItself() {
+			w.commitItself()
+		} else {
+			w.sealWanted(&w.stats.SealedWanted)
+		}
 	}
-	ch := w.flushes[gen]
-	if ch == nil {
-		ch = make(chan struct{})
-		w.flushes[gen] = ch
-	}
-	w.mu.Unlock()
-
-	select {
-	case <-ch:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.awaitNotified(ctx, gen)
+}
+
+// awaitNotified is the wait of a Flush. Called with mu held, which it releases meanwhile.
+func (w *Writer) awaitNotified(ctx context.Context, gen Gen) error {
+	if gen > w.notified && w.failed() == nil {
+		ch := w.flushes[gen]
+		if ch == nil {
+			ch = make(chan struct{})
+			w.flushes[gen] = ch
+		}
+		w.mu.Unlock()
+		select {
+		case <-ch:
+			w.mu.Lock()
+		case <-ctx.Done():
+			w.mu.Lock()
+			return ctx.Err()
+		}
+	}
 	if gen <= w.notified {
 		return nil
 	}
@@ -281,7 +298,9 @@ func (w *Writer) seal(reason *uint64) {
 	w.wanted = false
 	w.stats.Records++
 	w.stats.RecordBytes += uint64(s.size)
-	w.signal()
+	if !w.committing {
+		w.signal()
+	}
 }
 
 // sealWanted seals at once while few records are in flight; else the next

@@ -99,7 +99,7 @@ func TestPendingFollowsASlowLink(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestWriter(t, &pacedSink{rate: c.rate}, Options{})
-			w.SetLink(progress.FixedLink{IsSlow: c.slow})
+			w.Equip(progress.FixedLink{IsSlow: c.slow}, nil)
 			for block := range uint64(6 << 20 / BlockSize) {
 				expect.NoError(t, w.Admit(t.Context(), BlockSize))
 				put(t, w, block, BlockSize)

@@ -36,9 +36,12 @@ func (w *Writer) step() (next time.Duration, more bool) {
 		w.mu.Unlock()
 		return time.Hour, false
 	}
-	next = w.ripen(time.Now())
-	batch := w.queue
-	w.queue = nil
+	next = w.keepWatching(w.ripen(time.Now()))
+	var batch []sealed
+	if !w.committing {
+		batch = w.queue
+		w.queue = nil
+	}
 	needSpare := len(w.spares) == 0 && len(batch) > 0
 	w.mu.Unlock()
 	if len(batch) == 0 {
@@ -51,20 +54,40 @@ func (w *Writer) step() (next time.Duration, more bool) {
 		if left != nil {
 			spare = left
 		}
-		f := s.flight
-		w.sink.Submit(record, func(index uint64, err error) { w.acknowledge(f, index, err) })
+		w.submit(record, s.flight)
 	}
 	if needSpare && spare == nil {
 		spare = make([]byte, 0, w.opt.RecordBytesTarget)
 	}
-	if spare != nil {
-		w.mu.Lock()
-		if len(w.spares) < sparesMax {
-			w.spares = append(w.spares, spare)
-		}
-		w.mu.Unlock()
-	}
+	w.keepSpare(spare)
 	return 0, true
+}
+
+func (w *Writer) submit(record []byte, f flight) {
+	w.sink.Submit(record, func(index uint64, err error) { w.acknowledge(f, index, err) })
+}
+
+// keepSpare keeps a buffer, which may be nil, for a later transaction.
+func (w *Writer) keepSpare(spare []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if spare != nil && len(w.spares) < sparesMax {
+		w.spares = append(w.spares, spare)
+	}
+}
+
+// keepWatching shortens the goroutine's sleep while operations have come lately. A program that syncs each write then
+// wakes the goroutine once for each record, and not twice. Called with mu held.
+func (w *Writer) keepWatching(next time.Duration) time.Duration {
+	if w.opt.IdleFlush == 0 {
+		return next
+	}
+	lookEvery := min(w.opt.IdleFlush/2, w.opt.FlushAfter)
+	w.watching = w.idle.sample(time.Now(), w.stats.Ops, w.opt.IdleFlush) > 0
+	if w.watching {
+		return min(next, lookEvery)
+	}
+	return next
 }
 
 // ripen seals the running transaction if it is old or idle, lets promises run out, and

@@ -16,6 +16,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/readconn"
 	"dfs/wal"
 )
 
@@ -43,6 +44,8 @@ type fakeReplica struct {
 	ln   net.Listener
 	srv  *grpc.Server
 	bs   *Server
+
+	conns *readconn.Server // nil unless the group has read connections
 
 	mu        sync.Mutex
 	leader    bool
@@ -88,7 +91,7 @@ func withClient(t *testing.T, nodes int, epoch blockstore.Epoch, test func(t *te
 
 func (r *fakeReplica) start(opts ...grpc.ServerOption) {
 	r.srv = grpc.NewServer(append(cluster.ServerOptions(nil), opts...)...)
-	o := ServerOptions{Node: r.id, Replica: r}
+	o := ServerOptions{Node: r.id, Replica: r, ReadConns: r.conns}
 	bs, err := NewServer(o)
 	if err != nil {
 		r.g.t.Fatal(err)

@@ -92,7 +92,9 @@ func NewServer(o ServerOptions) (*Server, error) {
 	s := &Server{opts: o, answers: answers.NewMemory(), lane: new(bulkLane),
 		replica: completeReplica(o.Replica, o.Node), peer: completePeer(o.Peer), admin: completeAdmin(o.Admin)}
 	if o.ReadConns != nil {
-		o.ReadConns.Handle((&blockServer{s: s}).readInto, s.answers)
+		blocks := &blockServer{s: s}
+		o.ReadConns.Handle(blocks.readInto, s.answers)
+		o.ReadConns.HandleCommits(blocks.openShortcut)
 	}
 	return s, nil
 }

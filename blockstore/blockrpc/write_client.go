@@ -122,12 +122,16 @@ func (c *Client) streamTo(ctx context.Context, conn *grpc.ClientConn, st *client
 			return acked, err
 		}
 		c.headroom.acknowledged(in.Headroom)
+		if conns := c.cluster.ReadConns(st.addr); conns != nil && in.Instance != 0 {
+			conns.Offer(in.Instance)
+		}
 		for _, a := range in.Acks {
 			r, ok := c.w.acked(a.Seq, a.Index)
 			if !ok {
 				return acked, errors.New(errors.KindUnavailable, "the node at %s acknowledged record %d out of turn", st.addr, a.Seq)
 			}
 			acked = true
+			c.w.allowShortcut(st, in.Instance != 0 && isQuick(r.at))
 			r.done(a.Index, nil)
 			c.w.released(&r)
 		}
@@ -143,12 +147,18 @@ func (c *Client) send(stream grpc.BidiStreamingClient[blockpb.WriteRequest, bloc
 		}
 		req := &blockpb.WriteRequest{Seq: seq, Record: record}
 		if first {
-			req.Writer, req.Token, req.Epoch = uint64(c.session.Writer), c.session.Token[:], uint64(st.epoch)
+			req = c.firstRequest(st, seq, record)
 		}
 		if stream.Send(req) != nil {
 			return // Recv tells why
 		}
 	}
+}
+
+// firstRequest returns a request that also names the session.
+func (c *Client) firstRequest(st *clientStream, seq uint64, record []byte) *blockpb.WriteRequest {
+	return &blockpb.WriteRequest{Writer: uint64(c.session.Writer), Token: c.session.Token[:], Epoch: uint64(st.epoch),
+		Seq: seq, Record: record}
 }
 
 // watch asks around when the leader answers nothing, and gives the stream up

@@ -14,7 +14,8 @@ import (
 type pendingRecord struct {
 	record  []byte
 	done    func(index uint64, err error)
-	streams int // that it was sent on
+	streams int       // that it was sent on
+	at      time.Time // of its Submit
 }
 
 // writeQueue holds the records of the writer that are not acknowledged, and
@@ -49,6 +50,9 @@ type clientStream struct {
 	epoch  blockstore.Epoch
 	cancel context.CancelFunc
 	ended  bool // the sender must stop
+
+	// triesShortcut says that the node takes records on read connections, and that its last commit was quick.
+	triesShortcut bool
 }
 
 func (q *writeQueue) init(epoch blockstore.Epoch) {
@@ -66,10 +70,11 @@ func (c *Client) Submit(record []byte, done func(index uint64, err error)) {
 		go done(0, err)
 		return
 	}
+	now := time.Now()
 	if len(q.records) == 0 {
-		q.progress = time.Now()
+		q.progress = now
 	}
-	q.records = append(q.records, pendingRecord{record: record, done: done})
+	q.records = append(q.records, pendingRecord{record: record, done: done, at: now})
 	q.mu.Unlock()
 	q.changed.Broadcast()
 }

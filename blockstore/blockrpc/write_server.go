@@ -35,11 +35,8 @@ func (b *blockServer) Write(stream writeStream) error {
 		}
 		return err
 	}
-	ses, err := sessionOf(first.Writer, first.Token)
+	ses, err := b.admitWriter(first.Writer, first.Token)
 	if err != nil {
-		return err
-	}
-	if err := b.s.mustLead(); err != nil {
 		return err
 	}
 	p := &proposer{b: b, stream: stream, ses: ses, epoch: blockstore.Epoch(first.Epoch), slots: make(chan *writeSlot, writeSlots)}
@@ -50,9 +47,35 @@ func (b *blockServer) Write(stream writeStream) error {
 	return b.s.withLeader(p.answer())
 }
 
-// receive gives the next request, with room for the command around its record.
+// admitWriter returns the session of a writer, if this node leads.
+func (b *blockServer) admitWriter(writer uint64, token []byte) (blockstore.Session, error) {
+	ses, err := sessionOf(writer, token)
+	if err != nil {
+		return ses, err
+	}
+	return ses, b.s.mustLead()
+}
+
+// acknowledgement returns the message for records that have been applied.
+func (b *blockServer) acknowledgement(acks []*blockpb.Ack) *blockpb.WriteResponse {
+	out := &blockpb.WriteResponse{Acks: acks, Instance: b.s.opts.ReadConns.Instance()}
+	b.s.replica.View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
+	return out
+}
+
+// newWriteRequest returns an empty request, whose record will have room for the command around it.
+func newWriteRequest() *blockpb.RoomyWriteRequest {
+	return &blockpb.RoomyWriteRequest{RoomBytes: blockstore.CommandOverheadMax}
+}
+
+func writeCommand(ses blockstore.Session, epoch blockstore.Epoch, in *blockpb.RoomyWriteRequest) blockstore.Command {
+	return blockstore.Command{Kind: blockstore.CmdWrite, Writer: ses.Writer, Token: ses.Token, Epoch: epoch, Seq: in.Seq,
+		Record: in.Record, Room: in.Room}
+}
+
+// receive gives the next request.
 func receive(stream writeStream) (*blockpb.RoomyWriteRequest, error) {
-	in := &blockpb.RoomyWriteRequest{RoomBytes: blockstore.CommandOverheadMax}
+	in := newWriteRequest()
 	return in, stream.RecvMsg(in)
 }
 
@@ -72,7 +95,7 @@ func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error
 	var history laneHistory
 	for {
 		slot := &writeSlot{seq: in.Seq, done: make(chan struct{})}
-		cmd := blockstore.Command{Kind: blockstore.CmdWrite, Writer: p.ses.Writer, Token: p.ses.Token, Epoch: p.epoch, Seq: in.Seq, Record: in.Record, Room: in.Room}
+		cmd := writeCommand(p.ses, p.epoch, in)
 		if err := checkRecord(&cmd); err != nil {
 			return err
 		}
@@ -120,18 +143,17 @@ func checkRecord(cmd *blockstore.Command) error {
 func (p *proposer) answer() error {
 	ctx := p.stream.Context()
 	for {
-		out := &blockpb.WriteResponse{}
+		var acks []*blockpb.Ack
 		slot, err := p.next(ctx, true)
 		for slot != nil && err == nil {
-			out.Acks = append(out.Acks, &blockpb.Ack{Seq: slot.seq, Index: slot.res.Index})
-			if len(out.Acks) == acksMax {
+			acks = append(acks, &blockpb.Ack{Seq: slot.seq, Index: slot.res.Index})
+			if len(acks) == acksMax {
 				break
 			}
 			slot, err = p.next(ctx, false)
 		}
-		if len(out.Acks) > 0 {
-			p.b.s.replica.View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
-			if serr := p.stream.Send(out); serr != nil {
+		if len(acks) > 0 {
+			if serr := p.stream.Send(p.b.acknowledgement(acks)); serr != nil {
 				return serr
 			}
 		}

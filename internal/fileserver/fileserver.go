@@ -294,7 +294,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 		b.store.Close()
 		return nil, err
 	}
-	b.log.SetLink(cl.Link())
+	b.log.Equip(cl.Link(), b.store.Shortcut())
 	b.clerk.SetOnEpoch(b.store.SetEpoch)
 	return b, nil
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"io"
 	"net"
 
@@ -33,7 +34,9 @@ func (d readConnDispatcher) ServerHandshake(conn net.Conn) (net.Conn, credential
 	var refusal error
 	switch string(first) {
 	case readconn.Magic:
-		serve, refusal = d.reads.Serve, access.Check(peer.Identity, blockpb.BlockStore_Read_FullMethodName)
+		serve = d.reads.Serve
+		refusal = cmp.Or(access.Check(peer.Identity, blockpb.BlockStore_Read_FullMethodName),
+			access.Check(peer.Identity, blockpb.BlockStore_Write_FullMethodName))
 	case mux.PoolMagic:
 		serve, refusal = d.pool.Serve, access.CheckPoolConn(peer.Identity)
 	default:

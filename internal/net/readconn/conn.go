@@ -11,6 +11,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
+	"dfs/internal/net/linger"
 	"dfs/internal/net/link"
 )
 
@@ -19,7 +20,7 @@ type conn struct {
 	net.Conn
 	socket syscall.RawConn // nil unless the connection is a bare socket
 	expiry *time.Timer     // closes the connection when it has been idle for idleMax
-	linger lingerer
+	linger linger.Waiter
 	link   *link.Link
 
 	// Scratch space, kept between reads.
@@ -41,7 +42,7 @@ func greet(ctx context.Context, raw net.Conn, instance uint64) (*conn, error) {
 		_ = raw.Close()
 		return nil, errors.New(errors.KindUnavailable, "the node has not accepted a read connection")
 	}
-	c := &conn{Conn: raw, linger: newLingerer(raw)}
+	c := &conn{Conn: raw, linger: linger.On(raw)}
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		c.socket, _ = tcp.SyscallConn() // fails only for a nil connection
 	}
@@ -61,8 +62,8 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 	reply.Bitmaps = make([]byte, r.bitmapBytes())
 	c.buffers = append(append(c.buffers[:0], c.head[:], reply.Bitmaps), data...)
 	defer clear(c.buffers)
-	c.linger.wait(r.Blocks())
-	defer c.linger.arrived()
+	c.linger.Wait(r.lingerLimit())
+	defer c.linger.Arrived()
 	transfer, reported := c.link.Begin(), time.Now()
 	for rest, received := c.buffers, 0; ; {
 		n, err := c.readVector(rest)

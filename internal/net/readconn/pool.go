@@ -27,7 +27,7 @@ const (
 var (
 	errNoConn  = errors.New(errors.KindUnavailable, "no read connection is free")
 	errLagging = errors.New(errors.KindNotReached, "the node has not applied the index of the read")
-	errFailed  = errors.New(errors.KindIO, "the node has failed the read")
+	errFailed  = errors.New(errors.KindIO, "the node has failed the request")
 )
 
 // Reply is what a read returns beside its blocks.
@@ -76,12 +76,9 @@ func (p *Pool) Read(ctx context.Context, r Request, data [][]byte, patience time
 		return Reply{}, errNoConn
 	}
 	reply, status, err := c.exchange(ctx, r, data, patience)
-	if err != nil {
-		_ = c.Close()
-		p.lost()
-		return Reply{}, errors.New(errors.KindUnavailable, "read connection: %w", err)
+	if err := p.finish(c, err); err != nil {
+		return Reply{}, err
 	}
-	p.put(c, true)
 	switch {
 	case status == statusLagging:
 		return Reply{}, errLagging
@@ -89,6 +86,17 @@ func (p *Pool) Read(ctx context.Context, r Request, data [][]byte, patience time
 		return Reply{}, errFailed
 	}
 	return reply, nil
+}
+
+// finish keeps a connection after an exchange, or closes it if the exchange has failed.
+func (p *Pool) finish(c *conn, failure error) error {
+	if failure != nil {
+		_ = c.Close()
+		p.lost()
+		return errors.New(errors.KindUnavailable, "read connection: %w", failure)
+	}
+	p.put(c, true)
+	return nil
 }
 
 // Close closes the idle connections. One that is in use is closed when its read ends.

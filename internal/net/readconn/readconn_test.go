@@ -3,13 +3,11 @@ package readconn
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"io"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,6 +57,7 @@ type pair struct {
 func newPair(t *testing.T, pipe func() (client, server net.Conn)) *pair {
 	p := &pair{server: NewServer()}
 	p.server.Handle(readPattern, answers.NewMemory())
+	p.server.HandleCommits(func() CommitFunc { return commitByName })
 	p.pool = NewPool(new(link.Link), func(context.Context) (net.Conn, error) {
 		p.dials.Add(1)
 		client, server := pipe()
@@ -265,48 +264,4 @@ func TestGoldenExchange(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden.Check(t, "exchange-v1.hex", wire.Bytes()[:wire.Len()-blockio.BlockSize+8]) // with the start of the block
-}
-
-func TestLingeringFollowsThePaceOfInput(t *testing.T) {
-	client, server := tcpPipe(t)()
-	defer func() { _, _ = client.Close(), server.Close() }()
-	if newLingerer(tls.Server(server, nil)).socket == nil {
-		t.Fatal("the socket below a wrapper was not found")
-	}
-	synctest.Test(t, func(t *testing.T) {
-		l, socket := newLingerer(server), &countingSocket{}
-		l.socket = socket
-		for i, step := range []struct {
-			blocks int
-			input  time.Duration // comes after this
-			other  bool          // another thread lingers
-			waits  bool
-		}{
-			{blocks: 1},
-			{blocks: 1, waits: true},
-			{blocks: lingerBlocksMax + 1},
-			{blocks: 1, other: true},
-			{blocks: 1, input: lingerMax, waits: true},
-			{blocks: 1},
-		} {
-			lingering.Store(step.other)
-			socket.calls = 0
-			l.wait(step.blocks)
-			time.Sleep(step.input)
-			l.arrived()
-			if (socket.calls == 1) != step.waits || lingering.Load() != step.other {
-				t.Errorf("step %d: %d waits; lingering afterwards: %v", i, socket.calls, lingering.Load())
-			}
-		}
-	})
-}
-
-type countingSocket struct {
-	syscall.RawConn
-	calls int
-}
-
-func (s *countingSocket) Control(func(uintptr)) error {
-	s.calls++
-	return nil
 }

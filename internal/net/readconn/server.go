@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/net/linger"
 	"dfs/internal/net/link"
 	"dfs/internal/vocab/blockio"
 )
@@ -33,6 +34,8 @@ type Server struct {
 	read     ReadFunc
 	memory   Memory
 
+	openCommits func() CommitFunc
+
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	serving sync.WaitGroup
@@ -41,7 +44,7 @@ type Server struct {
 	open int
 }
 
-// NewServer returns a server with a new instance. Handle must precede the first Serve.
+// NewServer returns a server with a new instance. Handle and HandleCommits must precede the first Serve.
 func NewServer() *Server {
 	s := &Server{instance: rand.Uint64() | 1}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -67,7 +70,8 @@ func (s *Server) Instance() uint64 {
 	return s.instance
 }
 
-// Serve takes over a connection whose Magic has been read, and returns at once. The peer must be allowed to read blocks.
+// Serve takes over a connection whose Magic has been read, and returns at once. The peer must be allowed to read and
+// write blocks.
 func (s *Server) Serve(conn net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,19 +107,33 @@ func (s *Server) serve(conn net.Conn) {
 	if conn.SetDeadline(time.Time{}) != nil || !s.greet(in, conn) {
 		return
 	}
-	linger := newLingerer(conn)
+	waiter, commit := linger.On(conn), s.openCommits()
 	for {
-		r, err := readRequest(in)
+		first, err := in.Peek(len(commitMark))
 		if err != nil {
 			return
 		}
-		linger.arrived()
+		waiter.Arrived()
 		watchdog.Arm()
-		if s.reply(ctx, conn, r) != nil {
+		lingerLimit := linger.ForCommit
+		if string(first) == commitMark {
+			err = serveCommit(ctx, in, conn, commit)
+		} else {
+			lingerLimit, err = s.serveRead(ctx, in, conn)
+		}
+		if err != nil {
 			return
 		}
-		linger.wait(r.Blocks())
+		waiter.Wait(lingerLimit)
 	}
+}
+
+func (s *Server) serveRead(ctx context.Context, in io.Reader, out io.Writer) (lingerLimit time.Duration, _ error) {
+	r, err := readRequest(in)
+	if err != nil {
+		return 0, err
+	}
+	return r.lingerLimit(), s.reply(ctx, out, r)
 }
 
 // greet reads the rest of the hello, and accepts it if it names this instance.

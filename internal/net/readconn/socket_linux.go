@@ -43,8 +43,3 @@ func (c *conn) readVector(buffers [][]byte) (int, error) {
 	}
 	return int(n), nil
 }
-
-// pollInput waits up to lingerMax for input.
-func pollInput(fd uintptr) {
-	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(lingerMax.Milliseconds()))
-}

@@ -5,5 +5,3 @@ package readconn
 type ioVector struct{}
 
 func (c *conn) readVector(buffers [][]byte) (int, error) { return c.Read(buffers[0]) }
-
-func pollInput(uintptr) {}

@@ -1,10 +1,11 @@
 // Package readconn carries block reads over plain connections beside gRPC. A connection serves one read at a time. The
-// reading goroutine itself writes the request and receives the blocks into their final buffers.
+// reading goroutine itself writes the request and receives the blocks into their final buffers. Between reads, a
+// connection may carry the commit of a small record in the same way.
 //
 // # Contract
 //
 // A read connection is only a shortcut. It reports no cause of a failure and retries nothing: the caller repeats a
-// failed read over gRPC.
+// failed read or commit over gRPC.
 //
 // A node offers read connections by sending its instance, a random number that it chooses at its start, with each
 // gRPC read reply. It accepts only connections that name this instance. A read connection therefore leads to the very
@@ -17,15 +18,19 @@
 //	hello     "DFSB" | version 1 | instance 8      the node replies with "DFSB", or closes the connection
 //	request   minimum index 8 | view 8 | spans 4 | for each span: vdisk 8 | block 8 | count 4
 //	reply     status 1 | index 8 | for each span: a bit for each block, in whole bytes | all blocks
+//	commit    8 bytes of 0xff | length 8 | a message of that length
+//	reply     status 1 | length 8 | a message of that length
 //
-// A reply whose status is not 0 ends after the index.
+// A reply whose status is not 0 ends after the index, or after the length.
 package readconn
 
 import (
 	"encoding/binary"
 	"io"
+	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/linger"
 	"dfs/internal/vocab/blockio"
 )
 
@@ -61,6 +66,15 @@ func (r Request) Blocks() (n int) {
 		n += int(s.Count)
 	}
 	return n
+}
+
+// lingerLimit is how long a thread may wait on the socket for the reply to r, and for the next request.
+func (r Request) lingerLimit() time.Duration {
+	const smallBlocksMax = 16 // larger reads come several at a time
+	if r.Blocks() > smallBlocksMax {
+		return 0
+	}
+	return linger.ForRead
 }
 
 // bitmapBytes is the size of all bitmaps of the reply.

@@ -621,7 +621,8 @@ func (x *WriteRequest) GetRecord() []byte {
 type WriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Acks          []*Ack                 `protobuf:"bytes,1,rep,name=acks,proto3" json:"acks,omitempty"`
-	Headroom      *Headroom              `protobuf:"bytes,2,opt,name=headroom,proto3" json:"headroom,omitempty"` // counts the acknowledged records; absent: unlimited
+	Headroom      *Headroom              `protobuf:"bytes,2,opt,name=headroom,proto3" json:"headroom,omitempty"`  // counts the acknowledged records; absent: unlimited
+	Instance      uint64                 `protobuf:"varint,3,opt,name=instance,proto3" json:"instance,omitempty"` // as in ReadResponse; the node also takes records on its read connections
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +669,13 @@ func (x *WriteResponse) GetHeadroom() *Headroom {
 		return x.Headroom
 	}
 	return nil
+}
+
+func (x *WriteResponse) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
 }
 
 // Headroom is blockstore.Headroom.
@@ -1587,10 +1595,11 @@ const file_block_proto_rawDesc = "" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x16\n" +
-	"\x06record\x18\x05 \x01(\fR\x06record\"j\n" +
+	"\x06record\x18\x05 \x01(\fR\x06record\"\x86\x01\n" +
 	"\rWriteResponse\x12%\n" +
 	"\x04acks\x18\x01 \x03(\v2\x11.dfs.block.v1.AckR\x04acks\x122\n" +
-	"\bheadroom\x18\x02 \x01(\v2\x16.dfs.block.v1.HeadroomR\bheadroom\"P\n" +
+	"\bheadroom\x18\x02 \x01(\v2\x16.dfs.block.v1.HeadroomR\bheadroom\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\x04R\binstance\"P\n" +
 	"\bHeadroom\x12#\n" +
 	"\rwindow_blocks\x18\x01 \x01(\x03R\fwindowBlocks\x12\x1f\n" +
 	"\vfree_blocks\x18\x02 \x01(\x12R\n" +

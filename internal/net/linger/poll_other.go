@@ -1,0 +1,7 @@
+//go:build !linux
+
+package linger
+
+import "time"
+
+func pollInput(uintptr, time.Duration) {}

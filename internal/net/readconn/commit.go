@@ -1,0 +1,89 @@
+package readconn
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"dfs/internal/base/errors"
+	"dfs/internal/net/linger"
+)
+
+const (
+	// commitMark begins a commit. In a read it would be a minimum index that no node reaches.
+	commitMark  = "\xff\xff\xff\xff\xff\xff\xff\xff"
+	lengthBytes = 8
+	// messageBytesMax bounds the message of a commit, and that of its reply.
+	messageBytesMax = 64 << 10
+)
+
+// CommitFunc serves the commits of one connection, one at a time. It owns the request's message.
+type CommitFunc func(ctx context.Context, request []byte) (reply []byte, err error)
+
+// HandleCommits sets the function that makes each connection's CommitFunc. It must precede the first Serve.
+func (s *Server) HandleCommits(open func() CommitFunc) { s.openCommits = open }
+
+// Commit sends a message to the node's CommitFunc, and returns the reply's. It fails at once if no connection is free,
+// and then opens one for later calls. It also fails after patience. After an error, the outcome is unknown.
+func (p *Pool) Commit(request []byte, patience time.Duration) ([]byte, error) {
+	c := p.take()
+	if c == nil {
+		return nil, errNoConn
+	}
+	reply, status, err := c.commit(request, patience)
+	if err := p.finish(c, err); err != nil {
+		return nil, err
+	}
+	if status != statusOK {
+		return nil, errFailed
+	}
+	return reply, nil
+}
+
+// commit sends a message and receives the reply. After an error the connection is unusable.
+func (c *conn) commit(request []byte, patience time.Duration) (reply []byte, status byte, err error) {
+	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+		return nil, 0, err
+	}
+	c.request = appendMessage(append(c.request[:0], commitMark...), request)
+	if _, err := c.Write(c.request); err != nil {
+		return nil, 0, err
+	}
+	c.linger.Wait(linger.ForCommit)
+	defer c.linger.Arrived()
+	reply, err = readMessage(c, c.head[:])
+	return reply, c.head[0], err
+}
+
+// serveCommit receives one commit, and replies.
+func serveCommit(ctx context.Context, in io.Reader, out io.Writer, commit CommitFunc) error {
+	request, err := readMessage(in, make([]byte, len(commitMark)+lengthBytes))
+	if err != nil {
+		return err
+	}
+	message, err := commit(ctx, request)
+	if err != nil {
+		message = nil
+	}
+	_, err = out.Write(appendMessage([]byte{statusOf(err)}, message))
+	return err
+}
+
+func appendMessage(b, message []byte) []byte {
+	return append(binary.LittleEndian.AppendUint64(b, uint64(len(message))), message...)
+}
+
+// readMessage fills head, which ends with the length of a message, and returns that message.
+func readMessage(in io.Reader, head []byte) ([]byte, error) {
+	if _, err := io.ReadFull(in, head); err != nil {
+		return nil, err
+	}
+	length := binary.LittleEndian.Uint64(head[len(head)-lengthBytes:])
+	if length > messageBytesMax {
+		return nil, errors.New(errors.KindInvalid, "a commit or its reply of %d bytes", length)
+	}
+	message := make([]byte, length)
+	_, err := io.ReadFull(in, message)
+	return message, err
+}
