@@ -47,7 +47,7 @@ type earlyAppend struct {
 
 // begin sends logs to the targets that have all previous entries. Raft writes up to one entry more than it sends in a
 // request, so logs is cut to match.
-func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Server) {
+func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Server) (hasSent bool) {
 	logs = logs[:min(len(logs), EntriesMax)]
 	first := logs[0]
 	e.mu.Lock()
@@ -61,12 +61,14 @@ func (e *earlyAppends) begin(logs []*raft.Log, commit uint64, targets []raft.Ser
 		args.PrevLogEntry, args.PrevLogTerm, args.LeaderCommitIndex, args.Entries = t.index, t.term, commit, logs
 		a := &earlyAppend{args: &args, answered: make(chan struct{})}
 		t.sent = a
+		hasSent = true
 		e.wg.Go(func() {
 			done, err := e.send(s.Address, a.args, &a.resp)
 			a.ok = done && err == nil && a.resp.Success
 			close(a.answered)
 		})
 	}
+	return hasSent
 }
 
 // answer waits for a pending early request to target. If that succeeded and equals args, answer copies its reply and
@@ -137,6 +139,7 @@ func (t *Transport) SendEarly(r *raft.Raft, logs []*raft.Log) {
 	if members.Error() != nil {
 		return
 	}
-	t.early.begin(logs, r.CommitIndex(), members.Configuration().Servers)
-	runtime.Gosched() // lets the senders run first, because a disk write keeps its processor
+	if t.early.begin(logs, r.CommitIndex(), members.Configuration().Servers) {
+		runtime.Gosched() // lets the senders run first, because a disk write keeps its processor
+	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
+	"dfs/internal/net/linger"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 )
@@ -28,6 +29,8 @@ const (
 	olderFor = time.Minute
 	// appendReadBytes is the read buffer for heads and bodies. Large entries bypass it.
 	appendReadBytes = 16 << 10
+	// lingerBytesMax is the largest request after which a program probably waits for the commit, and then sends the next.
+	lingerBytesMax = 64 << 10
 )
 
 // appendWire carries the AppendEntries requests that have entries, on connections of its own.
@@ -240,6 +243,7 @@ func (w *appendWire) accept() {
 func (w *appendWire) serve(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, appendReadBytes)
 	watchdog := newWatchdog(conn, link.Inbound)
+	waiter := linger.On(rawConn(conn))
 	var answer []byte
 	for {
 		if err := conn.SetDeadline(time.Time{}); err != nil {
@@ -248,6 +252,7 @@ func (w *appendWire) serve(conn net.Conn) error {
 		if _, err := r.Peek(1); err != nil { // an idle connection has no deadline
 			return nil
 		}
+		waiter.Arrived()
 		watchdog.ArmFor(w.patience(appendBodyMax), requestTimeMax)
 		req, err := readAppend(r, func(bytes int) { watchdog.ArmFor(w.patience(bytes), requestTimeMax) })
 		watchdog.Disarm()
@@ -264,6 +269,9 @@ func (w *appendWire) serve(conn net.Conn) error {
 		}
 		if _, err := conn.Write(answer); err != nil {
 			return w.unlessClosed(err)
+		}
+		if entryBytes(req.Entries) <= lingerBytesMax {
+			waiter.Wait(linger.ForCommit)
 		}
 	}
 }
