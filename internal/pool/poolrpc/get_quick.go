@@ -1,6 +1,7 @@
 package poolrpc
 
 import (
+	"io"
 	"net"
 	"slices"
 	"time"
@@ -20,8 +21,14 @@ const (
 
 func isSmall(d slot.Data) bool { return d.Mask.Count() <= smallReadBlocks }
 
-// TryGet implements pool.Client. It serves a small read of a whole copy if no other read is in progress, and if the
-// node's last reply was quick.
+// isSmallRead reports whether q may come from TryGet.
+func (q request) isSmallRead() bool {
+	isRead := q.typ == frameGet || q.typ == frameGetRows
+	return isRead && !q.background && len(q.wants) == 1 && q.wants[0].mask.Count() <= smallReadBlocks
+}
+
+// TryGet implements pool.Client. It serves a small read if no other read is in progress, and if the last replies of the
+// nodes were quick.
 //
 // Get waits in Go's network poller, under several contexts and timers. The process then goes idle, and each reply must
 // wake the scheduler's threads again. TryGet waits in poll(2), so the calling thread receives the reply itself.
@@ -31,45 +38,105 @@ func (c *Client) TryGet(d slot.Data) bool {
 	}
 	defer c.reading.Add(-1)
 	sources := c.locations.get(d.Segment)
-	if len(sources) == 0 || slices.ContainsFunc(sources, source.isShard) {
+	switch {
+	case len(sources) == 0:
 		return false
+	case slices.ContainsFunc(sources, source.isShard):
+		return c.tryShards(d, c.layoutsOf(sources, c.rotation)[0])
 	}
 	sources = rotated(sources, c.rotation)
 	from := sources[c.best(sources, c.suspects.list())]
+	q := c.sendQuick(from, frameGet, d.Segment, want{d.Slot, d.Mask})
+	if q == nil {
+		return false
+	}
+	r := read{Data: d}
+	isInTime := c.awaitQuick(q, func(in io.Reader) (refusal, err error) { return r.receive(in) }, func() {
+		r.Blocks = rowsAt(d.Mask, discardRow())
+	})
+	return isInTime && r.isDone()
+}
+
+// tryShards is the first round of gatherFrom. Damage is left to Get, which reports it to the node.
+func (c *Client) tryShards(d slot.Data, l layout) bool {
+	r := newRowRead(c, &read{Data: d}, l)
+	defer r.close()
+	asks := r.plan(func(source) bool { return false })
+	sent := make([]*quickRequest, len(asks))
+	for i, a := range asks {
+		if a != nil {
+			sent[i] = c.sendQuick(l.sources[i], frameGetRows, d.Segment, a.want)
+		}
+	}
+	for i, a := range asks {
+		receive := func(in io.Reader) (refusal, err error) {
+			got, err := a.receive(in, slot.Part{Segment: d.Segment, Shard: l.sources[i].Shard})
+			return got.refusal, err
+		}
+		if sent[i] != nil && c.awaitQuick(sent[i], receive, func() { a.place = discardRow() }) {
+			r.take(i, a)
+		}
+	}
+	r.decode()
+	return r.missing == 0
+}
+
+// discardRow returns the place for all rows of a reply that nobody waits for.
+func discardRow() func(int) []byte {
+	row := make([]byte, slot.BlockSize)
+	return func(int) []byte { return row }
+}
+
+// quickRequest is a request of TryGet whose reply is due.
+type quickRequest struct {
+	peer *peer
+	conn *conn
+}
+
+// sendQuick returns nil unless the node is quick and has an idle connection.
+func (c *Client) sendQuick(from source, typ frameType, segment slot.SegmentID, w want) *quickRequest {
 	p := c.peers.at(from.Address)
 	if !p.quick.Load() {
-		return false
+		return nil
 	}
 	idle := c.peers.take(p)
 	if idle == nil {
-		return false
+		return nil
 	}
-	q := request{typ: frameGet, disk: from.Disk, segment: d.Segment, patience: getPatience, wants: []want{{d.Slot, d.Mask}}}
+	q := request{typ: typ, disk: from.Disk, segment: segment, shard: from.Shard, patience: getPatience, wants: []want{w}}
 	if _, err := idle.socket.Write(q.encode()); err != nil {
 		_ = idle.socket.Close()
-		return false
+		return nil
 	}
-	if c.awaitInput(idle.socket) {
-		return c.peers.receiveSlot(p, idle, d)
+	return &quickRequest{peer: p, conn: idle}
+}
+
+// receiveFunc reads the reply for one slot. After a refusal or an error the connection is closed.
+type receiveFunc func(in io.Reader) (refusal, err error)
+
+// awaitQuick receives a reply that begins within quickReplyMax, and reports whether one did. A later reply is received in
+// the background, after detach has taken the caller's buffers from receive. Closing the connection instead would cost a
+// TLS handshake.
+func (c *Client) awaitQuick(q *quickRequest, receive receiveFunc, detach func()) (isInTime bool) {
+	if c.awaitInput(q.conn.socket) {
+		c.peers.receiveQuick(q, receive)
+		return true
 	}
-	p.quick.Store(false)
-	// The late reply is discarded. Closing the connection instead would cost a TLS handshake.
-	d.Blocks = slices.Collect(slices.Chunk(make([]byte, len(d.Blocks)*slot.BlockSize), slot.BlockSize))
-	go c.peers.receiveSlot(p, idle, d)
+	q.peer.quick.Store(false)
+	detach()
+	go c.peers.receiveQuick(q, receive)
 	return false
 }
 
-// receiveSlot reads the reply to a request for d, and then keeps or closes the connection. It reports whether all blocks
-// have arrived intact.
-func (ps *peers) receiveSlot(p *peer, c *conn, d slot.Data) bool {
-	r := read{Data: d}
-	_ = c.socket.SetReadDeadline(time.Now().Add(getPatience)) // here and below, the next read reports a closed socket
-	refusal, err := r.receive(c.in)
-	_ = c.socket.SetReadDeadline(time.Time{})
-	if refusal != nil || err != nil || !ps.keep(p, c) {
-		_ = c.socket.Close()
+// receiveQuick reads the reply, and then keeps or closes the connection.
+func (ps *peers) receiveQuick(q *quickRequest, receive receiveFunc) {
+	socket := q.conn.socket
+	_ = socket.SetReadDeadline(time.Now().Add(getPatience)) // here and below, the next read reports a closed socket
+	refusal, err := receive(q.conn.in)
+	_ = socket.SetReadDeadline(time.Time{})
+	if refusal != nil || err != nil || !ps.keep(q.peer, q.conn) {
+		_ = socket.Close()
 	}
-	return r.isDone()
 }
 
 // pollInput reports whether input arrives within quickReplyMax.

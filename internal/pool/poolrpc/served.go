@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/linger"
 	"dfs/internal/net/link"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
@@ -77,10 +78,12 @@ func (c *served) serve() {
 		return
 	}
 	c.startHeartbeats(ctx)
+	waiter := linger.On(c.socket)
 	for !c.failed.Load() {
 		if c.awaitRequest(ctx) != nil {
 			return
 		}
+		waiter.Arrived()
 		f, err := readFrame(c.in, bodyBytesMax)
 		if err != nil || !c.begin() {
 			return
@@ -92,6 +95,8 @@ func (c *served) serve() {
 		if err != nil {
 			<-c.answered
 			c.fail(q.disk, err)
+		} else if q.isSmallRead() {
+			waiter.Wait(linger.ForRead)
 		}
 	}
 	c.awaitClose()
