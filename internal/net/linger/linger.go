@@ -6,6 +6,7 @@ package linger
 
 import (
 	"net"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -17,7 +18,12 @@ import (
 const (
 	ForRead   = time.Millisecond     // among small reads
 	ForCommit = 3 * time.Millisecond // among commits
+	ForShard  = 3 * time.Millisecond // among the small reads of a pool, of which each node gets a part
 )
+
+// yieldEvery is how often a lingering goroutine passes through the scheduler. After 10 ms without that, runtime.retake
+// takes its processor, and the monitor thread then wakes every 20 µs for the next few milliseconds.
+const yieldEvery = 4 * time.Millisecond
 
 // lingering is set while a thread of this process waits on a socket. Such a thread keeps a processor of the Go
 // scheduler, so only one may.
@@ -25,9 +31,10 @@ var lingering atomic.Bool
 
 // Waiter belongs to the reader of one connection.
 type Waiter struct {
-	socket syscall.RawConn // nil: the connection has none
-	since  time.Time
-	took   time.Duration // from the last Wait to its input; 0 before the first input
+	socket  syscall.RawConn // nil: the connection has none
+	since   time.Time
+	yielded time.Time
+	took    time.Duration // from the last Wait to its input; 0 before the first input
 }
 
 // On returns a Waiter for conn.
@@ -47,6 +54,10 @@ func (w *Waiter) Wait(limit time.Duration) {
 		return
 	}
 	defer lingering.Store(false)
+	if w.since.Sub(w.yielded) > yieldEvery {
+		w.yielded = w.since
+		runtime.Gosched()
+	}
 	_ = w.socket.Control(func(fd uintptr) { pollInput(fd, limit) }) // the caller's read reports any error
 }
 

@@ -96,7 +96,7 @@ func (c *served) serve() {
 			<-c.answered
 			c.fail(q.disk, err)
 		} else if q.isSmallRead() {
-			waiter.Wait(linger.ForRead)
+			waiter.Wait(linger.ForShard)
 		}
 	}
 	c.awaitClose()
