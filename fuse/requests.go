@@ -158,7 +158,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	}
 	reply := l.buffers.get(replyPayload(*request))
 	defer l.buffers.put(reply)
-	start := l.monitor.Uptime()
+	start, taken := l.monitor.Uptime(), l.pool.taken.Load()
 	n, status := l.protocol.HandleRequest([][]byte{redirect(*request)}, [][]byte{*reply})
 	l.releases.served(headerOf(*request))
 	if !status.Ok() {
@@ -169,7 +169,7 @@ func (l *requestLoop) answer(request *[]byte) error {
 	}
 	took := l.monitor.Uptime() - start
 	record(l.monitor, *request, (*reply)[:n], took)
-	l.pool.beforeReply(*request, took, l.hasRequest)
+	l.pool.beforeReply(*request, taken, took, l.hasRequest)
 	return l.write((*reply)[:n])
 }
 

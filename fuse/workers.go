@@ -33,8 +33,8 @@ const (
 // remaining worker serves a request. A request that waits still never blocks the connection:
 //
 //   - A handler calls share before it waits for its context, and before a notification that waits for other requests.
-//   - A small read or commit may wait a few milliseconds for a node without that. beforeReply calls share if the wait has
-//     delayed another request.
+//   - A small read or commit may wait a few milliseconds for a node without that. beforeReply calls share if another
+//     request has arrived meanwhile.
 //   - The stall check calls share if a handler blocks on anything else.
 type workerPool struct {
 	work       func() // the loop of one worker
@@ -121,11 +121,14 @@ func (p *workerPool) gainsFromSharing(request []byte) bool {
 	return p.processors > soloProcessorsMax && pid != 0 && p.caller.Swap(pid) != pid
 }
 
-// beforeReply leaves solo mode if a request has waited for a node while another one was queued. Otherwise concurrent
-// cold reads and commits would be served one after another.
-func (p *workerPool) beforeReply(request []byte, took time.Duration, hasRequest func() bool) {
+// beforeReply calls share if a request has waited for a node, and another one has arrived meanwhile. Otherwise concurrent
+// cold reads and commits would be served one after another. taken is the value of p.taken at the start of the request.
+func (p *workerPool) beforeReply(request []byte, taken uint64, took time.Duration, hasRequest func() bool) {
 	hasWaited := took > commitTimeMin || headerOf(request).Opcode == opcodeRead && took > quickReadMax
-	if p.solo() && hasWaited && hasRequest() {
+	if !hasWaited {
+		return
+	}
+	if wasOverlapped := p.taken.Load() != taken; wasOverlapped || p.solo() && hasRequest() {
 		p.share()
 	}
 }

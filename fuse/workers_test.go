@@ -129,10 +129,31 @@ func TestQueuedRequestEndsARunOfWaits(t *testing.T) {
 		withPool(t, 2, func(r *poolRig) {
 			r.sendMany(1, 4096)
 			read := gofuse.ReadIn{InHeader: gofuse.InHeader{Opcode: c.opcode}}
-			r.send(1, 4096, func() { r.beforeReply(bytesOf(&read), c.took, func() bool { return c.queued }) })
+			r.send(1, 4096, func() { r.beforeReply(bytesOf(&read), r.taken.Load(), c.took, func() bool { return c.queued }) })
 			if workers := r.alive.Load(); (workers == 1) != c.solo {
 				t.Errorf("%+v: %d workers", c, workers)
 			}
 		})
 	}
+}
+
+// A database server commits for one client at a time, while its other processes read.
+func TestRequestsBesideCommitsKeepSeveralWorkers(t *testing.T) {
+	withPool(t, 2, func(r *poolRig) {
+		fsync := gofuse.InHeader{Opcode: opcodeFsyncDir}
+		for range 2 * soloAfter {
+			committed := make(chan struct{})
+			r.send(1, 0, func() {
+				taken := r.taken.Load()
+				<-committed
+				r.beforeReply(bytesOf(&fsync), taken, 2*commitTimeMin, func() bool { return false })
+			})
+			start := time.Now()
+			r.send(2, 4096, func() {})
+			close(committed)
+			if synctest.Wait(); time.Since(start) > 0 {
+				t.Fatalf("a read has waited %v for the commit", time.Since(start))
+			}
+		}
+	})
 }

@@ -3,7 +3,7 @@ package wal
 import "time"
 
 // idleWatch notices that commits have stopped. The Writer's goroutine samples the count of operations, so Commit
-// reads no clock and sets no timer. While the running transaction is empty, nothing is sampled.
+// reads no clock and sets no timer. Once the Writer is idle, nothing is sampled.
 type idleWatch struct {
 	ops   uint64    // the count at the last sample
 	since time.Time // the first sample that saw this count

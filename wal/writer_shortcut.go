@@ -42,7 +42,7 @@ func (w *Writer) commitItself() {
 	w.keepSpare(spare)
 	if index, ok := commit(record); ok {
 		w.acknowledge(s.flight, index, nil)
-	} else {
+	} else if w.Err() == nil {
 		w.submit(record, s.flight)
 	}
 

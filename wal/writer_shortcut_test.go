@@ -138,15 +138,15 @@ func TestFlushesEndAroundAStuckShortcut(t *testing.T) {
 }
 
 func TestCloseDuringAShortcut(t *testing.T) {
-	withShortcut(t, Options{}, func(t *testing.T, w *Writer, _ *heldSink, held heldShortcut) {
+	withShortcut(t, Options{}, func(t *testing.T, w *Writer, sink *heldSink, held heldShortcut) {
 		put(t, w, 1, 100)
 		flush := startFlush(t.Context(), w)
 		if err := w.Close(); !errors.Is(err, errors.KindIO) {
 			t.Errorf("Close: %v", err)
 		}
 		held.outcomes <- false
-		if err := <-flush; !errors.Is(err, errors.KindUnavailable) {
-			t.Errorf("Flush: %v", err)
+		if err := <-flush; !errors.Is(err, errors.KindUnavailable) || sink.count() != 0 {
+			t.Errorf("Flush: %v, with %d records in the sink", err, sink.count())
 		}
 	})
 }

@@ -93,8 +93,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		replica: completeReplica(o.Replica, o.Node), peer: completePeer(o.Peer), admin: completeAdmin(o.Admin)}
 	if o.ReadConns != nil {
 		blocks := &blockServer{s: s}
-		o.ReadConns.Handle(blocks.readInto, s.answers)
-		o.ReadConns.HandleCommits(blocks.openShortcut)
+		o.ReadConns.Handle(blocks.readInto, blocks.serveShortcut, s.answers)
 	}
 	return s, nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"dfs/blockstore"
 )
 
 const (
@@ -27,6 +29,8 @@ type bulkLane struct {
 	bytesPerSecond float64
 	sharedUntil    time.Time
 	waiting        []*laneTicket // oldest first
+
+	histories sync.Map // the *laneHistory of each blockstore.WriterID that has a stream
 }
 
 // laneTicket is one bulk record's place in the lane.
@@ -39,6 +43,21 @@ type laneTicket struct {
 
 // laneHistory is what the lane remembers of one writer.
 type laneHistory struct{ lastBulk, lastSmall time.Time }
+
+// follow returns a new history for a writer's stream. Until forget, the writer's shortcut shares it.
+func (l *bulkLane) follow(writer blockstore.WriterID) (_ *laneHistory, forget func()) {
+	history := new(laneHistory)
+	l.histories.Store(writer, history)
+	return history, func() { l.histories.CompareAndDelete(writer, history) }
+}
+
+// historyOf returns the history of a writer's stream, or else an empty one.
+func (l *bulkLane) historyOf(writer blockstore.WriterID) *laneHistory {
+	if history, ok := l.histories.Load(writer); ok {
+		return history.(*laneHistory)
+	}
+	return new(laneHistory)
+}
 
 // enter returns when a record may be proposed. leave must follow when its outcome is known.
 func (l *bulkLane) enter(ctx context.Context, writer *laneHistory, size int) (*laneTicket, error) {

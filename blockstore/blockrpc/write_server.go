@@ -92,7 +92,8 @@ type proposer struct {
 
 // run receives and proposes until the stream ends or brings garbage.
 func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error {
-	var history laneHistory
+	history, forget := p.b.s.lane.follow(p.ses.Writer)
+	defer forget()
 	for {
 		slot := &writeSlot{seq: in.Seq, done: make(chan struct{})}
 		cmd := writeCommand(p.ses, p.epoch, in)
@@ -104,7 +105,7 @@ func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		ticket, err := p.b.s.lane.enter(ctx, &history, len(cmd.Record))
+		ticket, err := p.b.s.lane.enter(ctx, history, len(cmd.Record))
 		if err != nil {
 			return err
 		}

@@ -9,7 +9,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/net/linger"
-	"dfs/internal/net/readconn"
 	"dfs/internal/vocab/blockio"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/codec"
@@ -73,24 +72,21 @@ func (q *writeQueue) allowShortcut(st *clientStream, isAllowed bool) {
 // isQuick reports whether a commit that ends now was short enough for a thread to wait for the next one.
 func isQuick(begun time.Time) bool { return time.Since(begun) < linger.ForCommit }
 
-// openShortcut returns the function that serves the commits of one read connection.
-func (b *blockServer) openShortcut() readconn.CommitFunc {
-	var history laneHistory
-	return func(ctx context.Context, request []byte) ([]byte, error) {
-		in := newWriteRequest()
-		if err := (codec.Codec{}).Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, in); err != nil {
-			return nil, err
-		}
-		index, err := b.commitLone(ctx, &history, in)
-		if err != nil {
-			return nil, err
-		}
-		return proto.Marshal(b.acknowledgement([]*blockpb.Ack{{Seq: in.Seq, Index: index}}))
+// serveShortcut is a readconn.CommitFunc.
+func (b *blockServer) serveShortcut(ctx context.Context, request []byte) ([]byte, error) {
+	in := newWriteRequest()
+	if err := (codec.Codec{}).Unmarshal(mem.BufferSlice{mem.SliceBuffer(request)}, in); err != nil {
+		return nil, err
 	}
+	index, err := b.commitLone(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return proto.Marshal(b.acknowledgement([]*blockpb.Ack{{Seq: in.Seq, Index: index}}))
 }
 
 // commitLone does for one record what Write does for a stream.
-func (b *blockServer) commitLone(ctx context.Context, history *laneHistory, in *blockpb.RoomyWriteRequest) (uint64, error) {
+func (b *blockServer) commitLone(ctx context.Context, in *blockpb.RoomyWriteRequest) (uint64, error) {
 	ses, err := b.admitWriter(in.Writer, in.Token)
 	if err != nil {
 		return 0, err
@@ -99,7 +95,7 @@ func (b *blockServer) commitLone(ctx context.Context, history *laneHistory, in *
 	if err := checkRecord(&cmd); err != nil {
 		return 0, err
 	}
-	ticket, err := b.s.lane.enter(ctx, history, len(cmd.Record))
+	ticket, err := b.s.lane.enter(ctx, b.s.lane.historyOf(ses.Writer), len(cmd.Record))
 	if err != nil {
 		return 0, err
 	}

@@ -122,6 +122,22 @@ func TestLoneCommitsTakeTheShortcutOnce(t *testing.T) {
 	})
 }
 
+func TestAWriterDoesNotShareTheLaneWithItself(t *testing.T) {
+	withLoneWriter(t, func(t *testing.T, w *loneWriter) {
+		time.Sleep(2 * sharingLasts)
+		var bulk acks
+		bulk.wg.Add(1)
+		w.client.Submit(record(0, 2*bulkRecordBytes), func(uint64, error) { bulk.wg.Done() })
+		bulk.wg.Wait()
+		hits := w.hits
+		expect.NoError(t, w.sync(t.Context()))
+		expect.NoError(t, w.sync(t.Context()))
+		if isShared := time.Now().Before(w.nodes[0].bs.lane.sharedUntil); isShared || w.hits != hits+2 {
+			t.Errorf("after %d shortcuts the lane is shared: %v", w.hits-hits, isShared)
+		}
+	})
+}
+
 func TestANodeWithoutAnOfferGetsNoShortcut(t *testing.T) {
 	withClient(t, 1, 1, func(t *testing.T, g *group, c *Client) {
 		w := newLoneWriter(g, c)
@@ -225,7 +241,7 @@ func TestTheShortcutRefusesWhatTheStreamRefuses(t *testing.T) {
 			c.spoil(request)
 			node := w.nodes[c.node]
 			before := node.proposals()
-			_, err := (&blockServer{s: node.bs}).openShortcut()(t.Context(), expect.Value(proto.Marshal(request)))
+			_, err := (&blockServer{s: node.bs}).serveShortcut(t.Context(), expect.Value(proto.Marshal(request)))
 			if !errors.Is(err, c.want) || (node.proposals() > before) != c.isProposed {
 				t.Errorf("%s: %v, after %d proposals", name, err, node.proposals()-before)
 			}

@@ -31,15 +31,15 @@ var lingering atomic.Bool
 
 // Waiter belongs to the reader of one connection.
 type Waiter struct {
-	socket  syscall.RawConn // nil: the connection has none
+	socket  syscall.RawConn // nil: Wait never waits
 	since   time.Time
 	yielded time.Time
 	took    time.Duration // from the last Wait to its input; 0 before the first input
 }
 
-// On returns a Waiter for conn.
+// On returns a Waiter for conn. With one processor it never waits, because no other goroutine could run meanwhile.
 func On(conn net.Conn) (w Waiter) {
-	if socket, ok := transport.SocketOf(conn).(*net.TCPConn); ok {
+	if socket, ok := transport.SocketOf(conn).(*net.TCPConn); ok && runtime.GOMAXPROCS(0) > 1 {
 		w.socket, _ = socket.SyscallConn() // fails only for a nil connection
 	}
 	return w

@@ -3,6 +3,7 @@ package linger
 import (
 	"crypto/tls"
 	"net"
+	"runtime"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,11 @@ func TestTheSocketBelowAWrapperIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	if On(conn).socket != nil {
+		t.Error("the only processor would wait")
+	}
+	runtime.GOMAXPROCS(2)
 	w := On(tls.Client(conn, nil))
 	if w.socket == nil {
 		t.Fatal("no socket")

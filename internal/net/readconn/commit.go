@@ -18,11 +18,8 @@ const (
 	messageBytesMax = 64 << 10
 )
 
-// CommitFunc serves the commits of one connection, one at a time. It owns the request's message.
+// CommitFunc serves one commit. It owns the request's message.
 type CommitFunc func(ctx context.Context, request []byte) (reply []byte, err error)
-
-// HandleCommits sets the function that makes each connection's CommitFunc. It must precede the first Serve.
-func (s *Server) HandleCommits(open func() CommitFunc) { s.openCommits = open }
 
 // Commit sends a message to the node's CommitFunc, and returns the reply's. It fails at once if no connection is free,
 // and then opens one for later calls. It also fails after patience. After an error, the outcome is unknown.
@@ -32,9 +29,11 @@ func (p *Pool) Commit(request []byte, patience time.Duration) ([]byte, error) {
 		return nil, errNoConn
 	}
 	reply, status, err := c.commit(request, patience)
-	if err := p.finish(c, err); err != nil {
-		return nil, err
+	if err != nil {
+		p.drop(c) // the node's log may only be slow
+		return nil, errors.New(errors.KindUnavailable, "read connection: %w", err)
 	}
+	p.put(c, true)
 	if status != statusOK {
 		return nil, errFailed
 	}

@@ -54,6 +54,9 @@ func TestAHangingCommitEndsOnBothSides(t *testing.T) {
 		if _, err := p.pool.Commit([]byte("hang"), patience); err == nil || time.Since(begun) != patience {
 			t.Errorf("after %v: %v", time.Since(begun), err)
 		}
+		if p.pool.open != 0 || p.pool.instance == 0 {
+			t.Errorf("%d connections count as open; the offer is %d", p.pool.open, p.pool.instance)
+		}
 		time.Sleep(silenceMax)
 		if n := p.served(); n != 0 {
 			t.Errorf("the node still serves %d connections", n)

@@ -76,9 +76,12 @@ func (p *Pool) Read(ctx context.Context, r Request, data [][]byte, patience time
 		return Reply{}, errNoConn
 	}
 	reply, status, err := c.exchange(ctx, r, data, patience)
-	if err := p.finish(c, err); err != nil {
-		return Reply{}, err
+	if err != nil {
+		_ = c.Close()
+		p.lost()
+		return Reply{}, errors.New(errors.KindUnavailable, "read connection: %w", err)
 	}
+	p.put(c, true)
 	switch {
 	case status == statusLagging:
 		return Reply{}, errLagging
@@ -86,17 +89,6 @@ func (p *Pool) Read(ctx context.Context, r Request, data [][]byte, patience time
 		return Reply{}, errFailed
 	}
 	return reply, nil
-}
-
-// finish keeps a connection after an exchange, or closes it if the exchange has failed.
-func (p *Pool) finish(c *conn, failure error) error {
-	if failure != nil {
-		_ = c.Close()
-		p.lost()
-		return errors.New(errors.KindUnavailable, "read connection: %w", failure)
-	}
-	p.put(c, true)
-	return nil
 }
 
 // Close closes the idle connections. One that is in use is closed when its read ends.
@@ -166,6 +158,14 @@ func (p *Pool) expire(c *conn) {
 		p.open--
 		_ = c.Close()
 	}
+}
+
+// drop closes a connection whose failure says nothing about the others.
+func (p *Pool) drop(c *conn) {
+	_ = c.Close()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.open--
 }
 
 // lost accounts for a connection that has failed or could not be opened. The idle ones would probably fail too, each

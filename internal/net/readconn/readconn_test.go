@@ -56,8 +56,7 @@ type pair struct {
 
 func newPair(t *testing.T, pipe func() (client, server net.Conn)) *pair {
 	p := &pair{server: NewServer()}
-	p.server.Handle(readPattern, answers.NewMemory())
-	p.server.HandleCommits(func() CommitFunc { return commitByName })
+	p.server.Handle(readPattern, commitByName, answers.NewMemory())
 	p.pool = NewPool(new(link.Link), func(context.Context) (net.Conn, error) {
 		p.dials.Add(1)
 		client, server := pipe()
@@ -162,7 +161,7 @@ func TestRefusedReadsKeepTheConnection(t *testing.T) {
 
 func TestReplyBelowTheMinimumIndexIsRefused(t *testing.T) {
 	p := newPair(t, net.Pipe)
-	p.server.Handle(func(context.Context, Request, []blockio.ReadResult) (uint64, error) { return 6, nil }, answers.NewMemory())
+	p.server.Handle(func(context.Context, Request, []blockio.ReadResult) (uint64, error) { return 6, nil }, commitByName, answers.NewMemory())
 	p.connect(t)
 	if err := p.read(t, 1, 7); err != errFailed {
 		t.Fatal(err)
@@ -259,7 +258,7 @@ func TestGoldenExchange(t *testing.T) {
 	wire := bytes.NewBuffer(appendRequest(appendHello(nil, 0x1122334455667788), r))
 	s := NewServer()
 	defer s.Close()
-	s.Handle(readPattern, answers.NewMemory())
+	s.Handle(readPattern, commitByName, answers.NewMemory())
 	if err := s.reply(t.Context(), wire, r); err != nil {
 		t.Fatal(err)
 	}

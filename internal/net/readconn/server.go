@@ -32,9 +32,8 @@ type ReadFunc func(ctx context.Context, r Request, results []blockio.ReadResult)
 type Server struct {
 	instance uint64
 	read     ReadFunc
+	commit   CommitFunc
 	memory   Memory
-
-	openCommits func() CommitFunc
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -44,7 +43,7 @@ type Server struct {
 	open int
 }
 
-// NewServer returns a server with a new instance. Handle and HandleCommits must precede the first Serve.
+// NewServer returns a server with a new instance. Handle must precede the first Serve.
 func NewServer() *Server {
 	s := &Server{instance: rand.Uint64() | 1}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -59,8 +58,10 @@ type Memory interface {
 	Reserve(ctx context.Context, bytes int64) (release func(), err error)
 }
 
-// Handle sets the function that reads, and the memory that the replies count against.
-func (s *Server) Handle(read ReadFunc, memory Memory) { s.read, s.memory = read, memory }
+// Handle sets the functions that read and commit, and the memory that the replies of reads count against.
+func (s *Server) Handle(read ReadFunc, commit CommitFunc, memory Memory) {
+	s.read, s.commit, s.memory = read, commit, memory
+}
 
 // Instance is what the node sends to offer read connections. For a nil Server it is 0, which is no offer.
 func (s *Server) Instance() uint64 {
@@ -107,7 +108,7 @@ func (s *Server) serve(conn net.Conn) {
 	if conn.SetDeadline(time.Time{}) != nil || !s.greet(in, conn) {
 		return
 	}
-	waiter, commit := linger.On(conn), s.openCommits()
+	waiter := linger.On(conn)
 	for {
 		first, err := in.Peek(len(commitMark))
 		if err != nil {
@@ -117,7 +118,7 @@ func (s *Server) serve(conn net.Conn) {
 		watchdog.Arm()
 		lingerLimit := linger.ForCommit
 		if string(first) == commitMark {
-			err = serveCommit(ctx, in, conn, commit)
+			err = serveCommit(ctx, in, conn, s.commit)
 		} else {
 			lingerLimit, err = s.serveRead(ctx, in, conn)
 		}

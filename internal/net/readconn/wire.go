@@ -9,7 +9,8 @@
 //
 // A node offers read connections by sending its instance, a random number that it chooses at its start, with each
 // gRPC read reply. It accepts only connections that name this instance. A read connection therefore leads to the very
-// process whose cluster the client has checked, and a node that makes no offer is never dialled.
+// process whose cluster the client has checked, and a node that makes no offer is never dialled. A node that takes
+// commits also sends its instance with each acknowledgement of records.
 //
 // # Format
 //

@@ -21,10 +21,10 @@ const (
 
 func isSmall(d slot.Data) bool { return d.Mask.Count() <= smallReadBlocks }
 
-// isSmallRead reports whether q may come from TryGet.
+// isSmallRead reports whether q may come from TryGet, and not from a pipeline. The caller then waits for the reply.
 func (q request) isSmallRead() bool {
 	isRead := q.typ == frameGet || q.typ == frameGetRows
-	return isRead && !q.background && len(q.wants) == 1 && q.wants[0].mask.Count() <= smallReadBlocks
+	return isRead && !q.background && len(q.wants) == 1 && q.wants[0].mask.Count()*q.shard.Width() <= smallReadBlocks
 }
 
 // TryGet implements pool.Client. It serves a small read if no other read is in progress, and if the last replies of the
@@ -51,10 +51,8 @@ func (c *Client) TryGet(d slot.Data) bool {
 		return false
 	}
 	r := read{Data: d}
-	isInTime := c.awaitQuick(q, func(in io.Reader) (refusal, err error) { return r.receive(in) }, func() {
-		r.Blocks = rowsAt(d.Mask, discardRow())
-	})
-	return isInTime && r.isDone()
+	detach := func() { r.Blocks = rowsAt(d.Mask, discardRow()) }
+	return c.awaitQuick(q, r.receive, detach) && r.isDone()
 }
 
 // tryShards is the first round of gatherFrom. Damage is left to Get, which reports it to the node.
@@ -91,6 +89,7 @@ func discardRow() func(int) []byte {
 type quickRequest struct {
 	peer *peer
 	conn *conn
+	due  time.Time // counted from the request, so that the waits for several shards overlap
 }
 
 // sendQuick returns nil unless the node is quick and has an idle connection.
@@ -108,7 +107,7 @@ func (c *Client) sendQuick(from source, typ frameType, segment slot.SegmentID, w
 		_ = idle.socket.Close()
 		return nil
 	}
-	return &quickRequest{peer: p, conn: idle}
+	return &quickRequest{peer: p, conn: idle, due: time.Now().Add(getPatience)}
 }
 
 // receiveFunc reads the reply for one slot. After a refusal or an error the connection is closed.
@@ -131,7 +130,7 @@ func (c *Client) awaitQuick(q *quickRequest, receive receiveFunc, detach func())
 // receiveQuick reads the reply, and then keeps or closes the connection.
 func (ps *peers) receiveQuick(q *quickRequest, receive receiveFunc) {
 	socket := q.conn.socket
-	_ = socket.SetReadDeadline(time.Now().Add(getPatience)) // here and below, the next read reports a closed socket
+	_ = socket.SetReadDeadline(q.due) // here and below, the next read reports a closed socket
 	refusal, err := receive(q.conn.in)
 	_ = socket.SetReadDeadline(time.Time{})
 	if refusal != nil || err != nil || !ps.keep(q.peer, q.conn) {

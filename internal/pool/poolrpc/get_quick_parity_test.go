@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -58,6 +59,9 @@ func TestASmallReadSurvivesItsShard(t *testing.T) {
 				t.Errorf("%s: TryGet has succeeded, or has taken %v", name, time.Since(begun))
 			}
 			must(t, readBack(t.Context(), c, want))
+			if synctest.Wait(); name == "rotten" && !nodes[0].damaged.Has(0) {
+				t.Error("the node was not told of the damage")
+			}
 			tryBack(t, c, want[0]) // it may now decode, and checks the bytes if so
 		})
 	}
@@ -72,16 +76,26 @@ func TestTryGetDecodesAroundASuspectDisk(t *testing.T) {
 	})
 }
 
+func TestTryGetWaitsOnceForHangingShards(t *testing.T) {
+	inFastParityWorld(t, func(t *testing.T, _ *world, nodes []*testNode, c *Client) {
+		nodes[0].delay("Read", time.Hour, nil)
+		nodes[1].delay("Read", time.Hour, nil)
+		if begun := time.Now(); tryBack(t, c, pieces(0, 1, 0b11)[0]) || time.Since(begun) > getPatience+time.Millisecond {
+			t.Errorf("TryGet has succeeded, or has taken %v", time.Since(begun))
+		}
+	})
+}
+
 func TestALateShardLeavesTheBuffersAlone(t *testing.T) {
-	inFastParityWorld(t, func(t *testing.T, _ *world, _ []*testNode, c *Client) {
+	inFastParityWorld(t, func(t *testing.T, _ *world, nodes []*testNode, c *Client) {
 		c.awaitInput = func(net.Conn) bool { return false }
 		late := slot.Data{Info: pieces(0, 1, 0b1)[0].Info, Blocks: [][]byte{make([]byte, slot.BlockSize)}}
 		if c.TryGet(late) {
 			t.Fatal("TryGet succeeded without a reply")
 		}
 		time.Sleep(getPatience)
-		if slices.Max(late.Blocks[0]) != 0 {
-			t.Error("the late reply has changed the caller's buffer")
+		if nodes[0].reads != 1 || slices.Max(late.Blocks[0]) != 0 {
+			t.Errorf("the shard served %d reads, or its late reply has changed the caller's buffer", nodes[0].reads)
 		}
 	})
 }

@@ -95,7 +95,7 @@ func (c *served) serve() {
 		if err != nil {
 			<-c.answered
 			c.fail(q.disk, err)
-		} else if q.isSmallRead() {
+		} else if q.isSmallRead() && c.in.Buffered() == 0 {
 			waiter.Wait(linger.ForShard)
 		}
 	}
