@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -27,6 +28,8 @@ type network struct {
 
 // host is a machine's network.
 type host struct {
+	shortcuts atomic.Int64 // commits that it has sent on read connections
+
 	n      *network
 	name   string
 	off    bool // without power: answers nothing, says nothing
@@ -306,6 +309,9 @@ func await(changed chan struct{}, wait time.Duration) {
 
 // Write takes p on its way.
 func (c *conn) Write(p []byte) (int, error) {
+	if isShortcut(p) {
+		c.local.shortcuts.Add(1)
+	}
 	for {
 		c.n.mu.Lock()
 		s, now := c.out, time.Now()
