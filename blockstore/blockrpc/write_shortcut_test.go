@@ -129,11 +129,14 @@ func TestAWriterDoesNotShareTheLaneWithItself(t *testing.T) {
 		bulk.wg.Add(1)
 		w.client.Submit(record(0, 2*bulkRecordBytes), func(uint64, error) { bulk.wg.Done() })
 		bulk.wg.Wait()
-		hits := w.hits
-		expect.NoError(t, w.sync(t.Context()))
-		expect.NoError(t, w.sync(t.Context()))
-		if isShared := time.Now().Before(w.nodes[0].bs.lane.sharedUntil); isShared || w.hits != hits+2 {
-			t.Errorf("after %d shortcuts the lane is shared: %v", w.hits-hits, isShared)
+		for _, wantShared := range []bool{false, true} { // the second time, the bulk record is long past
+			hits := w.hits
+			expect.NoError(t, w.sync(t.Context()))
+			expect.NoError(t, w.sync(t.Context()))
+			if isShared := time.Now().Before(w.nodes[0].bs.lane.sharedUntil); isShared != wantShared || w.hits != hits+2 {
+				t.Errorf("after %d shortcuts the lane is shared: %v", w.hits-hits, isShared)
+			}
+			time.Sleep(2 * sharingLasts)
 		}
 	})
 }
