@@ -22,6 +22,7 @@ func (c *conn) lasting(r *inflight, change func() error) error {
 		return err
 	}
 	if err = change(); err == nil {
+		c.beforeWait()
 		// Not FsyncDir: that would also tell of what was lost before.
 		if err = c.fs.SyncAll(r); r.Err() != nil && !r.canceledBySleep.Load() {
 			err = nil // who is being killed takes no answer, but the kernel has to know of the change

@@ -95,6 +95,7 @@ func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (u
 	}
 	_, err := c.fs.WriteIO(r, fs.Handle(in.Fh), data, in.Offset, writeKind(in), killPriv, atEnd)
 	if c.syncs(in) && (err == nil || fs.Written(err) > 0) {
+		c.beforeWait()
 		if failed := c.fs.Fsync(r, fs.Handle(in.Fh), true); failed != nil {
 			err = failed
 		}
@@ -165,6 +166,7 @@ func (c *conn) CopyFileRange(cancel <-chan struct{}, in *gofuse.CopyFileRangeIn)
 	length := min(in.Len, 1<<30) // the answer has 32 bits
 	n, err := c.fs.CopyRange(r, fs.Handle(in.FhIn), in.OffIn, fs.Handle(in.FhOut), in.OffOut, length)
 	if n > 0 && err == nil && c.opt.MountFlags&unix.MS_SYNCHRONOUS != 0 && !c.opt.Uncached {
+		c.beforeWait()
 		err = c.fs.Fsync(r, fs.Handle(in.FhOut), true)
 	}
 	return uint32(n), c.status(r, err)

@@ -21,6 +21,7 @@ const (
 	opcodeForget      = 2
 	opcodeRead        = 15
 	opcodeRelease     = 18
+	opcodeFsync       = 20
 	opcodeGetXattr    = 22
 	opcodeListXattr   = 23
 	opcodeReadDir     = 28

@@ -14,10 +14,8 @@ const (
 	stallTick = 5 * time.Millisecond
 	// quickPayloadMax is the most data, in bytes, that a quick request or its reply carries.
 	quickPayloadMax = 32 << 10
-	// quickReadMax is more than a READ takes that is served from memory.
-	quickReadMax = 50 * time.Microsecond
-	// commitTimeMin is less than a request takes that waits for a commit.
-	commitTimeMin = 150 * time.Microsecond
+	// fromMemoryMax is more than a READ or an FSYNC takes that waits for no node.
+	fromMemoryMax = 50 * time.Microsecond
 	// soloProcessorsMax is the number of processors up to which one worker also serves concurrent callers best. The
 	// callers need the other processor.
 	soloProcessorsMax = 2
@@ -33,8 +31,8 @@ const (
 // remaining worker serves a request. A request that waits still never blocks the connection:
 //
 //   - A handler calls share before it waits for its context, and before a notification that waits for other requests.
-//   - A small read or commit may wait a few milliseconds for a node without that. beforeReply calls share if another
-//     request has arrived meanwhile.
+//   - A READ or an FSYNC may wait a few milliseconds for a node without that. beforeReply calls share if another
+//     request has arrived meanwhile. Other requests that end with a commit call share first.
 //   - The stall check calls share if a handler blocks on anything else.
 type workerPool struct {
 	work       func() // the loop of one worker
@@ -121,11 +119,12 @@ func (p *workerPool) gainsFromSharing(request []byte) bool {
 	return p.processors > soloProcessorsMax && pid != 0 && p.caller.Swap(pid) != pid
 }
 
-// beforeReply calls share if a request has waited for a node, and another one has arrived meanwhile. Otherwise concurrent
+// beforeReply calls share if a READ or an FSYNC has waited for a node, and another one has arrived meanwhile. Otherwise concurrent
 // cold reads and commits would be served one after another. taken is the value of p.taken at the start of the request.
 func (p *workerPool) beforeReply(request []byte, taken uint64, took time.Duration, hasRequest func() bool) {
-	hasWaited := took > commitTimeMin || headerOf(request).Opcode == opcodeRead && took > quickReadMax
-	if !hasWaited {
+	op := headerOf(request).Opcode
+	mayWait := op == opcodeRead || op == opcodeFsync || op == opcodeFsyncDir
+	if !mayWait || took <= fromMemoryMax {
 		return
 	}
 	if wasOverlapped := p.taken.Load() != taken; wasOverlapped || p.solo() && hasRequest() {

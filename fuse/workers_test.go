@@ -119,12 +119,13 @@ func TestQueuedRequestEndsARunOfWaits(t *testing.T) {
 		took         time.Duration
 		queued, solo bool
 	}{
-		{opcode: opcodeRead, took: 2 * quickReadMax, queued: true, solo: false},
-		{opcode: opcodeRead, took: 2 * quickReadMax, queued: false, solo: true},
-		{opcode: opcodeRead, took: quickReadMax / 2, queued: true, solo: true},
-		{opcode: opcodeFsyncDir, took: 2 * commitTimeMin, queued: true, solo: false},
-		{opcode: opcodeFsyncDir, took: 2 * commitTimeMin, queued: false, solo: true},
-		{opcode: opcodeFsyncDir, took: 2 * quickReadMax, queued: true, solo: true},
+		{opcode: opcodeRead, took: 2 * fromMemoryMax, queued: true, solo: false},
+		{opcode: opcodeRead, took: 2 * fromMemoryMax, queued: false, solo: true},
+		{opcode: opcodeRead, took: fromMemoryMax / 2, queued: true, solo: true},
+		{opcode: opcodeFsyncDir, took: 2 * fromMemoryMax, queued: true, solo: false},
+		{opcode: opcodeFsyncDir, took: 2 * fromMemoryMax, queued: false, solo: true},
+		{opcode: opcodeFsync, took: 2 * fromMemoryMax, queued: true, solo: false},
+		{opcode: opcodeGetXattr, took: stallTick, queued: true, solo: true},
 	} {
 		withPool(t, 2, func(r *poolRig) {
 			r.sendMany(1, 4096)
@@ -146,7 +147,7 @@ func TestRequestsBesideCommitsKeepSeveralWorkers(t *testing.T) {
 			r.send(1, 0, func() {
 				taken := r.taken.Load()
 				<-committed
-				r.beforeReply(bytesOf(&fsync), taken, 2*commitTimeMin, func() bool { return false })
+				r.beforeReply(bytesOf(&fsync), taken, 2*fromMemoryMax, func() bool { return false })
 			})
 			start := time.Now()
 			r.send(2, 4096, func() {})
