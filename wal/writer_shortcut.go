@@ -22,7 +22,7 @@ func (w *Writer) Equip(link progress.Link, shortcut func(record []byte) (index u
 
 // mayCommitItself reports whether a Flush of the running transaction may take the shortcut. Called with mu held.
 func (w *Writer) mayCommitItself() bool {
-	isAlone := w.notified == w.gen-1 && !w.committing
+	isAlone := w.gather.waiting == 1 && w.notified == w.gen-1 && !w.committing
 	isSmall := w.running.size() <= shortcutBytesMax
 	return w.shortcut != nil && isAlone && isSmall && w.gather.delay(time.Now()) <= 0
 }

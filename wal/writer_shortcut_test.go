@@ -172,3 +172,19 @@ func TestIdleFlushAfterLoneCommits(t *testing.T) {
 		}
 	})
 }
+
+func TestAGroupCommitLeavesTheShortcut(t *testing.T) {
+	withShortcut(t, Options{}, func(t *testing.T, w *Writer, sink *heldSink, held heldShortcut) {
+		w.mu.Lock()
+		w.gather.committed(2, time.Millisecond, time.Now()) // as after a commit of two tasks
+		w.mu.Unlock()
+		for block := range uint64(2) {
+			put(t, w, block, 100)
+			startFlush(t.Context(), w)
+		}
+		if len(held.records) != 0 || sink.count() != 1 {
+			t.Errorf("%d tries, and %d records in the sink", len(held.records), sink.count())
+			close(held.outcomes)
+		}
+	})
+}
