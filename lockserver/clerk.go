@@ -347,10 +347,8 @@ var errNotRenewed = errors.New(errors.KindUnavailable, "the leader did not reply
 func (c *SessionClerk) watchLease() {
 	t := time.NewTimer(0)
 	defer t.Stop()
+	var changed <-chan struct{}
 	for {
-		c.mu.Lock()
-		changed := c.lease.changed
-		c.mu.Unlock()
 		select {
 		case <-c.done:
 			return
@@ -359,6 +357,9 @@ func (c *SessionClerk) watchLease() {
 		case <-changed:
 		case <-t.C:
 		}
+		c.mu.Lock()
+		changed = c.lease.changed // before the lease is read, so that no renewal falls between the two
+		c.mu.Unlock()
 		if c.leaseEnd.Load() == 0 {
 			continue
 		}
