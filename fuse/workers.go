@@ -14,7 +14,7 @@ const (
 	stallTick = 5 * time.Millisecond
 	// quickPayloadMax is the most data, in bytes, that a quick request or its reply carries.
 	quickPayloadMax = 32 << 10
-	// fromMemoryMax is more than a READ or an FSYNC takes that waits for no node.
+	// fromMemoryMax is the longest that a READ or an FSYNC takes without a node. A slower one has waited for a node.
 	fromMemoryMax = 50 * time.Microsecond
 	// soloProcessorsMax is the number of processors up to which one worker also serves concurrent callers best. The
 	// callers need the other processor.
@@ -119,8 +119,9 @@ func (p *workerPool) gainsFromSharing(request []byte) bool {
 	return p.processors > soloProcessorsMax && pid != 0 && p.caller.Swap(pid) != pid
 }
 
-// beforeReply calls share if a READ or an FSYNC has waited for a node, and another one has arrived meanwhile. Otherwise concurrent
-// cold reads and commits would be served one after another. taken is the value of p.taken at the start of the request.
+// beforeReply calls share if a READ or an FSYNC has waited for a node, and any other request has arrived meanwhile.
+// Otherwise concurrent cold reads and commits would be served one after another. taken is the value of p.taken at the
+// start of the request.
 func (p *workerPool) beforeReply(request []byte, taken uint64, took time.Duration, hasRequest func() bool) {
 	op := headerOf(request).Opcode
 	mayWait := op == opcodeRead || op == opcodeFsync || op == opcodeFsyncDir

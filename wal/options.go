@@ -24,9 +24,8 @@ type Options struct {
 	// once; beyond, it waits for the next acknowledgement, so that more waiters share the record. Default 1.
 	FlushesInFlight int
 	// OnDurable, if set, is called with each generation that became durable, in order, from the sink's
-	// goroutine (or a Flush's, after Equip) and with no lock held.
-	// Durable tells of the generation then already; Flush returns afterwards. It must be
-	// quick, and must not wait for the Log.
+	// goroutine and with no lock held. Durable tells of the generation then already; Flush returns afterwards. It must be
+	// quick, and must not wait for the Log. A Flush that takes the shortcut (see Equip) calls it itself.
 	OnDurable func(Gen)
 }
 

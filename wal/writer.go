@@ -39,7 +39,7 @@ type Writer struct {
 	work     int64    // the blocks that they zero or give back
 	notified Gen      // OnDurable has returned for it
 	wanted   bool     // somebody waits for the running transaction: seal it at the next acknowledgement, or when gather's delay ends
-	watching bool     // the goroutine looks again within lookEvery, so a new transaction need not wake it
+	watching bool     // the goroutine wakes soon by itself, so Commit need not signal it; see keepWatching
 	flushes  map[Gen]chan struct{}
 	gate     gate
 	gather   gatherer

@@ -76,8 +76,8 @@ func (w *Writer) keepSpare(spare []byte) {
 	}
 }
 
-// keepWatching shortens the goroutine's sleep while operations have come lately. A program that syncs each write then
-// wakes the goroutine once for each record, and not twice. Called with mu held.
+// keepWatching shortens the goroutine's sleep if there was a Commit within half of IdleFlush. The goroutine then finds
+// a new transaction by itself, so Commit need not wake it. Called with mu held.
 func (w *Writer) keepWatching(next time.Duration) time.Duration {
 	if w.opt.IdleFlush == 0 {
 		return next

@@ -21,7 +21,7 @@ const (
 // CommitFunc serves one commit. It owns the request's message.
 type CommitFunc func(ctx context.Context, request []byte) (reply []byte, err error)
 
-// Commit sends a message to the node's CommitFunc, and returns the reply's. It fails at once if no connection is free,
+// Commit sends a message to the node's CommitFunc, and returns the reply. It fails at once if no connection is free,
 // and then opens one for later calls. It also fails after patience. After an error, the outcome is unknown.
 func (p *Pool) Commit(request []byte, patience time.Duration) ([]byte, error) {
 	c := p.take()

@@ -14,8 +14,8 @@ const (
 	// judgedPacketsMin is how many packets a connection must have carried to tell. An upload's first loss counts at
 	// once, because its whole queue is about to choose connections.
 	judgedPacketsMin = 200
-	// With 1 loss in lostShare, TCP carries about 22 packets in a round trip. A reply is slow below twice that. It shows
-	// its rate only after judgedTripsMin, because the repair of an overflow also takes a few trips.
+	// If 1 packet in lostShare is lost, TCP carries about 22 packets in a round trip. A reply counts as slow below twice
+	// that. It is judged only after judgedTripsMin round trips, because TCP also takes a few to recover from a full queue.
 	slowTripPackets, judgedTripsMin = 44, 4
 )
 

@@ -29,7 +29,8 @@ const (
 	olderFor = time.Minute
 	// appendReadBytes is the read buffer for heads and bodies. Large entries bypass it.
 	appendReadBytes = 16 << 10
-	// lingerBytesMax is the largest request after which a program probably waits for the commit, and then sends the next.
+	// lingerBytesMax is the largest request after which a follower lingers. A small one usually comes from an fsync,
+	// and the next then follows soon.
 	lingerBytesMax = 64 << 10
 )
 
