@@ -11,6 +11,8 @@ VERSION := $(shell packaging/version.sh)
 BUILDFLAGS := -trimpath
 BUILD = build $(BUILDFLAGS) -ldflags "$(LINKFLAGS) -X dfs/internal/base/version.linked=$(VERSION)"
 PKG ?=
+# Only the command line sets this: some shells export a variable of that name.
+GROUP :=
 # Nothing here is C. Only the race detector needs cgo.
 export CGO_ENABLED := 0
 # scripts/setup.sh chooses the toolchain, so an installed one works without a download.
@@ -24,7 +26,7 @@ build: ## build bin/dfs
 	[ -x "$(BIN)" ] || echo "building dfs: the first time this takes a minute or two" >&2; \
 	"$$go" $(BUILD) -o "$(BIN)" ./cmd/dfs
 
-install: build ## the binary, mount helpers, systemd units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
+install: build ## the binary, mount helpers, systemd units, man pages, completions and the manual (PREFIX=/usr/local, DESTDIR=)
 	@packaging/install.sh install "$(BIN)"
 
 uninstall: ## remove them again; configuration, keys and data stay
@@ -59,8 +61,8 @@ demo-clean: demo-stop ## and remove its data
 test: ## the core: the layers, the pool, mounts, a partition and a crash (ALL=1 for all short tests, PKG=./wal/... for those of some packages)
 	@exec scripts/test.sh short $(PKG)
 
-test-long: ## the rest: the other short tests, lint, the race detector, arm64, real servers, the releases and further seeds (long tests take turns; ALL=1 for all, PKG= for all of some packages)
-	@exec scripts/test.sh long $(PKG)
+test-long: ## the rest: the other short tests, lint, the race detector, arm64, real servers, the releases and further seeds (long tests take turns; ALL=1 for all, PKG= for all of some packages, GROUP=0 for one group alone)
+	@DFS_GROUP="$(GROUP)" exec scripts/test.sh long $(PKG)
 
 test-arm64: ## the tests of golden files and of parity for arm64, under qemu
 	@exec scripts/test.sh arm64

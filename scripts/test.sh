@@ -21,7 +21,7 @@ check)
 	scripts/gofmt.sh "$go"
 	;;
 long)
-	if [ $# -eq 0 ]; then
+	if [ $# -eq 0 ] && [ -z "${DFS_GROUP:-}" ]; then
 		scripts/setup.sh lint >/dev/null
 		scripts/lint.sh "$go"
 	fi
@@ -29,4 +29,4 @@ long)
 	;;
 esac
 testrun=$("$go" tool -n testrun)
-exec "$testrun" -spent "${SECONDS}s" "$run" "$@"
+exec "$testrun" -spent "${SECONDS}s" -group "${DFS_GROUP:-}" "$run" "$@"

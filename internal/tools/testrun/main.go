@@ -7,6 +7,7 @@
 //	testrun long PACKAGES…      the tests with the marker
 //	testrun long                those whose turn it is, the short tests outside the core, and the runs race and arm64
 //	testrun all                 the same without turns
+//	testrun -group N long       only the long tests of one group
 //	testrun race                the concurrent packages under the race detector
 //	testrun arm64               the tests of golden files and of parity, under qemu
 //	testrun deal FILES…         no test: deals the long tests into groups, by their times in this output of go test -json
@@ -40,6 +41,7 @@ var errFailed = errors.New("the run has failed")
 
 func main() {
 	spent := flag.Duration("spent", 0, "the time that earlier steps have taken of the tier's budget")
+	group := flag.String("group", "", "with long, the only group of tests to run")
 	flag.Parse()
 	if flag.Arg(0) == "deal" {
 		if err := rewriteGroups(context.Background(), flag.Args()[1:]); err != nil {
@@ -53,9 +55,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: testrun check|core|short|long|all|race|arm64 [PACKAGES…], or testrun deal FILES…")
 		os.Exit(2)
 	}
+	chosen, err := chosen.onlyGroup(*group)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+		os.Exit(2)
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	err := runMode(ctx, chosen, flag.Args()[1:], time.Now().Add(-*spent))
+	err = runMode(ctx, chosen, flag.Args()[1:], time.Now().Add(-*spent))
 	interrupted := ctx.Err() != nil
 	stop()
 	switch {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 )
 
 // turn picks the group of long tests that make test-long runs, and the seed. Raise it by one when you begin a piece of
@@ -65,4 +68,34 @@ func takeTurn(packages []testPackage, groups groupTable, turn int) (chosen []tes
 		chosen = append(chosen, p)
 	}
 	return chosen, waiting
+}
+
+// onlyGroup narrows the long run to the tests of one group. An empty text leaves the mode as it is.
+func (m mode) onlyGroup(text string) (mode, error) {
+	if text == "" {
+		return m, nil
+	}
+	if !m.takesTurns {
+		return m, errors.New("GROUP is only for make test-long, and does not go with ALL=1")
+	}
+	group, err := strconv.Atoi(text)
+	if err != nil || group < 0 || group >= groupCount {
+		return m, fmt.Errorf("GROUP=%s: the groups are 0 to %d", text, groupCount-1)
+	}
+	groups, err := parseGroups(committedGroups)
+	if err != nil {
+		return m, err
+	}
+	m.takesTurns = false
+	m.plan = func(packages []testPackage, _ bool) []stage { return planGroup(packages, groups, group) }
+	return m, nil
+}
+
+// planGroup leaves out the tests that run in every turn.
+func planGroup(packages []testPackage, groups groupTable, group int) []stage {
+	chosen, _ := takeTurn(packages, groups, group)
+	for i, p := range chosen {
+		chosen[i].long = slices.DeleteFunc(p.long, func(test string) bool { return !p.takesTurns(test) })
+	}
+	return planLong(chosen, false)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,38 @@ func TestTurnsOfThisTree(t *testing.T) {
 				t.Errorf("in %d turns, %s runs %d times and waits %d times; want %d runs", groupCount, id, runs[id], waits[id], want)
 			}
 		}
+	}
+}
+
+func TestTheGroupsRunEachWaitingTestOnce(t *testing.T) {
+	packages, _ := thisTree(t)
+	runs := map[testID]int{}
+	for group := range groupCount {
+		m, err := modes["long"].onlyGroup(strconv.Itoa(group))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, count := range countRuns(packages, m.plan(packages, true)) {
+			runs[id] += count
+		}
+	}
+	want := map[testID]int{}
+	for _, id := range testsThatTakeTurns(packages) {
+		want[id] = 1
+	}
+	if !maps.Equal(runs, want) {
+		t.Errorf("the groups run %d tests, or some twice; want each of %d once", len(runs), len(want))
+	}
+}
+
+func TestBadGroups(t *testing.T) {
+	for _, text := range []string{"-1", strconv.Itoa(groupCount), "users", "1 2"} {
+		if _, err := modes["long"].onlyGroup(text); err == nil || !strings.Contains(err.Error(), "the groups are 0 to") {
+			t.Errorf("GROUP=%s: %v", text, err)
+		}
+	}
+	if _, err := modes["all"].onlyGroup("1"); err == nil {
+		t.Error("GROUP is accepted beside ALL=1")
 	}
 }
 
