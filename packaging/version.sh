@@ -1,31 +1,26 @@
 #!/usr/bin/env bash
-# Prints the version of this source tree, from git or from the stamp that `git archive` leaves.
+# Prints the version of this source tree. Its number is in number.txt, and its commit comes from git or from the stamp that
+# `git archive` leaves.
 #
-#   packaging/version.sh          as `dfs version` shows it: v1.2.0, v1.2.0-3-gabc1234 or abc1234, and -dirty
-#   packaging/version.sh debian   for the package; a later commit has a higher version
+#   packaging/version.sh          as `dfs version` shows it: 0.8.0+abc1234, with -dirty for a changed tree
+#   packaging/version.sh debian   for the package: 0.8.0+20260102.030405.abc1234, so that a later commit sorts higher
 #   packaging/version.sh time     the commit's time in seconds since 1970
 set -euo pipefail
 cd "$(dirname "$0")/.."
+info=internal/base/version/buildinfo
+number=$(<$info/number.txt)
 
-# Without the test for .git, an archive unpacked inside another repository would get that repository's version.
-if [ -e .git ] && version=$(git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null); then
+# Without the test for .git, an archive unpacked inside another repository would get that repository's commit.
+if [ -e .git ] && commit=$(git describe --exclude '*' --always --dirty 2>/dev/null); then
 	time=$(git log -1 --no-show-signature --format=%ct)
-elif read -r _ time commit tag <internal/base/version/buildinfo/archive.txt && [[ $time =~ ^[0-9]+$ ]]; then
-	version=${tag:-$commit}
-else
-	version=unknown time=$(date +%s)
+elif ! { read -r _ time commit <$info/archive.txt && [[ $time =~ ^[0-9]+$ ]]; }; then
+	commit='' time=$(date +%s)
 fi
 
 case ${1:-} in
-"") echo "$version" ;;
+"") echo "$number${commit:++$commit}" ;;
 time) echo "$time" ;;
-debian)
-	if [[ $version = v* ]]; then
-		sed -E 's/^v//; s/-(alpha|beta|rc)/~\1/; s/-/+/g' <<<"$version"
-	else
-		echo "0~git$(date -u -d "@$time" +%Y%m%d.%H%M%S).${version//-/+}"
-	fi
-	;;
+debian) echo "$number+$(date -u -d "@$time" +%Y%m%d.%H%M%S)${commit:+.${commit//-/+}}" ;;
 *)
 	echo "usage: packaging/version.sh [debian|time]" >&2
 	exit 2

@@ -136,6 +136,7 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 		o.printf("cluster %s: %s of %s used%s, writers attached: %d\n", leader.Cluster,
 			parse.SizeText(leader.Space.UsedBlocks*wal.BlockSize), capacity, part, leader.Writers)
 	}
+	o.printVersions(s)
 	if s.Pool != nil {
 		o.printPoolSummary(s)
 	} else if s.LimitedBy != "" {

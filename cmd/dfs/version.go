@@ -15,8 +15,8 @@ func newVersionCommand() *cobra.Command {
 		Use: "version", Short: "print the version", Args: noArgs, Example: "  dfs version",
 		RunE: func(c *cobra.Command, _ []string) error {
 			source, note := version.Source(), ""
-			if source.Version == "unknown" {
-				note = " (built without git's data; make in a clone records the version)"
+			if source.Commit == "" && !strings.Contains(source.Version, "+") {
+				note = " (built without git's data; make in a clone records the commit)"
 			}
 			_, err := fmt.Fprintf(c.OutOrStdout(), "dfs %s %s %s/%s%s\n",
 				strings.TrimSpace(source.Version+" "+source.Commit), runtime.Version(), runtime.GOOS, runtime.GOARCH, note)

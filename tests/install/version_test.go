@@ -33,6 +33,7 @@ func TestVersion(t *testing.T) {
 		git("commit", "--quiet", "--allow-empty", "--message", "change")
 		return git("rev-parse", "--short", "HEAD")
 	}
+	setNumber := func(number string) { write(t, repo+"/internal/base/version/buildinfo/number.txt", number+"\n") }
 	// expect checks make's version and that of a plain go build, and returns the package's.
 	expect := func(dir, want string) string {
 		t.Helper()
@@ -50,20 +51,25 @@ func TestVersion(t *testing.T) {
 	}
 
 	git("init", "--quiet")
+	setNumber("0.9.0")
 	git("add", ".")
 	first := commit("2020-01-02T03:04:05Z")
-	packages := []string{expect(repo, first)}
-	untagged := unpack("untagged")
+	const released = "0~git20991231.235959.9524aa83" // the form of the packages up to 0.7
+	packages := []string{released, expect(repo, "0.9.0+"+first)}
+	archive := unpack("archive")
 	second := commit("2020-01-03T03:04:05Z")
-	if got := expect(untagged, first); got != packages[0] {
-		t.Errorf("the archive's package has version %s, and the clone's %s", got, packages[0])
+	if got := expect(archive, "0.9.0+"+first); got != packages[1] {
+		t.Errorf("the archive's package has version %s, and the clone's %s", got, packages[1])
 	}
+	git("tag", "--annotate", "--message", "a tag does not count", "v5.0.0")
+	packages = append(packages, expect(repo, "0.9.0+"+second))
 	write(t, repo+"/main.go", versionProgram+"\n")
-	packages = append(packages, expect(repo, second+"-dirty"))
-	for _, tag := range []string{"v1.0.0-rc1", "v1.0.0"} {
-		commit("2020-01-04T03:04:05Z")
-		git("tag", tag)
-		packages = append(packages, expect(unpack(tag), tag))
+	packages = append(packages, expect(repo, "0.9.0+"+second+"-dirty"))
+	for _, number := range []string{"0.9.1", "0.10.0"} {
+		setNumber(number)
+		git("add", "--update")
+		name := commit("2020-01-01T03:04:05Z") // the number counts before the time
+		packages = append(packages, expect(unpack(number), number+"+"+name))
 	}
 	for i := 1; i < len(packages); i++ {
 		if out, err := try("/", "dpkg", "--compare-versions", packages[i-1], "lt", packages[i]); err != nil || out != "" {

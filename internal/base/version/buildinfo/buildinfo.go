@@ -4,20 +4,23 @@ package buildinfo
 import (
 	"cmp"
 	_ "embed"
-	"regexp"
 	"runtime/debug"
 	"strings"
 )
 
-// archiveStamp holds placeholders in a clone. `git archive` replaces them with the commit, its time, its short name,
-// and its description by a tag if there is one.
+// number is the version of the release that this source is, or leads to. It is a file, because a clone may have no tags.
+//
+//go:embed number.txt
+var number string
+
+// archiveStamp holds placeholders in a clone. `git archive` replaces them with the commit, its time and its short name.
 //
 //go:embed archive.txt
 var archiveStamp string
 
 // Source identifies a source tree.
 type Source struct {
-	Version string // a tag or a short commit name, with -dirty for a changed tree; "unknown" if nothing records it
+	Version string // as 0.8.0+abc1234, with -dirty for a changed tree; only the number if nothing records the commit
 	Commit  string // the full name; "" if it is not known
 }
 
@@ -27,38 +30,39 @@ func Read(linked string) Source {
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	return choose(linked, archiveStamp, info)
+	return choose(strings.TrimSpace(number), linked, archiveStamp, info)
 }
+
+// revision is a commit. The short name ends in -dirty for a changed tree.
+type revision struct{ full, short string }
 
 // choose prefers the archive's stamp to the go command's, which describes any repository around the unpacked archive.
-func choose(linked, stamp string, info *debug.BuildInfo) Source {
-	source := cmp.Or(fromArchive(stamp), fromGoCommand(info))
-	source.Version = cmp.Or(linked, source.Version, "unknown")
-	return source
-}
-
-func fromArchive(stamp string) Source {
-	fields := strings.Fields(stamp)
-	if len(fields) < 3 || strings.HasPrefix(stamp, "$") {
-		return Source{}
+func choose(number, linked, stamp string, info *debug.BuildInfo) Source {
+	commit := cmp.Or(fromArchive(stamp), fromGoCommand(info))
+	version := number
+	if commit.short != "" {
+		version += "+" + commit.short
 	}
-	return Source{Version: fields[len(fields)-1], Commit: fields[0]}
+	return Source{Version: cmp.Or(linked, version), Commit: commit.full}
 }
 
-// pseudoVersion matches the version that the go command makes up for a commit without a tag.
-var pseudoVersion = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$`)
+func fromArchive(stamp string) revision {
+	fields := strings.Fields(stamp)
+	if len(fields) != 3 || strings.HasPrefix(stamp, "$") {
+		return revision{}
+	}
+	return revision{full: fields[0], short: fields[2]}
+}
 
-func fromGoCommand(info *debug.BuildInfo) Source {
+func fromGoCommand(info *debug.BuildInfo) revision {
 	settings := map[string]string{}
 	for _, setting := range info.Settings {
 		settings[setting.Key] = setting.Value
 	}
-	source := Source{Version: strings.TrimSuffix(info.Main.Version, "+dirty"), Commit: settings["vcs.revision"]}
-	if !strings.HasPrefix(source.Version, "v") || pseudoVersion.MatchString(source.Version) {
-		source.Version = source.Commit[:min(7, len(source.Commit))]
+	full := settings["vcs.revision"]
+	commit := revision{full: full, short: full[:min(7, len(full))]}
+	if settings["vcs.modified"] == "true" && full != "" {
+		commit.short += "-dirty"
 	}
-	if settings["vcs.modified"] == "true" && source.Version != "" {
-		source.Version += "-dirty"
-	}
-	return source
+	return commit
 }

@@ -1,6 +1,7 @@
 package buildinfo
 
 import (
+	"regexp"
 	"runtime/debug"
 	"testing"
 )
@@ -9,26 +10,30 @@ func TestChoose(t *testing.T) {
 	const (
 		commit   = "0123456789abcdef0123456789abcdef01234567"
 		archived = "fedcba9876543210fedcba9876543210fedcba98"
-		clone    = "$Format:%H %ct %h %(describe)$\n"
-		pseudo   = "v0.0.0-20260102030405-0123456789ab"
+		clone    = "$Format:%H %ct %h$\n"
 	)
 	for name, c := range map[string]struct {
-		linked, stamp, module, revision, modified string
-		want                                      Source
+		linked, stamp, revision, modified string
+		want                              Source
 	}{
-		"make":                   {"v1.2.0-3-g0123456", clone, pseudo, commit, "false", Source{"v1.2.0-3-g0123456", commit}},
-		"go build":               {"", clone, pseudo, commit, "false", Source{"0123456", commit}},
-		"go build, changed tree": {"", clone, pseudo + "+dirty", commit, "true", Source{"0123456-dirty", commit}},
-		"go build at a tag":      {"", clone, "v1.2.0", commit, "false", Source{"v1.2.0", commit}},
-		"archive":                {"", archived + " 1767323045 fedcba9 \n", "(devel)", "", "", Source{"fedcba9", archived}},
-		"archive of a tag":       {"", archived + " 1767323045 fedcba9 v1.2.0\n", "(devel)", "", "", Source{"v1.2.0", archived}},
-		"archive in a clone":     {"", archived + " 1767323045 fedcba9 \n", pseudo, commit, "true", Source{"fedcba9", archived}},
-		"copy without git":       {"", clone, "(devel)", "", "", Source{"unknown", ""}},
+		"make":                   {"1.2.0+01234567", clone, commit, "false", Source{"1.2.0+01234567", commit}},
+		"go build":               {"", clone, commit, "false", Source{"1.2.0+0123456", commit}},
+		"go build, changed tree": {"", clone, commit, "true", Source{"1.2.0+0123456-dirty", commit}},
+		"archive":                {"", archived + " 1767323045 fedcba9\n", "", "", Source{"1.2.0+fedcba9", archived}},
+		"archive in a clone":     {"", archived + " 1767323045 fedcba9\n", commit, "true", Source{"1.2.0+fedcba9", archived}},
+		"copy without git":       {"", clone, "", "", Source{"1.2.0", ""}},
 	} {
-		info := &debug.BuildInfo{Main: debug.Module{Version: c.module}, Settings: []debug.BuildSetting{
+		info := &debug.BuildInfo{Settings: []debug.BuildSetting{
 			{Key: "vcs.revision", Value: c.revision}, {Key: "vcs.modified", Value: c.modified}}}
-		if got := choose(c.linked, c.stamp, info); got != c.want {
+		if got := choose("1.2.0", c.linked, c.stamp, info); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+// packaging/version.sh puts the number into the package's version as it is.
+func TestNumber(t *testing.T) {
+	if !regexp.MustCompile(`^\d+\.\d+\.\d+\n$`).MatchString(number) {
+		t.Errorf("number.txt has %q, want one line such as 1.2.0", number)
 	}
 }
