@@ -4,7 +4,7 @@
 #   packaging/install.sh install BINARY [NATIVE]   NATIVE is a dfs that runs here, if BINARY is for another processor
 #   packaging/install.sh uninstall
 #
-# DESTDIR, PREFIX, HELPERDIR and ZSHDIR come from the environment; docs/guides/installing.md describes them.
+# DESTDIR, PREFIX, HELPERDIR and ZSHDIR come from the environment; docs/guides/cluster.md describes them.
 set -euo pipefail
 umask 022
 here=$(dirname "$0")
@@ -20,6 +20,7 @@ if [ "$prefix" = /usr/local ]; then helperdir=${HELPERDIR:-/sbin}; else helperdi
 zshdir=${ZSHDIR:-$prefix/share/zsh/site-functions}
 program=$prefix/bin/dfs
 mandir=$prefix/share/man
+docdir=$prefix/share/doc/dfs # internal/base/manual looks here
 helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 
 # each_file ACTION calls ACTION MODE PATH COMMAND… for each regular file. COMMAND prints the file's content.
@@ -39,6 +40,10 @@ each_file() {
 	$1 644 "$prefix/share/dfs/dashboard.json" cat "$here/monitoring/dashboard.json"
 	for name in smb.conf ganesha.conf with-dfs.conf; do
 		$1 644 "$prefix/share/dfs/examples/$name" cat "$here/examples/$name"
+	done
+	# The layout is that of the source, so the links between the pages work.
+	for name in "$here"/../{README.md,CHANGELOG.md,docs/*/*.{md,png,svg},docs/*/*/*.md}; do
+		$1 644 "$docdir/${name#"$here/../"}" cat "$name"
 	done
 }
 
@@ -63,6 +68,12 @@ remove_man_pages() {
 	done
 }
 
+# An earlier version may have had other pages.
+remove_manual() {
+	[ -d "$destdir$docdir/docs" ] || return 0
+	find "$destdir$docdir/docs" -type f \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) -delete -o -type d -empty -delete
+}
+
 check_writable() {
 	local dir=$1
 	while [ ! -e "$dir" ]; do dir=$(dirname "$dir"); done
@@ -80,6 +91,7 @@ check_writable "$destdir$prefix/bin"
 check_writable "$destdir$helperdir"
 case ${1:-} in
 install)
+	remove_manual
 	each_file put
 	remove_man_pages
 	"$native" man-pages "$destdir$mandir"
@@ -87,7 +99,7 @@ install)
 	target=$program
 	[ "$helperdir" != "$prefix/sbin" ] || target=../bin/dfs
 	for name in "${helpers[@]}"; do ln -sfn "$target" "$destdir$helperdir/$name"; done
-	echo "installed $destdir$program"
+	echo "installed $destdir$program; the manual begins at $destdir$docdir/README.md"
 	[[ -n $destdir || $helperdir =~ ^(/usr)?/sbin$ ]] ||
 		echo "for fstab, and for umount to wait for unwritten data, also run: sudo $program install-helpers"
 	;;
@@ -102,6 +114,7 @@ uninstall)
 		case $(readlink "$link") in "$program" | ../bin/dfs) rm "$link" ;; esac
 	done
 	each_file remove
+	remove_manual
 	remove_man_pages
 	echo "removed $destdir$program; configuration, keys and data stay"
 	;;

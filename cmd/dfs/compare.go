@@ -10,6 +10,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/manual"
 )
 
 func newCompareCommand() *cobra.Command {
@@ -57,8 +58,8 @@ func (o *operator) printComparison(result *admin.Comparison) {
 	case result.Err() == nil:
 		o.printf("%d replicas are identical: %d chunks\n", result.Replicas, result.Chunks)
 	case result.Tied:
-		o.printf("no majority shows which replica is right, so dfs overwrites none. Next: test each member's memory, " +
-			"and run dfs fsck --node NODE for each; see \"Replicas that differ\" in docs/guides/checking.md\n")
+		o.printf("no majority shows which replica is right, so dfs overwrites none. Next: test each member's memory, "+
+			"and run dfs fsck --node NODE for each; see %s\n", manual.Place{Guide: "recovery.md", Section: "Replicas that differ"})
 	case len(result.Old) > 0:
 		o.printf("the majority outvotes node %s. Next: test its memory, upgrade every member, and run dfs compare --repair\n",
 			outvoted)

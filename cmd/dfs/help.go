@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/internal/base/manual"
 	"dfs/internal/cli/wizard/dialog"
 )
 
@@ -65,6 +66,7 @@ func addHelp(root *cobra.Command) {
 		}
 		_, _ = fmt.Fprintf(c.OutOrStdout(), "%s\n\n%sFlags:\n%s\nAll commands:                    dfs help all\n%s",
 			c.Long, listCommands(root, everydayCommands()), c.LocalFlags().FlagUsages(), more)
+		_, _ = fmt.Fprintf(c.OutOrStdout(), "The manual begins at:            %s\n", manual.Place{Guide: "start.md"})
 	})
 	root.InitDefaultHelpCmd()
 	subcommand(root, "help").AddCommand(
@@ -73,7 +75,7 @@ func addHelp(root *cobra.Command) {
 		}},
 		&cobra.Command{Use: "recover", Short: "find the command for what has happened",
 			Aliases: []string{"recovery", "repair", "rescue", "undelete"},
-			RunE:    func(c *cobra.Command, _ []string) error { return say(c, recoverHelp) }})
+			RunE:    func(c *cobra.Command, _ []string) error { return say(c, recoverHelp()) }})
 }
 
 // subcommand returns the command of that name below parent, or nil.

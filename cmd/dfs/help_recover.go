@@ -1,7 +1,13 @@
 package main
 
-// recoverHelp is dfs help recover, a short form of docs/guides/repair.md.
-const recoverHelp = `Start with dfs status: its last line names the next step. Run these as root on a
+import "dfs/internal/base/manual"
+
+// recoverHelp returns dfs help recover, a short form of the guide.
+func recoverHelp() string {
+	return recoverSteps + "\nAll steps, and rarer cases:\n    " + manual.Place{Guide: "recovery.md"}.String() + "\n"
+}
+
+const recoverSteps = `Start with dfs status: its last line names the next step. Run these as root on a
 box. PATH starts at the root of dfs, and TARGET is where your backups are.
 If a disk may have the last copy of your files, do not write to it.
 
@@ -81,6 +87,4 @@ Everything is lost, except a backup
 
 After node adopt or node recover, unmount each old mount, and mount it again:
     dfs umount --force --wait 5s DIR
-
-All steps, and rarer cases, are in docs/guides/repair.md of dfs's source.
 `

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/recovery/salvage"
+	"dfs/internal/ops/recovery/salvage/source"
 )
 
 func newSalvageCommand() *cobra.Command {
@@ -68,7 +69,7 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 			o.printSalvaged(report)
 		}
 		if err == nil && len(report.NotWhole) > 0 {
-			err = errors.New(errors.KindCorrupt, "not everything is whole; keep the disks, and see docs/guides/salvage.md")
+			err = errors.New(errors.KindCorrupt, "not everything is whole; keep the disks, and see %s", source.Guide)
 		}
 		return err
 	})

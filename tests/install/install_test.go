@@ -57,6 +57,9 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 	for _, page := range commandPages(t, binary) {
 		plain = append(plain, "share/man/man1/"+page+".1"+l.manSuffix)
 	}
+	for _, page := range manualFiles(t) {
+		plain = append(plain, "share/doc/dfs/"+page)
+	}
 	for _, path := range plain {
 		want[l.prefix+"/"+path] = "-rw-r--r--"
 	}
@@ -92,6 +95,7 @@ func (m maker) testStaged(t *testing.T) {
 		write(t, stage+path, ".TH OTHER 1\n")
 		check(t, os.Chmod(stage+path, 0o644))
 	}
+	write(t, stage+"/usr/local/share/doc/dfs/docs/guides/of-an-earlier-version.md", "")
 	m.make(t, "install", "DESTDIR="+stage)
 	want := layout{"/usr/local", "/sbin", "/usr/local/bin/dfs", "site-functions", ""}.files(t, m.binary)
 	maps.Copy(want, foreign)
@@ -119,6 +123,7 @@ func (m maker) testPrefix(t *testing.T) {
 		t.Errorf("mount(8) will not find these helpers, but make says only: %s", out)
 	}
 	checkManPages(t, prefix+"/share/man")
+	checkManual(t, prefix)
 	checkUnits(t, prefix+"/lib/systemd/system")
 	run(t, "/", "bash", "-c", `. "$0" && complete -p dfs`, prefix+"/share/bash-completion/completions/dfs")
 	runDev(t, prefix+"/bin/dfs", func() { m.make(t, "install", "PREFIX="+prefix) })
@@ -177,6 +182,7 @@ func (m maker) testPackage(t *testing.T) {
 	want := layout{"/usr", "/usr/sbin", "../bin/dfs", "vendor-completions", ".gz"}.files(t, m.binary)
 	maps.Copy(want, debianFiles)
 	compareTrees(t, listTree(t, unpacked), want)
+	checkManual(t, unpacked+"/usr")
 	checkNeedrestart(t, unpacked)
 	checkLintian(t, deb)
 

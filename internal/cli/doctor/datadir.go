@@ -11,6 +11,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/manual"
 	"dfs/internal/space/diskspace"
 )
 
@@ -52,9 +53,10 @@ func checkHoldsNode(c check, dir string) bool {
 	if err != nil {
 		return true
 	}
+	steps := manual.Place{Guide: "recovery.md", Section: "Put a new disk in the same machine"}
 	c.add(Problem, "the data directory "+dir+" holds no node: its disk is not mounted, or is new",
-		`mount the disk and start the node; only if the old disk is gone, see "Put a new disk in the same machine" `+
-			"in docs/guides/repair.md, or for a single box with a pool: dfs node adopt --help")
+		"mount the disk and start the node; only if the old disk is gone, see "+steps.String()+
+			", or for a single box with a pool: dfs node adopt --help")
 	return false
 }
 

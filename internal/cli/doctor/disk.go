@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dfs/internal/base/manual"
 )
 
 // The measurement ends at the first of two limits.
@@ -86,8 +88,8 @@ func judgeSyncs(c check, dir string, times []time.Duration) {
 	median := times[len(times)/2]
 	text := fmt.Sprintf("a sync of 4 KiB in %s takes %v (median of %d, slowest %v)",
 		dir, rounded(median), len(times), rounded(times[len(times)-1]))
-	const next = "every commit waits for such a sync: look for other load (iostat -x), or move the data to an SSD; " +
-		"if it is encrypted, see \"Move a store\" in docs/guides/encryption.md"
+	next := "every commit waits for such a sync: look for other load (iostat -x), or move the data to an SSD; " +
+		"if it is encrypted, see " + manual.Place{Guide: "encryption.md", Section: "Move a store"}.String()
 	switch {
 	case median >= tooSlowSync:
 		c.add(Problem, text, next)

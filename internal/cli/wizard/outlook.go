@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/escape"
+	"dfs/internal/base/manual"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/volume"
 	"dfs/internal/ops/backup/target"
@@ -139,7 +140,7 @@ func (w *wizard) listChores(p *plan) {
 		case !isUsed || v.ReturnsAtBoot:
 		case v.FstabCommand() == "":
 			p.chores = append(p.chores, "Left to you: /etc/fstab lacks "+escape.ShellWord(v.Point)+", so the node may start "+
-				"without it. Add its line; for ZFS, see \"Start\" in docs/guides/pool.md.")
+				"without it. Add its line; for ZFS, see "+manual.Place{Guide: "disks.md", Section: "Use ZFS or btrfs"}.String()+".")
 		default:
 			commands = append(commands, v.FstabCommand())
 		}
@@ -188,5 +189,5 @@ func (w *wizard) movingInText() string {
 		text += "They fit: the pool grows as they move, to about " + parse.SizeText(size) + ". "
 	}
 	return text + "Copy them to the mount, and run sync on the mount before you delete the originals. " +
-		"Without room for both, follow docs/guides/moving-in.md of dfs's source."
+		"Without room for both, follow " + manual.Place{Guide: "disks.md", Section: "Move files in"}.String() + "."
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/manual"
 	"dfs/internal/base/parse"
 	"dfs/internal/node/poolleader/healing"
 	"dfs/internal/pool/slot"
@@ -95,7 +96,8 @@ func (t *term) checkLoneMember(tab *table.Table, next table.Settings, in *poolpb
 	case lone == "", enabled(tab) && next.Home == tab.Home:
 	case next.Home == "" && enabled(tab):
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool across boxes, because all files "+
-			"depend on that node's store: first add a member with disks (see \"Grow from one box\" in docs/guides/pool.md)")
+			"depend on that node's store: first add a member with disks (see %s)",
+			manual.Place{Guide: "disks.md", Section: "Grow from one box"})
 	case next.Home == "":
 		flags := "--parity 1"
 		if next.Parity || in.Settings.GetCopies() != 0 {

@@ -1,10 +1,14 @@
 // Package cutplan describes the cut of a damaged Raft log (dfs node recover --cut-log) to the layers above raftstore.
 package cutplan
 
-import "time"
+import (
+	"time"
+
+	"dfs/internal/base/manual"
+)
 
 // Guide names the section of the manual on cuts.
-const Guide = `"Cut a damaged log" in docs/guides/repair.md`
+var Guide = manual.Place{Guide: "recovery.md", Section: "Cut a damaged log"}
 
 // Damage is an error in the log, the term or the manifests of a node. A cut replaces all three.
 type Damage struct{ Cause error }

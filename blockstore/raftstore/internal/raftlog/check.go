@@ -21,7 +21,7 @@ func (s *Stores) checkFiles() error {
 		}
 		if err != nil {
 			return errors.New(errors.KindOf(err), "this node cannot read how it has voted, or what it has promised; %s: %w",
-				RebuildAdvice, err)
+				RebuildAdvice(), err)
 		}
 	}
 	if !s.cfg.Promised {
@@ -29,7 +29,7 @@ func (s *Stores) checkFiles() error {
 	}
 	if !exists(s.path(StableFile)) {
 		return errors.New(errors.KindCorrupt, "%s is gone, so this node does not know how it has voted: %s",
-			s.path(StableFile), RebuildAdvice)
+			s.path(StableFile), RebuildAdvice())
 	}
 	if s.cfg.Seg.FS != nil {
 		return nil // the log is not in this directory
@@ -41,7 +41,7 @@ func (s *Stores) checkFiles() error {
 		}
 	}
 	return errors.New(errors.KindCorrupt, "the raft log in %s is gone, so this node does not know what it has promised: %s",
-		s.path("log"), RebuildAdvice)
+		s.path("log"), RebuildAdvice())
 }
 
 // CheckState refuses stores that hold entries but no term, and calls MarkPromised if they hold anything.
@@ -57,7 +57,7 @@ func (s *Stores) CheckState() error {
 	}
 	if s.cfg.Promised && term == 0 {
 		return markDamage(errors.New(errors.KindCorrupt, "%s in %s holds no term, so this node does not know how it has voted: %s",
-			StableFile, s.cfg.Dir, RebuildAdvice))
+			StableFile, s.cfg.Dir, RebuildAdvice()))
 	}
 	return s.cfg.MarkPromised()
 }

@@ -58,7 +58,7 @@ func (s *Stores) NewestSnapshot() (newest *raft.SnapshotMeta, err error) {
 	}
 	if first > covered+1 {
 		err := errors.New(errors.KindCorrupt, "the raft log begins with entry %d, but the newest readable manifest in %s "+
-			"covers only the first %d: another is missing or damaged; %s", first, s.path("snapshots"), covered, RebuildAdvice)
+			"covers only the first %d: another is missing or damaged; %s", first, s.path("snapshots"), covered, RebuildAdvice())
 		return nil, markDamage(err)
 	}
 	return newest, nil
@@ -69,7 +69,7 @@ func (s *Stores) CheckRestorable(id string) error {
 	_, r, err := s.Snapshots.Open(id)
 	if err != nil {
 		return errors.New(errors.KindCorrupt, "the manifest %s, which this node is to be made a copy by, cannot be read; %s: %w",
-			s.path("snapshots", id), RebuildAdvice, err)
+			s.path("snapshots", id), RebuildAdvice(), err)
 	}
 	return r.Close()
 }

@@ -20,7 +20,7 @@ func TestTermCutShort(t *testing.T) {
 	must(t, err)
 	must(t, db.Set([]byte(keyCurrentTerm), []byte{1}))
 	must(t, db.Close())
-	if _, err := openPoweredStable(path, nil, nil); !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), RebuildAdvice) {
+	if _, err := openPoweredStable(path, nil, nil); !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), RebuildAdvice()) {
 		t.Errorf("opening it: %v", err)
 	}
 	f, err := lockfile.Lock(path, 0o600)

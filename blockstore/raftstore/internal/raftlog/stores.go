@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/manual"
 	"dfs/internal/space/diskspace"
 	"dfs/wal/seglog"
 )
@@ -19,8 +20,10 @@ import (
 const StableFile = "stable.db"
 
 // RebuildAdvice is the cure for a node that has lost part of its state.
-const RebuildAdvice = "keep its data, which may be the last copy, and rebuild the node from the others " +
-	`(see "Put a new disk in the same machine" in docs/guides/repair.md)`
+func RebuildAdvice() string {
+	steps := manual.Place{Guide: "recovery.md", Section: "Put a new disk in the same machine"}
+	return "keep its data, which may be the last copy, and rebuild the node from the others (see " + steps.String() + ")"
+}
 
 // Config describes a node's stores and connects them to the node.
 type Config struct {
@@ -189,7 +192,7 @@ func openPoweredStable(path string, p Power, disk *diskspace.Owner) (*Stable, er
 		return nil
 	})
 	if errors.Is(err, errors.KindCorrupt) {
-		return nil, errors.New(errors.KindCorrupt, "%w; %s", err, RebuildAdvice)
+		return nil, errors.New(errors.KindCorrupt, "%w; %s", err, RebuildAdvice())
 	}
 	return s, err
 }

@@ -64,7 +64,7 @@ func LoadMark(dir string) (*Mark, error) {
 	m, err := decodeMark(b)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "the note of a copy from another replica, %s, cannot be read (if it "+
-			"is damaged: %s): %w", path, raftlog.RebuildAdvice, err)
+			"is damaged: %s): %w", path, raftlog.RebuildAdvice(), err)
 	}
 	return m, nil
 }

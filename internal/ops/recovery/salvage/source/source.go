@@ -22,6 +22,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/manual"
 )
 
 // Options names the directories.
@@ -131,8 +132,8 @@ func isDecryptedCopy(v vault.Dir) bool {
 
 func exists(dir, name string) bool { return hostfile.Exists(filepath.Join(dir, name)) }
 
-// Guide names the page of the manual.
-const Guide = "docs/guides/salvage.md"
+// Guide is the section of the manual on salvage.
+var Guide = manual.Place{Guide: "recovery.md", Section: "Salvage files from the disks"}
 
 func errInUse(path string) error {
 	return errors.New(errors.KindBusy, "a running node uses %s; stop it first, because its data changes meanwhile", path)
