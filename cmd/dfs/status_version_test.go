@@ -19,7 +19,7 @@ func TestStatusShowsTheVersions(t *testing.T) {
 	}
 	storage := &admin.Pool{Nodes: []admin.PoolNode{{ID: "up", Up: true, Version: "9524aa8\n"}, {ID: "down", Version: "old"}}}
 	for want, s := range map[string]*admin.Status{
-		"version: 0.8.0+abc1234\n": {Nodes: []admin.Node{member("a", current), member("b", current), {}}},
+		"version: 0.8.0+abc1234\n": {Nodes: []admin.Node{member("a", current), member("b", current), {State: admin.StateSilent}}},
 		"version: 0.8.0+abc1234 on a, c; 0978fdd on b\n": {
 			Nodes: []admin.Node{member("c", current), member("b", ""), member("a", current)}},
 		`version: 0.8.0+abc1234 on a; 9524aa8\n on up` + "\n": {Nodes: []admin.Node{member("a", current)}, Pool: storage},
