@@ -99,3 +99,11 @@ func TestAdviceNamesTheCluster(t *testing.T) {
 		}
 	}
 }
+
+// A lone box with a dead SSD has no node that could say more.
+func TestASilentClusterPointsToRecovery(t *testing.T) {
+	_, next := whyDown(&Figures{Members: Nodes{{Address: "a:1", State: StateSilent}}})
+	if !strings.HasPrefix(next, "start the nodes") || !strings.HasSuffix(next, "see dfs help recover") {
+		t.Errorf("the next step is: %s", next)
+	}
+}

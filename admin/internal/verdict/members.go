@@ -164,7 +164,9 @@ func whyDown(f *Figures) (cause, next string) {
 	case len(f.Members.In(StateLocked)) > 0 && !quorum && len(moves) == 0:
 		return whyLocked(f.Members)
 	case len(replying) == 0:
-		cause, next = needsMajority, "start the nodes, or correct the addresses"+ifRunning(f.Links, f.Members...)
+		cause = needsMajority
+		next = "start the nodes, or correct the addresses" + ifRunning(f.Links, f.Members...) +
+			"; if an SSD or a box is dead, see dfs help recover"
 	case slices.ContainsFunc(replying, func(n Node) bool { return !n.IsMember && n.Details.Cluster != "" }):
 		cause, next = "no member answers at these addresses", "give the address of a member"
 	case len(voters) == 0:
