@@ -4,11 +4,12 @@ import "dfs/internal/base/manual"
 
 // recoverHelp returns dfs help recover, a short form of the guide.
 func recoverHelp() string {
-	return recoverSteps + "\nAll steps, and rarer cases:\n    " + manual.Place{Guide: "recovery.md"}.String() + "\n"
+	return recoverSteps + "\nAll steps, and rarer cases such as a damaged log or an old store:\n    " + manual.Place{Guide: "recovery.md"}.String() + "\n"
 }
 
 const recoverSteps = `Start with dfs status: its last line names the next step. Run these as root on a
-box. PATH starts at the root of dfs, and TARGET is where your backups are.
+box. PATH starts at the root of dfs, and TARGET is where your backups are. To
+read an encrypted backup, add --identity KEYFILE.
 If a disk may have the last copy of your files, do not write to it.
 
 Files were deleted or overwritten
@@ -18,10 +19,10 @@ Files were deleted or overwritten
     dfs backup extract TARGET PATH DEST            # if no snapshot has them
 
 A pool disk has died
-  Mount a new disk at DIR. The pool then rebuilds the data by itself.
     dfs disk ls                                    # shows the dead DISK
-    dfs disk add DIR
     dfs disk forget DISK
+  Mount a new disk at DIR. The pool then rebuilds the data by itself.
+    dfs disk add DIR
 
 More pool disks have died than the pool survives
   Add new disks as above. For each disk that will never work again:
@@ -36,11 +37,16 @@ A box is locked after a boot
 A file or a directory gives "Input/output error"
     dfs scrub                                      # repairs from other copies
     dfs fsck                                       # says what is still damaged
+    dfs fsck --repair                              # lost data becomes zeros
+
+A box has a new address
+    dfs status                                     # on that box: prints the fix
 
 The only box has lost its SSD
   Stop the node. Mount a new SSD and all pool disks, and put them into fstab.
   Do not run dfs init. The changes of the last seconds are lost.
     dfs node adopt --data DIR --disk DIR1 --disk DIR2
+    dfs umount --force --wait 5s /mnt/dfs          # if it is still mounted
     dfs setup                                      # for the mount and backups
 
 The only box has a reinstalled system
@@ -71,9 +77,11 @@ One box of two is lost, or two of three
     systemctl start dfs
     dfs fsck
     dfs pool status --lost
+    dfs cert rotate-ca                             # the lost boxes have its key
 
 The boxes are dead, but some disks are left
-  Image a failing disk first. Mount read-only. With no store, leave out --store.
+  Copy a failing disk to an image, and mount the image read-only. With no
+  store, leave out --store.
     dfs salvage --store DIR --disk DIR1 --disk DIR2 DEST
 
 Everything is lost, except a backup
@@ -81,10 +89,11 @@ Everything is lost, except a backup
     dfs backup ls TARGET                           # RESTORES: the space needed
     dfs init --data DIR --disk DIR1 --disk DIR2
     dfs pool enable --parity 1 --across disks      # if you gave pool disks
-    dfs restore --identity KEYFILE TARGET          # --identity if encrypted
+    dfs restore TARGET
     dfs fsck
     dfs setup
 
+On a new system, an SFTP TARGET needs root's SSH key on the server first.
 After node adopt or node recover, unmount each old mount, and mount it again:
     dfs umount --force --wait 5s DIR
 `
