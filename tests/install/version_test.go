@@ -51,6 +51,7 @@ func TestVersion(t *testing.T) {
 	}
 
 	git("init", "--quiet")
+	write(t, repo+"/.git/info/exclude", "/archive\n") // for the go command, an untracked file makes the tree dirty
 	setNumber("0.9.0")
 	git("add", ".")
 	first := commit("2020-01-02T03:04:05Z")
