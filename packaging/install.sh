@@ -4,7 +4,7 @@
 #   packaging/install.sh install BINARY [NATIVE]   NATIVE is a dfs that runs here, if BINARY is for another processor
 #   packaging/install.sh uninstall
 #
-# DESTDIR, PREFIX, HELPERDIR and ZSHDIR come from the environment; docs/guides/cluster.md describes them.
+# DESTDIR, PREFIX, HELPERDIR and ZSHDIR come from the environment; docs/reference/configuration.md describes them.
 set -euo pipefail
 umask 022
 here=$(dirname "$0")

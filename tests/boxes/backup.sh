@@ -59,13 +59,17 @@ use_network_repository() {
 
 vault_target='sftp://me@vault/~/dfs'
 
-# back_up_to_vault sets up the manual's nightly job on box1, and takes the key to the desktop.
-back_up_to_vault() {
+new_vault() {
 	install_system vault
 	power_on vault
 	on vault "useradd --create-home me && chpasswd <<<me:$password"
+}
+
+# back_up_to_vault sets up the manual's nightly job on box1, and takes the key to the desktop.
+back_up_to_vault() {
+	new_vault
 	on box1 'rm -rf .ssh'
-	follow docs/guides/backup.md 'Backup and restore' box1
+	follow docs/guides/backup.md 'Set up a job by hand' box1
 	on box1 'cat backup.key' | on desk 'cat >backup.key'
 }
 
@@ -74,8 +78,8 @@ follow_backup_page() {
 	local command
 	on desk 'mkdir -p /mnt/dfs/photos && cp large /mnt/dfs/photos'
 	back_up_to_vault
-	stands_for=([TARGET]=$vault_target [NAME]=nightly)
-	follow docs/guides/backup.md 'Back up' box1
+	stands_for=([TARGET]=$vault_target [/srv/backup/dfs-backup]=$vault_target [NAME]=nightly)
+	follow docs/guides/backup.md 'Back up by hand' box1
 	follow docs/guides/backup.md 'List and verify' box1
 	on box1 'mkdir /mnt/backups'
 	start_line docs/guides/backup.md 'dfs backup mount' box1 browse
@@ -83,12 +87,13 @@ follow_backup_page() {
 	on box1 'systemctl stop browse'
 
 	on box1 'mkdir /backup && dfs backup init /backup/dfs && for _ in 1 2 3; do dfs backup /backup/dfs; done'
-	follow docs/guides/backup.md 'Get a file back' box1
+	stands_for=([/srv/backup/dfs-backup]=/backup/dfs)
+	follow docs/guides/recovery.md 'Get a file from a backup' box1
 	on box1 'cat /tmp/photos/large' | on desk 'cmp - large'
 
 	# The lines of jobs get all their optional flags.
 	stands_for=([TARGET]=/backup/dfs [NAME]=second ['… N']='daily 3' [ID]=box1 ['[']='' [']']='')
-	for command in 'add NAME' ls 'run NAME' 'rm NAME'; do type_line docs/guides/backup.md "dfs backup job $command" box1; done
+	for command in 'add NAME' 'ls [' 'run NAME' 'rm NAME'; do type_line docs/guides/backup.md "backup job $command" box1; done
 	follow docs/guides/backup.md 'Confirm the list of backups' box1
 	stands_for=()
 	on desk 'rm -r /mnt/dfs/photos'

@@ -53,7 +53,7 @@ start_encrypted_boxes() {
 	type_line $encryption 'box3# dfs join' box3
 	unset 'stands_for[--disk]'
 	type_line $encryption 'box2# dfs join' box2
-	type_line $encryption 'dfs unlock --check' box1 "$recovery_key"
+	type_line $encryption 'box1# dfs unlock --check' box1 "$recovery_key"
 	type_line $encryption 'dfs encryption status' box1
 	on box1 'dfs pool enable --parity 1 && systemctl enable --now dfs-mount@mnt-dfs'
 	on desk 'mkdir /mnt/dfs'
@@ -88,7 +88,7 @@ stay_locked_alone() {
 	refused box1 'dfs doctor' 'dfs unlock'
 
 	say "root opens it with the recovery key"
-	enter box1 'dfs unlock' "$recovery_key"
+	type_as_root <(chapter $encryption 'Unlock after a boot') 'dfs unlock' box1 "$recovery_key"
 	eventually on box1 'journalctl --boot --unit dfs | grep "node is up"'
 	[ "$(on box1 'systemctl show --value --property MainPID dfs')" = "$pid" ]
 	on box1 'rm /etc/systemd/system/dfs.service.d/impatient.conf && systemctl daemon-reload && systemctl restart dfs'
@@ -102,7 +102,7 @@ encrypt_new_disks() {
 	disk_in_fstab box1 /srv/disk2
 	on box1 'umount /srv/disk2'
 	stands_for=([/dev/sdb]=/${device##*/} [/srv/disk1]=/srv/disk2)
-	follow docs/guides/pool.md 'Encrypted disks'
+	follow docs/guides/disks.md 'Add an encrypted disk'
 	stands_for=()
 	is_unlocked box1 /srv/disk2
 	check_unlocked
@@ -128,13 +128,6 @@ change_keys() {
 	enter box3 'dfs unlock --check /srv/disk1' "$recovery_key"
 }
 
-# on_lone_box TEXT [INPUT] types a line of the guide on box4, whatever its prompt.
-on_lone_box() {
-	local line
-	line=$(find_line $encryption "$1")
-	enter box4 "${line#box1# }" "${2:-}"
-}
-
 # A new system may give the user dfs another uid.
 reinstall_lone_box() {
 	say "a lone box loses its system disk, and keeps its store"
@@ -147,8 +140,8 @@ reinstall_lone_box() {
 	power_on box4
 	on box4 'useradd --system early && useradd --system second && apt install ./dfs_*.deb'
 	mount_pool_disk box4 /srv/dfs
-	on_lone_box 'dfs unlock /srv/dfs' "$recovery_key"
-	on_lone_box 'dfs node adopt'
+	type_as_root docs/internals/rare-repairs.md 'box1# dfs unlock /srv/dfs' box4 "$recovery_key"
+	type_as_root docs/internals/rare-repairs.md 'box1# dfs node adopt --data /srv/dfs' box4
 	enter box4 'dfs read /notes | grep kept'
 	eventually enter box4 'dfs unlock --check' "$recovery_key"
 }
@@ -156,23 +149,24 @@ reinstall_lone_box() {
 replace_encrypted_ssd() {
 	say "that box loses its system and its store, and has only its pool disks"
 	local number
-	for number in 1 2; do pool_disk box4 /mnt/disk$number; done
-	enter box4 'dfs disk add /mnt/disk1 && dfs disk add /mnt/disk2 && dfs pool enable --copies 2 --across disks'
+	for number in 1 2 3; do pool_disk box4 /srv/disk$number; done
+	enter box4 'for disk in /srv/disk[123]; do dfs disk add $disk; done; dfs pool enable --copies 2 --across disks'
 	on box4 'head -c 4M /dev/zero | dfs write /large && dfs pool status --wait-idle --wait 2m'
 	await_current_standby box4
 	pull_plug box4
 	install_system box4
 	power_on box4
 	on box4 'apt install ./dfs_*.deb && mkdir /srv/dfs'
-	for number in 1 2; do mount_pool_disk box4 /mnt/disk$number; done
+	for number in 1 2 3; do mount_pool_disk box4 /srv/disk$number; done
 	pool_disk box4 /srv/dfs
 	on box4 'umount /srv/dfs'
-	stands_for=([/dev/nvme0n1]=/${device##*/} [mkfs.ext4]='mkfs.ext4 -F')
-	on_lone_box 'mkfs.ext4 -O encrypt /dev/nvme0n1'
+	stands_for=([/dev/sdX]=/${device##*/} [mkfs.ext4]='mkfs.ext4 -F')
+	type_as_root docs/guides/recovery.md '-L newssd' box4
 	stands_for=()
-	on_lone_box 'dfs node adopt --data /srv/dfs --disk' "$recovery_key"
+	mount_pool_disk box4 /srv/dfs
+	type_as_root docs/guides/recovery.md 'dfs node adopt --data /srv/dfs --disk' box4 "$recovery_key"
 	enter box4 'dfs read /notes | grep kept && dfs read /large | cmp - <(head -c 4M /dev/zero)'
 	is_unlocked box4 /srv/dfs
-	eventually enter box4 'dfs unlock --check' "$recovery_key"
+	eventually type_as_root $encryption 'sudo dfs unlock --check' box4 "$recovery_key"
 	power_off box4
 }

@@ -167,7 +167,7 @@ household_on_desk() {
 household_by_samba() {
 	say "the manual's Unix user owns the account's files through Samba"
 	on desk 'cp /usr/share/dfs/examples/smb.conf /etc/samba && systemctl start smbd'
-	follow docs/guides/recipes.md 'Samba for a household' desk
+	follow docs/guides/other-servers.md 'Samba for a household' desk
 	on desk "smbclient //127.0.0.1/anna -U anna%$password -c 'put large by-smb'"
 	on desk "smbclient //127.0.0.1/household -U anna%$password -c 'put large by-smb'"
 	on desk 'systemctl stop smbd'

@@ -6,7 +6,7 @@ base=$out/base
 # The machines reach no mirror, so the image has every program that the manual names. Their services are disabled.
 packages=(systemd-sysv dbus fuse3 iproute2 sudo xfsprogs openssh-server openssl restic sshfs apache2-utils curl nginx-light
 	samba samba-vfs-modules smbclient nfs-ganesha nfs-ganesha-vfs libnfs-utils libpam-systemd dbus-user-session polkitd
-	docker.io docker-compose postgresql-15 nftables)
+	docker.io docker-compose postgresql-15 nftables rsync)
 services=(ssh nginx smbd nmbd samba-ad-dc nfs-ganesha nfs-client.target rpcbind rpcbind.socket
 	docker docker.socket containerd postgresql nftables)
 recipe="bookworm ${packages[*]}"

@@ -1,20 +1,29 @@
 # shellcheck shell=bash
 # Types the command lines of the manual, as the pages have them. The caller sets $out.
 
-# stands_for maps a placeholder to its value. TOKEN is the last token that a line has printed.
+# stands_for maps a placeholder to its value. TOKEN is the last token that a line has printed. A machine's name as a
+# placeholder also applies to prompts.
 declare -A stands_for=()
 password=open-sesame # the reply to every prompt for one
 
-# command_lines PAGE [HEADING] prints the indented lines of a page, or of one section. It joins continued lines.
+# command_lines PAGE [HEADING] prints the commands of a page, or of one section without its subsections. Those are the
+# indented lines, and the lines with a prompt in console blocks. It joins continued lines.
 command_lines() {
 	awk -v wanted="${2:-}" '
-		/^```/ { fenced = !fenced }
-		fenced { next }
-		/^#+ / { heading = $0; sub(/^#+ /, "", heading) }
-		/^    / && (wanted == "" || heading == wanted) {
+		/^ *```/ { fenced = !fenced; console = /```console/; next }
+		!fenced && /^#+ / { heading = $0; sub(/^#+ /, "", heading) }
+		wanted != "" && heading != wanted { next }
+		continued || !fenced && /^    / || console && /^ *[a-z0-9]+[#$] / {
 			sub(/^ +/, "")
-			if (sub(/\\$/, "")) printf "%s", $0; else print
+			continued = sub(/\\$/, "")
+			if (continued) printf "%s", $0; else print
 		}' "$1"
+}
+
+# chapter PAGE HEADING prints a section of the second level with its subsections. It fails if there is none.
+chapter() {
+	awk -v wanted="## $2" '/^## / { inside = $0 == wanted } inside' "$1" | grep '' ||
+		{ echo "$1 has no section: $2" >&2; return 1; }
 }
 
 # find_line PAGE TEXT prints the first command line that contains TEXT, and counts it as covered.
@@ -34,7 +43,7 @@ fill_in() {
 enter() {
 	local machine=$1 line=$2 prompt='#' token
 	if [[ $line =~ ^([a-z0-9]+)([#$])\ (.*) ]]; then
-		machine=${BASH_REMATCH[1]}
+		machine=${stands_for[${BASH_REMATCH[1]}]:-${BASH_REMATCH[1]}}
 		prompt=${BASH_REMATCH[2]}
 		line=${BASH_REMATCH[3]}
 	fi
@@ -49,12 +58,16 @@ enter() {
 
 printed() { grep -qE -- "$1" "$out/run/output"; }
 
-# follow PAGE HEADING [MACHINE] types each line of a section.
+# follow PAGE HEADING [MACHINE [TEXT]] types each line of a section. It stops before a line that contains TEXT.
 follow() {
 	local lines line
-	mapfile -t lines < <(command_lines "$1" "$2" | tee -a "$out/run/covered")
+	mapfile -t lines < <(command_lines "$1" "$2")
 	[ ${#lines[@]} -gt 0 ]
-	for line in "${lines[@]}"; do enter "${3:-}" "$line"; done
+	for line in "${lines[@]}"; do
+		[[ -z ${4:-} || $line != *"$4"* ]] || break
+		echo "$line" >>"$out/run/covered"
+		enter "${3:-}" "$line"
+	done
 }
 
 # type_line PAGE TEXT MACHINE [INPUT] types one line.
@@ -62,6 +75,13 @@ type_line() {
 	local line
 	line=$(find_line "$1" "$2") || return
 	enter "$3" "$line" "${4:-}"
+}
+
+# type_as_root PAGE TEXT MACHINE [INPUT] types one line as root on that machine, whatever its prompt.
+type_as_root() {
+	local line
+	line=$(find_line "$1" "$2") || return
+	enter "$3" "${line#*[#$] }" "${4:-}"
 }
 
 # start_line PAGE TEXT MACHINE UNIT types a line that keeps running. systemctl stop UNIT is its Ctrl-C.
@@ -72,20 +92,31 @@ start_line() {
 	enter "$3" "systemd-run --quiet --unit $4 --same-dir --setenv HOME --property KillSignal=INT bash -c ${line@Q}"
 }
 
-step_coverage() {
-	say "no line of the six pages was left out"
-	local page
-	{
-		command_lines README.md dfs                  # needs a checkout and Go; tests/dev runs the demo
-		find_line docs/guides/shares.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
-		command_lines docs/guides/pool.md 'When a box is missing' # needs a box that is gone; tests/pool has them
-		find_line docs/guides/encryption.md 'dfs node recover'    # needs a cluster that is lost; tests/encryption has it
-		command_lines docs/guides/encryption.md 'Move a store'    # needs a further device; tests/encryption copies one
-	} >>"$out/run/covered"
-	for page in README.md docs/guides/{pool,backup,shares,household,encryption}.md; do
-		if command_lines "$page" | grep -vxF -f "$out/run/covered"; then
-			echo "no step types these lines of $page"
-			return 1
-		fi
+# text_to_cover prints the parts of the manual whose commands a run of all steps must type.
+text_to_cover() {
+	local heading
+	cat README.md docs/guides/{disks,backup,household,encryption}.md
+	chapter docs/guides/other-servers.md 'Share one directory over SFTP, WebDAV or 9P'
+	for heading in 'Undelete files' 'Roll back a file or a folder' 'Get a file from a backup' 'Recover from a dead SSD' \
+		'Restore after a fire' 'Restore files with lost data'; do
+		chapter docs/guides/recovery.md "$heading"
 	done
+}
+
+step_coverage() {
+	say "no line of the covered pages was left out"
+	local disks=docs/guides/disks.md heading
+	{
+		command_lines README.md dfs                                # needs a checkout and Go; tests/dev runs the demo
+		find_line docs/guides/other-servers.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
+		command_lines $disks 'While you wait for the new disk'     # needs a disk that stays away; tests/pool has them
+		command_lines docs/guides/encryption.md 'Move a store'     # needs a further device; tests/encryption copies one
+		# These need disks that are half full. tests/recipes types them.
+		for heading in 'On disks that hold files' Move Verify; do command_lines $disks "$heading"; done
+	} >>"$out/run/covered"
+	text_to_cover >"$out/run/to-cover"
+	if command_lines "$out/run/to-cover" | grep -vxF -f "$out/run/covered"; then
+		echo "no step types these lines of the manual"
+		return 1
+	fi
 }

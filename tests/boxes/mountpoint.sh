@@ -32,7 +32,7 @@ write_before_mounts() {
 	say "a service makes its folders before the first mount, as docker run -v does"
 	local way root=$out/run/box4
 	power_off box4
-	find_line docs/guides/installing.md 'none  /mnt/dfs' | sed 's|/mnt/dfs|/mnt/fstab|' >>"$root/etc/fstab"
+	find_line docs/guides/mounting.md 'none  /mnt/dfs' | sed 's|/mnt/dfs|/mnt/fstab|' >>"$root/etc/fstab"
 	cat >"$root/etc/systemd/system/early.service" <<-'UNIT'
 		[Unit]
 		Before=dfs-mount@mnt-unit.service mnt-fstab.mount

@@ -27,12 +27,16 @@ step_pool() {
 	say "a disk is replaced, and a tree is kept in the store"
 	pool_disk box2 /srv/disk2
 	on box2 'mkdir /backup && dfs backup init /backup/dfs && dfs backup /backup/dfs'
-	follow docs/guides/pool.md 'Replace a disk'
+	follow docs/guides/disks.md 'Replace a disk that still works'
+	enter box2 'dfs pool status --lost'
+	stands_for=([box1]=box2 [/srv/backup/dfs-backup]=/backup/dfs)
+	follow docs/guides/recovery.md 'Restore files with lost data'
+	stands_for=()
 	on desk 'mkdir /mnt/dfs/vm && cp large /mnt/dfs/vm'
-	follow docs/guides/pool.md 'Keep a tree in the store' box1
+	follow docs/guides/disks.md 'Keep a tree in the store' box1
 
 	say "the pool is converted to parity, and back"
-	follow docs/guides/pool.md 'Convert'
+	follow docs/guides/disks.md 'Change the redundancy'
 	on box1 'dfs pool status | grep "2 data + 1 parity" && dfs scrub'
 	on box1 'dfs pool set --copies 2 && dfs pool status --wait-idle --wait 2m'
 }
@@ -42,7 +46,7 @@ start_pool() {
 	local name
 	for name in box1 box2 box3; do pool_disk $name /srv/disk1 xfs; done
 	on box2 'systemctl restart dfs'
-	follow docs/guides/pool.md 'Start'
+	follow docs/guides/disks.md 'On three boxes'
 	on box1 'dfs pool set --copies 2 && dfs pool status --wait-idle --wait 2m' # step_pool converts from copies
 	pool_disk box1 '/home/my disk' xfs
 	on box1 'dfs disk add "/home/my disk" && dfs pool status --wait-idle --wait 2m'
@@ -95,7 +99,7 @@ lose_idle_disks() {
 lose_store_disk() {
 	say "a box gets a new store disk, and keeps its pool disk"
 	swap_disk box3
-	follow docs/guides/repair.md 'Put a new disk in the same machine'
+	follow docs/guides/recovery.md 'Put a new disk in the same machine'
 	disk_is box3 /srv/disk1 ok
 }
 
@@ -105,8 +109,8 @@ add_storage_node() {
 	install_system box4
 	power_on box4
 	for name in 1 2 3; do pool_disk box4 /srv/disk$name; done
-	type_line docs/guides/pool.md '--role storage' box1
-	type_line docs/guides/pool.md 'box4# apt install' box4
+	type_line docs/guides/disks.md '--role storage' box1
+	type_line docs/guides/disks.md 'box4# apt install' box4
 	on box4 'dfs disk add /srv/disk2 && echo "    - /srv/disk3" >>/etc/dfs/dfs.yaml && systemctl restart dfs'
 	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
 
@@ -118,7 +122,7 @@ add_storage_node() {
 	for name in 1 2 3; do mount_pool_disk box4 /srv/disk$name; done
 	eventually disk_is box4 /srv/disk1 offline
 	enter box1 'dfs token create --role storage'
-	follow docs/guides/pool.md 'Remove or reinstall a box'
+	follow docs/guides/disks.md 'Remove or reinstall a box'
 	for name in 1 2 3; do eventually disk_is box4 /srv/disk$name ok; done
 	on box1 'dfs pool status --wait-idle --wait 2m && dfs scrub && dfs node remove box4'
 	power_off box4

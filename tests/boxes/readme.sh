@@ -34,7 +34,8 @@ start_on_one_box() {
 	disk_in_fstab box1 /srv/backup
 	on box1 'head -c 8M /dev/urandom >/srv/disk1/film'
 	on box1 'systemctl --quiet enable --now smbd' # as its package leaves it
-	plug_blank_disk
+	stands_for=()
+	plug_blank_disk box1 /srv/disk3 disk3 512M
 	serve_webhook
 	answers=(['Which one gets the store?']='' ['Which ones join the pool?']='/srv/disk1 /srv/disk2 /srv/disk3'
 		['Encrypt the disks?']='' ['Tie Docker to the mount?']='' ['Tie Samba to the mount?']=Y
@@ -51,13 +52,14 @@ start_on_one_box() {
 	on box1 'dfs pool status --wait-idle --wait 2m && dfs status --wait-healthy && dfs pool status | grep "2 data + 1 parity"'
 }
 
-# A container has no udev, so the device's name stands for its label.
+# plug_blank_disk NAME DIR LABEL SIZE makes a new device the manual's /dev/sdX. A container has no udev, so the device's
+# name also stands for its label.
 plug_blank_disk() {
-	new_device ext4 512M
+	new_device ext4 "$4"
 	wipefs --quiet --all --force "$device"
-	pool_device[box1:/srv/disk3]=$device
-	cp -a "$device" "$out/run/box1/"
-	stands_for=([/dev/sdX]=/${device##*/} [LABEL=disk3]=/${device##*/})
+	pool_device[$1:$2]=$device
+	cp -a "$device" "$out/run/$1/"
+	stands_for+=([/dev/sdX]=/${device##*/} [LABEL=$3]=/${device##*/})
 }
 
 # printed_protection [RISK…] checks the five lines in the last output.
@@ -163,7 +165,7 @@ reinstall_home_node() {
 	say "that box loses its system disk, and takes its store and its disks back"
 	pull_plug box1
 	reinstall_box1 early
-	follow docs/guides/repair.md 'Reinstall a lone box'
+	follow docs/guides/recovery.md 'Reinstall a lone box'
 	on box1 'dfs status --wait-healthy && dfs read /film | cmp - /srv/disk1/film && test -O /srv/disk1/film'
 	set_up_again
 }
@@ -176,8 +178,8 @@ replace_the_ssd() {
 	new_disk box1
 	power_on box1
 	on box1 'systemctl start /srv/dfs /srv/disk{1,2,3} && systemctl stop dfs'
-	stands_for=([/mnt/disk1]=/srv/disk1/pool [/mnt/disk2]=/srv/disk2 [/mnt/disk3]=/srv/disk3)
-	type_line docs/guides/repair.md 'dfs node adopt --data /srv/dfs --disk /mnt/disk1 --disk' box1
+	stands_for=([/srv/disk1]=/srv/disk1/pool)
+	type_line docs/guides/recovery.md 'dfs node adopt --data /srv/dfs --disk /srv/disk1 --disk' box1
 	stands_for=()
 	printed 'has passed the check'
 	on box1 'dfs read /film | cmp - /srv/disk1/film && dfs read /diary | grep kept'

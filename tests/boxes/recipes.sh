@@ -9,13 +9,13 @@ servers_reply() {
 step_recipes() {
 	say "the recipes for Samba and NFS"
 	install_system box4
-	find_line docs/guides/recipes.md 'none  /mnt/dfs' >"$out/run/fstab-line"
+	find_line docs/guides/other-servers.md 'none  /mnt/dfs' >"$out/run/fstab-line"
 	power_on box4
 	on box4 "apt install ./dfs_*.deb && dfs login $(on box1 'dfs token create --role mount')"
 	on box4 'cat >>/etc/fstab && systemctl daemon-reload && systemctl start /mnt/dfs' <"$out/run/fstab-line"
 	on box4 'mkdir -m 777 /mnt/dfs/shared && echo hello >/mnt/dfs/shared/note && systemctl enable --now rpcbind'
-	follow docs/guides/recipes.md Samba box4
-	follow docs/guides/recipes.md NFS box4
+	follow docs/guides/other-servers.md Samba box4 smbclient
+	follow docs/guides/other-servers.md 'Start the NFS server' box4
 	eventually servers_reply
 
 	say "after a power cut, their machine boots long before the nodes"
@@ -45,14 +45,16 @@ photos_are_served() { on box4 'mountpoint /mnt/shared && mountpoint /srv/photos 
 
 step_watching() {
 	say "the recipe for a media server"
-	local page=docs/guides/watching.md text
+	local page=docs/guides/other-servers.md text
 	on desk 'mkdir -p /mnt/dfs/home/shared/Photos && touch /mnt/dfs/home/shared/Photos/beach && sync /mnt/dfs'
 	install_system box4
 	power_on box4
 	on box4 "apt install ./dfs_*.deb && dfs login $(on box1 'dfs token create --role mount')"
 	add_media_server
-	command_lines $page | grep _netdev >>"$out/run/box4/etc/fstab"
-	for text in 'sudo mount' groupadd 'sed ' 'sudo install' 'systemctl enable'; do type_line $page "$text" box4; done
+	command_lines $page 'Let a media server notice new files' | grep _netdev >>"$out/run/box4/etc/fstab"
+	for text in 'mount /mnt/shared' usermod "sed 's" minidlna.service.d 'enable minidlna'; do
+		type_line $page "$text" box4
+	done
 	eventually photos_are_served
 
 	say "after a power cut, its machine boots long before the nodes"

@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 known="notify backup shares household reboot recipes watching disk reinstall pool disaster mirror readme"
-known+=" laptop shutdown mountpoint services failover outages encryption"
+known+=" laptop shutdown mountpoint services failover outages encryption owner"
 steps=${STEPS:-$known}
 for step in $steps; do
 	[[ " $known " == *" $step "* ]] || { echo "STEPS: unknown step $step; known are: $known" >&2; exit 2; }

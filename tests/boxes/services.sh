@@ -8,7 +8,7 @@ step_services() {
 	start_docker_boxes
 	prepare_boxes box1 box2
 	follow_doctor box3
-	start_container box1 Docker
+	start_container box1 'Start the container'
 	survive_mount_faults box1
 	on box1 'docker rm --force db'
 	start_container box2 Compose
@@ -113,7 +113,7 @@ start_container() {
 	say "PostgreSQL by the section $2"
 	awk '/^```/ { if (found) exit } found; /^```yaml/ { found = 1 }' $services >"$out/run/compose.yaml"
 	fill_in "$(<"$out/run/compose.yaml")" | on "$1" 'cat >compose.yaml'
-	follow $services "$2" "$1"
+	follow $services "$2" "$1" 'docker logs'
 	eventually create_table "$1"
 	start_client "$1"
 	await_commits "$1"

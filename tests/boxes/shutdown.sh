@@ -10,7 +10,7 @@ new_laptop() {
 list_mount() {
 	case $1 in
 	fstab)
-		find_line docs/guides/installing.md 'none  /mnt/dfs' | sed "s|/mnt/dfs|$3|" |
+		find_line docs/guides/mounting.md 'none  /mnt/dfs' | sed "s|/mnt/dfs|$3|" |
 			on "$2" 'cat >>/etc/fstab && systemctl daemon-reload'
 		;;
 	unit) on "$2" "systemctl --quiet enable $(unit_of unit "$3")" ;;

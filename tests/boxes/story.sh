@@ -5,7 +5,7 @@ set -Eeuo pipefail
 out=$1
 shift
 for part in machines manual terminal notify backup shares household recipes pool disaster readme shutdown mountpoint \
-	encryption docker services; do
+	encryption docker services owner; do
 	# shellcheck disable=SC1090
 	. "tests/boxes/$part.sh"
 done
@@ -93,7 +93,7 @@ step_reboot() {
 	local name
 	on desk 'dfs umount /mnt/dfs'
 	for name in desk box1; do
-		grep -m 1 -E '^    none +/mnt/dfs ' docs/guides/installing.md | sed 's|/mnt/dfs|/mnt/by-fstab|' >>"$out/run/$name/etc/fstab"
+		grep -m 1 -E '^    none +/mnt/dfs ' docs/guides/mounting.md | sed 's|/mnt/dfs|/mnt/by-fstab|' >>"$out/run/$name/etc/fstab"
 		on $name 'systemctl daemon-reload && systemctl start /mnt/by-fstab && systemctl enable --now dfs-mount@mnt-dfs'
 		on $name "echo $name >/mnt/dfs/$name-unit && echo $name >/mnt/by-fstab/$name-fstab"
 	done
@@ -140,7 +140,7 @@ step_disk() {
 
 	say "a new disk, by the manual"
 	swap_disk box3
-	follow docs/guides/repair.md 'Put a new disk in the same machine'
+	follow docs/guides/recovery.md 'Put a new disk in the same machine'
 }
 
 step_reinstall() {
@@ -150,7 +150,7 @@ step_reinstall() {
 	add_disk box3
 	power_on box3
 	on box3 'systemctl start srv-dfs.mount'
-	follow docs/guides/repair.md 'Reinstall a machine'
+	follow docs/guides/recovery.md 'Reinstall a machine'
 }
 
 first_steps

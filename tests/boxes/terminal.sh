@@ -32,7 +32,8 @@ as_owner() {
 # answer_questions KEYBOARD reads a screen to its end, and copies it to descriptor 3. It fails at a question that has no
 # answer, and at one that is repeated because dfs has refused the answer.
 answer_questions() {
-	local character line='' question previous='' prompt='^(.*\?) (\[.*\]|\(yes or no\)) $'
+	local character line='' question previous=''
+	local prompt='^(.*\?) (\[.*\]|\(yes or no\)) $' password_prompt='^(New password|The same again)[a-z ]*: $'
 	: >"$out/run/output"
 	while IFS= read -r -N 1 character; do
 		printf %s "$character" >&3
@@ -40,7 +41,7 @@ answer_questions() {
 		if [ "$character" = $'\n' ]; then
 			printf %s "${line//$'\r'/}" >>"$out/run/output"
 			line=''
-		elif [[ $character == ' ' && $line =~ $prompt ]]; then
+		elif [[ $character == ' ' && ($line =~ $prompt || $line =~ $password_prompt) ]]; then
 			question=${BASH_REMATCH[1]}
 			if [[ ! -v answers[$question] || $question == "$previous" ]]; then
 				echo "the owner has no answer to: $line" >>"$out/run/output"

@@ -30,9 +30,9 @@ func TestNotifyForUsers(t *testing.T) {
 		want(t, "an event in "+dir, r.as(uid, "", script), 0, strings.ToUpper(event)+`\S* `+event)
 	}
 
-	guide, err := os.ReadFile("../../docs/guides/watching.md")
+	guide, err := os.ReadFile("../../docs/guides/other-servers.md")
 	must(t, err)
-	lines := strings.Join(regexp.MustCompile(`(?m)^ .*_netdev.*\n`).FindAllString(string(guide), -1), "")
+	lines := strings.Join(regexp.MustCompile(`(?m)^ .*/mnt/shared.*_netdev.*\n`).FindAllString(string(guide), -1), "")
 	lines = strings.NewReplacer("none:", r.cluster.Addresses()+":", "/mnt/", r.dir+"/", "/srv/", r.dir+"/").Replace(lines)
 	r.must(fmt.Sprintf("cd %s && echo '%s' >fstab && mount -T fstab $PWD/shared && mount -T fstab $PWD/photos", r.dir, lines))
 	expectEvent(r.dir+"/photos", "close_write")

@@ -32,7 +32,7 @@ func newLoneSite(t *testing.T) *site {
 	return s
 }
 
-// TestReinstalledLoneBox follows docs/guides/repair.md. The new system has another name, address and id of the user dfs.
+// TestReinstalledLoneBox follows docs/guides/recovery.md. The new system has another name, address and id of the user dfs.
 func TestReinstalledLoneBox(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

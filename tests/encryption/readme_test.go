@@ -86,7 +86,7 @@ func TestFromOneBoxToThree(t *testing.T) {
 		s.a.run("dfs umount /mnt/dfs", "")
 		s.a.reinstall()
 		s.a.fails("dfs init"+withStore, "dfs node adopt")
-		o.follow("docs/guides/repair.md", "Reinstall a lone box")
+		o.follow("docs/guides/recovery.md", "Reinstall a lone box")
 		o.awaitHealthy()
 		o.verify(s.a)
 	})
@@ -110,7 +110,7 @@ func (o *owner) startAndMoveIn() {
 	o.a.run(`for d in /mnt/disk?; do mkdir $d/media && echo $d >$d/media/note &&
 		for film in 1 2 3 4; do head -c 5M /dev/urandom >$d/media/$film; done; done`, "")
 	o.key = keyIn(o.t, o.enter(oneBox))
-	o.follow("docs/guides/moving-in.md", "Move")
+	o.follow("docs/guides/disks.md", "Move")
 	o.a.run("dfs umount /mnt/move && find /mnt/disk?/media -type f | wc -l", `(?m)^0$`)
 	o.a.run("wc -l "+o.sums(), "^15 ")
 	o.awaitHealthy()
@@ -128,7 +128,7 @@ func (o *owner) replaceDeadDisk() {
 	o.awaitHealthy()
 }
 
-// sums is the list of checksums that the guide on moving in begins.
+// sums is the list of checksums that "Move" in the guide to disks begins.
 func (o *owner) sums() string { return o.files + "/before.sha256" }
 
 func (o *owner) addFilm(through *box, name string) {

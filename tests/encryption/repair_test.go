@@ -15,7 +15,7 @@ import (
 	"dfs/tests/harness"
 )
 
-// TestRepairsOfDisks follows docs/guides/repair.md and pool.md on a cluster that is nearly full.
+// TestRepairsOfDisks follows docs/guides/recovery.md and disks.md on a cluster that is nearly full.
 func TestRepairsOfDisks(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -96,7 +96,7 @@ func (s *site) storageNode() {
 	s.blackout()
 }
 
-// TestRepairsOfMembers follows docs/guides/repair.md, certificates.md and backup.md.
+// TestRepairsOfMembers follows docs/guides/recovery.md and security.md.
 func TestRepairsOfMembers(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

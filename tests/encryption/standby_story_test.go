@@ -23,7 +23,7 @@ const (
 	standbyProcess = "$(cat /proc/$(cat /run/dfs.pid)/task/*/children)"
 )
 
-// TestABoxSurvivesItsSSD follows docs/guides/repair.md, with disks that erase deleted data at once.
+// TestABoxSurvivesItsSSD follows docs/guides/recovery.md, with disks that erase deleted data at once.
 func TestABoxSurvivesItsSSD(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -20,7 +20,7 @@ type Nginx struct {
 // Start returns the address on which nginx listens until the end of t.
 func (n Nginx) Start(t testing.TB) string {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/guides/shares.md")
+	manual, err := os.ReadFile("../../docs/guides/other-servers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ import (
 
 const fstabGenerator = "/lib/systemd/system-generators/systemd-fstab-generator"
 
-// fromPoolGuide returns the first group of a pattern's match in the manual.
-func fromPoolGuide(t *testing.T, pattern string) string {
-	match := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "../../docs/guides/pool.md"))
+// fromDisksGuide returns the first group of a pattern's match in the manual.
+func fromDisksGuide(t *testing.T, pattern string) string {
+	match := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "../../docs/guides/disks.md"))
 	if match == nil {
 		t.Fatalf("the guide lacks %s", pattern)
 	}
@@ -28,14 +28,14 @@ func fromPoolGuide(t *testing.T, pattern string) string {
 }
 
 func bindLine(t *testing.T) string {
-	return fromPoolGuide(t, `echo '(.* bind,.*)' >>/etc/fstab`) + "\n"
+	return fromDisksGuide(t, `echo '(.* bind,.*)' >>/etc/fstab`) + "\n"
 }
 
 func TestSystemdMountsTheMirrorBeforeTheNodesDirectory(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.Program(fstabGenerator))
 	units, table := t.TempDir(), filepath.Join(t.TempDir(), "fstab")
-	mirrorLine := strings.Replace(fromPoolGuide(t, "`(tank /srv/disk1 zfs .*?)`"), "disk1", "mirror", 1)
+	mirrorLine := strings.Replace(fromDisksGuide(t, "`(tank /srv/disk1 zfs .*?)`"), "disk1", "mirror", 1)
 	write(t, table, mirrorLine+"\n"+bindLine(t))
 	testcluster.RunProgram(t, "env", "SYSTEMD_FSTAB="+table, fstabGenerator, units, units, units)
 	for unit, first := range map[string]string{

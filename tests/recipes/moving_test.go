@@ -60,8 +60,8 @@ func freeBytes(t *testing.T, dir string) int64 {
 
 // commands returns the commands below a heading of the guide.
 func (m moving) commands(heading string) (commands []string) {
-	_, section, _ := strings.Cut(read(m.t, "../../docs/guides/moving-in.md"), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ := strings.Cut(read(m.t, "../../docs/guides/disks.md"), "\n### "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
 	for _, match := range regexp.MustCompile(`box1# ((?:.*\\\n)*.*)`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, match[1])
 	}
@@ -87,7 +87,9 @@ func (m moving) paste(commands ...string) (out string) {
 func TestMovingInAndOut(t *testing.T) {
 	tier.Long(t)
 	m := startMoving(t)
-	expect.Match(t, `so they fit`, m.paste(m.commands("See whether it fits")...))
+	pool := m.commands("On disks that hold files")
+	expect.Match(t, `so they fit`, m.paste(pool[:len(pool)-1]...))
+	m.paste(pool[len(pool)-1])
 	move := m.commands("Move")
 	mkdir(t, "/mnt/move")
 	if out, err := m.Paste(move[len(move)-1]); err == nil {
@@ -96,16 +98,19 @@ func TestMovingInAndOut(t *testing.T) {
 	expect.Names(t, "/mnt/move")
 	m.paste(move...)
 	expect.Match(t, `/mnt/move .*dirsync`, read(t, "/proc/self/mountinfo"))
-	expect.Match(t, `^$`, m.paste(m.commands("Verify")...))
+	verify := m.commands("Verify")
+	m.paste(verify[0], "mkdir -p /mnt/dfs && dfs mount /mnt/dfs") // the guide's box has this mount from dfs setup
+	expect.Match(t, `^$`, m.paste(verify[1:]...))
 	m.WaitPooled(180 << 20)
 	m.paste("test /mnt/dfs/disk1/media/0/0 -ef /mnt/dfs/disk1/media/1/favourite")
 	m.CheckNoErrorLogged()
 
+	leave := m.commands("Move the files out without a spare disk")
 	want, got := harness.Hashes(t, mountPoint), map[string]string{}
 	for _, dir := range expect.Value(filepath.Glob(mountPoint + "/*/media/*")) {
 		portion, disk := strings.TrimPrefix(dir, mountPoint+"/"), m.diskWithRoom()
-		m.paste(strings.NewReplacer("films/1990", portion, "/srv/disk1", disk).Replace(m.commands("Leave dfs again")[0]))
-		for name, hash := range harness.Hashes(t, filepath.Join(disk, portion)) {
+		m.paste(strings.NewReplacer("films/1990", portion, "/srv/disk1", disk).Replace(leave[len(leave)-1]))
+		for name, hash := range harness.Hashes(t, filepath.Join(disk, "out", portion)) {
 			got[filepath.Join(portion, name)] = hash
 		}
 	}

@@ -72,7 +72,7 @@ func TestHistogramsAreCumulative(t *testing.T) {
 
 func TestShippedQueriesUseRealMetrics(t *testing.T) {
 	text := everything()
-	for _, file := range []string{"packaging/monitoring/alerts.yml", "packaging/monitoring/dashboard.json", "docs/guides/monitoring.md"} {
+	for _, file := range []string{"packaging/monitoring/alerts.yml", "packaging/monitoring/dashboard.json", "docs/reference/status.md"} {
 		content, err := os.ReadFile("../../../" + file)
 		names := regexp.MustCompile(`\bdfs_[a-z_]*[a-z]\b`).FindAllString(string(content), -1)
 		if len(names) < 10 {

@@ -71,8 +71,8 @@ func lossyKind(chunks ...[]byte) headerMaker {
 	}
 }
 
-func TestTheGuideHasTheTrueLimits(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guides/browser.md")
+func TestTheDocsHaveTheTrueLimits(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/internals/shares.md")
 	must(t, err)
 	wanted := []string{fmt.Sprintf("| memory for decoding | %d MiB for the share", decodeBytesMax>>20)}
 	for picture, kinds := range map[string][]headerMaker{
@@ -95,8 +95,8 @@ func TestTheGuideHasTheTrueLimits(t *testing.T) {
 		wanted = append(wanted, row)
 	}
 	for _, text := range wanted {
-		if !strings.Contains(string(guide), text) {
-			t.Errorf("the guide lacks %s", text)
+		if !strings.Contains(string(page), text) {
+			t.Errorf("the page lacks %s", text)
 		}
 	}
 }

@@ -96,13 +96,13 @@ func TestTheTableAgreesWithTheReleases(t *testing.T) {
 	}
 }
 
-func TestTheGuideListsTheTable(t *testing.T) {
-	guide := read(t, "docs/guides/upgrading.md")
+func TestTheReferenceListsTheTable(t *testing.T) {
+	page := read(t, "docs/reference/compatibility.md")
 	for _, row := range table {
 		storage := map[bool]string{true: "yes", false: "no"}[row.OnStorageNodes]
 		line := fmt.Sprintf("(?m)^\\| `%v` \\|.*\\| %s \\| %s \\|$", row.Feature, regexp.QuoteMeta(row.ShutsOut), storage)
-		if !regexp.MustCompile(line).MatchString(guide) {
-			t.Errorf("the guide has no line that matches %s", line)
+		if !regexp.MustCompile(line).MatchString(page) {
+			t.Errorf("the page has no line that matches %s", line)
 		}
 	}
 }
