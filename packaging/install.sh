@@ -68,10 +68,13 @@ remove_man_pages() {
 	done
 }
 
-# An earlier version may have had other pages.
-remove_manual() {
-	[ -d "$destdir$docdir/docs" ] || return 0
-	find "$destdir$docdir/docs" -type f \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) -delete -o -type d -empty -delete
+# An earlier version may have had pages that this source lacks.
+remove_old_pages() {
+	local page
+	for page in "$destdir$docdir"/docs/{*,*/*}/*.{md,png,svg}; do
+		[ -e "$here/../${page#"$destdir$docdir/"}" ] || rm -f "$page"
+	done
+	[ ! -d "$destdir$docdir" ] || find "$destdir$docdir" -type d -empty -delete
 }
 
 check_writable() {
@@ -89,10 +92,14 @@ binary=${2:-}
 native=${3:-$binary}
 check_writable "$destdir$prefix/bin"
 check_writable "$destdir$helperdir"
+if [ "$destdir$docdir/docs" -ef "$here/../docs" ]; then
+	echo "$destdir$docdir is this source tree, whose manual would be deleted: choose another PREFIX" >&2
+	exit 2
+fi
 case ${1:-} in
 install)
-	remove_manual
 	each_file put
+	remove_old_pages
 	remove_man_pages
 	"$native" man-pages "$destdir$mandir"
 	mkdir -p "$destdir$helperdir"
@@ -114,7 +121,7 @@ uninstall)
 		case $(readlink "$link") in "$program" | ../bin/dfs) rm "$link" ;; esac
 	done
 	each_file remove
-	remove_manual
+	remove_old_pages
 	remove_man_pages
 	echo "removed $destdir$program; configuration, keys and data stay"
 	;;

@@ -112,6 +112,14 @@ func (m maker) testStaged(t *testing.T) {
 	m.make(t, "uninstall", "DESTDIR="+stage)
 	compareTrees(t, listTree(t, stage), foreign)
 
+	source := stage + "/usr/local/share/doc/dfs"
+	write(t, source+"/docs/guides/start.md", "")
+	run(t, checkout, "cp", "-r", "packaging", source)
+	out, err := try(source, "env", "DESTDIR="+stage, "packaging/install.sh", "uninstall")
+	if err == nil || !strings.Contains(out, "is this source tree") {
+		t.Errorf("a source tree in the manual's place: %v\n%s", err, out)
+	}
+
 	if out, err := try(checkout, m.words("uninstall", "PREFIX=relative")...); err == nil || !strings.Contains(out, "absolute") {
 		t.Errorf("a relative PREFIX: %v\n%s", err, out)
 	}
