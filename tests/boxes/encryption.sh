@@ -101,7 +101,7 @@ encrypt_new_disks() {
 	step_disk
 	disk_in_fstab box1 /srv/disk2
 	on box1 'umount /srv/disk2'
-	stands_for=([/dev/sdb]=/${device##*/} [/srv/disk1]=/srv/disk2)
+	stands_for=([/dev/sdX]=/${device##*/} [/srv/disk1]=/srv/disk2)
 	follow docs/guides/disks.md 'Add an encrypted disk'
 	stands_for=()
 	is_unlocked box1 /srv/disk2

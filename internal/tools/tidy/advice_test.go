@@ -25,6 +25,7 @@ var reasonsToDelete = map[string]string{
 	"docs/guides/cluster.md: wipe the":                         "the CA's key must go, once the cluster is healthy",
 	"docs/guides/disks.md: erase the":                          "the reader leaves dfs, has copied the files out, and is warned",
 	"docs/guides/disks.md: rm -r":                              "it follows a synced copy or hard links, or the reader leaves dfs",
+	"docs/guides/disks.md: rm -rf":                             "the reader leaves dfs, and only some boxes have the shares' directory",
 	"docs/guides/disks.md: wipe it":                            "old plaintext must go",
 	"docs/guides/encryption.md: wipe each":                     "old plaintext must go",
 	"docs/guides/snapshots.md: rm -r":                          "the removal that the example's diff shows",
