@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/ops/setup"
+	"dfs/internal/ops/systemd"
 	"dfs/internal/pool/disk"
 )
 
@@ -82,6 +83,10 @@ func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 	}
 	if err := a.Await(c.Context(), o.showEvent); err != nil {
 		return errors.New(errors.KindOf(err), "%w\nthe node was started; see dfs status, or repeat this command", err)
+	}
+	// A store from a standby has a new cluster id, which a running share refuses.
+	if err := systemd.RestartShares(c.Context()); err != nil {
+		o.notice("warning: restart this box's shares yourself: " + escape.Error(err))
 	}
 	o.printf("node %s runs (see: dfs status)\nfor this box's mount and its backup jobs, run: dfs setup\n", a.ID)
 	if a.Standby != "" && a.IsRecovered {
@@ -162,7 +167,8 @@ func setUpAgainText(a *setup.Adoption) string {
 		return `
 This machine keeps its keys and its configuration. Still to do:
   mounts          dfs umount --force DIR, and mount again, on each machine
-  backup jobs     dfs backup job add, for each job
+  backup jobs     dfs setup, or dfs backup job add for each job
+  shares          restart each that runs on another machine
   storage nodes   restart each, if there are any
 
 `

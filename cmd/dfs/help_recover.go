@@ -96,4 +96,6 @@ Everything is lost, except a backup
 On a new system, an SFTP TARGET needs root's SSH key on the server first.
 After node adopt or node recover, unmount each old mount, and mount it again:
     dfs umount --force --wait 5s DIR
+Restart any shares too:
+    systemctl try-restart 'dfs-share@*'
 `

@@ -84,7 +84,7 @@ func (o *operator) printRestored(r backupset.Restored, asJSON bool) error {
 // listRoutines says what a restore does not bring back.
 func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
 	o.notice("a backup holds only the file system. Check it with dfs fsck" + configArgument(c) +
-		", and set up again:")
+		". Then run dfs setup, or set up again by hand:")
 	status, err := o.client.Status(ctx)
 	if err != nil {
 		status = &admin.Status{} // in doubt, the list is longer
@@ -92,6 +92,7 @@ func (o *operator) listRoutines(ctx context.Context, c *cobra.Command) {
 	for _, r := range doctor.MissingRoutines(status) {
 		o.notice("  " + r.Name + ": " + r.Command + configArgument(c))
 	}
+	o.notice("setup does not bring back:")
 	o.notice("  the accounts of the homes in /home, if any: dfs user add NAME --adopt" + configArgument(c))
-	o.notice("  the logins of other machines, and shares: dfs token create --help; dfs serve --help")
+	o.notice("  the logins of other machines, and shares: dfs token create --help; dfs share enable")
 }

@@ -10,9 +10,9 @@ step_owner() {
 	stands_for=([box1]=box4)
 	start_and_test_restore
 	get_files_back
+	add_person
 	recover_from_dead_ssd
 	change_disks
-	add_person
 	back_up_elsewhere
 	restore_after_fire
 	leave_dfs
@@ -84,6 +84,7 @@ recover_from_dead_ssd() {
 	type_line $guides/recovery.md 'dfs umount --force' box4
 	at_root_terminal $guides/recovery.md 'box1# dfs setup'
 	check_box
+	curl_as anna --upload-file large "${annas_home}after-recovery"
 }
 
 change_disks() {
@@ -111,7 +112,8 @@ add_person() {
 	answers+=(['New password']=$password ['The same again']=$password)
 	type_line $guides/household.md 'box1$ sudo dfs share enable' box4
 	type_line $guides/household.md 'box1$ sudo dfs user add anna' box4
-	curl_as anna --upload-file large "$(advice 'https://\S+/anna/')"
+	annas_home=$(advice 'https://\S+/anna/')
+	curl_as anna --upload-file large "$annas_home"
 	on box4 'cat /mnt/dfs/home/anna/large' | on desk 'cmp - large'
 }
 

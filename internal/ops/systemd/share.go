@@ -61,6 +61,11 @@ func (s Share) Start(ctx context.Context) error {
 	return startFailure(ctx, s.Unit())
 }
 
+// RestartShares restarts every share that runs on this machine, and does not wait for them.
+func RestartShares(ctx context.Context) error {
+	return run(ctx, "systemctl", "try-restart", "--no-block", Share("*").Unit())
+}
+
 // Stop returns when the share has ended. It also ends the attempts to restart a share that has failed.
 func (s Share) Stop(ctx context.Context) error { return s.systemctl(ctx, "stop") }
 
