@@ -186,7 +186,14 @@ replace_the_ssd() {
 	set_up_again
 }
 
-await_current_standby() { eventually on "$1" 'dfs status | grep "^a dead SSD  *yes: standby on .*up to date"'; }
+# await_current_standby returns when the standby has all earlier changes. Status shows its lag only in whole seconds, so
+# this also looks for one more write in the standby's log.
+await_current_standby() {
+	local marker=marker-$SRANDOM
+	eventually on "$1" 'dfs status | grep "^a dead SSD  *yes: standby on .*up to date"'
+	on "$1" "echo $marker | dfs write /marker && dfs rm /marker"
+	eventually on "$1" "find /srv/disk[123] -path '*/standby-*/raft/log/*' -type f -exec cat {} + | grep -c $marker"
+}
 
 lose_ssd_and_system() {
 	say "that box loses an SSD with both, and setup names the one command"
