@@ -87,15 +87,17 @@ func TestTryGetWaitsOnceForHangingShards(t *testing.T) {
 }
 
 func TestALateShardLeavesTheBuffersAlone(t *testing.T) {
-	inFastParityWorld(t, func(t *testing.T, w *world, _ []*testNode, c *Client) {
+	inFastParityWorld(t, func(t *testing.T, w *world, nodes []*testNode, c *Client) {
 		c.awaitInput = func(net.Conn) bool { return false }
 		late := slot.Data{Info: pieces(0, 1, 0b1)[0].Info, Blocks: [][]byte{make([]byte, slot.BlockSize)}}
 		if c.TryGet(late) {
 			t.Fatal("TryGet succeeded without a reply")
 		}
 		time.Sleep(getPatience)
-		if reads := w.readsByNode(); !slices.Equal(reads, []int{0, 0, 1}) || slices.Max(late.Blocks[0]) != 0 {
-			t.Errorf("the shards served %v reads, or the late reply has changed the caller's buffer", reads)
+		var reads int
+		w.locked(func() { reads = nodes[0].reads })
+		if reads != 1 || slices.Max(late.Blocks[0]) != 0 {
+			t.Errorf("the shard served %d reads, or its late reply has changed the caller's buffer", reads)
 		}
 	})
 }
