@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -58,7 +59,12 @@ func TestRaiseSizeDuringARead(t *testing.T) {
 		t.Errorf("the kernel's size is %d (%v), want 15", st.Size, err)
 	}
 	close(f.free)
-	if got := <-read; len(got) != 15 {
+	// Some kernels stop a read at the size that the file had when the read began.
+	before, after := strings.Repeat("x", 10), strings.Repeat("x", 15)
+	if got := <-read; got != before && got != after {
 		t.Errorf("the read has returned %q", got)
+	}
+	if got, err := readFirst(fd); got != after || err != nil {
+		t.Errorf("the next read has returned %q (%v)", got, err)
 	}
 }
