@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -137,7 +136,7 @@ func (r *standbyRig) awaitSynced() {
 func (r *standbyRig) copyDir(from, to string) {
 	r.t.Helper()
 	expect.NoError(r.t, os.RemoveAll(r.c.dirOf(to)))
-	expect.NoError(r.t, exec.Command("cp", "-a", "--sparse=always", r.c.dirOf(from), r.c.dirOf(to)).Run())
+	copyTree(r.t, r.c.dirOf(from), r.c.dirOf(to))
 }
 
 // adopt replaces the node's directory by a recovered copy of the standby.
@@ -294,16 +293,14 @@ func TestAnImportIsAppliedOnlyAfterItsEnd(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		r := newStandbyRig(t)
 		r.build()
-		blockBytes := func() string {
-			return string(expect.Value(exec.Command("du", "-sk", filepath.Join(r.c.dirOf("standby"), "blocks")).Output()))
-		}
+		blockBytes := func() int64 { return diskUsage(t, filepath.Join(r.c.dirOf("standby"), "blocks")) }
 		before := blockBytes()
 		for i := range uint64(16) { // more than a checkpoint's worth, and for longer than a trickle waits
 			r.write(100+i, 0, 120, 'b', 120)
 			time.Sleep(time.Duration(min(i/3, 1)) * 5 * time.Second)
 		}
 		if now := blockBytes(); now != before || r.progress.Load().Synced < r.last {
-			t.Fatalf("during the import, the blocks went from %s to %s, and the log has %+v", before, now, r.progress.Load())
+			t.Fatalf("during the import, the blocks went from %d to %d bytes, and the log has %+v", before, now, r.progress.Load())
 		}
 		time.Sleep(time.Minute)
 		if blockBytes() == before {
