@@ -61,9 +61,9 @@ func (s Share) Start(ctx context.Context) error {
 	return startFailure(ctx, s.Unit())
 }
 
-// RestartShares restarts every share that runs on this machine, and does not wait for them.
+// RestartShares restarts every share that runs on this machine. It returns when they serve.
 func RestartShares(ctx context.Context) error {
-	return run(ctx, "systemctl", "try-restart", "--no-block", Share("*").Unit())
+	return run(ctx, "systemctl", "try-restart", Share("*").Unit())
 }
 
 // Stop returns when the share has ended. It also ends the attempts to restart a share that has failed.

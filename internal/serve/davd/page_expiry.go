@@ -44,8 +44,10 @@ func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 // expire removes what has outlived its time in an account's hidden directories. What an absent mount has locked waits for
 // the next expiry.
 func (s *Server) expire(ctx context.Context, account *serve.User, now time.Time) {
-	ctx = away.Optional(ctx)
-	user := account.ForOptionalWork()
+	ctx, cancel := context.WithCancel(away.Optional(ctx))
+	defer cancel()
+	defer context.AfterFunc(account.WhileLoggedIn(), cancel)()
+	user := account.ForOptionalWork(ctx)
 	failures := map[string]error{
 		"the trash":          expireTrash(ctx, user, now),
 		"unfinished uploads": expireUnfinished(ctx, user, s.expiry.unfinishedLife),

@@ -1,6 +1,7 @@
 package davd
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -29,4 +30,16 @@ func TestAnExpiryEndsNoAbsence(t *testing.T) {
 	}
 	w.must(laptop.Close(t.Context()))
 	w.must(log.Close())
+}
+
+// Otherwise a share that cannot reach its cluster would wait for each call of an expiry before it stops.
+func TestTheCallsOfAnExpiryEndWithTheShare(t *testing.T) {
+	serving, stop := context.WithCancel(t.Context())
+	user := serve.OneIdentity(newWorld(t).other).ForOptionalWork(serving)
+	_, err := user.Files.Stat("/")
+	must(t, err)
+	stop()
+	if _, err := user.Files.Stat("/"); err == nil {
+		t.Error("a call still runs after the stop")
+	}
 }
