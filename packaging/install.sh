@@ -68,13 +68,16 @@ remove_man_pages() {
 	done
 }
 
-# An earlier version may have had pages that this source lacks.
+# An earlier version may have had pages that this source lacks. No link is followed, since it may lead to other files.
 remove_old_pages() {
-	local page
-	for page in "$destdir$docdir"/docs/{*,*/*}/*.{md,png,svg}; do
-		[ -e "$here/../${page#"$destdir$docdir/"}" ] || rm -f "$page"
-	done
-	[ ! -d "$destdir$docdir" ] || find "$destdir$docdir" -type d -empty -delete
+	local top=$destdir$docdir page
+	if [ -L "$top" ] || [ ! -d "$top/docs" ]; then return 0; fi
+	find "$top/docs" -type f \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) -print0 |
+		while IFS= read -r -d '' page; do
+			[ -e "$here/../${page#"$top/"}" ] || rm "$page"
+		done
+	find "$top/docs" -type d -empty -delete
+	rmdir --ignore-fail-on-non-empty "$top"
 }
 
 check_writable() {

@@ -96,7 +96,15 @@ func (m maker) testStaged(t *testing.T) {
 		check(t, os.Chmod(stage+path, 0o644))
 	}
 	write(t, stage+"/usr/local/share/doc/dfs/docs/guides/of-an-earlier-version.md", "")
+	notes := t.TempDir()
+	write(t, notes+"/mine.md", "kept")
+	const link = "/usr/local/share/doc/dfs/docs/notes"
+	check(t, os.Symlink(notes, stage+link))
+	foreign[link] = "-> " + notes
 	m.make(t, "install", "DESTDIR="+stage)
+	if read(t, notes+"/mine.md") != "kept" {
+		t.Error("the installation has changed a page behind a link")
+	}
 	want := layout{"/usr/local", "/sbin", "/usr/local/bin/dfs", "site-functions", ""}.files(t, m.binary)
 	maps.Copy(want, foreign)
 	compareTrees(t, listTree(t, stage), want)
