@@ -15,6 +15,9 @@ const (
 	expiryEvery = time.Hour
 	// expiryPoll is how soon after a login the first expiry runs.
 	expiryPoll = 10 * time.Second
+	// expiryStopWait is how long an expiry's calls go on after the share's stop. A file that was just marked must still be
+	// checked, but a cluster that does not reply must not hold up the stop.
+	expiryStopWait = 3 * time.Second
 )
 
 // expiryTimes are the constants that a test shortens.
@@ -44,10 +47,11 @@ func (s *Server) startExpiry(ctx context.Context) (stop func()) {
 // expire removes what has outlived its time in an account's hidden directories. What an absent mount has locked waits for
 // the next expiry.
 func (s *Server) expire(ctx context.Context, account *serve.User, now time.Time) {
-	ctx, cancel := context.WithCancel(away.Optional(ctx))
-	defer cancel()
-	defer context.AfterFunc(account.WhileLoggedIn(), cancel)()
-	user := account.ForOptionalWork(ctx)
+	ctx = away.Optional(ctx)
+	calls, endCalls := context.WithCancel(account.WhileLoggedIn())
+	defer endCalls()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(expiryStopWait, endCalls) })()
+	user := account.ForOptionalWork(calls)
 	failures := map[string]error{
 		"the trash":          expireTrash(ctx, user, now),
 		"unfinished uploads": expireUnfinished(ctx, user, s.expiry.unfinishedLife),
