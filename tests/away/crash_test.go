@@ -44,5 +44,9 @@ func (s *site) changeBootID() {
 	record = bytes.ReplaceAll(record, boot, []byte("an earlier boot"))
 	content, err := jsonfile.Encode(magic, version, record)
 	must(s.t, err)
-	must(s.t, os.WriteFile(path, content, 0o600))
+	// Any unmount on this machine, as by another test, removes the session files of earlier boots. It leaves links alone.
+	changed := filepath.Join(s.Dir, "session.json")
+	must(s.t, os.WriteFile(changed, content, 0o600))
+	must(s.t, os.Remove(path))
+	must(s.t, os.Symlink(changed, path))
 }
