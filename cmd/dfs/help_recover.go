@@ -4,7 +4,8 @@ import "dfs/internal/base/manual"
 
 // recoverHelp returns dfs help recover, a short form of the guide.
 func recoverHelp() string {
-	return recoverSteps + "\nAll steps, and rarer cases such as a damaged log or an old store:\n    " + manual.Place{Guide: "recovery.md"}.String() + "\n"
+	guide := manual.Place{Guide: "recovery.md"}.String()
+	return recoverSteps + "\nAll steps, and rarer cases such as a damaged log or an old store:\n    " + guide + "\n"
 }
 
 const recoverSteps = `Start with dfs status: its last line names the next step. Run these as root on a
@@ -77,7 +78,7 @@ One box of two is lost, or two of three
     systemctl start dfs
     dfs fsck
     dfs pool status --lost
-    dfs cert rotate-ca                             # the lost boxes have its key
+    dfs cert rotate-ca                             # lost boxes had the CA key
 
 The boxes are dead, but some disks are left
   Copy a failing disk to an image, and mount the image read-only. With no
@@ -93,7 +94,7 @@ Everything is lost, except a backup
     dfs fsck
     dfs setup
 
-On a new system, an SFTP TARGET needs root's SSH key on the server first.
+If TARGET is an SFTP server, first add the new system's root SSH key there.
 After node adopt or node recover, unmount each old mount, and mount it again:
     dfs umount --force --wait 5s DIR
 Restart any shares too:

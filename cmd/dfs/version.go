@@ -15,7 +15,8 @@ func newVersionCommand() *cobra.Command {
 		Use: "version", Short: "print the version", Args: noArgs, Example: "  dfs version",
 		RunE: func(c *cobra.Command, _ []string) error {
 			source, note := version.Source(), ""
-			if source.Commit == "" && !strings.Contains(source.Version, "+") {
+			namesCommit := source.Commit != "" || strings.Contains(source.Version, "+")
+			if !namesCommit {
 				note = " (built without git's data; make in a clone records the commit)"
 			}
 			_, err := fmt.Fprintf(c.OutOrStdout(), "dfs %s %s %s/%s%s\n",

@@ -27,8 +27,8 @@ func (p Place) beside(program string) string {
 	return fmt.Sprintf("%q in %s", p.Section, file)
 }
 
-// find looks for the page where the package and make install put it for PREFIX/bin/dfs, and then in the source tree of
-// bin/dfs. A binary that was copied alone has neither.
+// find returns the page's path for the program PREFIX/bin/dfs. It tries PREFIX/share/doc/dfs, where an installation has
+// the manual, and then PREFIX itself, which may be a source tree. For a binary that was copied alone, it names the source.
 func find(program, page string) string {
 	prefix := filepath.Dir(filepath.Dir(program))
 	for _, top := range []string{filepath.Join(prefix, "share", "doc", "dfs"), prefix} {

@@ -15,8 +15,8 @@ const (
 	expiryEvery = time.Hour
 	// expiryPoll is how soon after a login the first expiry runs.
 	expiryPoll = 10 * time.Second
-	// expiryStopWait is how long an expiry's calls go on after the share's stop. A file that was just marked must still be
-	// checked, but a cluster that does not reply must not hold up the stop.
+	// expiryStopWait is how long an expiry's calls go on after the share's stop. The expiry renames a file and then
+	// checks it before the unlink, and that check must finish. But a cluster that does not reply must not delay the stop.
 	expiryStopWait = 3 * time.Second
 )
 

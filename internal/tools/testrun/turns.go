@@ -91,7 +91,7 @@ func (m mode) onlyGroup(text string) (mode, error) {
 	return m, nil
 }
 
-// planGroup leaves out the tests that run in every turn.
+// planGroup runs the long tests of one group, without those that run in every turn.
 func planGroup(packages []testPackage, groups groupTable, group int) []stage {
 	chosen, _ := takeTurn(packages, groups, group)
 	for i, p := range chosen {
