@@ -40,8 +40,9 @@ func TestABoxSurvivesItsSSD(t *testing.T) {
 		s.a.run("sed -i '/^server:/a\\  erase-after: 1ms' /etc/dfs/dfs.yaml && systemctl restart", "")
 		s.a.Await(t, "dfs disk ls", `(?s)( ok .*){3}`)
 		s.a.run(typed(passphrase)+"dfs encryption set --passphrase", "")
-		s.a.run("dfs pool enable --parity 1 --across disks", "")
+		// The standby's first checkpoint must have the note. Otherwise each start's redo would overwrite the rot.
 		s.write("note", note)
+		s.a.run("dfs pool enable --parity 1 --across disks", "")
 		s.write("film", randomBytes(3<<20))
 		s.awaitStandby()
 	})
