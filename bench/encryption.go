@@ -78,7 +78,8 @@ func isUnlocked(dir string) bool {
 func benchEncryption(c config) (lines []result, _ error) {
 	c.systems = systemUnencrypted + "," + systemEncrypted
 	c.json = ""
-	r := &runner{c: c, selected: map[string]bool{"write": true, "read": true, "create": true, "sync": true}}
+	r := &runner{c: c, selected: map[string]bool{"write": true, "read": true, "create": true, "sync": true},
+		results: &results{}}
 	r.measureAll(context.Background(), r.entrants())
 	for _, row := range r.results.Rows {
 		ours, theirs := row.Systems[systemEncrypted], row.Systems[systemUnencrypted]
