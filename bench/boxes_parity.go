@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -32,7 +33,7 @@ func (s *site) awaitPool(what string, holds func(report.Pool) bool) error {
 	return await(func() error {
 		status, err := s.poolStatus()
 		if err == nil && !holds(status) {
-			return errors.New("the pool's status does not show " + what)
+			return fmt.Errorf("the pool's status does not show %s: %+v", what, status)
 		}
 		return err
 	})

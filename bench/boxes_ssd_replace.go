@@ -151,6 +151,27 @@ func (s *site) fillDisks() (files int, err error) {
 
 func (s *site) fillerPath(i int) string { return s.work(0, fmt.Sprint("filler", i)) }
 
+// reserves returns the bytes of each disk that are free, but that ext4 keeps for itself.
+func (b *box) reserves() (bytes []int64, err error) {
+	for _, d := range b.disks {
+		var space syscall.Statfs_t
+		err = cmp.Or(err, syscall.Statfs(d.Dir, &space))
+		bytes = append(bytes, int64(space.Bfree-space.Bavail)*space.Bsize)
+	}
+	return bytes, err
+}
+
+// keepFull lets a new file take what each disk's reserve has lost. Some kernels reserve less if a disk is mounted full.
+func (b *box) keepFull(reservesBefore []int64, fileName string) error {
+	reserves, err := b.reserves()
+	for i, d := range b.disks {
+		if gained := reservesBefore[i] - reserves[i]; gained > 0 {
+			err = cmp.Or(err, execute("fallocate", "--length", fmt.Sprint(gained), filepath.Join(d.Dir, fileName)))
+		}
+	}
+	return err
+}
+
 // awaitErasingAtOnce keeps a figure of a pool that erases late from passing for that of a full one.
 func (s *site) awaitErasingAtOnce() error {
 	hasRoom := func(d report.Disk) bool { return d.SizeBytes-d.UsedBytes >= d.SizeBytes/shortFraction }
@@ -200,12 +221,19 @@ func (s *site) cutAndCompare(f figures, r *replacer, wait time.Duration, standby
 			}
 		}
 	}
+	reserves, err := s.boxes[0].reserves()
+	if err != nil {
+		return 0, err
+	}
 	before := len(r.synced)
 	cut, err := s.destroySSDUnder(func() error { return s.replaceWithSnapshots(r) }, wait)
 	if err != nil {
 		return 0, err
 	}
 	if _, err := s.adopt(); err != nil {
+		return 0, err
+	}
+	if err := s.boxes[0].keepFull(reserves, fmt.Sprint("other", before)); err != nil {
 		return 0, err
 	}
 	changes := countChanges(r.dir)
