@@ -86,7 +86,7 @@ lint: ## gofmt, golangci-lint, go vet and a build for arm64, and the lint and ty
 ROUNDS ?= 3
 BENCH = "$$go" -C bench run . -dfs "$(BIN)" -rounds $(ROUNDS) $(BENCHFLAGS)
 FIGURES := $(CURDIR)/docs/reference/performance.json
-ALL_SYSTEMS := pool,plain-pool,tls,dfs,E,moosefs,glusterfs
+ALL_SYSTEMS := box,mergerfs,pool,moosefs,glusterfs,E
 
 bench: RUN ?= speed,sharing,cpu,tools,scale,watch,away,link,undo,undofew,lostfiles,salvage,far
 bench: build ## measure dfs and its baselines (RUN=scenarios for the other figures of the docs)
@@ -105,7 +105,7 @@ bench-boxes: build ## dfs with TLS beside MooseFS, on boxes with their own links
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); $(BENCH) -boxes "$(BOXES)" -run "$(RUN)"
 
 # A missed target fails a run of the benchmark, but belongs in the report.
-bench-docs: RUN ?= speed,sharing,cpu,tools,scale
+bench-docs: RUN ?= speed,sharing,databases
 bench-docs: build ## measure all systems into docs/reference/performance.json, then bench-report (BEFORE= the last release's binary, for writecpu and readcpu)
 	@set -e; scripts/setup.sh peers >/dev/null; go=$$(scripts/setup.sh long | tail -n 1); \
 	$(BENCH) -json "$(FIGURES)" -run "$(RUN)" -systems $(ALL_SYSTEMS) || true; \

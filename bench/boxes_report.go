@@ -63,7 +63,7 @@ var boxRowSpecs = []boxRow{
 	{"unsafesteps", "a step left a segment that could not survive a dead disk", unitTimes},
 	{"wrongfiles", "a file or a snapshot came back wrong from a dead SSD", unitTimes},
 	{"lostage", "age of the oldest change lost with the SSD", workload.Seconds},
-	{"importlost", "the same at the end of an import of small files", workload.Seconds},
+	{"importlost", "age of the oldest change lost with the SSD, at the end of an import of small files", workload.Seconds},
 	{"importlag", "the greatest lag that the status showed during that import", workload.Seconds},
 	{"standbysync", "synced 4 KiB writes, against no standby", unitTimes},
 	{"standbycreate", "creating small files, against no standby", unitTimes},
@@ -130,10 +130,10 @@ var boxParts = []struct {
 	format        func(rows []rowResult, layouts ...string) string
 	layouts, rows []string
 }{
-	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal", "parity1-1-ssd", "parity1-1-hdd"},
-		[]string{"localwrite", "localread", "poolsize", "forecast", "wrongfiles", "lostage", "importlost",
-			"standbysync", "standbycreate", "standbywrite", "adopt", "importadopt", "buildrate", "adoptrate",
-			"buildmemory", "importmemory"}},
+	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal", "parity1-1-hdd"},
+		[]string{"localwrite", "localread", "poolsize", "standbysync", "standbycreate", "standbywrite"}},
+	{"dead SSD", figureList, []string{"parity1-1-ssd", "parity1-1-hdd"},
+		[]string{"importlost", "adopt", "importadopt", "buildrate", "adoptrate", "buildmemory", "importmemory"}},
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},
 		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst"}},
 	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"}, []string{"lsbeside", "savebeside"}},

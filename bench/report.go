@@ -13,12 +13,12 @@ import (
 // peersPlotFile is written beside the page.
 const peersPlotFile = "performance-peers.svg"
 
-// reportedSystems are the page's columns. TLS and a pool come first, because the README sets up such a cluster.
-var reportedSystems = []string{systemPool, systemPlainPool, systemTLS, systemMooseFS, systemGlusterFS, systemLocal}
+// reportedSystems are the page's columns: one box and its peer, three nodes and their peers, and the bare disk.
+var reportedSystems = []string{systemBox, systemMergerFS, systemPool, systemMooseFS, systemGlusterFS, systemLocal}
 
 var systemTitles = map[string]string{
-	systemPool: "dfs", systemPlainPool: "without TLS", systemTLS: "without a pool", systemDFS: "without TLS or a pool",
-	systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS", systemLocal: "local ext4",
+	systemBox: "dfs, 1 box", systemMergerFS: "mergerfs", systemPool: "dfs, 3 nodes",
+	systemMooseFS: "MooseFS", systemGlusterFS: "GlusterFS", systemLocal: "ext4",
 }
 
 // writeReport rewrites the marked parts of a Markdown page, and the plot, from a results file.
@@ -39,7 +39,7 @@ func writeReport(resultsPath, pagePath string) error {
 		return err
 	}
 	page := string(old)
-	plot := fmt.Sprintf("![Speed of dfs against each peer](%s)\n\n", peersPlotFile)
+	plot := fmt.Sprintf("![Speed of three nodes against MooseFS and GlusterFS](%s)\n", peersPlotFile)
 	for _, part := range [][2]string{
 		{"speed", plot + r.speedTables() + r.failures()},
 		{"machine", r.caption()},
@@ -53,7 +53,7 @@ func writeReport(resultsPath, pagePath string) error {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, peersPlotFile), peersPlot(r.rowsOf(setSpeed)).svg(), 0o644),
+		os.WriteFile(filepath.Join(dir, peersPlotFile), peersPlot(r.rowsOf(setSpeed, setDatabases)).svg(), 0o644),
 		os.WriteFile(pagePath, []byte(page), 0o644))
 }
 
@@ -67,22 +67,29 @@ func replacePart(page, name, text string) (string, error) {
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }
 
-// speedTables returns the tables for one machine. The two short ones can each be measured again alone.
-func (r results) speedTables() string {
-	var general, scattered, contended []rowResult
-	for _, row := range r.rowsOf(setSpeed, setSharing) {
-		switch row.Name {
-		case "randread", "list", "listmixed", "listother":
-			scattered = append(scattered, row)
-		case "follow", "uploadls":
-			contended = append(contended, row)
-		default:
-			general = append(general, row)
+// speedParts are the tables for one machine. Each can be measured again alone.
+var speedParts = []struct {
+	heading, rows string
+	systems       []string
+}{
+	{"Large files and synced writes", "write read randread randrw sync sync16", reportedSystems},
+	{"Databases", "sqlite sqlitewal pgbench1 pgbench8", reportedSystems},
+	{"Small files", "create create8 createsync stat list listmixed readsmall readwarm rename unpack grep gitadd gitstatus rm",
+		reportedSystems},
+	{"Beside another mount", "follow uploadls listother", []string{systemPool, systemMooseFS, systemGlusterFS}},
+}
+
+func (r results) speedTables() (text string) {
+	for _, part := range speedParts {
+		var rows []rowResult
+		for name := range strings.FieldsSeq(part.rows) {
+			if i := r.index(name); i >= 0 {
+				rows = append(rows, r.Rows[i])
+			}
 		}
+		text += "\n### " + part.heading + "\n\n" + table(rows, part.systems...)
 	}
-	return table(general, reportedSystems...) +
-		"\nRandom reads and listings:\n\n" + table(scattered, reportedSystems...) +
-		"\nWhile another mount writes:\n\n" + table(contended, reportedSystems...)
+	return text
 }
 
 // rowsOf returns the measured rows of some sets, in the order of rowSpecs.

@@ -19,12 +19,12 @@ func oneRound(value float64) figure {
 func reportedResults() results {
 	return results{Machine: "a system call takes 1µs", RoundTripMillis: 0.619, Rows: []rowResult{
 		{Name: "unpack", Title: "tar <&>", Unit: "s", LowerIsBetter: true, Target: target{systemLoopback, 1.5}, Systems: map[string]figure{
-			systemPlainPool: oneRound(2), systemPool: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
+			systemBox: oneRound(2), systemPool: oneRound(4), systemMooseFS: oneRound(8), systemGlusterFS: oneRound(1)}},
 		{Name: "read", Title: "read", Unit: "MB/s", Target: target{systemLoopback, 0.6}, Systems: map[string]figure{
-			systemPlainPool: oneRound(599), systemPool: oneRound(500), systemLoopback: oneRound(1000),
+			systemBox: oneRound(599), systemPool: oneRound(500), systemLoopback: oneRound(1000),
 			systemMooseFS: oneRound(200), systemGlusterFS: {Error: "glusterd is not installed"}}},
 		{Name: "follow", Title: "follow", Unit: "ms", LowerIsBetter: true, Target: target{Value: 10},
-			Systems: map[string]figure{systemPlainPool: oneRound(5)}},
+			Systems: map[string]figure{systemPool: oneRound(5)}},
 	}}
 }
 
@@ -49,12 +49,12 @@ func TestReport(t *testing.T) {
 	}
 	for _, want := range []string{
 		"a system call takes 1µs",
-		"| workload | dfs | without TLS | without a pool | MooseFS | GlusterFS | local ext4 |",
-		"| `read`: read | 500 MB/s | 599 MB/s | - | 200 MB/s | failed | - |\n| `unpack`:",
-		"| 4.00 s | 2.00 s | - | 8.00 s | 1.00 s | - |",
-		"| `follow`: follow | - | 5.00 ms |",
+		"| workload | dfs, 1 box | mergerfs | dfs, 3 nodes | MooseFS | GlusterFS | ext4 |",
+		"| `read`: read | 599 MB/s | - | 500 MB/s | 200 MB/s | failed | - |\n\n### Databases",
+		"| 2.00 s | - | 4.00 s | 8.00 s | 1.00 s | - |",
+		"| `follow`: follow | 5.00 ms | - | - |\n",
 		"`read` failed on `glusterfs`: glusterd is not installed.",
-		"## Profiling",
+		"## Method",
 	} {
 		if !strings.Contains(reports[0], want) {
 			t.Errorf("the page lacks %q", want)
