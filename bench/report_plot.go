@@ -32,7 +32,7 @@ func peersPlot(rows []rowResult) dotPlot {
 		return series{"against " + systemTitles[peer], shape, func(r rowResult) (float64, bool) { return r.ratio(systemPool, peer) }}
 	}
 	return dotPlot{
-		title:  "dfs with TLS and a pool against its peers, each with three copies",
+		title:  "Three nodes against their peers, each with three copies",
 		axis:   "speed of dfs ÷ speed of the peer; right of 1, dfs is faster",
 		rows:   rows,
 		series: []series{against(systemMooseFS, blueDot), against(systemGlusterFS, orangeDiamond)},
@@ -41,8 +41,8 @@ func peersPlot(rows []rowResult) dotPlot {
 
 // The layout, in pixels.
 const (
-	plotWidth      = 900
-	plotLeft       = 370
+	plotWidth      = 970
+	plotLeft       = 440
 	plotRight      = plotWidth - 30
 	plotTop        = 62
 	plotLineHeight = 24
