@@ -98,18 +98,21 @@ func (s *Server) resume(ctx context.Context, ss *session) {
 		return
 	}
 	// Reclaim has no time limit: if the link goes again, giving up would lose locks that nobody wants.
+	owners, isUndecided := ss.be.Away.Reclaim(ctx, s.handles.fileOwners())
 	reclaimed := map[away.FileOwner]bool{}
-	for _, o := range ss.be.Away.Reclaim(ctx, s.handles.fileOwners()) {
+	for _, o := range owners {
 		reclaimed[o] = true
 	}
 	s.oldPages.verify(ctx, ss)
 
 	s.resuming.Lock()
 	defer s.resuming.Unlock()
-	hasEnded := ss.hasReached(stateStopped) // the next session decides about the pages, but cannot know which locks were refused
+	// After an end, the next session decides about the pages. It cannot know which locks this session was refused.
+	hasEnded := isUndecided || ss.hasReached(stateStopped)
+	isRefused := func(o away.FileOwner) bool { return !isUndecided && !reclaimed[o] }
 	s.handles.each(func(h *handle) {
 		hasPages, keepsPages := s.oldPages.state(ss, h.ino)
-		hasLostLock := slices.ContainsFunc(h.fileOwners(), func(o away.FileOwner) bool { return !reclaimed[o] })
+		hasLostLock := slices.ContainsFunc(h.fileOwners(), isRefused)
 		hasLostPages := hasPages && !keepsPages && !hasEnded
 		if hasLostLock || hasLostPages {
 			h.breakIfLocked()

@@ -22,6 +22,7 @@ type fakeAway struct {
 	flush     func(context.Context) error
 	held      []away.FileLock // at the end of the session
 	isLost    bool            // nothing is reclaimed
+	endsFirst bool            // the clerk ends before the replies; the file server is told later
 	dropout   time.Duration   // delays the reply to Reclaim
 	onReclaim func()          // runs after the locks are set
 }
@@ -48,10 +49,10 @@ func (a *fakeAway) OnLapse(flush func(context.Context) error) { a.flush = flush 
 
 func (a *fakeAway) AsPredecessor() away.Predecessor { return away.Predecessor{FileLocks: a.held} }
 
-func (a *fakeAway) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner) {
+func (a *fakeAway) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner, hasEnded bool) {
 	time.Sleep(a.dropout)
-	if ctx.Err() != nil {
-		return nil
+	if ctx.Err() != nil || a.endsFirst {
+		return nil, a.endsFirst
 	}
 	for _, o := range owners {
 		l := lockserver.FileLock{Owner: o.Owner, End: 1<<63 - 1, Type: lockserver.FileWrite, Flock: o.Flock}
@@ -60,7 +61,7 @@ func (a *fakeAway) Reclaim(ctx context.Context, owners []away.FileOwner) (reclai
 		}
 	}
 	a.onReclaim()
-	return reclaimed
+	return reclaimed, false
 }
 
 // awayScene is a mount that may be absent, with a locked and mapped file whose contents are durable, and a rival.
@@ -104,6 +105,17 @@ func playAway(t *testing.T, script func(t *testing.T, s *awayScene)) {
 
 func (s *awayScene) fence() { s.clerk.End(errors.Of(errors.KindSessionEnded)) }
 
+// endInReclaim opens a session that ends before the leader has answered its Reclaim.
+func (s *awayScene) endInReclaim() {
+	s.away.endsFirst = true
+	s.w.attach(s.mount)
+	s.away.endsFirst = false
+	if s.Live() {
+		s.t.Error("a session without its file locks takes calls")
+	}
+	s.fence()
+}
+
 func (s *awayScene) writeBack() error {
 	_, err := s.WriteIO(ctx, s.locked, []byte("map"), 0, IOWriteBack, false, false)
 	return err
@@ -140,6 +152,12 @@ func TestLockedDescriptorAfterAFence(t *testing.T) {
 			s.w.attach(s.mount)
 			s.away.onReclaim = func() {}
 		}, 0},
+		"second fence before the replies": {func(s *awayScene) { s.fence(); s.endInReclaim() }, 0},
+		"lock lost after a second fence": {func(s *awayScene) {
+			s.fence()
+			s.endInReclaim()
+			s.away.isLost = true
+		}, syscall.EIO},
 		"lock lost": {func(s *awayScene) { s.fence(); s.away.isLost = true }, syscall.EIO},
 		"lock lost before a second fence": {func(s *awayScene) {
 			s.fence()

@@ -21,6 +21,10 @@ func (a awayClerk) AsPredecessor() away.Predecessor {
 	c := a.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	endedInReclaim := c.ended != nil && len(c.away.predecessor.FileLocks) > 0
+	if endedInReclaim { // the leader was not told to forget the predecessor, so it still keeps what nobody has contested
+		return c.away.predecessor
+	}
 	p := away.Predecessor{Writer: uint64(c.ses.Writer), Token: c.ses.Token}
 	for id, held := range c.reclaimableLocked() {
 		for _, h := range held {
@@ -32,7 +36,7 @@ func (a awayClerk) AsPredecessor() away.Predecessor {
 	return p
 }
 
-func (a awayClerk) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner) {
+func (a awayClerk) Reclaim(ctx context.Context, owners []away.FileOwner) (reclaimed []away.FileOwner, hasEnded bool) {
 	c := a.c
 	calls := c.requestReclaims(owners)
 	for owner, ownerCalls := range calls {
@@ -49,23 +53,25 @@ func (a awayClerk) Reclaim(ctx context.Context, owners []away.FileOwner) (reclai
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.ended != nil {
+		return nil, true
+	}
+	c.away.predecessor.FileLocks = nil
 	if c.away.predecessor.Writer != 0 {
 		c.sendFileLocked(FileRequest{Op: fileForget})
 	}
-	return reclaimed
+	return reclaimed, false
 }
 
 // requestReclaims asks the leader for each lock, even under a delegation: only the leader knows who had the lock since.
 func (c *SessionClerk) requestReclaims(owners []away.FileOwner) map[away.FileOwner][]*fileCall {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	locks := c.away.predecessor.FileLocks
-	c.away.predecessor.FileLocks = nil
 	if c.refusedLocked() != nil {
 		return nil
 	}
 	calls := map[away.FileOwner][]*fileCall{}
-	for _, l := range locks {
+	for _, l := range c.away.predecessor.FileLocks {
 		if !slices.Contains(owners, l.FileOwner) {
 			continue
 		}

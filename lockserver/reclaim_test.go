@@ -2,7 +2,9 @@ package lockserver
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,8 +59,19 @@ func (c *fakeCluster) wantReclaimed(a, rival *client, want ...away.FileOwner) {
 	c.t.Helper()
 	a.comeBack()
 	a.wantEnded()
+	c.wantHeldByNext(a, rival, want...)
+	time.Sleep(time.Second)
+	c.lead.server.reign.do(func(time.Time) {
+		if table := c.lead.server.reign.table; len(table.kept.byFile)+table.kept.count > 0 {
+			c.t.Errorf("the leader still keeps %+v", table.kept)
+		}
+	})
+}
+
+func (c *fakeCluster) wantHeldByNext(a, rival *client, want ...away.FileOwner) {
+	c.t.Helper()
 	next := c.laptop(a.ForFileServer().Away().AsPredecessor())
-	got := next.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners)
+	got, _ := next.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners)
 	isHeld := map[away.FileOwner]bool{
 		rangeOwner: !rival.isFree(rangedFile, fileLock(1, 20, 20, FileWrite)),
 		flockOwner: !rival.isFree(flockedFile, wholeFlock),
@@ -68,12 +81,6 @@ func (c *fakeCluster) wantReclaimed(a, rival *client, want ...away.FileOwner) {
 			c.t.Errorf("%+v: reclaimed %v, held %v, want %v", o, slices.Contains(got, o), isHeld[o], isWanted)
 		}
 	}
-	time.Sleep(time.Second)
-	c.lead.server.reign.do(func(time.Time) {
-		if table := c.lead.server.reign.table; len(table.kept.byFile)+table.kept.count > 0 {
-			c.t.Errorf("the leader still keeps %+v", table.kept)
-		}
-	})
 }
 
 func TestReclaimWhatNobodyWanted(t *testing.T) {
@@ -133,6 +140,52 @@ func TestReclaimWhatNobodyWanted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The link drops again before the leader has the successor's requests, or before the successor has the replies.
+func TestReclaimOutlastsASuccessor(t *testing.T) {
+	for name, drop := range map[string]func(k *link){
+		"requests": func(k *link) { k.onUp = func(m *ClientMsg) bool { return len(m.Files) == 0 } },
+		"replies":  func(k *link) { k.onDown = func(m *ServerMsg) bool { return len(m.Files) == 0 } },
+	} {
+		for _, isContested := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, contested %v", name, isContested), func(t *testing.T) {
+				simAway(t, 1, func(t *testing.T, c *fakeCluster) {
+					rival := c.client(ClerkOptions{})
+					successor := c.successorThatEndsInReclaim(rival, drop)
+					want := bothOwners
+					if isContested {
+						rival.comesAndGoes(flockedFile, wholeFlock)
+						want = []away.FileOwner{rangeOwner}
+					}
+					c.wantHeldByNext(successor, rival, want...)
+				})
+			})
+		}
+	}
+}
+
+func (c *fakeCluster) successorThatEndsInReclaim(rival *client, drop func(k *link)) *client {
+	a := c.lockingLaptop()
+	a.leaveFor(pastLease)
+	rival.getsPromptly(unrelatedInode, Shared)
+	a.comeBack()
+	successor := c.laptop(a.ForFileServer().Away().AsPredecessor())
+	successor.must(unrelatedInode, Exclusive)
+	successor.link.set(drop)
+	var reclaiming sync.WaitGroup
+	reclaiming.Go(func() {
+		if got, hasEnded := successor.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners); len(got) > 0 || !hasEnded {
+			c.t.Errorf("without replies it has reclaimed %+v, ended %v", got, hasEnded)
+		}
+	})
+	time.Sleep(promptly)
+	successor.leaveFor(pastLease)
+	rival.getsPromptly(unrelatedInode, Shared)
+	successor.comeBack()
+	successor.wantEnded()
+	reclaiming.Wait()
+	return successor
 }
 
 func TestWaiterGetsAnAbsentSessionsFileLock(t *testing.T) {
@@ -211,7 +264,7 @@ func TestReclaimNeedsThePredecessorsTokenAndLocks(t *testing.T) {
 			a.comeBack()
 			predecessor := a.ForFileServer().Away().AsPredecessor()
 			forge(&predecessor)
-			if got := c.laptop(predecessor).ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
+			if got, _ := c.laptop(predecessor).ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
 				t.Errorf("with another %s it has reclaimed %+v", name, got)
 			}
 		})
@@ -240,7 +293,7 @@ func TestReclaimBeforeTheClerkKnowsOfItsEnd(t *testing.T) {
 		a.leaveFor(pastLease)
 		c.laptop(away.Predecessor{}).getsPromptly(unrelatedInode, Shared)
 		next := c.laptop(a.ForFileServer().Away().AsPredecessor())
-		if got := next.ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
+		if got, _ := next.ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
 			t.Errorf("reclaimed %+v, want %+v", got, bothOwners)
 		}
 	})

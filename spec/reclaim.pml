@@ -212,26 +212,27 @@ inline claim(c) {
 		M[c].away = 0; S[c].awaited = 0 }
 }
 #define isDone(c) (M[c].wanted[0] == None && M[c].wanted[BYTES - 1] == None)
-/* The next successor knows only the locks that this one has got. */
+/* A session that has not finished reclaiming passes on its predecessor, with all of that one's locks. */
 #ifdef RECLAIM_AGAIN
-#define isWhole(c) (M[c].held[0] != None || M[c].held[BYTES - 1] != None)
+#define passesOn(c) false
 #else
-#define isWhole(c) isDone(c)
+#define passesOn(c) (M[c].phase == Reclaiming)
 #endif
 /* A fence, or the End of a lapsed session. Its cause does not matter, so it may come at any time. */
 inline endSession(c) {
 	d_step { M[c].phase != Ended && M[c].away ->
 		printf("the session of mount %d ends\n", c);
 		if
-		:: M[c].phase == Reclaiming && !isWhole(c) -> fail(c)
-		:: else
-		fi;
+		:: passesOn(c) -> eachByte { M[c].wanted[j] = MAX(M[c].wanted[j], M[c].held[j]) }
+		:: else ->
 #ifdef KEEP_LATE
-		keep(c, aside[c]);
+			keep(c, aside[c]);
 #else
-		keep(c, kept[c]);
+			keep(c, kept[c]);
 #endif
-		eachByte { M[c].wanted[j] = M[c].held[j]; M[c].held[j] = None; S[c].held[j] = None };
+			eachByte { M[c].wanted[j] = M[c].held[j] }
+		fi;
+		eachByte { M[c].held[j] = None; S[c].held[j] = None };
 		endDelegation(c);
 		M[c].phase = Ended; M[c].away = 0; S[c].awaited = 0 }
 }

@@ -28,7 +28,7 @@ RECLAIM_UNKNOWN | -DBYTES=1 | lockserver/table_kept.go reclaim | a new leader gi
 OLD_KEPT        | -DBYTES=1 | lockserver/table.go NewTable | nor does a node that leads again
 CLAIM_WANTED    | -DBYTES=1 | lockserver/clerk_claims.go claims | a successor claims only what it has reclaimed
 SOME_RECLAIMED  | -DBYTES=2 | lockserver/clerk_reclaim.go Reclaim | an owner needs all of its locks
-RECLAIM_AGAIN   | -DBYTES=2 | fs/resume.go resume | an owner fails if the successor ends with only some of them
+RECLAIM_AGAIN   | -DBYTES=2 | lockserver/clerk_reclaim.go AsPredecessor | if a successor ends with only some of them, the next one asks for all
 END
 }
 

@@ -61,8 +61,10 @@ type Clerk interface {
 	OnLapse(flush func(ctx context.Context) error)
 	// Reclaim takes over the predecessor's file locks of these owners, and returns the owners that have got all of
 	// theirs. The others hold nothing. The leader then forgets the predecessor, so a second call gets nothing.
-	Reclaim(ctx context.Context, owners []FileOwner) []FileOwner
-	// AsPredecessor describes the session, which has ended, for the next one.
+	// If the session ends first, nothing is decided, and the next session asks again.
+	Reclaim(ctx context.Context, owners []FileOwner) (reclaimed []FileOwner, hasEnded bool)
+	// AsPredecessor describes the session, which has ended, for the next one. A session that has ended before it could
+	// reclaim file locks describes its own predecessor instead.
 	AsPredecessor() Predecessor
 }
 
