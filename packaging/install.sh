@@ -20,7 +20,12 @@ if [ "$prefix" = /usr/local ]; then helperdir=${HELPERDIR:-/sbin}; else helperdi
 zshdir=${ZSHDIR:-$prefix/share/zsh/site-functions}
 program=$prefix/bin/dfs
 mandir=$prefix/share/man
-docdir=$prefix/share/doc/dfs # internal/base/manual looks here
+docroot=$prefix/share/doc
+docdir=$docroot/dfs # internal/base/manual looks here
+# The manual has the layout of the source, so the links between the pages work.
+pages=("$here"/../{README.md,CHANGELOG.md,docs/*/*.{md,png,svg},docs/*/*/*.md})
+pages=("${pages[@]#"$here/../"}")
+page_list=$prefix/share/dfs/manual-files # tells dfs's pages from the owner's files
 helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
 
 # each_file ACTION calls ACTION MODE PATH COMMAND… for each regular file. COMMAND prints the file's content.
@@ -41,10 +46,10 @@ each_file() {
 	for name in smb.conf ganesha.conf with-dfs.conf; do
 		$1 644 "$prefix/share/dfs/examples/$name" cat "$here/examples/$name"
 	done
-	# The layout is that of the source, so the links between the pages work.
-	for name in "$here"/../{README.md,CHANGELOG.md,docs/*/*.{md,png,svg},docs/*/*/*.md}; do
-		$1 644 "$docdir/${name#"$here/../"}" cat "$name"
+	for name in "${pages[@]}"; do
+		$1 644 "$docdir/$name" cat "$here/../$name"
 	done
+	$1 644 "$page_list" printf '%s\n' "${pages[@]}"
 }
 
 unit() { sed "s|@BINDIR@|$prefix/bin|" "$here/systemd/$1"; }
@@ -68,16 +73,32 @@ remove_man_pages() {
 	done
 }
 
-# An earlier version may have had pages that this source lacks. No link is followed, since it may lead to other files.
-remove_old_pages() {
-	local top=$destdir$docdir page
-	if [ -L "$top" ] || [ ! -d "$top/docs" ]; then return 0; fi
-	find "$top/docs" -type f \( -name '*.md' -o -name '*.png' -o -name '*.svg' \) -print0 |
-		while IFS= read -r -d '' page; do
-			[ -e "$here/../${page#"$top/"}" ] || rm "$page"
+# prune_manual removes the installed pages that this source lacks, and the directories that are then empty.
+prune_manual() {
+	local page path
+	for page in "${installed_pages[@]}"; do
+		path=dfs/$page
+		[ -e "$here/../$page" ] || rm -f "$destdir$docroot/$path"
+		[ ! -d "$destdir$docroot/${path%/*}" ] || (cd "$destdir$docroot" && rmdir -p --ignore-fail-on-non-empty "${path%/*}")
+	done
+}
+
+# check_manual_place refuses a place where writing or removing a page would reach other files.
+check_manual_place() {
+	local page path
+	if [ "$destdir$docdir/docs" -ef "$here/../docs" ]; then
+		echo "$destdir$docdir is this source tree, whose manual would be deleted: choose another PREFIX" >&2
+		exit 2
+	fi
+	for page in "${pages[@]}" "${installed_pages[@]}"; do
+		path=dfs/$page
+		while [[ $path == */* ]]; do
+			path=${path%/*}
+			[ -L "$destdir$docroot/$path" ] || continue
+			echo "$destdir$docroot/$path is a link, and the files behind it would be replaced or deleted: remove the link" >&2
+			exit 2
 		done
-	find "$top/docs" -type d -empty -delete
-	rmdir --ignore-fail-on-non-empty "$top"
+	done
 }
 
 check_writable() {
@@ -95,14 +116,13 @@ binary=${2:-}
 native=${3:-$binary}
 check_writable "$destdir$prefix/bin"
 check_writable "$destdir$helperdir"
-if [ "$destdir$docdir/docs" -ef "$here/../docs" ]; then
-	echo "$destdir$docdir is this source tree, whose manual would be deleted: choose another PREFIX" >&2
-	exit 2
-fi
+installed_pages=()
+[ ! -e "$destdir$page_list" ] || mapfile -t installed_pages <"$destdir$page_list"
+check_manual_place
 case ${1:-} in
 install)
 	each_file put
-	remove_old_pages
+	prune_manual
 	remove_man_pages
 	"$native" man-pages "$destdir$mandir"
 	mkdir -p "$destdir$helperdir"
@@ -124,7 +144,7 @@ uninstall)
 		case $(readlink "$link") in "$program" | ../bin/dfs) rm "$link" ;; esac
 	done
 	each_file remove
-	remove_old_pages
+	prune_manual
 	remove_man_pages
 	echo "removed $destdir$program; configuration, keys and data stay"
 	;;

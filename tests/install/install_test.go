@@ -30,6 +30,7 @@ func TestInstall(t *testing.T) {
 	tier.Long(t)
 	m := maker{t.TempDir() + "/dfs"}
 	t.Run("staged", m.testStaged)
+	t.Run("linked manual", m.testLinkedManual)
 	t.Run("prefix", m.testPrefix)
 	t.Run("package", m.testPackage)
 }
@@ -51,7 +52,7 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 		"lib/systemd/system/dfs-restart@.service", "lib/systemd/system/dfs-ready@.target",
 		"lib/systemd/system/dfs-mounted.target", "lib/systemd/system/dfs-share@.service",
 		"share/bash-completion/completions/dfs", "share/fish/vendor_completions.d/dfs.fish", "share/zsh/" + l.zsh + "/_dfs",
-		"share/dfs/alerts.yml", "share/dfs/dashboard.json",
+		"share/dfs/alerts.yml", "share/dfs/dashboard.json", "share/dfs/manual-files",
 		"share/dfs/examples/smb.conf", "share/dfs/examples/ganesha.conf", "share/dfs/examples/with-dfs.conf",
 		"share/man/man8/mount.dfs.8" + l.manSuffix, "share/man/man8/umount.dfs.8" + l.manSuffix}
 	for _, page := range commandPages(t, binary) {
@@ -90,12 +91,14 @@ func compareTrees(t *testing.T, got, want map[string]string) {
 
 func (m maker) testStaged(t *testing.T) {
 	stage := t.TempDir() + "/with space"
-	foreign := map[string]string{"/usr/local/share/man/man1/dfs-other-program.1": "-rw-r--r--"}
+	foreign := map[string]string{"/usr/local/share/man/man1/dfs-other-program.1": "-rw-r--r--",
+		"/usr/local/share/doc/dfs/docs/guides/my-notes.md": "-rw-r--r--"}
 	for path := range foreign {
 		write(t, stage+path, ".TH OTHER 1\n")
 		check(t, os.Chmod(stage+path, 0o644))
 	}
-	write(t, stage+"/usr/local/share/doc/dfs/docs/guides/of-an-earlier-version.md", "")
+	write(t, stage+"/usr/local/share/doc/dfs/docs/dropped/of-an-earlier-version.md", "")
+	write(t, stage+"/usr/local/share/dfs/manual-files", "README.md\ndocs/dropped/of-an-earlier-version.md\n")
 	notes := t.TempDir()
 	write(t, notes+"/mine.md", "kept")
 	const link = "/usr/local/share/doc/dfs/docs/notes"
@@ -119,6 +122,11 @@ func (m maker) testStaged(t *testing.T) {
 
 	m.make(t, "uninstall", "DESTDIR="+stage)
 	compareTrees(t, listTree(t, stage), foreign)
+	for _, dir := range []string{"dropped", "internals"} {
+		if _, err := os.Stat(stage + "/usr/local/share/doc/dfs/docs/" + dir); err == nil {
+			t.Errorf("the manual's empty directory %s is left", dir)
+		}
+	}
 
 	source := stage + "/usr/local/share/doc/dfs"
 	write(t, source+"/docs/guides/start.md", "")
@@ -130,6 +138,26 @@ func (m maker) testStaged(t *testing.T) {
 
 	if out, err := try(checkout, m.words("uninstall", "PREFIX=relative")...); err == nil || !strings.Contains(out, "absolute") {
 		t.Errorf("a relative PREFIX: %v\n%s", err, out)
+	}
+}
+
+// testLinkedManual replaces a directory of the manual by a link to the owner's files, which have the names of pages.
+func (m maker) testLinkedManual(t *testing.T) {
+	for dir, page := range map[string]string{"": "/README.md", "/docs/guides": "/start.md"} {
+		stage, own := t.TempDir(), t.TempDir()
+		write(t, own+page, "kept")
+		link := stage + "/usr/local/share/doc/dfs" + dir
+		check(t, os.MkdirAll(filepath.Dir(link), 0o755))
+		check(t, os.Symlink(own, link))
+		for _, target := range []string{"install", "uninstall"} {
+			out, err := try(checkout, m.words(target, "DESTDIR="+stage)...)
+			if err == nil || !strings.Contains(out, link+" is a link") {
+				t.Errorf("make %s with the link %s: %v\n%s", target, link, err, out)
+			}
+			if read(t, own+page) != "kept" {
+				t.Fatalf("make %s has changed a file behind the link %s", target, link)
+			}
+		}
 	}
 }
 
