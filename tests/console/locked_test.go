@@ -86,7 +86,7 @@ func testLockedCluster(b chromium.Browser) {
 	t := b.T
 	c := harness.Start(t, harness.Options{Encrypt: true, Pool: &harness.Pool{HealAfter: time.Hour}})
 	a, port, debug := c.Nodes[0], harness.FreeAddress(t), harness.FreeAddress(t)
-	harness.Eventually(t, 30*time.Second, "all wraps", func() bool {
+	harness.Eventually(t, 30*time.Second, "a status without warnings", func() bool {
 		_, err := c.Try("status", "--strict")
 		return err == nil
 	})

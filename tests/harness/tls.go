@@ -33,6 +33,9 @@ func (c *Cluster) foundTLS(args []string) {
 		n.StartWith(args...)
 		c.WaitVoter(n)
 	}
+	if c.encrypt {
+		c.awaitWraps()
+	}
 }
 
 // Join runs dfs join with a new token and these flags on the node's host. It does not start the node.
