@@ -27,6 +27,7 @@ pages=("$here"/../{README.md,CHANGELOG.md,docs/*/*.{md,png,svg},docs/*/*/*.md})
 pages=("${pages[@]#"$here/../"}")
 page_list=$prefix/share/dfs/manual-files # tells dfs's pages from the owner's files
 helpers=({mount,umount}.{dfs,fuse.dfs,fuseblk.dfs})
+if [ "$helperdir" = "$prefix/sbin" ]; then helper_target=../bin/dfs; else helper_target=$program; fi
 
 # each_file ACTION calls ACTION MODE PATH COMMAND… for each regular file. COMMAND prints the file's content.
 each_file() {
@@ -126,9 +127,7 @@ install)
 	remove_man_pages
 	"$native" man-pages "$destdir$mandir"
 	mkdir -p "$destdir$helperdir"
-	target=$program
-	[ "$helperdir" != "$prefix/sbin" ] || target=../bin/dfs
-	for name in "${helpers[@]}"; do ln -sfn "$target" "$destdir$helperdir/$name"; done
+	for name in "${helpers[@]}"; do ln -sfn "$helper_target" "$destdir$helperdir/$name"; done
 	echo "installed $destdir$program; the manual begins at $destdir$docdir/README.md"
 	[[ -n $destdir || $helperdir =~ ^(/usr)?/sbin$ ]] ||
 		echo "for fstab, and for umount to wait for unwritten data, also run: sudo $program install-helpers"
@@ -141,7 +140,7 @@ uninstall)
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
 		link=$destdir$helperdir/$name
-		case $(readlink "$link") in "$program" | ../bin/dfs) rm "$link" ;; esac
+		case $(readlink "$link") in "$program" | "$helper_target") rm "$link" ;; esac
 	done
 	each_file remove
 	prune_manual

@@ -128,6 +128,12 @@ func (m maker) testStaged(t *testing.T) {
 		}
 	}
 
+	const packagedHelper = "/sbin/mount.dfs" // /sbin is /usr/sbin on current systems
+	check(t, os.Symlink("../bin/dfs", stage+packagedHelper))
+	foreign[packagedHelper] = "-> ../bin/dfs"
+	m.make(t, "uninstall", "DESTDIR="+stage)
+	compareTrees(t, listTree(t, stage), foreign)
+
 	source := stage + "/usr/local/share/doc/dfs"
 	write(t, source+"/docs/guides/start.md", "")
 	run(t, checkout, "cp", "-r", "packaging", source)
