@@ -30,7 +30,8 @@ var (
 	Release05 = newRelease("0.5", "6edcdb179aa5949baa0b7d7744ce1071653a6961")
 	Release06 = newRelease("0.6", "dfe29e150da5e2aecc94ea8e626d04985ec0cba7")
 	Release07 = newRelease("0.7", "9524aa83a0104b39856643043379a9285e685611")
-	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06, Release07}
+	Release08 = newRelease("0.8", "67f211f2daeb2ac12993ed3d751cd88865204d28")
+	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06, Release07, Release08}
 )
 
 func newRelease(version, commit string) Release {
@@ -120,12 +121,16 @@ func buildRelease(dir, commit string) error {
 	if err := runIn(dir, "tar", "-xf", archive); err != nil {
 		return err
 	}
+	version := commit[:7]
+	if number, err := os.ReadFile(filepath.Join(dir, "internal/base/version/buildinfo/number.txt")); err == nil {
+		version = strings.TrimSpace(string(number)) + "+" + version // releases up to 0.7 have no number
+	}
 	// The releases keep their version in different variables. The linker ignores those that do not exist.
-	version := fmt.Sprintf("-ldflags=-w -X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
-		"-X dfs/internal/base/version.linked=%[1]s", commit[:7])
+	ldflags := fmt.Sprintf("-ldflags=-w -X main.version=%[1]s -X dfs/internal/version.linked=%[1]s "+
+		"-X dfs/internal/base/version.linked=%[1]s", version)
 	// Inlining takes a quarter of the compiler's time. Other modules keep the flags with which Go's cache has them.
 	const gcflags = "-gcflags=dfs/...=-l -dwarf=false"
-	return runIn(dir, "go", "build", "-buildvcs=false", gcflags, version, "-o", "bin/dfs", "./cmd/dfs")
+	return runIn(dir, "go", "build", "-buildvcs=false", gcflags, ldflags, "-o", "bin/dfs", "./cmd/dfs")
 }
 
 func runIn(dir, program string, args ...string) error {

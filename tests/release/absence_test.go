@@ -20,7 +20,7 @@ const lapsedLease = 2 * time.Minute
 func TestAbsenceCommands(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	checkBinarySince(t, harness.Release06, "absence-commands.txt", func(t *testing.T, binary string) (facts []string) {
+	checkBinary(t, "absence-commands.txt", func(t *testing.T, binary string) (facts []string) {
 		c := startWith(t, binary, 1)
 		makeAbsent(t, c, c.Mount("--lease", "2s"))
 		for _, line := range []string{"status --json", "session ls --json"} {

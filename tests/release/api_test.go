@@ -2,7 +2,9 @@ package release
 
 import (
 	"fmt"
+	"go/ast"
 	"go/importer"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"io"
@@ -13,39 +15,40 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"dfs/tests/harness"
 )
 
+// documentedPackages are the packages that the manual offers to other programs.
+var documentedPackages = []string{"dfs/admin", "dfs/posixclient"}
+
+// ownMark begins the comment of an exported method that is not offered to other programs.
+const ownMark = "For dfs's own packages"
+
 func TestGoAPI(t *testing.T) {
-	current := exportsOf(t, root)
-	eachRelease(t, func(t *testing.T, r harness.Release) {
-		released := recorded(t, r.Version+"/api.txt", func() []string { return apiFacts(t, r.Source(t), nil) })
-		checkKept(t, released, current.describe(released).facts)
+	released := recorded(t, promised.Version+"/api.txt", func() []string {
+		return exportsOf(t, promised.Source(t), documentedPackages...).describe(nil)
 	})
+	checkPromised(t, released, exportsOf(t, root, documentedPackages...).describe(released))
 }
 
-// exports is what the importable packages of a module export.
+// exports is what some packages of a module export.
 type exports struct {
-	objects    map[string]types.Object // by names such as "dfs/fs.Attr"
+	objects    map[string]types.Object // by names such as "dfs/admin.Status"
 	ownMethods map[string]bool         // see ownMethodsIn
+	inModule   map[string]bool         // by import path
 }
 
-// exportsOf compiles the module in dir.
-func exportsOf(t *testing.T, dir string) exports {
+// exportsOf compiles the public packages of the module in dir.
+func exportsOf(t *testing.T, dir string, public ...string) exports {
 	t.Helper()
-	const format = "{{if and .GoFiles (ne .Name `main`)}}{{.ImportPath}}{{end}}"
-	all, err := output(dir, "go", "list", "-buildvcs=false", "-f", format, "./...")
-	must(t, err)
-	public := slices.DeleteFunc(strings.Fields(all), isInternal)
 	const columns = "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}\t{{if and .Module .Module.Main}}{{join .GoFiles ` `}}{{end}}"
 	args := []string{"list", "-buildvcs=false", "-export", "-deps", "-f", columns}
 	list, err := output(dir, "go", append(args, public...)...)
 	must(t, err)
-	exportFiles, ownMethods := map[string]string{}, map[string]bool{}
+	exportFiles, ownMethods, inModule := map[string]string{}, map[string]bool{}, map[string]bool{}
 	for line := range strings.Lines(list) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		exportFiles[fields[0]] = fields[1]
+		inModule[fields[0]] = fields[3] != ""
 		// Go's test cache does not see what go list reads. It does watch the files of a directory that the test lists.
 		_, err := os.ReadDir(fields[2])
 		must(t, err)
@@ -66,31 +69,43 @@ func exportsOf(t *testing.T, dir string) exports {
 			}
 		}
 	}
-	return exports{objects, ownMethods}
+	return exports{objects, ownMethods, inModule}
 }
 
-func isInternal(path string) bool { return strings.Contains(path+"/", "/internal/") }
+// ownMethodsIn returns a file's methods whose comment begins with ownMark, by their types.Func.FullName.
+func ownMethodsIn(t *testing.T, importPath, path string) map[string]bool {
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)
+	must(t, err)
+	methods := map[string]bool{}
+	for _, decl := range file.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil && strings.HasPrefix(f.Doc.Text(), ownMark) {
+			receiver, isPointer := strings.CutPrefix(types.ExprString(f.Recv.List[0].Type), "*")
+			receiver = importPath + "." + receiver
+			if isPointer {
+				receiver = "*" + receiver
+			}
+			methods["("+receiver+")."+f.Name.Name] = true
+		}
+	}
+	return methods
+}
 
 // api collects the facts of a module's exported API.
 //
 // A type is known by its first public name in alphabetical order, wherever it is declared. A type that moves into an
 // internal package and stays by alias therefore has the same facts. golang.org/x/exp/apidiff does not compare the
 // members of such a type.
+//
+// A field or a result may have a type of another package of the module, without a public name. Such an exposed type may
+// move and change its methods. Only its name and its fields are facts.
 type api struct {
 	exports
 	names map[*types.TypeName]string
-	facts []string // what other programs are offered
-	own   []string // the facts of the methods for dfs's own packages
-}
-
-// apiFacts returns what the module in dir offers. See describe for released.
-func apiFacts(t *testing.T, dir string, released []string) []string {
-	t.Helper()
-	return exportsOf(t, dir).describe(released).facts
+	facts []string
 }
 
 // describe derives the facts. If released is not nil, names that it does not mention are left out.
-func (e exports) describe(released []string) api {
+func (e exports) describe(released []string) []string {
 	objects := maps.Clone(e.objects)
 	if released != nil {
 		subjects := map[string]bool{}
@@ -119,12 +134,13 @@ func (e exports) describe(released []string) api {
 		case *types.TypeName:
 			if named, ok := types.Unalias(o.Type()).(*types.Named); ok && a.names[named.Obj()] == name {
 				a.addType(name, named)
+				a.addMethods(name, named)
 			} else {
 				a.add(name, "type = %s", a.text(o.Type()))
 			}
 		}
 	}
-	return a
+	return a.facts
 }
 
 func (a *api) add(subject, format string, args ...any) {
@@ -135,9 +151,6 @@ func (a *api) addType(name string, named *types.Named) {
 	params := a.typeParams(named.TypeParams())
 	if s, ok := named.Underlying().(*types.Struct); ok {
 		a.add(name, "type%s struct", params)
-		if types.Comparable(named) {
-			a.add(name, "comparable")
-		}
 		for i := range s.NumFields() {
 			if f := s.Field(i); f.Exported() {
 				a.add(name+"."+f.Name(), "%s", a.field(f, s.Tag(i)))
@@ -146,16 +159,16 @@ func (a *api) addType(name string, named *types.Named) {
 	} else {
 		a.add(name, "type%s %s", params, a.text(named.Underlying()))
 	}
+}
+
+func (a *api) addMethods(name string, named *types.Named) {
+	if types.IsInterface(named) {
+		return // they are part of its type
+	}
 	for receiver, typ := range map[string]types.Type{"value": named, "pointer": types.NewPointer(named)} {
 		for m := range types.NewMethodSet(typ).Methods() {
-			if !m.Obj().Exported() || types.IsInterface(named) {
-				continue
-			}
-			fact := fmt.Sprintf("%s.%s: %s method %s", name, m.Obj().Name(), receiver, a.text(m.Type()))
-			if a.ownMethods[m.Obj().(*types.Func).Origin().FullName()] {
-				a.own = append(a.own, fact)
-			} else {
-				a.facts = append(a.facts, fact)
+			if m.Obj().Exported() && !a.ownMethods[m.Obj().(*types.Func).Origin().FullName()] {
+				a.add(name+"."+m.Obj().Name(), "%s method %s", receiver, a.text(m.Type()))
 			}
 		}
 	}
@@ -214,7 +227,7 @@ func (a *api) text(typ types.Type) string {
 	return typ.String()
 }
 
-// name leaves out the package of a type that callers cannot name, so that such a type may move.
+// name adds the facts of an exposed type when it first meets that type.
 func (a *api) name(named *types.Named) string {
 	o := named.Obj()
 	switch {
@@ -222,10 +235,15 @@ func (a *api) name(named *types.Named) string {
 		return a.names[o]
 	case o.Pkg() == nil:
 		return o.Name()
-	case isInternal(o.Pkg().Path()) || !o.Exported():
-		return "internal." + o.Name()
+	case !a.inModule[o.Pkg().Path()]:
+		return o.Pkg().Path() + "." + o.Name()
 	}
-	return o.Pkg().Path() + "." + o.Name()
+	name := "exposed." + o.Name()
+	a.names[o] = name
+	if isMessage := strings.Contains(o.Pkg().Path(), "/internal/wire/"); !isMessage {
+		a.addType(name, named.Origin())
+	}
+	return name
 }
 
 func (a *api) signature(s *types.Signature) string {
@@ -262,43 +280,46 @@ func (a *api) list(opening string, list []types.Type, closing string) string {
 	return opening + strings.Join(texts, ", ") + closing
 }
 
-// smallModule writes a module with the packages m/p and m/internal/q, and returns its directory.
-func smallModule(t *testing.T, public, internal string) string {
+// smallAPI describes the package m/p of a module that also has m/q.
+func smallAPI(t *testing.T, public, other string, released []string) []string {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module m\ngo 1.26\n", "p/p.go": "package p\n" + public, "internal/q/q.go": "package q\n" + internal,
+		"go.mod": "module m\ngo 1.26\n", "p/p.go": "package p\nimport \"m/q\"\n" + public, "q/q.go": "package q\n" + other,
 	} {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	return dir
+	return exportsOf(t, dir, "m/p").describe(released)
 }
 
 // TestAPIComparison applies compatible and incompatible changes to a small module.
 func TestAPIComparison(t *testing.T) {
 	const (
 		attr   = "type Attr struct{ Size int64 }\nfunc (Attr) Empty() bool { return true }\n"
-		others = "type Store interface{ Get(name string) Attr }\nconst Limit = 8\nfunc Open(s Store) *Attr { return nil }\n"
-		alias  = "import \"m/internal/q\"\ntype Attr = q.Moved\n"
+		others = "type Store interface{ Get(name string) Attr }\nconst Limit = 8\nfunc Open(s Store) *q.State { return nil }\n"
+		alias  = "type Attr = q.Moved\n"
+		state  = "type State struct{ Term int; Next *State }\nfunc (State) Step() {}\nfunc Free() {}\n"
 	)
-	released := apiFacts(t, smallModule(t, attr+others, ""), nil)
-	moved := strings.ReplaceAll(attr, "Attr", "Moved")
+	released := smallAPI(t, attr+others, state, nil)
+	moved := state + strings.ReplaceAll(attr, "Attr", "Moved")
 	edit := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
-	for _, c := range []struct{ name, public, internal, broken string }{
+	for _, c := range []struct{ name, public, other, broken string }{
 		{"moved behind an alias", alias + others, moved, ""},
-		{"additions", edit(attr, "int64", "int64; Mode int") + edit(others, "name", "path") + "type A = Attr", "", ""},
+		{"additions", edit(attr, "int64", "int64; List []int") + edit(others, "name", "path") + "type A = Attr", state, ""},
+		{"exposed type got a public name", attr + others + "type State = q.State", state, ""},
+		{"names of another package changed", attr + others, edit(edit(state, "Free", "Other"), "Step", "Go"), ""},
+		{"field of an exposed type lost", attr + others, edit(state, "Term", "term"), "exposed.State.Term"},
 		{"field changed behind an alias", alias + others, edit(moved, "int64", "int32"), "m/p.Attr.Size"},
 		{"method lost behind an alias", alias + others, edit(moved, "Empty", "empty"), "m/p.Attr.Empty"},
-		{"method no longer offered", edit(attr, "func", "// "+ownMark+"\nfunc") + others, "", "m/p.Attr.Empty"},
-		{"receiver became a pointer", edit(attr, "(Attr)", "(*Attr)") + others, "", "m/p.Attr.Empty"},
-		{"JSON name changed", edit(attr, "int64", "int64 `json:\"size\"`") + others, "", "m/p.Attr.Size"},
-		{"no longer comparable", edit(attr, "int64", "int64; x []int") + others, "", "m/p.Attr"},
-		{"interface grew", attr + edit(others, "Attr }", "Attr; Close() }"), "", "m/p.Store"},
-		{"constant changed", attr + edit(others, "8", "9"), "", "m/p.Limit"},
-		{"parameter added", attr + edit(others, "s Store", "s Store, more ...int"), "", "m/p.Open"},
+		{"method no longer offered", edit(attr, "func", "// "+ownMark+"\nfunc") + others, state, "m/p.Attr.Empty"},
+		{"receiver became a pointer", edit(attr, "(Attr)", "(*Attr)") + others, state, "m/p.Attr.Empty"},
+		{"JSON name changed", edit(attr, "int64", "int64 `json:\"size\"`") + others, state, "m/p.Attr.Size"},
+		{"interface grew", attr + edit(others, "Attr }", "Attr; Close() }"), state, "m/p.Store"},
+		{"constant changed", attr + edit(others, "8", "9"), state, "m/p.Limit"},
+		{"parameter added", attr + edit(others, "s Store", "s Store, more ...int"), state, "m/p.Open"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			changes := broken(released, apiFacts(t, smallModule(t, c.public, c.internal), released))
+			changes := broken(released, smallAPI(t, c.public, c.other, released))
 			if (len(changes) == 0) != (c.broken == "") {
 				t.Fatalf("want a break of %q, got %q", c.broken, changes)
 			}

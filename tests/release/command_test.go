@@ -14,22 +14,16 @@ import (
 	"dfs/tests/harness"
 )
 
-// checkBinary compares the facts of this build's binary with those recorded from each release's binary.
+// checkBinary compares the facts of this build's binary with those recorded from the promised release's binary.
 func checkBinary(t *testing.T, name string, facts func(t *testing.T, binary string) []string) {
 	t.Helper()
-	checkBinarySince(t, harness.Release01, name, facts)
-}
-
-// checkBinarySince is checkBinary for commands that came with the release first.
-func checkBinarySince(t *testing.T, first harness.Release, name string, facts func(*testing.T, string) []string) {
-	t.Helper()
-	current := facts(t, harness.Binary(t))
-	start := slices.IndexFunc(harness.Releases, func(r harness.Release) bool { return r.Version == first.Version })
-	for _, r := range harness.Releases[start:] {
-		t.Run(r.Version, func(t *testing.T) {
-			checkKept(t, recorded(t, r.Version+"/"+name, func() []string { return facts(t, r.Binary(t)) }), current)
-		})
-	}
+	released := recorded(t, promised.Version+"/"+name, func() (released []string) {
+		if !t.Run("record", func(t *testing.T) { released = facts(t, promised.Binary(t)) }) { // its processes end with it
+			t.FailNow()
+		}
+		return released
+	})
+	checkPromised(t, released, facts(t, harness.Binary(t)))
 }
 
 // run runs dfs in an empty directory, without a cluster in its environment, and returns its output and exit code.
@@ -172,7 +166,9 @@ func TestStatus(t *testing.T) {
 }
 
 // occasionalFields have a value or not depending on the machine and its load. TestGoAPI covers their types.
-var occasionalFields = []string{"warnings", "limited_by", "model", "serial", "drive_unknown", "erasable_bytes"}
+var occasionalFields = []string{
+	"warnings", "limited_by", "model", "serial", "drive_unknown", "erasable_bytes", "unmirrored_drive", "shares_drive_with",
+}
 
 // jsonFacts lists the path and the kind of every value in a decoded document.
 func jsonFacts(path string, value any) (facts []string) {

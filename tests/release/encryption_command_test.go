@@ -21,7 +21,7 @@ var encryptionLines = []string{
 func TestEncryptionCommands(t *testing.T) {
 	machine.Need(t, machine.Encryption)
 	t.Parallel()
-	checkBinarySince(t, harness.Release05, "encryption-commands.txt", func(t *testing.T, binary string) []string {
+	checkBinary(t, "encryption-commands.txt", func(t *testing.T, binary string) []string {
 		s := newSite(t, binary)
 		s.foundEncrypted([]string{harness.FreeAddress(t), harness.FreeAddress(t)})
 		s.waitKeysSettled()

@@ -32,7 +32,7 @@ var parityLines = []string{
 // TestHouseholdCommands covers the exit codes and JSON fields of the commands for accounts, which came with release 0.4.
 func TestHouseholdCommands(t *testing.T) {
 	t.Parallel()
-	checkBinarySince(t, harness.Release04, "account-commands.txt", func(t *testing.T, binary string) []string {
+	checkBinary(t, "account-commands.txt", func(t *testing.T, binary string) []string {
 		s := newSite(t, binary)
 		s.found(harness.FreeAddress(t))
 		s.addAccounts()
@@ -43,7 +43,7 @@ func TestHouseholdCommands(t *testing.T) {
 // TestParityCommands does the same for parity.
 func TestParityCommands(t *testing.T) {
 	t.Parallel()
-	checkBinarySince(t, harness.Release04, "parity-commands.txt", func(t *testing.T, binary string) []string {
+	checkBinary(t, "parity-commands.txt", func(t *testing.T, binary string) []string {
 		s := newSite(t, binary)
 		s.found(harness.FreeAddress(t), harness.FreeAddress(t), harness.FreeAddress(t))
 		s.addMemberDisks(siteNodes...)

@@ -17,6 +17,9 @@ import (
 // root is the top of this source tree.
 const root = "../.."
 
+// promised is the release whose documented interface this build keeps, and beside which it runs.
+var promised = harness.Release08
+
 var record = flag.String("record", "", "write the testdata of the release with this `version` anew")
 
 // recording reports whether a file in testdata is to be written. Files for all releases belong to the oldest.
@@ -32,13 +35,6 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 // releaseBinary is binaryInTurn for the oldest release.
 func releaseBinary(t *testing.T) string { return binaryInTurn(t, harness.Release01) }
-
-// eachRelease runs a subtest for every release.
-func eachRelease(t *testing.T, test func(t *testing.T, r harness.Release)) {
-	for _, r := range harness.Releases {
-		t.Run(r.Version, func(t *testing.T) { test(t, r) })
-	}
-}
 
 // output runs a program in dir and returns its standard output. The error includes its standard error.
 func output(dir, program string, args ...string) (string, error) {
@@ -91,6 +87,15 @@ func broken(released, current []string) []string {
 		}
 	}
 	return list
+}
+
+// checkPromised is checkKept for the interface, which may change where users gain.
+func checkPromised(t *testing.T, released, current []string) {
+	t.Helper()
+	for _, change := range broken(released, current) {
+		t.Errorf("incompatible with release %s; if users gain from that, put the upgrade step into the changelog, "+
+			"and delete the line from testdata/%[1]s:\n%s", promised.Version, change)
+	}
 }
 
 func checkKept(t *testing.T, released, current []string) {

@@ -52,7 +52,7 @@ func TestOpensReleasedOneBox(t *testing.T) {
 	t.Parallel()
 	address := storedAddresses(t, oneBoxSite)[0]
 	archive := archiveSite(t, harness.Release07, "one-box", func(s *site) { s.fillOneBox(address) })
-	checkBinarySince(t, harness.Release07, "one-box-commands.txt", func(t *testing.T, binary string) []string {
+	checkBinary(t, "one-box-commands.txt", func(t *testing.T, binary string) []string {
 		s := unpackSite(t, archive, binary)
 		s.keepOwnUnsentFiles()
 		for _, disk := range oneBoxDisks {

@@ -34,7 +34,7 @@ var poolLines = []string{
 func TestPoolCommands(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	checkBinarySince(t, harness.Release03, "pool-commands.txt", poolFacts)
+	checkBinary(t, "pool-commands.txt", poolFacts)
 }
 
 func poolFacts(t *testing.T, binary string) []string {

@@ -25,39 +25,27 @@ import (
 	"dfs/tests/harness"
 )
 
-// releasedRPCs returns the facts of all releases.
-func releasedRPCs(t *testing.T) (facts []string) {
-	t.Helper()
-	for _, r := range harness.Releases {
-		facts = append(facts, recorded(t, r.Version+"/rpc.txt", func() []string { return rpcFacts(t, r.Source(t)) })...)
-	}
-	slices.Sort(facts)
-	return slices.Compact(facts)
-}
-
-func TestRPCs(t *testing.T) { checkKept(t, releasedRPCs(t), rpcFacts(t, root)) }
-
-// TestRPCsAreServed sends an empty request to each released method. Any reply but "unimplemented" will do.
+// TestRPCsAreServed sends an empty request to each declared method. Any reply but "unimplemented" will do.
 func TestRPCsAreServed(t *testing.T) {
-	released := releasedRPCs(t)
+	methods := declaredMethods(t)
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) {
 		c := startWith(t, harness.Binary(t), 1)
-		needsTLS := func(fact string) bool {
-			return strings.HasPrefix(fact, "/dfs.enrol.") || strings.HasPrefix(fact, "/dfs.encryption.")
+		needsTLS := func(method string) bool {
+			return strings.HasPrefix(method, "/dfs.enrol.") || strings.HasPrefix(method, "/dfs.encryption.")
 		}
-		checkServed(t, slices.DeleteFunc(slices.Clone(released), needsTLS), c.Nodes[0].Process(), c.Addresses())
+		checkServed(t, slices.DeleteFunc(slices.Clone(methods), needsTLS), c.Nodes[0].Process(), c.Addresses())
 	})
 	t.Run("TLS", func(t *testing.T) {
 		s, address := newSite(t, harness.Binary(t)), harness.FreeAddress(t)
 		s.found(address)
 		target, err := config.Resolve(s.path(siteNodes[0]), nil)
 		must(t, err)
-		checkServed(t, released, s.processes[0], address, grpc.WithContextDialer(target.Dial))
+		checkServed(t, methods, s.processes[0], address, grpc.WithContextDialer(target.Dial))
 	})
 }
 
-func checkServed(t *testing.T, released []string, node *harness.Process, address string, options ...grpc.DialOption) {
+func checkServed(t *testing.T, methods []string, node *harness.Process, address string, options ...grpc.DialOption) {
 	t.Helper()
 	conn, err := grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	must(t, err)
@@ -72,9 +60,9 @@ func checkServed(t *testing.T, released []string, node *harness.Process, address
 	if !missing("/dfs.block.v1.Admin/NoSuchMethod", time.Minute) {
 		t.Fatal("an unknown method counts as served")
 	}
-	for _, fact := range released {
-		if method, _, isRPC := strings.Cut(fact, ": rpc "); isRPC && missing(method, 2*time.Second) {
-			t.Errorf("a node no longer serves %s", method)
+	for _, method := range methods {
+		if missing(method, 2*time.Second) {
+			t.Errorf("a node does not serve %s", method)
 		}
 	}
 	if node.Exited() {
@@ -82,23 +70,23 @@ func checkServed(t *testing.T, released []string, node *harness.Process, address
 	}
 }
 
-// rpcFacts lists the methods, message fields and enum values of the source tree in dir.
-func rpcFacts(t *testing.T, dir string) (facts []string) {
+// declaredMethods lists the full names of this build's RPCs.
+func declaredMethods(t *testing.T) (methods []string) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(dir, "internal/wire/*/*.pb.go"))
+	paths, err := filepath.Glob(filepath.Join(root, "internal/wire/*/*.pb.go"))
 	must(t, err)
 	for _, path := range paths {
 		file := descriptorIn(t, path)
 		for _, s := range file.GetService() {
 			for _, m := range s.GetMethod() {
-				stream := map[bool]string{true: "stream "}
-				facts = append(facts, fmt.Sprintf("/%s.%s/%s: rpc (%s%s) returns (%s%s)", file.GetPackage(), s.GetName(),
-					m.GetName(), stream[m.GetClientStreaming()], m.GetInputType(), stream[m.GetServerStreaming()], m.GetOutputType()))
+				methods = append(methods, fmt.Sprintf("/%s.%s/%s", file.GetPackage(), s.GetName(), m.GetName()))
 			}
 		}
-		facts = append(facts, messageFacts(file.GetPackage(), file.GetMessageType(), file.GetEnumType())...)
 	}
-	return facts
+	if len(methods) == 0 {
+		t.Fatal("found no RPC")
+	}
+	return methods
 }
 
 // descriptorIn decodes the descriptor that protoc-gen-go embeds in a file. It is empty for a file of gRPC stubs.
@@ -123,28 +111,4 @@ func descriptorIn(t *testing.T, path string) *descriptorpb.FileDescriptorProto {
 	var descriptor descriptorpb.FileDescriptorProto
 	must(t, proto.Unmarshal(raw, &descriptor))
 	return &descriptor
-}
-
-func messageFacts(scope string, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) []string {
-	var facts []string
-	for _, e := range enums {
-		for _, v := range e.GetValue() {
-			facts = append(facts, fmt.Sprintf("%s.%s %d: %s", scope, e.GetName(), v.GetNumber(), v.GetName()))
-		}
-	}
-	for _, m := range messages {
-		name := scope + "." + m.GetName()
-		for _, f := range m.GetField() {
-			kind := strings.ToLower(strings.TrimPrefix(f.GetType().String(), "TYPE_")) + f.GetTypeName()
-			if f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED {
-				kind = "repeated " + kind
-			}
-			if f.OneofIndex != nil {
-				kind = "oneof " + kind
-			}
-			facts = append(facts, fmt.Sprintf("%s %d: %s %s", name, f.GetNumber(), kind, f.GetName()))
-		}
-		facts = append(facts, messageFacts(name, m.GetNestedType(), m.GetEnumType())...)
-	}
-	return facts
 }

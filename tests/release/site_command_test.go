@@ -35,7 +35,7 @@ var siteLines = []string{
 func TestSiteCommands(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	t.Parallel()
-	checkBinarySince(t, harness.Release02, "commands.txt", siteFacts)
+	checkBinary(t, "commands.txt", siteFacts)
 }
 
 func siteFacts(t *testing.T, binary string) (facts []string) {

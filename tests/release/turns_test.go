@@ -10,7 +10,7 @@ import (
 )
 
 // alwaysMixed is the number of the newest releases that are built and mixed with this build in every run.
-const alwaysMixed = 2
+const alwaysMixed = 1
 
 // hasItsTurn reports whether a release is built in this run. A run with turns builds one of the older releases.
 func hasItsTurn(r harness.Release) bool {

@@ -13,7 +13,7 @@ import (
 // TestWatchCommand covers the JSON fields of dfs watch, the names of its changes, and its exit codes.
 func TestWatchCommand(t *testing.T) {
 	t.Parallel()
-	checkBinarySince(t, harness.Release05, "watch-commands.txt", watchFacts)
+	checkBinary(t, "watch-commands.txt", watchFacts)
 }
 
 func watchFacts(t *testing.T, binary string) []string {

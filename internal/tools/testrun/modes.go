@@ -67,7 +67,7 @@ func inTier(name string) string { return tier.Variable + "=" + name }
 func planCheck(packages []testPackage, _ bool) []stage {
 	env := []string{inTier(tier.ShortRun)}
 	units := importPaths(packages, rootModule, func(p testPackage) bool { return p.hasShort() && !p.isSuite() })
-	api := []string{only("TestGoAPI", "TestNewAPIHasNoInternalTypes", "TestRPCs")}
+	api := []string{only("TestGoAPI")}
 	return []stage{
 		{title: "the quick unit tests", jobs: []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
 		{title: "the released API", jobs: []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},

@@ -76,19 +76,13 @@ func TestASetShutsOutWhatItsNewestFeatureDoes(t *testing.T) {
 	}
 }
 
-// The recorded API of a release has a constant for each feature that it supports.
 func TestTheTableAgreesWithTheReleases(t *testing.T) {
-	const recorded = "tests/release/testdata"
-	apis, err := filepath.Glob(filepath.Join(root, recorded, "*/api.txt"))
-	if err != nil || len(apis) == 0 {
-		t.Fatalf("found no release: %v", err)
-	}
-	for _, path := range apis {
-		release := filepath.Base(filepath.Dir(path))
-		api := read(t, filepath.Join(recorded, release, "api.txt"))
+	// These are the sums of the constants of the type Features in each release's package blockstore.
+	for release, supported := range map[string]blockstore.Features{
+		"0.1": 0, "0.2": 0x3, "0.3": 0xf, "0.4": 0x3f, "0.5": 0x7f, "0.6": 0x7f, "0.7": 0x1ff, "0.8": 0x1ff,
+	} {
 		for _, row := range table {
-			constant := fmt.Sprintf(`(?m)^dfs/blockstore\.Feature\w+: const dfs/blockstore\.Features = %d$`, uint64(row.Feature))
-			has := regexp.MustCompile(constant).MatchString(api)
+			has := supported&row.Feature != 0
 			if isShutOut := minor(t, release) <= minor(t, row.ShutsOut); has == isShutOut {
 				t.Errorf("release %s has %v: %v; the table shuts out %s", release, row.Feature, has, ShutOut(row.Feature))
 			}
