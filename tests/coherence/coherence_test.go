@@ -91,6 +91,7 @@ func (w *world) runDivided(t *testing.T) {
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
 	beside.run(t, "setattr", 0.005, 3*time.Minute, testSendfileAfterSetAttr)
 	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, beside.testLockAfterClose)
+	beside.run(t, "asyncappend", 0.005, 3*time.Minute, testAsyncAppend)
 }
 
 func (w *world) finish() {
