@@ -90,6 +90,7 @@ func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write)
 	if err != nil || w == nil {
 		return l, err
 	}
+	l.n.kernel.DistrustGap(ctx, w)
 	pages := l.n.kernel.Overtaken(w)
 	if pages.Empty() {
 		return l, nil
@@ -99,4 +100,25 @@ func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write)
 	ss.unlockSingle(l)
 	n.kernel.InvalidateOvertaken(w, pages)
 	return ss.lockSingle(ctx, u)
+}
+
+// restoreErased puts back the bytes that a write-back has replaced by the zeros of the gap before w, which may be nil.
+// The file is locked for p.
+func (ss *session) restoreErased(ctx context.Context, n *node, w *pagecoherence.Write, p *writeCursor) error {
+	for ; w != nil && len(w.Erased) > 0; w.Erased = w.Erased[1:] {
+		erased, in := w.Erased[0], n.in.Load()
+		data := make([]byte, len(erased.Data))
+		got, err := n.data.ReadAt(ctx, in, data, erased.Off)
+		if err != nil {
+			return err
+		}
+		erased.Restore(data)
+		restoring := writeCursor{writing: p.writing, h: p.h, data: data[:got], off: erased.Off, at: erased.Off, room: p.room}
+		restoring.kind = IOWriteBack // the kernel's size stays as it is
+		if err := ss.writeLoaded(ctx, use{}, n, in, &restoring); err != nil {
+			p.room = restoring.room // the caller may wait for that room
+			return err
+		}
+	}
+	return nil
 }

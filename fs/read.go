@@ -44,6 +44,7 @@ func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span
 }
 
 func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind) (int, error) {
+	arrived := time.Now()
 	l, err := ss.lockRead(ctx, h, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, kind)
 	if err != nil {
 		return 0, err
@@ -61,7 +62,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	}
 	in := read.Inode
 	if kind == IOPages && ss.s.opts.Invalidator != nil {
-		n.kernel.BeforeFill(pagecoherence.Span{From: off, To: off + uint64(len(dst))}, in.Size)
+		n.kernel.BeforeFill(ctx, arrived, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, in.Size)
 	}
 	got, err := n.data.ReadAt(read.Context, in, dst, off)
 	if err != nil {

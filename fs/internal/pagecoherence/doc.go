@@ -11,6 +11,7 @@
 //   - A page is never filled with bytes older than a write that the kernel had sent (fills.go).
 //   - A read or a seek never ends before data whose write has returned on another mount (attrs.go).
 //   - The kernel never zeroes or cuts a file's pages by an old size (size.go), not even for a late reply (receipts.go).
+//   - The zeros that the kernel puts before a write beyond its size never replace another mount's bytes (gaps.go).
 //   - A large file keeps its pages across this mount's own writes (ownwrites.go).
 //
 // A File is safe for concurrent use. Its mutexes are leaves of the file server's lock order: none is held during a call
@@ -40,5 +41,6 @@
 //	fillRecent    100 ms  longest assumed delay of a buffered WRITE           fuse_perform_write
 //	LockedWait    20 ms   bounds a wait for a page that the caller may lock   invalidate_inode_pages2_range
 //	replyWait     1 s     bounds a revoke's wait for a task to apply a reply  fuse_do_setattr
+//	                      or to send a write whose gap it has zeroed          fuse_perform_write
 //	sharingQuiet  5 s     a file stays in direct I/O after a hand-over        fuse_open (FOPEN_DIRECT_IO)
 package pagecoherence

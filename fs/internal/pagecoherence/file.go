@@ -39,6 +39,7 @@ type File struct {
 	gate      gate
 	fills     fillLog
 	tails     zeroedTails
+	gaps      gapState
 	handOvers handOvers
 	attrState attrState
 	size      sizeState

@@ -44,11 +44,16 @@ func (f *fill) merge(other fill) {
 
 // Write is a buffered or direct write that has arrived and is not finished.
 type Write struct {
-	pages  Span
-	offset uint64
-	direct bool
-	sent   time.Time // a buffered write was not sent before this time
-	done   chan struct{}
+	// Erased must be restored before the write. See DistrustGap.
+	Erased []Erased
+
+	pages   Span
+	gap     Span // see DistrustGap
+	offset  uint64
+	direct  bool
+	arrived time.Time
+	sent    time.Time // a buffered write was not sent before this time
+	done    chan struct{}
 }
 
 // fillLog holds the unfinished writes and the recent fills of a file.
@@ -65,6 +70,7 @@ type fillLog struct {
 // allocation. No later buffered write can have been sent before now. Without this bound, such a write could wait for
 // LockedWait to invalidate a page that it has locked itself.
 func (f *File) InodeUnlocks() {
+	f.gaps.reset()
 	f.fills.mu.Lock()
 	defer f.fills.mu.Unlock()
 	f.fills.unlocked = time.Now()
@@ -72,9 +78,10 @@ func (f *File) InodeUnlocks() {
 
 // BeginWrite makes fills of the pages of io wait until EndWrite.
 func (f *File) BeginWrite(io IO) *Write {
+	now := time.Now()
 	w := &Write{
 		pages: f.kernel.PageSize.Pages(io.Bytes), offset: io.Bytes.From, direct: io.Kind == DirectWrite,
-		sent: time.Now().Add(-fillRecent), done: make(chan struct{}),
+		arrived: now, sent: now.Add(-fillRecent), done: make(chan struct{}),
 	}
 	if io.Kind == BufferedWrite {
 		f.ownWrites.written(io.Bytes.To)
@@ -108,7 +115,7 @@ func (f *File) BeginFill(r Span, writable bool) <-chan struct{} {
 		return w.done
 	}
 	f.pages.Store(true)
-	f.tails.filled(r)
+	f.tails.filled(f.kernel.PageSize.Pages(r))
 	f.fills.last.Store(time.Now().UnixNano())
 	return nil
 }
@@ -116,7 +123,10 @@ func (f *File) BeginFill(r Span, writable bool) <-chan struct{} {
 // Overtaken returns the smallest range that covers the pages which a READ may have filled after w began, and which are
 // wrong for that reason. If the range is not empty, the caller releases its locks and calls InvalidateOvertaken.
 func (f *File) Overtaken(w *Write) Span {
-	wrong := fill{Span: f.zeroedBefore(w)}
+	var wrong fill
+	if !w.gap.Empty() {
+		wrong.Span = f.kernel.PageSize.Pages(w.gap)
+	}
 	if !w.direct && !f.handOvers.recent() {
 		return wrong.Span // no revoke has removed the page that the write changed
 	}

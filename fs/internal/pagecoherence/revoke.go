@@ -64,6 +64,9 @@ func (f *File) Drain(to lockserver.Mode) {
 		if to == lockserver.None {
 			f.drainReplies(deadline)
 		}
+		if f.awaitGapWrite(deadline) {
+			continue
+		}
 		served := g.reopenForServed()
 		if len(served) == 0 {
 			break

@@ -8,9 +8,8 @@ type sizeState struct {
 	isKnown      bool // min is set: the kernel has been told a size
 	tooLarge     bool // the file has shrunk, and the kernel may not have accepted a reply since
 	min, max     uint64
-	isOpening    bool  // see BeforeTruncatingOpen
-	hasEmptyPage bool  // see RemoveEmptyPage
-	lastFill     *fill // the bytes by which a fill has last raised the size; nil after a revoke
+	isOpening    bool // see BeforeTruncatingOpen
+	hasEmptyPage bool // see RemoveEmptyPage
 }
 
 func (s *sizeState) bounds() (least, most uint64) {
@@ -97,6 +96,5 @@ func (s *sizeState) mayHaveFallen() {
 func (s *sizeState) revoked() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lastFill = nil
 	s.hasEmptyPage = false
 }

@@ -30,12 +30,10 @@ func (f *File) RestoreTails(data []byte, off, size uint64, read func(dst []byte,
 			return nil, err
 		}
 		data = bytes.Clone(data)
-		tail := data[part.From-off:]
-		for i, b := range stored {
-			if tail[i] == 0 {
-				tail[i] = b
-			}
-		}
+		fillZeros(data[part.From-off:part.To-off], stored)
+	}
+	if err := f.keepErased(data, off, read); err != nil {
+		return nil, err
 	}
 	if tail := (Span{written.To, min(size, f.kernel.PageSize.Pages(written).To)}); !tail.Empty() {
 		f.distrustZeros(tail) // the invalidation ends after the reply to this write-back
@@ -43,13 +41,23 @@ func (f *File) RestoreTails(data []byte, off, size uint64, read func(dst []byte,
 	return data, nil
 }
 
+// fillZeros replaces each zero in dst by the byte that src has there.
+func fillZeros(dst, src []byte) {
+	for i, b := range dst {
+		if b == 0 {
+			dst[i] = src[i]
+		}
+	}
+}
+
 // distrustZeros invalidates the pages of tail in the background. Until then, zeros in tail are not written back.
 func (f *File) distrustZeros(tail Span) Invalidation {
+	pages := f.kernel.PageSize.Pages(tail) // before filled can change tail
 	f.tails.add(&tail)
-	invalidated := f.startInvalidation(f.kernel.PageSize.Pages(tail))
+	invalidated := f.startInvalidation(pages)
 	go func() {
 		<-invalidated
-		f.tails.forget(func(other *Span) bool { return other == &tail })
+		f.tails.forget(&tail)
 	}()
 	return invalidated
 }
@@ -60,15 +68,21 @@ func (z *zeroedTails) add(tail *Span) {
 	z.list = append(z.list, tail)
 }
 
-func (z *zeroedTails) forget(gone func(tail *Span) bool) {
+func (z *zeroedTails) forget(tail *Span) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	z.list = slices.DeleteFunc(z.list, gone)
+	z.list = slices.DeleteFunc(z.list, func(other *Span) bool { return other == tail })
 }
 
-// filled forgets the tails in r, because the kernel reads those pages again.
-func (z *zeroedTails) filled(r Span) {
-	z.forget(func(tail *Span) bool { return r.From <= tail.From && tail.From < r.To })
+// filled shortens the tails that begin in pages, because the kernel reads those again. Their later pages may still have zeros.
+func (z *zeroedTails) filled(pages Span) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	for _, tail := range z.list {
+		if pages.From <= tail.From && tail.From < pages.To {
+			tail.From = pages.To
+		}
+	}
 }
 
 func (z *zeroedTails) within(r Span) (parts []Span) {
