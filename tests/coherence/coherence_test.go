@@ -68,6 +68,7 @@ func startSharing(t *testing.T, share portion, flags ...string) *world {
 func (w *world) runSizes(t *testing.T) {
 	w.run(t, "size-calls", 0.005, 3*time.Minute, testCallsAfterGrowth)
 	w.run(t, "size-stores", 0.01, 3*time.Minute, testStoresBesideAppends)
+	w.run(t, "size-gaps", 0.01, 3*time.Minute, testWritesBeyondTheEnd)
 	w.run(t, "size-reads", 0.01, 3*time.Minute, testReadsBesideAppends)
 	w.run(t, "size-starved", 0.01, 3*time.Minute, testStarvedChmod)
 	w.run(t, "links", 0.005, 3*time.Minute, testLinkBesideStat)
