@@ -33,7 +33,7 @@ mount -t proc proc /proc
 mkdir -p "$1"/{var/{lib,log,tmp},run,tmp,client}
 ln -s /run "$1"/var/run
 mount --bind "$1" ` + sandboxData + `
-awk '$3 ~ /^fuse(\.|$)/ { print $2 }' /proc/mounts | sort -r | while read -r dir; do
+awk '$3 ~ /^fuse(blk)?(\.|$)/ { print $2 }' /proc/mounts | sort -r | while read -r dir; do
 	printf -v dir %b "${dir//\\/\\0}"
 	[ "$dir" = ` + sandboxData + ` ] || umount --lazy --no-canonicalize --internal-only "$dir" 2>/dev/null || true
 done

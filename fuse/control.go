@@ -11,9 +11,12 @@ import (
 
 // openControl opens the file that aborts FUSE connection id when it is written to. What it leads to is this
 // connection and no later one of the same number. The control file system need not be mounted for root.
-func openControl(id int) (*os.File, error) {
-	name := fmt.Sprintf("%d/abort", id)
-	f, err := os.OpenFile("/sys/fs/fuse/connections/"+name, os.O_WRONLY, 0)
+func openControl(id int) (*os.File, error) { return openControlFile(id, "abort", os.O_WRONLY) }
+
+// openControlFile opens one of the files of FUSE connection id in the control file system.
+func openControlFile(id int, file string, mode int) (*os.File, error) {
+	name := fmt.Sprintf("%d/%s", id, file)
+	f, err := os.OpenFile("/sys/fs/fuse/connections/"+name, mode, 0)
 	if err == nil || os.Geteuid() != 0 {
 		return f, err
 	}
@@ -30,7 +33,7 @@ func openControl(id int) (*os.File, error) {
 		return nil, errors.New(errors.KindOf(err), "the FUSE control file system: %w", err)
 	}
 	defer unix.Close(root)
-	fd, err := unix.Openat(root, name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	fd, err := unix.Openat(root, name, mode|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "connection %d in the FUSE control file system: %w", id, err)
 	}

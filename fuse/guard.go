@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,11 +39,12 @@ type guard struct {
 	over chan struct{}
 }
 
-// startGuard starts command, which must call Guard, for the connection that control leads to.
-func startGuard(command []string, control *os.File) (*guard, error) {
+// startGuard starts command, which must call Guard, for the connection that control leads to. The files of
+// a heartbeat may follow.
+func startGuard(command []string, control *os.File, heartbeatFiles ...*os.File) (*guard, error) {
 	g := &guard{cmd: exec.Command(command[0], command[1:]...), stop: make(chan struct{}), over: make(chan struct{})}
 	g.cmd.Stderr = os.Stderr
-	g.cmd.ExtraFiles = []*os.File{control}
+	g.cmd.ExtraFiles = append([]*os.File{control}, heartbeatFiles...)
 	g.cmd.Env = append(os.Environ(), "GOMAXPROCS=1")
 	g.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: deathSignal}
 	started := make(chan error, 1)
@@ -76,10 +78,17 @@ func (g *guard) close() {
 }
 
 // Guard is what a mount's guard does (Options.Guard): it waits for the death of the mount's process and then aborts the
-// connection. It returns when that is done; a mount that ends in order kills its guard.
-func Guard(log *slog.Logger) {
+// connection. It returns when that is done; a mount that ends in order kills its guard. If sync(2) waits for the mount,
+// Guard also ends a hang of that process (hang.go).
+func Guard(log *slog.Logger) { guardWithTick(log, hangTick) }
+
+func isControlFile(fd int) bool {
 	var st unix.Statfs_t
-	if err := unix.Fstatfs(guardFD, &st); err != nil || st.Type != fusectlMagic {
+	return unix.Fstatfs(fd, &st) == nil && st.Type == fusectlMagic
+}
+
+func guardWithTick(log *slog.Logger, tick time.Duration) {
+	if !isControlFile(guardFD) {
 		log.Error("this is for a mount to start, which leaves it a descriptor of the FUSE control file system")
 		return
 	}
@@ -88,6 +97,9 @@ func Guard(log *slog.Logger) {
 	control := os.NewFile(guardFD, "control")
 	debug.FreeOSMemory()
 	signal.Notify(died, deathSignal)
+	if isControlFile(waitingFD) {
+		go abortWhenHung(control, tick, log)
+	}
 	<-died
 	if err := abortBy(control); err != nil {
 		log.Error("the mount's process was killed, and its connection cannot be aborted: umount -f ends those who wait", "error", err)

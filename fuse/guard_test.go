@@ -22,7 +22,10 @@ const guardRole = "FUSE_TEST_ROLE"
 func TestMain(m *testing.M) {
 	switch os.Getenv(guardRole) {
 	case "guard":
-		Guard(slog.New(slog.DiscardHandler))
+		guardWithTick(slog.New(slog.DiscardHandler), testHangTick)
+	case "block":
+		_ = os.Setenv(guardRole, "guard")
+		mountOnLoopDevice(os.Args[1], os.Args[2] == "guarded")
 	case "mount":
 		_ = os.Setenv(guardRole, "guard")
 		mountSilent(os.Args[1], os.Args[2] == "guarded")

@@ -34,7 +34,7 @@ func TestFstab(t *testing.T) {
 	want(t, "mount -f", r.root(mount+"-f "+mnt), 0, "^$")
 	want(t, "a pretended mount", r.root("findmnt "+mnt), 1, "^$")
 	want(t, "mount", r.root(mount+"-v "+mnt), 0, "mounted at "+mnt)
-	want(t, "the mount", r.root("findmnt -no FSTYPE,OPTIONS "+mnt), 0, "^fuse.dfs +rw,.*noexec")
+	want(t, "the mount", r.root("findmnt -no FSTYPE,OPTIONS "+mnt), 0, "^fuse(blk)?.dfs +rw,.*noexec")
 	want(t, "a second mount", r.root(mount+mnt), 1, "already a dfs mount")
 	want(t, "mount -a, of what is mounted", r.root(mount+"-a"), 0, "^$")
 	want(t, "its files", r.root("echo text > "+mnt+"/f && cat "+mnt+"/f"), 0, "^text\n$")

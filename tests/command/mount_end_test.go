@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
@@ -72,14 +73,14 @@ func TestAbortFreesLocks(t *testing.T) {
 		return unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
 	}
 	must(t, errors.Join(flock(aborted.Path("held"), unix.LOCK_EX), flock(other.Path("wanted"), unix.LOCK_EX)))
-	var st unix.Stat_t
 	waiter := exec.Command("flock", aborted.Path("wanted"), "true")
-	must(t, errors.Join(unix.Stat(aborted.Dir, &st), waiter.Start()))
+	must(t, waiter.Start())
 	harness.Eventually(t, time.Minute, "flock to wait", func() bool {
 		call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", waiter.Process.Pid))
 		return err == nil && strings.HasPrefix(string(call), fmt.Sprint(unix.SYS_FLOCK, " "))
 	})
-	abort := fmt.Sprintf("mount -t fusectl none %s && echo 1 >%[1]s/%d/abort", t.TempDir(), unix.Minor(st.Dev))
+	entry, _ := mountinfo.At(aborted.Dir)
+	abort := fmt.Sprintf("mount -t fusectl none %s && echo 1 >%[1]s/%d/abort", t.TempDir(), entry.Device)
 	want(t, "the abort", run(t, "", nil, "unshare", "--mount", "sh", "-c", abort), 0, "^$")
 	if err := waiter.Wait(); err == nil {
 		t.Error("flock got the lock")

@@ -182,7 +182,7 @@ func TestMountHelper(t *testing.T) {
 		t.Errorf("a write to a mount that is writable again: %v", err)
 	}
 	table, _ := os.ReadFile("/proc/self/mounts")
-	if !regexp.MustCompile(regexp.QuoteMeta(mnt) + ` fuse.dfs [^\n]*nosuid`).Match(table) {
+	if !regexp.MustCompile(regexp.QuoteMeta(mnt) + ` fuse(blk)?.dfs [^\n]*nosuid`).Match(table) {
 		t.Errorf("the mount table:\n%s", table)
 	}
 	if out, err := exec.Command("umount", mnt).CombinedOutput(); err != nil {

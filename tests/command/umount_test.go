@@ -54,7 +54,7 @@ func (r *mountRoom) writeAndShutDown(name, path string) {
 
 func TestSystemUmountKeepsFiles(t *testing.T) {
 	r := newMountRoom(t)
-	r.mount += "--lease 3s" // the reader waits out the lease of a killed mount
+	r.mount += "--blkdev=false --lease 3s" // the reader waits out the lease of a killed mount
 	r.writeAndShutDown("without-helper", r.mnt)
 	want(t, "a mount without the helper", r.root(r.mount+" && umount "+r.mnt), 0,
 		"warning: umount.8. .*/sbin/umount.fuse.dfs is missing: run `dfs install-helpers`")

@@ -399,6 +399,7 @@ type Mount struct {
 func (c *Cluster) Mount(args ...string) *Mount {
 	c.t.Helper()
 	machine.Need(c.t, machine.FUSE)
+	c.limitMounts()
 	dir, err := os.MkdirTemp(c.Dir, "mnt-")
 	if err != nil {
 		c.t.Fatal(err)
@@ -470,6 +471,7 @@ func (m *Mount) cleanup() {
 	if tier.Unsuccessful(m.cluster.t) {
 		m.cluster.t.Logf("log of the mount at %s ends with:\n%s", m.Dir, Tail(m.Log, 40))
 	}
+	m.proc.signal(syscall.SIGCONT) // the unmount waits for the process
 	_ = syscall.Unmount(m.Dir, syscall.MNT_DETACH)
 	m.proc.Stop()
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/fuse"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -71,6 +73,7 @@ func (m *Mount) Wait(ctx context.Context) error {
 	e := &ending{Mount: m, sending: sending}
 	select {
 	case <-m.kernel.Done():
+		e.isStuck = m.kernel.HasHung()
 	case <-m.requests.stuck: // Done would wait for the stuck request
 		e.isStuck = true
 	case <-m.requests.shutdown:
@@ -182,6 +185,11 @@ func (e *ending) finishRescue() error {
 func (e *ending) detach() {
 	e.isAttached = false
 	dir := e.kernel.Dir()
+	if e.kernel.OnBlockDevice() {
+		// A detached clone keeps the file system until this process exits. Otherwise this thread would wait for the reply
+		// to DESTROY, and a SIGKILL of the process and its guard would leave it waiting for ever.
+		_, _ = unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	}
 	if err := e.kernel.Unmount(false); err != nil && fuse.Mounted(dir) {
 		e.log.Warn("stopping without an unmount: every access to the mount point will fail until it is unmounted",
 			"dir", dir, "cause", err, "next", "dfs umount "+dir)

@@ -30,7 +30,7 @@ type fileSystem interface {
 	// UpdateCopy brings the provisional copy of the unsent files up to date.
 	UpdateCopy() away.CopyState
 	SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino)
-	setMonitor(m *activity.Monitor)
+	setMonitor(m *activity.Monitor, c Config)
 	subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) notifying
 	connected() bool
 	// unsaved does not wait for the cluster.
@@ -51,10 +51,19 @@ func (s localServer) Close(ctx context.Context) error {
 	return err
 }
 
+// SyncMount also covers the stores through mappings, of which the kernel writes none back for an fsync of the root.
+func (s localServer) SyncMount(ctx context.Context) error {
+	if err := s.WriteBackMappings(ctx); err != nil {
+		return err
+	}
+	return s.FileServer.SyncMount(ctx)
+}
+
 func (s localServer) connected() bool { return s.LeaseLeft() > 0 }
 
 // setMonitor makes the file server report the mount's figures to the leader.
-func (s localServer) setMonitor(m *activity.Monitor) {
+func (s localServer) setMonitor(m *activity.Monitor, c Config) {
+	m.SyncOrSave = newSyncer(s, s.cluster.Link().Sending, c.QuorumWait).syncOrSave
 	m.DirtyBytes = func() uint64 { return uint64(s.Stats().PendingBytes) }
 	m.Unsaved = func() ([]byte, error) { return json.Marshal(s.unsaved()) }
 	s.SetCounters(func() lockstate.Counters {
@@ -75,7 +84,7 @@ func (thinClient) Shrunk(fs.Ino) bool                                        { r
 func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }
 func (thinClient) SyncMount(context.Context) error                           { return nil }
 func (thinClient) SetKernel(*fuse.Mount, func(fs.Ino) fs.Ino)                {}
-func (thinClient) setMonitor(*activity.Monitor)                              {}
+func (thinClient) setMonitor(*activity.Monitor, Config)                      {}
 func (thinClient) warnings(Config) []string                                  { return nil }
 
 func (t thinClient) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.IOKind) (int, error) {

@@ -32,7 +32,7 @@ func Unmount(ctx context.Context, dir string, opt UnmountOptions) error {
 		return err
 	}
 	if !fuse.Mounted(dir) {
-		return errors.New(errors.KindInvalid, "%s is not a dfs mount point (see: findmnt -t fuse.dfs)", dir)
+		return errors.New(errors.KindInvalid, "%s is not a dfs mount point (see: findmnt -t fuse.dfs,fuseblk.dfs)", dir)
 	}
 	switch err := settle(ctx, dir, opt.Wait); {
 	case opt.Force, isDead(err):
@@ -68,7 +68,7 @@ func detachAndFlush(ctx context.Context, dir string, wait time.Duration) error {
 // Remount sets the MS_* flags of the mount at dir. A mount that becomes read-only is flushed, for at most wait.
 func Remount(ctx context.Context, dir string, flags uintptr, wait time.Duration) error {
 	if !fuse.Mounted(dir) {
-		return errors.New(errors.KindInvalid, "%s cannot be remounted: it is not a dfs mount point (see: findmnt -t fuse.dfs)", dir)
+		return errors.New(errors.KindInvalid, "%s cannot be remounted: it is not a dfs mount point (see: findmnt -t fuse.dfs,fuseblk.dfs)", dir)
 	}
 	if err := unix.Mount("", dir, "", unix.MS_REMOUNT|flags, ""); err != nil {
 		return errors.New(errors.KindOf(err), "remounting %s: %w", dir, err)

@@ -63,7 +63,11 @@ func (m *Mount) keepCopy(ctx context.Context) {
 	for retry.Sleep(ctx, copyPoll) == nil {
 		m.fs.UpdateCopy()
 	}
-	for m.fs.UpdateCopy().Exists {
+	updateUntilGone(m.fs.UpdateCopy)
+}
+
+func updateUntilGone(updateCopy func() away.CopyState) {
+	for updateCopy().Exists {
 		time.Sleep(copyPollAfterwards)
 	}
 }

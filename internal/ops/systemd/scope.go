@@ -58,6 +58,9 @@ func LeaveLogin(ctx context.Context, dir string) error {
 	return nil
 }
 
+// FreezesBeforeSleep reports whether this process is in user.slice, which systemd-sleep freezes before the kernel syncs.
+func FreezesBeforeSleep() bool { return strings.HasPrefix(ownGroup(), "/user.slice/") }
+
 // managerAfterLogin returns the manager under which a process of a control group outlives its login. Unless a user
 // lingers, that user's manager ends with the last login, whereas most systems let a login's own processes stay.
 // A desktop's terminal is under that manager already. A service that is no desktop application keeps its processes.
