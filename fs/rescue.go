@@ -154,7 +154,7 @@ func (ss *session) keepLost() {
 // remains returns what would be left of the session if it ended now.
 func (ss *session) remains() rescue.Ended {
 	return rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry,
-		IsSuspect: ss.hasFailedCheck.Load()}
+		IsSuspect: ss.hasFailedCheck.Load(), Deferred: ss.s.deferredPages}
 }
 
 // keepName remembers the name of a node that is about to be forgotten.

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"time"
 
-	"dfs/internal/base/retry"
 	"dfs/internal/vocab/away"
 )
 
@@ -22,17 +21,22 @@ func (ss *session) loadUnsent() {
 }
 
 // awaitUnsent follows a rescue. It retires the rescued bundles, and later loads new ones. It reports whether the
-// session should look for files to rescue again.
+// session should look for files to rescue again, as it must when a write-back is refused.
 func (ss *session) awaitUnsent(ctx context.Context) bool {
 	spool, rescuer := ss.s.spool, ss.s.rescuer
-	if spool == nil {
-		return false
+	var poll <-chan time.Time
+	if spool != nil {
+		if spool.HasLoaded() && len(rescuer.Restrictions()) == 0 && ss.flush(ctx, 0) == nil && ctx.Err() == nil {
+			spool.Finish()
+		}
+		poll = time.After(unsentPoll)
 	}
-	if spool.HasLoaded() && len(rescuer.Restrictions()) == 0 && ss.flush(ctx, 0) == nil && ctx.Err() == nil {
-		spool.Finish()
-	}
-	if retry.Sleep(ctx, unsentPoll) != nil {
+	select {
+	case <-ctx.Done():
 		return false
+	case <-rescuer.HasPages():
+		return true
+	case <-poll:
 	}
 	if !ss.inContact() { // another mount may do better
 		return true

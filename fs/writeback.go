@@ -34,15 +34,17 @@ const (
 
 // writeBack is one write-back of the kernel.
 type writeBack struct {
-	h    *handle
-	data []byte
-	off  uint64
-	how  writing
+	h      *handle
+	data   []byte
+	off    uint64
+	how    writing
+	number uint64 // rises with each arrival
 }
 
 // deferredWrites has the deferred write-backs. Each pins its file's lock in the session under which it was sent.
 type deferredWrites struct {
-	emptied atomic.Pointer[chan struct{}] // closed when the queue is empty again; nil while it is
+	emptied  atomic.Pointer[chan struct{}] // closed when the queue is empty again; nil while it is
+	arrivals atomic.Uint64                 // counts all write-backs
 
 	mu       sync.Mutex
 	queue    []writeBack // oldest first
@@ -55,6 +57,7 @@ type repeatKey struct{}
 
 // writeBack writes the kernel's dirty pages, or defers them.
 func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
+	b.number = s.deferred.arrivals.Add(1)
 	b.how.sentUnder = s.cur.Load()
 	b.how.isOld = s.kernel.RefusesWriteBack(b.h.ino)
 	hasWaitRunOut := s.deferred.emptied.Load() != nil && !s.isInContact()
@@ -65,10 +68,19 @@ func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
 	if isUnanswered(err) && s.tryDefer(b) {
 		return b.off, nil
 	}
-	if err != nil {
-		s.writeBackFailed(b)
+	if err == nil {
+		return at, nil
 	}
+	if s.hasLostSession(b) || isUnanswered(err) {
+		s.rescuePages(b)
+	}
+	s.writeBackFailed(b)
 	return at, err
+}
+
+// hasLostSession reports whether the session has ended in which the pages of b may have become dirty.
+func (s *Server) hasLostSession(b writeBack) bool {
+	return b.how.isOld || b.how.sentUnder == nil || b.how.sentUnder != s.cur.Load()
 }
 
 // guardWriteBack is guardWrite for the kernel's dirty pages. In a dropout it waits like any change, so that a fence finds
@@ -177,6 +189,7 @@ func (s *Server) repeat(ctx context.Context, b writeBack) error {
 // deferredFailed also tells the file's descriptors, because the kernel has seen no error.
 func (s *Server) deferredFailed(b writeBack, cause error) {
 	s.log.Error("stores through a mapping could not be applied", "file", b.how.sentUnder.path(b.h.ino), "err", cause)
+	s.rescuePages(b)
 	s.writeBackFailed(b)
 	s.handles.each(func(h *handle) {
 		if h.ino != b.h.ino {
@@ -198,11 +211,17 @@ func (s *Server) awaitDeferred(ctx context.Context) error {
 	return s.await(ctx, *emptied, "waiting for the write-back of a mapping")
 }
 
-// logDeferred names the files whose write-backs end with the Server. The process may exit before they fail.
+// rescueDeferred is for the write-backs that end with the Server. The process may exit before they fail.
 func (s *Server) logDeferred() {
-	for ino, ss := range s.deferred.files() {
-		s.log.Error("unsaved stores through a mapping are lost", "file", ss.path(ino))
+	for _, b := range s.deferred.all() {
+		s.rescuePages(b)
 	}
+}
+
+func (d *deferredWrites) all() []writeBack {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.queue)
 }
 
 // advance removes the first write-back. It returns the next one, or else the handles that are due for their release.
@@ -254,6 +273,8 @@ func (d *deferredWrites) hasOld(ss *session, ino uint64) bool {
 // oldPages lists the files whose dirty pages date from the last session, and may still be written back. The next
 // session accepts those pages if it finds the file's ctime unchanged, and for as long as it then holds the file's lock.
 type oldPages struct {
+	mapped mappedFiles // for the rescue of the pages that are refused
+
 	mu    sync.Mutex
 	files map[uint64]mappedFile
 }
@@ -307,7 +328,7 @@ func (o *oldPages) verify(ctx context.Context, ss *session) {
 		})
 	}
 	if err := g.Wait(); err != nil {
-		ss.s.log.Warn("could not check an open file; stores through its mappings are lost", "err", err)
+		ss.s.log.Warn("could not check an open file; stores through its mappings are refused", "err", err)
 	}
 }
 

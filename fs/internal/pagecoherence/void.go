@@ -31,12 +31,9 @@ type voidFile struct {
 // AwaitVoid precedes a GETATTR, with nothing locked. If the kernel discards the reply, read(2) goes on with the pages of
 // the ended session, so those must be gone first. The wait is bounded, because their removal may wait for the cluster.
 func (k *Kernel) AwaitVoid(ino uint64) {
-	k.void.mu.Lock()
-	f := k.void.files[ino]
-	k.void.mu.Unlock()
-	if f != nil && k.Invalidator != nil {
+	if ended := k.VoidEnded(ino); ended != nil {
 		select {
-		case <-f.ended:
+		case <-ended:
 		case <-time.After(time.Second):
 		}
 	}
@@ -57,6 +54,17 @@ func (k *Kernel) SessionLost(open []uint64) Loss {
 		v.files[ino] = &voidFile{loss: v.last, ended: make(chan struct{})}
 	}
 	return v.last
+}
+
+// VoidEnded returns a channel that is closed when the file's old pages have left the kernel, or nil if they have already.
+// The channel stays open if another session ends first.
+func (k *Kernel) VoidEnded(ino uint64) <-chan struct{} {
+	k.void.mu.Lock()
+	defer k.void.mu.Unlock()
+	if f := k.void.files[ino]; f != nil && k.Invalidator != nil {
+		return f.ended
+	}
+	return nil
 }
 
 // RefusesWriteBack reports whether a write-back of the file must fail.

@@ -30,6 +30,8 @@
 //  5. It flushes, and only then forgets the file. If that session ends too, the next one looks whether the copy has its
 //     name, and otherwise starts again. The rescue's own operations are never rescued.
 //
+// The dirty pages of a mapping come later, when their write-back is refused. They join the file before step 3 (pages.go).
+//
 // What still waits when the mount ends passes to the next mount, through the local disk (spool.go, bundle.go). A
 // mount that may be killed writes such a bundle ahead of its end (provisional.go).
 //
@@ -43,4 +45,5 @@
 //
 // The cache bounds what one session can lose. Once the waiting files take heldBytesMax, Rescuer.IsFull holds. The file
 // server then makes each change durable before it replies, so a further session's end adds nothing.
+// The pages of mappings may take heldBytesMax more. Further ones are lost.
 package rescue

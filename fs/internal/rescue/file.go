@@ -28,7 +28,8 @@ type file struct {
 	writer User   // whose folder gets the copy
 	moves  []Move // of a note
 
-	isSuspect bool // see Ended
+	isSuspect bool  // see Ended
+	pageBytes int64 // the share of bytes that the pages of a mapping have brought
 
 	links    []Entry   // the names that it may have lost
 	versions []version // that the cluster may have, oldest first
@@ -97,6 +98,12 @@ func newFile(h *history, cache *blockcache.Cache, durable wal.Gen, spareBytes *i
 			}
 		}
 	})
+	f.addRest(cleared, attributes)
+	return f
+}
+
+// addRest adds what the inode has, and the durable part. It counts the file's memory.
+func (f *file) addRest(cleared []span, attributes cachedBlocks) {
 	if f.in.Flags&layout.FlagInline == 0 {
 		f.addDurableParts(cleared)
 	} else {
@@ -107,7 +114,6 @@ func newFile(h *history, cache *blockcache.Cache, durable wal.Gen, spareBytes *i
 	for _, p := range f.parts {
 		f.bytes += partBytes + int64(len(p.data))
 	}
-	return f
 }
 
 // addDurableParts adds what was in the file before the lost changes, and is neither cleared nor in memory.

@@ -72,6 +72,13 @@ func (k *Interlock) add(f *file) {
 	}
 }
 
+// replaced ends the protection of a waiting file for which another one has been added.
+func (k *Interlock) replaced(f *file) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.releaseSource(f)
+}
+
 // finish is called when the rescue of a file is durable.
 func (k *Interlock) finish(f *file) {
 	k.mu.Lock()

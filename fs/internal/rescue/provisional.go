@@ -24,13 +24,15 @@ func (r *Rescuer) Watch(remains func() Ended) {
 type mark struct {
 	journal     *Journal
 	changeCount uint64
+	writeBacks  uint64 // refused or deferred
 	unsentCount int
 }
 
 // isOutdatedBy reports whether the copy must be written again. Files that were sent matter only if they were the last,
 // or if the others may fit now.
 func (p *provisional) isOutdatedBy(now mark) bool {
-	hasChanges := now.journal != p.updated.journal || now.changeCount != p.updated.changeCount
+	hasChanges := now.journal != p.updated.journal || now.changeCount != p.updated.changeCount ||
+		now.writeBacks != p.updated.writeBacks
 	countMatters := now.unsentCount == 0 || p.updated.unsentCount == 0 || p.failure != nil
 	return hasChanges || countMatters && now.unsentCount != p.updated.unsentCount
 }
@@ -39,12 +41,14 @@ func (p *provisional) isOutdatedBy(now mark) bool {
 func (r *Rescuer) mark() mark {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	j := r.session().Journal
+	e := r.session()
+	deferred := len(e.Deferred())
+	j := e.Journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.forget(j.durable())
-	count := len(r.waiting) + len(r.restrictions) + len(j.order) + len(j.moves) + len(j.access)
-	return mark{journal: j, changeCount: j.changeCount, unsentCount: count}
+	count := len(r.waiting) + len(r.restrictions) + len(j.order) + len(j.moves) + len(j.access) + len(r.pages) + deferred
+	return mark{journal: j, changeCount: j.changeCount, writeBacks: r.writeBacks + uint64(deferred), unsentCount: count}
 }
 
 // unsent returns what the Rescuer would hold if the session ended now.
@@ -52,15 +56,24 @@ func (r *Rescuer) unsent() (storedChanges, []*file) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.session()
+	pages := r.pages.with(e.Deferred()) // before the Journal, to which a deferred write-back may pass
 	j := e.Journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var files []*file
+	l, files := r.newLoss(e.At), []*file(nil)
 	if !r.IsFull() { // see Take
-		_, files = r.collect(e, j.durable)
+		l, files = r.collect(e, j.durable)
+	}
+	if isTaken := j.files == nil; isTaken && r.lastLoss != nil {
+		l = r.lastLoss
+	}
+	files = slices.Concat(r.waiting, files)
+	for _, s := range pages.sorted() {
+		others, _, withPages := s.layOver(files, l)
+		files = append(others, withPages...)
 	}
 	restrictions := slices.Concat(r.restrictions, lostRestrictions(j.access, j.durable()))
-	return storedChanges{restrictions}, slices.Concat(r.waiting, files)
+	return storedChanges{restrictions}, files
 }
 
 // fileState tells the states of a file apart, and those of a note.
@@ -69,10 +82,11 @@ type fileState struct {
 	ctime       layout.Time
 	writer      User
 	moves       string
+	pageBytes   int64
 }
 
 func (f *file) state() fileState {
-	return fileState{f.in.Ino, f.in.Change, f.in.Ctime, f.writer, fmt.Sprint(f.moves)}
+	return fileState{f.in.Ino, f.in.Change, f.in.Ctime, f.writer, fmt.Sprint(f.moves), f.pageBytes}
 }
 
 // provisional is the Spool's provisional copy.

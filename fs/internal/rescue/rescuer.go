@@ -54,13 +54,20 @@ type Rescuer struct {
 	restrictions []Restriction
 	state        away.RescueState
 	session      func() Ended // see Watch
+	lastLoss     *loss        // gets the pages of mappings
+
+	pages      pageSets // that no waiting file has yet
+	pageBytes  int64    // of these and of the waiting files' pages; heldBytes lacks them, so they cannot make the Rescuer full
+	writeBacks uint64
+	hasPages   chan struct{}
 }
 
 // New returns a Rescuer without files.
 func New(opts away.RescueOptions, log *slog.Logger) *Rescuer {
 	host := strings.ReplaceAll(escape.Line(opts.Host), "/", "_")
 	limit := cmp.Or(opts.HeldBytesMax, heldBytesMax)
-	return &Rescuer{HeldBytesMax: limit, host: escape.Shorten(host, hostBytesMax), log: log}
+	return &Rescuer{HeldBytesMax: limit, host: escape.Shorten(host, hostBytesMax), log: log,
+		pages: pageSets{}, hasPages: make(chan struct{}, 1)}
 }
 
 // IsFull reports whether the Rescuer takes no more files. It becomes true only in Take, and so between two sessions.
@@ -75,6 +82,8 @@ type Ended struct {
 	EntryOf func(ino uint64) (Entry, bool)
 	// IsSuspect says that the session's memory has failed a check.
 	IsSuspect bool
+	// Deferred returns the write-backs that have succeeded and are not in the Journal yet. Only a provisional copy asks.
+	Deferred func() []Pages
 }
 
 // Take copies the lost files out of an ended session, whose cache may be closed afterwards.
@@ -92,6 +101,7 @@ func (r *Rescuer) Take(e Ended) {
 		return
 	}
 	l, files := r.collect(e, func() wal.Gen { return durable })
+	r.lastLoss = l
 	for _, f := range files {
 		r.hold(f)
 	}
@@ -111,7 +121,7 @@ func (r *Rescuer) collect(e Ended, durable func() wal.Gen) (l *loss, files []*fi
 	slices.SortFunc(lost, func(a, b *history) int {
 		return cmp.Or(cmp.Compare(a.in.Size, b.in.Size), cmp.Compare(a.in.Ino, b.in.Ino))
 	})
-	l = &loss{name: strings.TrimSpace(e.At.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
+	l = r.newLoss(e.At)
 	paths := newPlaces(e.EntryOf)
 	spareBytes := min(cleanBytesMax, (r.HeldBytesMax-r.heldBytes.Load())/2)
 	if e.IsSuspect { // the cluster has a better copy of each clean block
@@ -143,11 +153,21 @@ func (r *Rescuer) collect(e Ended, durable func() wal.Gen) (l *loss, files []*fi
 	return l, files
 }
 
+func (r *Rescuer) newLoss(at time.Time) *loss {
+	return &loss{name: strings.TrimSpace(at.Format("2006-01-02 15.04.05 ") + r.host), folders: map[uint32]folder{}}
+}
+
 // hold adds a waiting file. The caller holds r.mu.
 func (r *Rescuer) hold(f *file) {
 	r.waiting = append(r.waiting, f)
-	r.heldBytes.Add(f.bytes)
+	r.count(f, 1)
 	r.Interlock.add(f)
+}
+
+// count adds the memory of a file, or subtracts it with the sign -1. The caller holds r.mu.
+func (r *Rescuer) count(f *file, sign int64) {
+	r.heldBytes.Add(sign * (f.bytes - f.pageBytes))
+	r.pageBytes += sign * f.pageBytes
 }
 
 // Inodes returns the inode numbers of the waiting files.
@@ -165,14 +185,26 @@ func (r *Rescuer) files() []*file {
 	return slices.Clone(r.waiting)
 }
 
+func (r *Rescuer) isIdle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.waiting) == 0 && len(r.pages) == 0
+}
+
 // State describes the rescues so far.
 func (r *Rescuer) State() away.RescueState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := r.state
-	state.Waiting.Count = len(r.waiting)
-	for _, f := range r.waiting[:min(len(r.waiting), NamesMax)] {
-		state.Waiting.First = append(state.Waiting.First, f.path.String())
+	state.Waiting = summary(r.waiting)
+	for _, s := range r.pages.sorted() {
+		if slices.ContainsFunc(r.waiting, func(f *file) bool { return f.in.Ino == s.in.Ino }) {
+			continue
+		}
+		state.Waiting.Count++
+		if len(state.Waiting.First) < NamesMax {
+			state.Waiting.First = append(state.Waiting.First, s.path.String())
+		}
 	}
 	return state
 }
@@ -180,13 +212,15 @@ func (r *Rescuer) State() away.RescueState {
 // Run rescues the waiting files. It returns when none is left, or when ctx ends with the session. The Run of the
 // session before must have returned.
 func (r *Rescuer) Run(ctx context.Context, s Session) {
-	if len(r.files()) == 0 {
+	if r.isIdle() {
 		return
 	}
 	w := &worker{Session: s, interlock: &r.Interlock, entries: map[uint64]Entry{},
 		in: make([]byte, chunkBytes), out: make([]byte, chunkBytes)}
 	backoff := retry.Backoff{Min: pauseMin, Max: pauseMax}
 	for {
+		s.AwaitPages(ctx)
+		r.holdPages()
 		err := r.attempt(ctx, w)
 		if ctx.Err() != nil {
 			return
@@ -247,7 +281,7 @@ func (r *Rescuer) finish(ctx context.Context, batch []*file, rescued map[string]
 	r.state.Folder = cmp.Or(folder, r.state.Folder)
 	r.waiting = slices.DeleteFunc(r.waiting, func(f *file) bool { return done[f] })
 	for _, f := range batch {
-		r.heldBytes.Add(-f.bytes)
+		r.count(f, -1)
 	}
 }
 
@@ -274,6 +308,6 @@ func (r *Rescuer) noteResult(err error) {
 	if cause := err.Error(); cause != r.state.Cause {
 		r.state.Cause = cause
 		r.log.Error("files cannot be rescued yet; they stay in memory while this mount tries again",
-			"files", len(r.waiting), "bytes", r.heldBytes.Load(), "cause", cause)
+			"files", len(r.waiting), "bytes", r.heldBytes.Load()+r.pageBytes, "cause", cause)
 	}
 }

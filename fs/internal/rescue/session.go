@@ -57,4 +57,6 @@ type Copy interface {
 type Session interface {
 	Source
 	Target
+	// AwaitPages waits until the kernel has sent its old pages, or has paused. So a file gets one copy with all of them.
+	AwaitPages(ctx context.Context)
 }

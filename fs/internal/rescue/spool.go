@@ -183,6 +183,7 @@ func (s *Spool) Save() (left away.Unsent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hasSaved = true
+	s.r.holdPages()
 	waiting := s.r.files()
 	left = s.saveFresh(storedChanges{s.r.Restrictions()}, s.fresh(waiting))
 	for _, b := range s.loaded {
