@@ -212,7 +212,7 @@ func (s *Server) awaitDeferred(ctx context.Context) error {
 }
 
 // rescueDeferred is for the write-backs that end with the Server. The process may exit before they fail.
-func (s *Server) logDeferred() {
+func (s *Server) rescueDeferred() {
 	for _, b := range s.deferred.all() {
 		s.rescuePages(b)
 	}
