@@ -28,7 +28,7 @@ var flagOptions = map[string]string{
 	"cache": "=SIZE", "cache-blocks": "=N", "lease": "=TIME", "quorum-wait": "=TIME", "wait": "=TIME", "stuck-after": "=TIME",
 	"log": "=FILE", "log-level": "=LEVEL", "log-format": "=FORMAT", "http": "=ADDR", "only-me": "", "blkdev": "", "trace": "",
 	"config": "=DIR", "subdir": "=PATH", "tree-name": "=NAME", "idmap": "", "notify": "", "discard-unsent": "",
-	"end-on-fence": "",
+	"end-on-fence": "", "shared-mmap": "",
 }
 
 // ignoredOptions state a default, or are meant for mount(8) and systemd.

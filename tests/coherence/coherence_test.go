@@ -86,7 +86,7 @@ func (w *world) runDivided(t *testing.T) {
 	w.run(t, "crossed", 0.1, 3*time.Minute, w.testCrossed)
 	runs := fsxRuns{changing: w.share.of(1000 / shorter()), staying: w.share.of(19_000 / shorter()), part: 0.15}.asked()
 	w.run(t, "fsx", runs.part, runs.limit(), runs.test)
-	thin := w.cluster.Mount("-o", "via")
+	thin := w.cluster.Mount("-o", "via,shared-mmap")
 	w.mounts = append(w.mounts, thin)
 	beside := &world{share: w.share, mounts: w.mounts, dirs: []string{w.dirs[0], thin.Dir}}
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)

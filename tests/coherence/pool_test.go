@@ -30,7 +30,7 @@ func TestPool(t *testing.T) {
 	tier.Long(t)
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"},
 		Pool: &harness.Pool{DiskBytes: poolDiskBytes}})
-	w := &world{mounts: []*harness.Mount{c.Mount(), c.Mount("--cache-blocks=64"), c.Mount("-o", "via")}}
+	w := &world{mounts: []*harness.Mount{c.Mount(), c.Mount("--cache-blocks=64"), c.Mount("-o", "via,shared-mmap")}}
 	for _, m := range w.mounts {
 		w.dirs = append(w.dirs, m.Dir)
 	}

@@ -23,7 +23,7 @@ func TestStackingCalls(t *testing.T) {
 	machine.Need(t, machine.FUSE, machine.Mounts)
 	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
 	own := c.Mount()
-	for kind, m := range map[string]*harness.Mount{"own": own, "thin": c.Mount("-o", "via")} {
+	for kind, m := range map[string]*harness.Mount{"own": own, "thin": c.Mount("-o", "via,shared-mmap")} {
 		t.Run(kind+"-handles", func(t *testing.T) { fileHandles(t, m) }) // first: a script's thread may keep the mount busy
 		compare(t, m, kind+"-whiteouts", whiteouts)
 		compare(t, m, kind+"-overlay", overlayUpper)

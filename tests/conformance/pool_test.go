@@ -100,7 +100,7 @@ func TestPool(t *testing.T) {
 	c := harness.Start(t, harness.Options{TLS: true, Pool: &harness.Pool{DiskBytes: poolDiskBytes}})
 	own, local := c.Mount(), localDir(t)
 	var cases []pooledCase
-	for kind, m := range map[string]*harness.Mount{"own": c.Mount(), "thin": c.Mount("-o", "via")} {
+	for kind, m := range map[string]*harness.Mount{"own": c.Mount(), "thin": c.Mount("-o", "via,shared-mmap")} {
 		for name, call := range pooledCalls {
 			for i, span := range pooledSpans {
 				file := fmt.Sprint(kind, "-", name, "-", i)

@@ -104,7 +104,7 @@ func TestSparse(t *testing.T) {
 func TestSeekMapped(t *testing.T) {
 	machine.Need(t, machine.FUSE)
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
-	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("-o", "via")} {
+	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("-o", "via,shared-mmap")} {
 		t.Run(name, func(t *testing.T) { seekMapped(t, m.Path(name)) })
 	}
 }

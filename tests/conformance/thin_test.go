@@ -30,7 +30,7 @@ func TestThinMount(t *testing.T) {
 	end := time.Now().Add(soak.Time())
 	skip := func(name string) bool { return thinDiffers[name] || thinSlow[name] && !time.Now().Before(end) }
 	c := harness.Start(t, harness.Options{Args: []string{"--allow-ids", "all"}})
-	m := c.Mount("-o", "via")
+	m := c.Mount("-o", "via,shared-mmap")
 	for _, scripts := range []map[string]func(*script){dataScripts, nameScripts, attrScripts} {
 		for _, name := range slices.Sorted(maps.Keys(scripts)) {
 			if !skip(name) {
@@ -41,7 +41,7 @@ func TestThinMount(t *testing.T) {
 	for _, where := range []struct {
 		name          string
 		first, second *harness.Mount
-	}{{"one mount", m, m}, {"two mounts", m, c.Mount("-o", "via")}, {"beside a mount", m, c.Mount()}} {
+	}{{"one mount", m, m}, {"two mounts", m, c.Mount("-o", "via,shared-mmap")}, {"beside a mount", m, c.Mount()}} {
 		for name, f := range map[string]func(a, b *process){"posix": posixLocks, "descriptors": descriptorLocks, "waiting": waitingLocks} {
 			t.Run("locks "+name+", "+where.name, func(t *testing.T) {
 				file := strings.ReplaceAll(where.name, " ", "-") + "-" + name

@@ -22,7 +22,7 @@ func TestPooledFileCalls(t *testing.T) {
 	s := newSite(t, testcluster.Options{NodeFlags: []string{"--capacity", "16M"}, Copies: 2})
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
-	local, mounts := t.TempDir()+"/f", map[string]*harness.Mount{"full": s.mount, "thin": s.Mount("-o", "via")}
+	local, mounts := t.TempDir()+"/f", map[string]*harness.Mount{"full": s.mount, "thin": s.Mount("-o", "via,shared-mmap")}
 	must(t, os.WriteFile(local, data, 0o600))
 	s.changeFile(local)
 	want, err := os.ReadFile(local)

@@ -25,7 +25,7 @@ func TestMappedStoresOfFullStore(t *testing.T) {
 	const size = 24 << 20
 	c := harness.Start(t, harness.Options{Args: []string{"--capacity", "16M", "--allow-ids", "all"}})
 	reader := c.Mount()
-	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("--via")} {
+	for name, m := range map[string]*harness.Mount{"mount": c.Mount(), "thin": c.Mount("--shared-mmap", "--via")} {
 		for how, piece := range map[string]int{"often": 1 << 20, "once": size, "read elsewhere": 1 << 20} {
 			t.Run(name+" "+how, func(t *testing.T) {
 				ballast := m.Path("ballast")

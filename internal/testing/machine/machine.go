@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,17 +24,18 @@ type Feature func() error
 // The features of the kernel. Tests use all of them as root. Root in a container may have a device or a namespace, and
 // yet lack the right to use it, so most of these are tried out.
 var (
-	Root        Feature = isRoot
-	Mounts              = all(Root, trial("the right to mount", 0, "mount -t tmpfs none ."))
-	FUSE                = all(Mounts, device("FUSE", fuseDevice), mountsFUSE)
-	UserMounts          = all(FUSE, Program("fusermount3"), trial("mounts by users", 0, mountAsUser))
-	LoopDevices         = all(Mounts, Program("losetup"), Program("mkfs.ext4"), trial("loop devices", 0, mountImage))
-	XFS                 = all(LoopDevices, Program("mkfs.xfs"), fileSystem("xfs"))
-	Btrfs               = all(LoopDevices, Program("mkfs.btrfs"), fileSystem("btrfs"))
-	Encryption          = all(LoopDevices, ext4Encryption)
-	Namespaces          = all(Mounts, Program("ip"), trial("network namespaces", syscall.CLONE_NEWNET, "ip link set lo up"))
-	TUN                 = all(Namespaces, trial("TUN devices", syscall.CLONE_NEWNET, "ip tuntap add mode tun"))
-	Containers          = all(Namespaces, fileSystem("overlay"), trial("PID namespaces", syscall.CLONE_NEWPID, mountProc))
+	Root              Feature = isRoot
+	Mounts                    = all(Root, trial("the right to mount", 0, "mount -t tmpfs none ."))
+	FUSE                      = all(Mounts, device("FUSE", fuseDevice), mountsFUSE)
+	UserMounts                = all(FUSE, Program("fusermount3"), trial("mounts by users", 0, mountAsUser))
+	LoopDevices               = all(Mounts, Program("losetup"), Program("mkfs.ext4"), trial("loop devices", 0, mountImage))
+	SyncReachesMounts         = all(FUSE, LoopDevices, Linux(6, 18))
+	XFS                       = all(LoopDevices, Program("mkfs.xfs"), fileSystem("xfs"))
+	Btrfs                     = all(LoopDevices, Program("mkfs.btrfs"), fileSystem("btrfs"))
+	Encryption                = all(LoopDevices, ext4Encryption)
+	Namespaces                = all(Mounts, Program("ip"), trial("network namespaces", syscall.CLONE_NEWNET, "ip link set lo up"))
+	TUN                       = all(Namespaces, trial("TUN devices", syscall.CLONE_NEWNET, "ip tuntap add mode tun"))
+	Containers                = all(Namespaces, fileSystem("overlay"), trial("PID namespaces", syscall.CLONE_NEWPID, mountProc))
 )
 
 // Need leaves the test out unless the machine has all these features.
@@ -55,6 +57,19 @@ func Program(name string) Feature {
 	return func() error {
 		if _, err := exec.LookPath(name); err != nil {
 			return fmt.Errorf("needs the program %s", name)
+		}
+		return nil
+	}
+}
+
+// Linux is the feature of running at least that version of the kernel.
+func Linux(major, minor int) Feature {
+	return func() error {
+		release, _ := os.ReadFile("/proc/sys/kernel/osrelease") // an unknown version counts as old
+		version := make([]int, 2)
+		_, err := fmt.Sscanf(string(release), "%d.%d", &version[0], &version[1])
+		if err != nil || slices.Compare(version, []int{major, minor}) < 0 {
+			return fmt.Errorf("needs Linux %d.%d", major, minor)
 		}
 		return nil
 	}
