@@ -25,13 +25,6 @@ const (
 	hangPatience = 20 * time.Second
 )
 
-func syncReachesBlockDevices() error {
-	if err := checkSyncReachesBlockDevice(kernelRelease()); err != nil {
-		return fmt.Errorf("needs a newer kernel: %w", err)
-	}
-	return nil
-}
-
 // mountOnLoopDevice is the process of a blockMount. Each line of its input takes or frees the lock that all requests need.
 func mountOnLoopDevice(dir string, guarded bool) {
 	o := Options{Source: "block", BlockDevice: true, Logger: slog.New(slog.DiscardHandler)}
@@ -67,7 +60,7 @@ type blockMount struct {
 }
 
 func startBlockMount(t *testing.T, guarded string, namespaces uintptr) *blockMount {
-	machine.Need(t, machine.FUSE, machine.LoopDevices, syncReachesBlockDevices)
+	machine.Need(t, machine.SyncReachesMounts)
 	m := &blockMount{t: t, dir: t.TempDir()}
 	m.cmd = exec.Command("/proc/self/exe", m.dir, guarded)
 	m.cmd.Env = append(os.Environ(), guardRole+"=block")

@@ -4,7 +4,7 @@
 # replace_all_boxes leaves only the desktop and the vault as they were.
 replace_all_boxes() {
 	local name
-	on desk 'systemctl disable --now dfs-mount@mnt-dfs && umount --all --types fuse.dfs && sed -i /dfs/d /etc/fstab'
+	on desk 'systemctl disable --now dfs-mount@mnt-dfs && umount --all --types fuse.dfs,fuseblk.dfs && sed -i /dfs/d /etc/fstab'
 	# shellcheck disable=SC2086 # a list
 	pull_plug $voters
 	voters="box1 box2 tiny"

@@ -102,7 +102,7 @@ outlive_login() {
 	session=$(tail -n 1 "$out/run/output")
 	on box4 "systemctl stop session-$session.scope"
 	figure "$1, mounts lost with their login" "$(on box4 'sync /mnt/dfs/large && echo 0 || echo 1')" 0
-	on box4 'umount --all --types fuse.dfs'
+	on box4 'umount --all --types fuse.dfs,fuseblk.dfs'
 }
 
 step_laptop() {

@@ -51,18 +51,11 @@ func (s localServer) Close(ctx context.Context) error {
 	return err
 }
 
-// SyncMount also covers the stores through mappings, of which the kernel writes none back for an fsync of the root.
-func (s localServer) SyncMount(ctx context.Context) error {
-	if err := s.WriteBackMappings(ctx); err != nil {
-		return err
-	}
-	return s.FileServer.SyncMount(ctx)
-}
-
 func (s localServer) connected() bool { return s.LeaseLeft() > 0 }
 
 // setMonitor makes the file server report the mount's figures to the leader.
 func (s localServer) setMonitor(m *activity.Monitor, c Config) {
+	m.WriteBackMappings = s.WriteBackMappings
 	m.SyncOrSave = newSyncer(s, s.cluster.Link().Sending, c.QuorumWait).syncOrSave
 	m.DirtyBytes = func() uint64 { return uint64(s.Stats().PendingBytes) }
 	m.Unsaved = func() ([]byte, error) { return json.Marshal(s.unsaved()) }
