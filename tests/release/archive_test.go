@@ -16,7 +16,7 @@ import (
 // archivedDir stands for a site's directory in an archive of openSite.
 const archivedDir = "/archived-site"
 
-// The numbers for the storedAddresses of the archives of 0.4 to 0.7. The lower ones belong to older archives.
+// The numbers for the storedAddresses of the archives of 0.4 to 0.8. The lower ones belong to older archives.
 const (
 	paritySite = 6 + iota
 	conversionSite
@@ -25,9 +25,12 @@ const (
 	encryptedSite
 	absenceSite
 	oneBoxSite
+	standbySite
+	oldStoreSite
 )
 
-// lifetimeFiles has the files for longLivedRelease, by the release's version.
+// lifetimeFiles has the files for longLivedRelease, by the release's version. The archives of 0.8 need no such
+// change: they have only the certificate of a member, which renews it even after its expiry.
 var lifetimeFiles = map[string][]string{
 	"0.4": {"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"},
 	"0.5": {"internal/auth/pki/ca.go", "internal/serve/davd/certificate.go", "internal/serve/davd/cookies.go"},
@@ -57,10 +60,15 @@ func archiveSite(t *testing.T, r harness.Release, name string, fill func(s *site
 	t.Helper()
 	archive := filepath.Join("testdata", r.Version, name+".tar.xz")
 	if recording(archive) {
-		s := newSite(t, longLivedRelease(t, r, lifetimeFiles[r.Version]...))
-		fill(s)
-		s.changePaths(s.dir, archivedDir)
-		pack(t, archive, s.dir, "--exclude=data/ballast", ".")
+		recordApart(t, func(t *testing.T) {
+			s := newSite(t, r.Binary(t))
+			if files := lifetimeFiles[r.Version]; files != nil {
+				s.binary = longLivedRelease(t, r, files...)
+			}
+			fill(s)
+			s.changePaths(s.dir, archivedDir)
+			pack(t, archive, s.dir, "--exclude=data/ballast", ".")
+		})
 	}
 	return archive
 }

@@ -19,7 +19,7 @@ func TestCatchUpWithSnapshots(t *testing.T) {
 	bothWays(t, []harness.Release{harness.Release06}, func(t *testing.T, b builds) { missANight(t, b) })
 	t.Run("this build alone", func(t *testing.T) {
 		current := harness.Binary(t)
-		if bytes := missANight(t, builds{current, current, current}); bytes > editedBytes/32 {
+		if bytes := missANight(t, builds{release: current, first: current, second: current}); bytes > editedBytes/32 {
 			t.Errorf("%d bytes were fetched for a few edits", bytes)
 		}
 	})

@@ -18,9 +18,7 @@ import (
 func checkBinary(t *testing.T, name string, facts func(t *testing.T, binary string) []string) {
 	t.Helper()
 	released := recorded(t, promised.Version+"/"+name, func() (released []string) {
-		if !t.Run("record", func(t *testing.T) { released = facts(t, promised.Binary(t)) }) { // its processes end with it
-			t.FailNow()
-		}
+		recordApart(t, func(t *testing.T) { released = facts(t, promised.Binary(t)) })
 		return released
 	})
 	checkPromised(t, released, facts(t, harness.Binary(t)))
@@ -118,6 +116,9 @@ var commandLines = []string{
 	"mount -f -o auto,noauto,user,nouser,users,nofail,_netdev,defaults,allow_other,default_permissions UP missing",
 	"mount -f -o cache=1G,lease=5s,quorum-wait=0,wait=1m30s,stuck-after=1h,log=log,x-any,comment=any UP missing",
 	"mount -f -o via UP missing",
+	"mount -f -o blkdev,cache-blocks=256,config=none,discard-unsent,end-on-fence,idmap,notify,only-me UP missing",
+	"mount -f -o allow-suid,allow-dev,http=127.0.0.1:0,log-format=json,log-level=debug,trace,tree-name=.tree UP missing",
+	"mount -f -o subdir=/ UP missing",
 }
 
 func TestExitCodes(t *testing.T) {

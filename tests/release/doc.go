@@ -1,15 +1,17 @@
-// Package release tests that this build stays compatible with every release in harness.Releases.
+// Package release tests dfs's two promises: what the manual of release 0.8 shows keeps working, and what any release in
+// harness.Releases has stored opens.
 //
-// # Interfaces
+// # The interface
 //
-// The text files in testdata/VERSION list what a release offered, one fact to a line: its exported Go API, commands and
-// flags, exit codes, JSON fields and RPCs. A test derives the same kind of facts from this build and fails for each
-// recorded line that is missing. Additions pass. An interface is a single line, so a new method changes that line.
+// The text files in testdata/0.8 list what that release offered, one fact to a line: its commands and flags, exit codes,
+// JSON fields, and the Go API of posixclient and admin. A test derives the same kind of facts from this build and fails
+// for each recorded line that is missing. Additions pass. RPCs and the other packages are not recorded.
+// For a break from which users gain, delete its lines, and put the upgrade step into the changelog.
 //
 // # Stored data
 //
 // Each archive in testdata holds the data directories of a cluster that the release wrote. This build must open them,
-// pass fsck and return the recorded contents. The release must do the same with directories that this build writes.
+// pass fsck and return the recorded contents.
 // The archive of 0.2 adds snapshots, TLS configurations, and a plain and an encrypted backup chain. That of 0.3
 // has a pool with its disks, a storage node, quotas, jobs, notifications, and a plain and an encrypted repository.
 // Release 0.4 has three: a pool with parity, a pool in mid-conversion, and accounts with a share's state.
@@ -17,11 +19,12 @@
 // That of 0.6 has a rescued file and the mark of a lapsed session.
 // That of 0.7 is a lone box with a pool across its disks. It has a revived, a zeroed and an unsent file, the results of
 // scheduled checks, and backups that have passed fsck.
+// Release 0.8 has two: a lone box with a standby and backups, and a store that is marked as old, beside the newer one.
 //
 // # The wire
 //
-// Nodes, mounts, thin clients and operator commands of both builds run against each other.
-// A lone box changes between this build and release 0.7, which knows no standby.
+// Nodes, mounts, thin clients and operator commands of this build and of 0.8 run against each other, as in a rolling
+// upgrade. The older releases take turns at such tests, although nothing is promised for their programs.
 //
 // # The release's binary
 //

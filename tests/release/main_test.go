@@ -31,6 +31,14 @@ func recording(path string) bool {
 	return *record == version
 }
 
+// recordApart runs the release in a subtest, so that its processes and mounts are gone before this build starts.
+func recordApart(t *testing.T, run func(t *testing.T)) {
+	t.Helper()
+	if !t.Run("record", run) {
+		t.FailNow()
+	}
+}
+
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // releaseBinary is binaryInTurn for the oldest release.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -56,7 +57,7 @@ func TestOpensReleasedOneBox(t *testing.T) {
 		s := unpackSite(t, archive, binary)
 		s.keepOwnUnsentFiles()
 		for _, disk := range oneBoxDisks {
-			s.moveToOwnFileSystem(disk)
+			s.moveToOwnFileSystem(disk, tightDiskBytes)
 		}
 		s.startNodes(siteNodes[0])
 		s.waitVoters(1)
@@ -77,19 +78,19 @@ func (s *site) keepOwnUnsentFiles() {
 }
 
 // moveToOwnFileSystem mounts a copy of a directory over it, because two disks of a node cannot share a file system.
-func (s *site) moveToOwnFileSystem(name string) {
+func (s *site) moveToOwnFileSystem(name string, bytes int) {
 	s.t.Helper()
-	dir, own := s.path(name), smalldisk.New(s.t, "64m")
+	dir, own := s.path(name), smalldisk.New(s.t, strconv.Itoa(bytes))
 	smalldisk.Run(s.t, "cp", "-aT", dir, own)
 	smalldisk.Run(s.t, "mount", "--bind", own, dir)
 	s.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) }) // fails if the disk has died
 }
 
-func (s *site) addOwnDisks(names ...string) {
+func (s *site) addOwnDisks(bytes int, names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		must(s.t, os.Mkdir(s.path(name), 0o755))
-		s.moveToOwnFileSystem(name)
+		s.moveToOwnFileSystem(name, bytes)
 		s.run("disk add " + s.path(name))
 	}
 }
@@ -99,7 +100,7 @@ func (s *site) fillOneBox(address string) {
 	s.t.Helper()
 	s.keepOwnUnsentFiles()
 	s.found(address)
-	s.addOwnDisks("disk-1", "disk-2", "disk-3")
+	s.addOwnDisks(tightDiskBytes, "disk-1", "disk-2", "disk-3")
 	s.waitDisks(3)
 	s.runAll("pool enable --parity 1 --across disks --store-is-mirrored", "upgrade finish --revival")
 	s.leaveZeroedFile()
@@ -132,7 +133,7 @@ func (s *site) leaveZeroedFile() {
 			return err == nil
 		})
 	}
-	s.addOwnDisks(oneBoxDisks[:2]...)
+	s.addOwnDisks(tightDiskBytes, oneBoxDisks[:2]...)
 	s.waitDisks(3)
 	s.run("fsck --repair")
 	s.removeSnapshots() // they have lost data too

@@ -41,6 +41,9 @@ func salvageCases(tree []string) []salvageCase {
 			expect.Content(t, filepath.Join(dir, "shared"), "second")
 		}},
 		{archive: "0.7/one-box", flags: "--store a/data --disk disk-3 --disk disk-4", check: checkEarlyFiles, hasEarly: true},
+		{archive: "0.8/standby", flags: "--store a/data --disk disk-1 --disk disk-2", check: hasTree, hasEarly: true},
+		{archive: "0.8/standby", flags: "--disk disk-2 --disk disk-3", check: hasTree, hasEarly: true},
+		{archive: "0.8/old-store", flags: "--store newer/data --disk disk-1 --disk disk-2", check: hasTree, hasEarly: true},
 	}
 	for _, f := range fixtures {
 		cases = append(cases, salvageCase{archive: "0.1/" + f.name, flags: "--store node-b", check: hasTree})

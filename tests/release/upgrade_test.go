@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -89,7 +90,40 @@ func appendRecords(t *testing.T, path string) (stop func() []byte) {
 	return stop
 }
 
-// TestRollingUpgrade takes the release's cluster to this build under a writer, back, and forward again. Then it
+// TestDocumentedUpgrade follows the manual's steps on three boxes with TLS and parity, and then goes back. A full and a
+// thin mount of the build that is being replaced write throughout.
+func TestDocumentedUpgrade(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Release: promised})
+	want := map[string]string{}
+	for _, step := range []struct{ name, binary string }{{"upgrade", harness.Binary(t)}, {"rollback", promised.Binary(t)}} {
+		full, thin := c.Mount(), c.Mount("-o", "via")
+		want[step.name] = harness.WriteRandom(t, full.Path(step.name), step.name, 1, bulkBytes)
+		stopFull, stopThin := appendRecords(t, full.Path("full")), appendRecords(t, thin.Path("thin"))
+		for _, n := range c.Nodes {
+			restartAs(t, c.Cluster, step.binary, n)
+			c.Run("status", "--wait-healthy")
+		}
+		remounted := c.Mount()
+		checkFile(t, remounted.Path("full"), stopFull())
+		checkFile(t, remounted.Path("thin"), stopThin())
+		for _, name := range []string{"full", "thin"} {
+			must(t, os.Remove(remounted.Path(name)))
+		}
+		harness.SameTree(t, "after the "+step.name, want, harness.Hashes(t, remounted.Dir))
+		for _, m := range []*harness.Mount{full, thin, remounted} {
+			m.Unmount()
+		}
+		if s := upgradeStatus(t, c.Cluster); len(s.Blockers) > 0 {
+			t.Errorf("after the %s: %+v", step.name, s)
+		}
+		c.Run("scrub")
+		c.Check()
+	}
+}
+
+// TestRollingUpgrade takes a cluster of 0.1 to this build under a writer, back, and forward again. Then it
 // finishes the upgrade, after which only the release's thin clients are served.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Long(t)

@@ -15,7 +15,10 @@ import (
 )
 
 // builds are the binaries of a test that mixes two builds.
-type builds struct{ release, first, second string }
+type builds struct {
+	release, first, second string
+	version                string // of the release
+}
 
 // start starts a cluster of the first binary. The release founds it, so it uses only the release's features.
 func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster {
@@ -33,20 +36,15 @@ func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, 
 	for _, r := range releases {
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
-			bothWaysWith(t, r, test)
-		})
-	}
-}
-
-// bothWaysWith is bothWays for one release.
-func bothWaysWith(t *testing.T, r harness.Release, test func(t *testing.T, b builds)) {
-	release, current := binaryInTurn(t, r), harness.Binary(t)
-	for name, b := range map[string]builds{
-		"release first": {release, release, current}, "this build first": {release, current, release},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, b)
+			release, current := binaryInTurn(t, r), harness.Binary(t)
+			for name, b := range map[string]builds{
+				"release first": {release, release, current, r.Version}, "this build first": {release, current, release, r.Version},
+			} {
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					test(t, b)
+				})
+			}
 		})
 	}
 }
