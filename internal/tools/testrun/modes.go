@@ -70,7 +70,7 @@ func planCheck(packages []testPackage, _ bool) []stage {
 	api := []string{only("TestGoAPI")}
 	return []stage{
 		{title: "the quick unit tests", jobs: []job{{module: rootModule, packages: units, flags: []string{"-short"}, env: env}}},
-		{title: "the released API", jobs: []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
+		{title: "the documented API", jobs: []job{{module: rootModule, packages: []string{"./tests/release"}, flags: api, env: env}}},
 	}
 }
 
