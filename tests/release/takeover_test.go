@@ -21,19 +21,27 @@ func TestMountTakesOver(t *testing.T) {
 		c := b.start(t, 1)
 		oneAtATime.Lock()
 		defer oneAtATime.Unlock()
-		m, connection := mountWithHighNumber(t, c, "--lease", "2m")
+		flags := []string{"--lease", "2m"}
+		if b.first != b.release {
+			flags = append(flags, plainFUSE)
+		}
+		m, connection := mountWithHighNumber(t, c, flags...)
 		checkSharing(t, "before", m)
 		m.Kill()
 		harness.Eventually(t, time.Minute, "the kernel to free the killed mount's connection", func() bool {
 			return !fuse.Lingers(connection)
 		})
 		c.UseBinary(b.second)
+		m.DropFlag(plainFUSE) // release 0.1 lacks it
 		m.Start()
 		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
 		must(t, err)
 		m.Unmount()
 	})
 }
+
+// plainFUSE keeps a mount off a loop device, whose number mountWithHighNumber cannot raise.
+const plainFUSE = "--blkdev=false"
 
 // skippedDevices exceeds the number of mounts that all tests have at one time.
 const skippedDevices = 500
