@@ -122,6 +122,7 @@ const (
 	WarnKeyUpkeep    = verdict.WarnKeyUpkeep
 	WarnNonMember    = verdict.WarnNonMember // its Subject is the id of a node that has not finished its join
 	WarnRescued      = verdict.WarnRescued   // its Subject is the path of a user's directory in the rescue folder
+	WarnRefused      = verdict.WarnRefused   // its Subject is the session's name
 	WarnUnrescued    = verdict.WarnUnrescued // its Subject is the session's name
 
 	WarnFailedCheck = verdict.WarnFailedCheck // its Node may be a host name, and its Subject is the check

@@ -16,6 +16,9 @@ func reportToWire(r *lockstate.Report) *lockpb.Report {
 	})}
 	if u := r.Usage; u != nil {
 		w.Usage = &lockpb.Usage{DirtyBytes: u.DirtyBytes, UptimeMilli: ttlMilli(u.Uptime), UnrescuedFiles: u.UnrescuedFiles}
+		w.Usage.Refused = each(u.Refused, func(p lockstate.RefusedProgram) *lockpb.RefusedProgram {
+			return &lockpb.RefusedProgram{Name: []byte(p.Name), Pid: p.PID, Cause: string(p.Cause)}
+		})
 		if c := u.Counters; c != nil {
 			w.Usage.Counters = &lockpb.Counters{ReadBytes: c.ReadBytes, WrittenBytes: c.WrittenBytes,
 				LatencyCounts: c.Latency.Counts[:], LatencySumNanos: int64(c.Latency.Sum)}
@@ -35,6 +38,9 @@ func reportFromWire(w *lockpb.Report) *lockstate.Report {
 	if u := w.GetUsage(); u != nil {
 		r.Usage = &lockstate.Usage{DirtyBytes: u.GetDirtyBytes(), Uptime: duration(u.GetUptimeMilli()),
 			UnrescuedFiles: u.GetUnrescuedFiles()}
+		r.Usage.Refused = each(u.GetRefused(), func(p *lockpb.RefusedProgram) lockstate.RefusedProgram {
+			return lockstate.RefusedProgram{Name: string(p.GetName()), PID: p.GetPid(), Cause: lockstate.RefusalCause(p.GetCause())}
+		})
 		if c := u.GetCounters(); c != nil {
 			r.Usage.Counters = &lockstate.Counters{ReadBytes: c.GetReadBytes(), WrittenBytes: c.GetWrittenBytes()}
 			r.Usage.Counters.Latency.Sum = time.Duration(c.GetLatencySumNanos())

@@ -26,6 +26,19 @@ func unrescuedWarnings(f *Figures) (warnings []Warning) {
 	return warnings
 }
 
+func refusedWarnings(f *Figures) (warnings []Warning) {
+	for _, s := range f.Sessions {
+		if s.Usage == nil {
+			continue
+		}
+		for _, p := range s.Usage.Refused {
+			warnings = append(warnings, Warning{Kind: WarnRefused, Subject: s.Name, Next: p.Next() + "; the mount's log names the file",
+				Cause: fmt.Sprintf("the mount %s refuses writes by %s, because %s", escape.Line(s.Name), p.Who(), p.Why("a file"))})
+		}
+	}
+	return warnings
+}
+
 func rescuedWarnings(f *Figures) (warnings []Warning) {
 	for _, d := range f.Rescued {
 		dir := escape.Line(fmt.Sprintf("/%s/%d", d.GetFolder(), d.GetUid()))

@@ -53,3 +53,17 @@ func TestEachRescuedDirectoryHasItsOwnWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedProgramsAreNamed(t *testing.T) {
+	usage := &lockstate.Usage{Refused: []lockstate.RefusedProgram{
+		{Name: "post\x1bgres", PID: 7, Cause: lockstate.ChangedInPlace}, {Name: "nfsd", Cause: lockstate.LostLock}}}
+	warnings := refusedWarnings(&Figures{Sessions: []lockstate.Session{{}, {Client: lockstate.Client{Name: "box:/mnt"}, Usage: usage}}})
+	if len(warnings) != 2 {
+		t.Fatalf("the warnings are %v", warnings)
+	}
+	for i, want := range [][2]string{{`post\x1bgres (pid 7)`, "stop the program"}, {"a descriptor of nfsd", "close that file"}} {
+		if w := warnings[i]; w.Subject != "box:/mnt" || !strings.Contains(w.Cause, want[0]) || !strings.Contains(w.Next, want[1]) {
+			t.Errorf("%+v lacks %q", w, want)
+		}
+	}
+}

@@ -94,7 +94,8 @@ func Judge(f *Figures, now time.Time) Judgement {
 	}
 	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f), autoCheckWarnings(f),
-		encryptionWarnings(f, j.Encryption), unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings,
+		encryptionWarnings(f, j.Encryption), refusedWarnings(f),
+		unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings,
 		homeWarnings(f), standbyWarnings(f))
 	return j
 }

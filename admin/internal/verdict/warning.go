@@ -74,6 +74,7 @@ const (
 	WarnKeyUpkeep    WarningKind = "key_upkeep"
 	WarnNonMember    WarningKind = "unlocks_non_member"
 	WarnRescued      WarningKind = "rescued_files"
+	WarnRefused      WarningKind = "refused_program"
 	WarnUnrescued    WarningKind = "unrescued_files"
 	WarnFailedCheck  WarningKind = "failed_check"
 	WarnWaitingDisks WarningKind = "disks_waiting"

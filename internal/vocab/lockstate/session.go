@@ -76,6 +76,8 @@ type Usage struct {
 	DirtyBytes uint64 `json:"dirty_bytes"` // changes that are not durable yet
 	// UnrescuedFiles counts the files that an ended session has lost, and that are not in the rescue folder yet.
 	UnrescuedFiles uint64 `json:"unrescued_files,omitempty"`
+	// Refused has the first RefusedMax programs whose writes the mount refuses.
+	Refused []RefusedProgram `json:"refused_programs,omitempty"`
 	// Uptime is the age of the session on the file server's clock. The difference of two is the interval for rates.
 	Uptime time.Duration `json:"uptime_ns"`
 	// Counters is nil if the file server does not count its operations.

@@ -449,6 +449,7 @@ type Usage struct {
 	UptimeMilli    uint64                 `protobuf:"varint,2,opt,name=uptime_milli,json=uptimeMilli,proto3" json:"uptime_milli,omitempty"`
 	Counters       *Counters              `protobuf:"bytes,3,opt,name=counters,proto3" json:"counters,omitempty"`
 	UnrescuedFiles uint64                 `protobuf:"varint,4,opt,name=unrescued_files,json=unrescuedFiles,proto3" json:"unrescued_files,omitempty"`
+	Refused        []*RefusedProgram      `protobuf:"bytes,5,rep,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -511,6 +512,73 @@ func (x *Usage) GetUnrescuedFiles() uint64 {
 	return 0
 }
 
+func (x *Usage) GetRefused() []*RefusedProgram {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+type RefusedProgram struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Pid           uint32                 `protobuf:"varint,2,opt,name=pid,proto3" json:"pid,omitempty"`
+	Cause         string                 `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedProgram) Reset() {
+	*x = RefusedProgram{}
+	mi := &file_lock_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedProgram) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedProgram) ProtoMessage() {}
+
+func (x *RefusedProgram) ProtoReflect() protoreflect.Message {
+	mi := &file_lock_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedProgram.ProtoReflect.Descriptor instead.
+func (*RefusedProgram) Descriptor() ([]byte, []int) {
+	return file_lock_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RefusedProgram) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *RefusedProgram) GetPid() uint32 {
+	if x != nil {
+		return x.Pid
+	}
+	return 0
+}
+
+func (x *RefusedProgram) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 type Counters struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ReadBytes       uint64                 `protobuf:"varint,1,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"`
@@ -523,7 +591,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +603,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[4]
+	mi := &file_lock_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +616,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{4}
+	return file_lock_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Counters) GetReadBytes() uint64 {
@@ -590,7 +658,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +670,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[5]
+	mi := &file_lock_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +683,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{5}
+	return file_lock_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Want) GetId() uint64 {
@@ -653,7 +721,7 @@ type Blocker struct {
 
 func (x *Blocker) Reset() {
 	*x = Blocker{}
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +733,7 @@ func (x *Blocker) String() string {
 func (*Blocker) ProtoMessage() {}
 
 func (x *Blocker) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[6]
+	mi := &file_lock_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +746,7 @@ func (x *Blocker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocker.ProtoReflect.Descriptor instead.
 func (*Blocker) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{6}
+	return file_lock_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Blocker) GetId() uint64 {
@@ -735,7 +803,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +815,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[7]
+	mi := &file_lock_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +828,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{7}
+	return file_lock_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Hello) GetWriter() uint64 {
@@ -854,7 +922,7 @@ type Claims struct {
 
 func (x *Claims) Reset() {
 	*x = Claims{}
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +934,7 @@ func (x *Claims) String() string {
 func (*Claims) ProtoMessage() {}
 
 func (x *Claims) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[8]
+	mi := &file_lock_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +947,7 @@ func (x *Claims) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claims.ProtoReflect.Descriptor instead.
 func (*Claims) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{8}
+	return file_lock_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Claims) GetLocks() []*Claim {
@@ -928,7 +996,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1008,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[9]
+	mi := &file_lock_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1021,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{9}
+	return file_lock_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -987,7 +1055,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1067,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[10]
+	mi := &file_lock_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1080,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{10}
+	return file_lock_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Run) GetFirst() uint64 {
@@ -1043,7 +1111,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1123,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[11]
+	mi := &file_lock_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1136,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{11}
+	return file_lock_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Release) GetId() uint64 {
@@ -1124,7 +1192,7 @@ type Acquire struct {
 
 func (x *Acquire) Reset() {
 	*x = Acquire{}
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1204,7 @@ func (x *Acquire) String() string {
 func (*Acquire) ProtoMessage() {}
 
 func (x *Acquire) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[12]
+	mi := &file_lock_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1217,7 @@ func (x *Acquire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquire.ProtoReflect.Descriptor instead.
 func (*Acquire) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{12}
+	return file_lock_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Acquire) GetId() uint64 {
@@ -1184,7 +1252,7 @@ type FirstRead struct {
 
 func (x *FirstRead) Reset() {
 	*x = FirstRead{}
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1264,7 @@ func (x *FirstRead) String() string {
 func (*FirstRead) ProtoMessage() {}
 
 func (x *FirstRead) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[13]
+	mi := &file_lock_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1277,7 @@ func (x *FirstRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstRead.ProtoReflect.Descriptor instead.
 func (*FirstRead) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{13}
+	return file_lock_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FirstRead) GetId() uint64 {
@@ -1237,7 +1305,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1317,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[14]
+	mi := &file_lock_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1330,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{14}
+	return file_lock_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Span) GetVdisk() uint64 {
@@ -1295,7 +1363,7 @@ type End struct {
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1375,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[15]
+	mi := &file_lock_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1388,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{15}
+	return file_lock_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *End) GetClean() bool {
@@ -1344,7 +1412,7 @@ type FileLock struct {
 
 func (x *FileLock) Reset() {
 	*x = FileLock{}
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1424,7 @@ func (x *FileLock) String() string {
 func (*FileLock) ProtoMessage() {}
 
 func (x *FileLock) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[16]
+	mi := &file_lock_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1437,7 @@ func (x *FileLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLock.ProtoReflect.Descriptor instead.
 func (*FileLock) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{16}
+	return file_lock_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileLock) GetOwner() uint64 {
@@ -1424,7 +1492,7 @@ type FileClaim struct {
 
 func (x *FileClaim) Reset() {
 	*x = FileClaim{}
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1504,7 @@ func (x *FileClaim) String() string {
 func (*FileClaim) ProtoMessage() {}
 
 func (x *FileClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[17]
+	mi := &file_lock_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1517,7 @@ func (x *FileClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileClaim.ProtoReflect.Descriptor instead.
 func (*FileClaim) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{17}
+	return file_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FileClaim) GetId() uint64 {
@@ -1479,7 +1547,7 @@ type FileRequest struct {
 
 func (x *FileRequest) Reset() {
 	*x = FileRequest{}
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1559,7 @@ func (x *FileRequest) String() string {
 func (*FileRequest) ProtoMessage() {}
 
 func (x *FileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[18]
+	mi := &file_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1572,7 @@ func (x *FileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRequest.ProtoReflect.Descriptor instead.
 func (*FileRequest) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{18}
+	return file_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FileRequest) GetRef() uint64 {
@@ -1568,7 +1636,7 @@ type ServerMessage struct {
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1648,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[19]
+	mi := &file_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1661,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{19}
+	return file_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ServerMessage) GetEpoch() uint64 {
@@ -1728,7 +1796,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lock_proto_msgTypes[20]
+	mi := &file_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1808,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[20]
+	mi := &file_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1821,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{20}
+	return file_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Welcome) GetWriter() uint64 {
@@ -1801,7 +1869,7 @@ type Claimed struct {
 
 func (x *Claimed) Reset() {
 	*x = Claimed{}
-	mi := &file_lock_proto_msgTypes[21]
+	mi := &file_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1881,7 @@ func (x *Claimed) String() string {
 func (*Claimed) ProtoMessage() {}
 
 func (x *Claimed) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[21]
+	mi := &file_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1894,7 @@ func (x *Claimed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claimed.ProtoReflect.Descriptor instead.
 func (*Claimed) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{21}
+	return file_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Claimed) GetFirst() uint64 {
@@ -1856,7 +1924,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_lock_proto_msgTypes[22]
+	mi := &file_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1936,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[22]
+	mi := &file_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1949,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{22}
+	return file_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Grant) GetId() uint64 {
@@ -1935,7 +2003,7 @@ type Brought struct {
 
 func (x *Brought) Reset() {
 	*x = Brought{}
-	mi := &file_lock_proto_msgTypes[23]
+	mi := &file_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1947,7 +2015,7 @@ func (x *Brought) String() string {
 func (*Brought) ProtoMessage() {}
 
 func (x *Brought) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[23]
+	mi := &file_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1960,7 +2028,7 @@ func (x *Brought) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Brought.ProtoReflect.Descriptor instead.
 func (*Brought) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{23}
+	return file_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Brought) GetId() uint64 {
@@ -2023,7 +2091,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_lock_proto_msgTypes[24]
+	mi := &file_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2103,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[24]
+	mi := &file_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2116,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{24}
+	return file_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Revoke) GetId() uint64 {
@@ -2084,7 +2152,7 @@ type FileReply struct {
 
 func (x *FileReply) Reset() {
 	*x = FileReply{}
-	mi := &file_lock_proto_msgTypes[25]
+	mi := &file_lock_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2164,7 @@ func (x *FileReply) String() string {
 func (*FileReply) ProtoMessage() {}
 
 func (x *FileReply) ProtoReflect() protoreflect.Message {
-	mi := &file_lock_proto_msgTypes[25]
+	mi := &file_lock_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2177,7 @@ func (x *FileReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileReply.ProtoReflect.Descriptor instead.
 func (*FileReply) Descriptor() ([]byte, []int) {
-	return file_lock_proto_rawDescGZIP(), []int{25}
+	return file_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FileReply) GetRef() uint64 {
@@ -2171,13 +2239,18 @@ const file_lock_proto_rawDesc = "" +
 	"\x06Report\x12(\n" +
 	"\x05usage\x18\x01 \x01(\v2\x12.dfs.lock.v1.UsageR\x05usage\x12'\n" +
 	"\x05wants\x18\x02 \x03(\v2\x11.dfs.lock.v1.WantR\x05wants\x12\"\n" +
-	"\ftransferring\x18\x03 \x01(\bR\ftransferring\"\xa7\x01\n" +
+	"\ftransferring\x18\x03 \x01(\bR\ftransferring\"\xde\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vdirty_bytes\x18\x01 \x01(\x04R\n" +
 	"dirtyBytes\x12!\n" +
 	"\fuptime_milli\x18\x02 \x01(\x04R\vuptimeMilli\x121\n" +
 	"\bcounters\x18\x03 \x01(\v2\x15.dfs.lock.v1.CountersR\bcounters\x12'\n" +
-	"\x0funrescued_files\x18\x04 \x01(\x04R\x0eunrescuedFiles\"\xa1\x01\n" +
+	"\x0funrescued_files\x18\x04 \x01(\x04R\x0eunrescuedFiles\x125\n" +
+	"\arefused\x18\x05 \x03(\v2\x1b.dfs.lock.v1.RefusedProgramR\arefused\"L\n" +
+	"\x0eRefusedProgram\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x10\n" +
+	"\x03pid\x18\x02 \x01(\rR\x03pid\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xa1\x01\n" +
 	"\bCounters\x12\x1d\n" +
 	"\n" +
 	"read_bytes\x18\x01 \x01(\x04R\treadBytes\x12#\n" +
@@ -2345,83 +2418,85 @@ func file_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_lock_proto_goTypes = []any{
-	(Mode)(0),             // 0: dfs.lock.v1.Mode
-	(FileLockType)(0),     // 1: dfs.lock.v1.FileLockType
-	(FileOp)(0),           // 2: dfs.lock.v1.FileOp
-	(*ClientMessage)(nil), // 3: dfs.lock.v1.ClientMessage
-	(*Prefetch)(nil),      // 4: dfs.lock.v1.Prefetch
-	(*Report)(nil),        // 5: dfs.lock.v1.Report
-	(*Usage)(nil),         // 6: dfs.lock.v1.Usage
-	(*Counters)(nil),      // 7: dfs.lock.v1.Counters
-	(*Want)(nil),          // 8: dfs.lock.v1.Want
-	(*Blocker)(nil),       // 9: dfs.lock.v1.Blocker
-	(*Hello)(nil),         // 10: dfs.lock.v1.Hello
-	(*Claims)(nil),        // 11: dfs.lock.v1.Claims
-	(*Claim)(nil),         // 12: dfs.lock.v1.Claim
-	(*Run)(nil),           // 13: dfs.lock.v1.Run
-	(*Release)(nil),       // 14: dfs.lock.v1.Release
-	(*Acquire)(nil),       // 15: dfs.lock.v1.Acquire
-	(*FirstRead)(nil),     // 16: dfs.lock.v1.FirstRead
-	(*Span)(nil),          // 17: dfs.lock.v1.Span
-	(*End)(nil),           // 18: dfs.lock.v1.End
-	(*FileLock)(nil),      // 19: dfs.lock.v1.FileLock
-	(*FileClaim)(nil),     // 20: dfs.lock.v1.FileClaim
-	(*FileRequest)(nil),   // 21: dfs.lock.v1.FileRequest
-	(*ServerMessage)(nil), // 22: dfs.lock.v1.ServerMessage
-	(*Welcome)(nil),       // 23: dfs.lock.v1.Welcome
-	(*Claimed)(nil),       // 24: dfs.lock.v1.Claimed
-	(*Grant)(nil),         // 25: dfs.lock.v1.Grant
-	(*Brought)(nil),       // 26: dfs.lock.v1.Brought
-	(*Revoke)(nil),        // 27: dfs.lock.v1.Revoke
-	(*FileReply)(nil),     // 28: dfs.lock.v1.FileReply
-	(*Announcement)(nil),  // 29: dfs.lock.v1.Announcement
+	(Mode)(0),              // 0: dfs.lock.v1.Mode
+	(FileLockType)(0),      // 1: dfs.lock.v1.FileLockType
+	(FileOp)(0),            // 2: dfs.lock.v1.FileOp
+	(*ClientMessage)(nil),  // 3: dfs.lock.v1.ClientMessage
+	(*Prefetch)(nil),       // 4: dfs.lock.v1.Prefetch
+	(*Report)(nil),         // 5: dfs.lock.v1.Report
+	(*Usage)(nil),          // 6: dfs.lock.v1.Usage
+	(*RefusedProgram)(nil), // 7: dfs.lock.v1.RefusedProgram
+	(*Counters)(nil),       // 8: dfs.lock.v1.Counters
+	(*Want)(nil),           // 9: dfs.lock.v1.Want
+	(*Blocker)(nil),        // 10: dfs.lock.v1.Blocker
+	(*Hello)(nil),          // 11: dfs.lock.v1.Hello
+	(*Claims)(nil),         // 12: dfs.lock.v1.Claims
+	(*Claim)(nil),          // 13: dfs.lock.v1.Claim
+	(*Run)(nil),            // 14: dfs.lock.v1.Run
+	(*Release)(nil),        // 15: dfs.lock.v1.Release
+	(*Acquire)(nil),        // 16: dfs.lock.v1.Acquire
+	(*FirstRead)(nil),      // 17: dfs.lock.v1.FirstRead
+	(*Span)(nil),           // 18: dfs.lock.v1.Span
+	(*End)(nil),            // 19: dfs.lock.v1.End
+	(*FileLock)(nil),       // 20: dfs.lock.v1.FileLock
+	(*FileClaim)(nil),      // 21: dfs.lock.v1.FileClaim
+	(*FileRequest)(nil),    // 22: dfs.lock.v1.FileRequest
+	(*ServerMessage)(nil),  // 23: dfs.lock.v1.ServerMessage
+	(*Welcome)(nil),        // 24: dfs.lock.v1.Welcome
+	(*Claimed)(nil),        // 25: dfs.lock.v1.Claimed
+	(*Grant)(nil),          // 26: dfs.lock.v1.Grant
+	(*Brought)(nil),        // 27: dfs.lock.v1.Brought
+	(*Revoke)(nil),         // 28: dfs.lock.v1.Revoke
+	(*FileReply)(nil),      // 29: dfs.lock.v1.FileReply
+	(*Announcement)(nil),   // 30: dfs.lock.v1.Announcement
 }
 var file_lock_proto_depIdxs = []int32{
-	10, // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
-	11, // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
-	14, // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
-	15, // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
-	21, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
-	18, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
-	16, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
+	11, // 0: dfs.lock.v1.ClientMessage.hello:type_name -> dfs.lock.v1.Hello
+	12, // 1: dfs.lock.v1.ClientMessage.claims:type_name -> dfs.lock.v1.Claims
+	15, // 2: dfs.lock.v1.ClientMessage.releases:type_name -> dfs.lock.v1.Release
+	16, // 3: dfs.lock.v1.ClientMessage.acquires:type_name -> dfs.lock.v1.Acquire
+	22, // 4: dfs.lock.v1.ClientMessage.files:type_name -> dfs.lock.v1.FileRequest
+	19, // 5: dfs.lock.v1.ClientMessage.end:type_name -> dfs.lock.v1.End
+	17, // 6: dfs.lock.v1.ClientMessage.reads:type_name -> dfs.lock.v1.FirstRead
 	5,  // 7: dfs.lock.v1.ClientMessage.report:type_name -> dfs.lock.v1.Report
 	4,  // 8: dfs.lock.v1.ClientMessage.prefetches:type_name -> dfs.lock.v1.Prefetch
-	29, // 9: dfs.lock.v1.ClientMessage.announcement:type_name -> dfs.lock.v1.Announcement
+	30, // 9: dfs.lock.v1.ClientMessage.announcement:type_name -> dfs.lock.v1.Announcement
 	0,  // 10: dfs.lock.v1.Prefetch.mode:type_name -> dfs.lock.v1.Mode
 	6,  // 11: dfs.lock.v1.Report.usage:type_name -> dfs.lock.v1.Usage
-	8,  // 12: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
-	7,  // 13: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
-	12, // 14: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
-	13, // 15: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
-	20, // 16: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
-	0,  // 17: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
-	0,  // 18: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
-	0,  // 19: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
-	17, // 20: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
-	1,  // 21: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
-	19, // 22: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
-	2,  // 23: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
-	19, // 24: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
-	23, // 25: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
-	24, // 26: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
-	25, // 27: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
-	27, // 28: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
-	28, // 29: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
-	26, // 30: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
-	9,  // 31: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
-	0,  // 32: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
-	17, // 33: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
-	0,  // 34: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
-	19, // 35: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
-	3,  // 36: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
-	22, // 37: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
-	37, // [37:38] is the sub-list for method output_type
-	36, // [36:37] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	9,  // 12: dfs.lock.v1.Report.wants:type_name -> dfs.lock.v1.Want
+	8,  // 13: dfs.lock.v1.Usage.counters:type_name -> dfs.lock.v1.Counters
+	7,  // 14: dfs.lock.v1.Usage.refused:type_name -> dfs.lock.v1.RefusedProgram
+	13, // 15: dfs.lock.v1.Claims.locks:type_name -> dfs.lock.v1.Claim
+	14, // 16: dfs.lock.v1.Claims.given:type_name -> dfs.lock.v1.Run
+	21, // 17: dfs.lock.v1.Claims.files:type_name -> dfs.lock.v1.FileClaim
+	0,  // 18: dfs.lock.v1.Claim.mode:type_name -> dfs.lock.v1.Mode
+	0,  // 19: dfs.lock.v1.Release.to:type_name -> dfs.lock.v1.Mode
+	0,  // 20: dfs.lock.v1.Acquire.mode:type_name -> dfs.lock.v1.Mode
+	18, // 21: dfs.lock.v1.FirstRead.spans:type_name -> dfs.lock.v1.Span
+	1,  // 22: dfs.lock.v1.FileLock.type:type_name -> dfs.lock.v1.FileLockType
+	20, // 23: dfs.lock.v1.FileClaim.lock:type_name -> dfs.lock.v1.FileLock
+	2,  // 24: dfs.lock.v1.FileRequest.op:type_name -> dfs.lock.v1.FileOp
+	20, // 25: dfs.lock.v1.FileRequest.lock:type_name -> dfs.lock.v1.FileLock
+	24, // 26: dfs.lock.v1.ServerMessage.welcome:type_name -> dfs.lock.v1.Welcome
+	25, // 27: dfs.lock.v1.ServerMessage.claimed:type_name -> dfs.lock.v1.Claimed
+	26, // 28: dfs.lock.v1.ServerMessage.grants:type_name -> dfs.lock.v1.Grant
+	28, // 29: dfs.lock.v1.ServerMessage.revokes:type_name -> dfs.lock.v1.Revoke
+	29, // 30: dfs.lock.v1.ServerMessage.files:type_name -> dfs.lock.v1.FileReply
+	27, // 31: dfs.lock.v1.ServerMessage.brought:type_name -> dfs.lock.v1.Brought
+	10, // 32: dfs.lock.v1.ServerMessage.blockers:type_name -> dfs.lock.v1.Blocker
+	0,  // 33: dfs.lock.v1.Grant.mode:type_name -> dfs.lock.v1.Mode
+	18, // 34: dfs.lock.v1.Brought.spans:type_name -> dfs.lock.v1.Span
+	0,  // 35: dfs.lock.v1.Revoke.to:type_name -> dfs.lock.v1.Mode
+	20, // 36: dfs.lock.v1.FileReply.lock:type_name -> dfs.lock.v1.FileLock
+	3,  // 37: dfs.lock.v1.Lock.Session:input_type -> dfs.lock.v1.ClientMessage
+	23, // 38: dfs.lock.v1.Lock.Session:output_type -> dfs.lock.v1.ServerMessage
+	38, // [38:39] is the sub-list for method output_type
+	37, // [37:38] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_lock_proto_init() }
@@ -2436,7 +2511,7 @@ func file_lock_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lock_proto_rawDesc), len(file_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
