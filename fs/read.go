@@ -32,6 +32,9 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 		}
 		return err
 	})
+	if err == nil {
+		s.noteRead(ctx, h)
+	}
 	return got, err
 }
 

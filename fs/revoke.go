@@ -160,8 +160,8 @@ func (h *handle) sessionLost(dirty, mayGoOn bool) {
 	if dirty && h.kernel { // a thin client is answered when it is durable: it has lost nothing
 		h.lost = lossUntold
 	}
-	if len(h.owners) > 0 && !mayGoOn {
-		h.broken = true
+	if !mayGoOn {
+		h.loseLocks()
 	}
 	if h.n != nil {
 		h.at = h.n.at.Load()

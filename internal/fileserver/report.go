@@ -19,6 +19,7 @@ type reportSource struct {
 func (s reportSource) Usage() lockstate.Usage {
 	usage := lockstate.Usage{DirtyBytes: uint64(s.log.Stats().PendingBytes + s.server.DirectWrites().HeldBytes)}
 	usage.UnrescuedFiles = uint64(s.server.RescueState().Waiting.Count)
+	usage.Refused = s.server.RefusedPrograms()
 	if read := s.server.counters.Load(); read != nil {
 		usage.Counters = new((*read)())
 	}
