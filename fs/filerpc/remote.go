@@ -11,6 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/lineage"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
@@ -28,9 +29,10 @@ type Remote struct {
 	conn *fileconn.Conn
 	view blockstore.View
 
-	mu    sync.Mutex
-	last  fs.Handle
-	table map[fs.Handle]*fileconn.Open
+	mu     sync.Mutex
+	last   fs.Handle
+	table  map[fs.Handle]*remoteFile
+	locked map[fs.Handle]*remoteFile // through which a kernel's caller has requested a file lock
 }
 
 var _ fs.FileSystem = (*Remote)(nil)
@@ -55,11 +57,12 @@ func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
 // For dfs's own packages: Dial is DialRemoteWith with options. It connects r, which must be new, and returns it.
 func (r *Remote) Dial(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer,
 	opt fileconn.Options) (*Remote, error) {
+	opt.BeforeChange = r.checkLocks
 	conn, err := fileconn.DialWith(ctx, addrs, wait, dial, opt)
 	if err != nil {
 		return nil, err
 	}
-	r.conn, r.table = conn, map[fs.Handle]*fileconn.Open{}
+	r.conn, r.table, r.locked = conn, map[fs.Handle]*remoteFile{}, map[fs.Handle]*remoteFile{}
 	return r, nil
 }
 
@@ -114,11 +117,16 @@ func changed(r *filepb.EntryResponse, err error) (fs.Entry, error) {
 }
 
 // keep gives an open file a handle.
-func (r *Remote) keep(o *fileconn.Open) fs.Handle {
+func (r *Remote) keep(ctx context.Context, o *fileconn.Open) fs.Handle {
+	f := &remoteFile{Open: o}
+	if request := lineage.RequestOf(ctx); request != nil {
+		f.opener = request.Thread()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last++
-	r.table[r.last] = o
+	f.id = r.last
+	r.table[r.last] = f
 	return r.last
 }
 
@@ -130,7 +138,7 @@ func (r *Remote) open(h fs.Handle) (*fileconn.Open, error) {
 	if o == nil {
 		return nil, errors.Of(errors.KindBadHandle)
 	}
-	return o, nil
+	return o.Open, nil
 }
 
 // through runs a call on an open file, which changes nothing.

@@ -26,7 +26,7 @@ func (r *Remote) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint3
 	if err != nil {
 		return 0, fs.OpenInfo{}, err
 	}
-	return r.keep(o), direct, nil
+	return r.keep(ctx, o), direct, nil
 }
 
 // creating is a call that makes a file and opens it.
@@ -46,7 +46,7 @@ func (r *Remote) createOpen(ctx context.Context, what string, req *filepb.MakeRe
 	if err != nil {
 		return e, 0, fs.OpenInfo{}, err
 	}
-	return e, r.keep(o), direct, nil
+	return e, r.keep(ctx, o), direct, nil
 }
 
 // Create implements fs.FileSystem.
@@ -198,6 +198,7 @@ func (r *Remote) Release(ctx context.Context, h fs.Handle) error {
 	r.mu.Lock()
 	o := r.table[h]
 	delete(r.table, h)
+	delete(r.locked, h)
 	r.mu.Unlock()
 	if o == nil {
 		return errors.Of(errors.KindBadHandle)
@@ -212,7 +213,7 @@ func (r *Remote) OpenDir(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.Hand
 	if err != nil {
 		return 0, err
 	}
-	return r.keep(o), nil
+	return r.keep(ctx, o), nil
 }
 
 // dirPage is how many entries are asked for at a time.

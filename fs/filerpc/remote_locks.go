@@ -26,5 +26,6 @@ func (r *Remote) SetLock(ctx context.Context, h fs.Handle, l fs.FileLock, wait b
 	if err != nil {
 		return err
 	}
+	r.noteLock(ctx, h, l)
 	return o.SetLock(ctx, lockToWire(l), wait)
 }

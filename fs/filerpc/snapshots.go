@@ -5,7 +5,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/client/fileconn"
 	"dfs/internal/wire/filepb"
 )
 
@@ -72,5 +71,5 @@ func (r *Remote) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 // At returns the read-only file system of a snapshot. It shares r's connection. Its calls fail with KindStale once the
 // snapshot is removed.
 func (r *Remote) At(v blockstore.View) fs.FileSystem {
-	return &Remote{conn: r.conn, view: v, table: map[fs.Handle]*fileconn.Open{}}
+	return &Remote{conn: r.conn, view: v, table: map[fs.Handle]*remoteFile{}, locked: map[fs.Handle]*remoteFile{}}
 }

@@ -138,6 +138,20 @@ func (o *Open) loseLocks() {
 	}
 }
 
+// HoldsLocks reports whether a lock that was set through o is held or lost.
+func (o *Open) HoldsLocks() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	for _, held := range o.locks {
+		if len(held.ranges) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // locksOn is the error of a descriptor with a lock on another node than that of a. o.mu is held.
 func (o *Open) locksOn(a *Attachment) error {
 	if len(o.locks) == 0 {

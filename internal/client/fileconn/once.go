@@ -90,6 +90,10 @@ func (c *Conn) generation(ctx context.Context, a *Attachment) (*filepb.SessionRe
 // with the context that f is given, by which the nodes see to it that the change is done once. Where they have forgotten
 // the client meanwhile, the outcome is unknown, and that is told (KindIO).
 func (c *Conn) Change(ctx context.Context, what string, f func(ctx context.Context, a *Attachment) error) error {
+	return c.change(ctx, what, nil, f)
+}
+
+func (c *Conn) change(ctx context.Context, what string, through *Open, f func(ctx context.Context, a *Attachment) error) error {
 	sl, err := c.session.take(ctx)
 	if err != nil {
 		return err
@@ -98,6 +102,9 @@ func (c *Conn) Change(ctx context.Context, what string, f func(ctx context.Conte
 	began := uint64(0) // the session under which it was sent first
 	asked := false     // a node was asked to do it
 	return c.call(ctx, what, false, func() bool { return began != 0 }, func(ctx context.Context, a *Attachment) error {
+		if err := c.beforeChange(ctx, a, through); err != nil {
+			return unsure(asked && !Lost(err), what, err)
+		}
 		s, err := c.generation(ctx, a)
 		if err != nil {
 			return err
@@ -119,6 +126,13 @@ func (c *Conn) Change(ctx context.Context, what string, f func(ctx context.Conte
 		}
 		return err
 	})
+}
+
+func (c *Conn) beforeChange(ctx context.Context, a *Attachment, through *Open) error {
+	if c.opt.BeforeChange == nil {
+		return nil
+	}
+	return c.opt.BeforeChange(ctx, a, through)
 }
 
 // closeSession ends the client's session, if a node is at hand: else the nodes forget it after a while.

@@ -250,7 +250,7 @@ func (o *Open) Wait(ctx context.Context, what string, op func(ctx context.Contex
 
 // Change is Call of an operation that changes something; see Conn.Change.
 func (o *Open) Change(ctx context.Context, what string, op func(ctx context.Context, a *Attachment, h *filepb.Handle) error) error {
-	return o.c.Change(ctx, what, o.Through(op))
+	return o.c.change(ctx, what, o, o.Through(op))
 }
 
 // Through is op on the open file as a call of a node, where the file is opened first if need be.

@@ -1,0 +1,88 @@
+package filerpc
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"dfs/fs"
+	"dfs/fs/internal/overtaken"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/lineage"
+	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/lockstate"
+	"dfs/internal/wire/filepb"
+)
+
+// A thin mount applies rule 1 of package overtaken: a process that has lost a file lock changes nothing until it has
+// closed that descriptor. The mount does not know the lock's directory, so it refuses new files too.
+
+// remoteFile is an open file or directory of a Remote.
+type remoteFile struct {
+	*fileconn.Open
+	id     fs.Handle
+	opener uint32           // a kernel's thread
+	holder overtaken.Holder // of its last lock request; guarded by Remote.mu
+}
+
+// noteLock precedes a request for a file lock.
+func (r *Remote) noteLock(ctx context.Context, h fs.Handle, l fs.FileLock) {
+	request := lineage.RequestOf(ctx)
+	if request == nil || l.Type == fs.LockUnlock {
+		return
+	}
+	caller := overtaken.Caller(request)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if f := r.table[h]; f != nil && caller != nil {
+		f.holder = overtaken.NewHolder(caller, f.opener, l.Flock, f.Ino(), "")
+		r.locked[h] = f
+	}
+}
+
+// checkLocks precedes each attempt of a change. through may be nil.
+func (r *Remote) checkLocks(ctx context.Context, a *fileconn.Attachment, through *fileconn.Open) error {
+	request := lineage.RequestOf(ctx)
+	if request == nil {
+		return nil
+	}
+	for i, f := range r.lockedBy(request) {
+		// The node loses all its locks with its own session. So one question is enough, and an fsync is the cheapest.
+		asksNode := i == 0 && f.Open != through
+		err := f.Through(func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) (err error) {
+			if asksNode {
+				_, err = a.Files.Fsync(ctx, &filepb.HandleRequest{Handle: h})
+			}
+			return err
+		})(ctx, a)
+		if errors.Is(err, errors.KindIO) {
+			request.AwaitCloses(f.Ino())
+		}
+		switch {
+		case err == nil:
+		case f.Alive() != nil:
+			return r.checkLocks(ctx, a, through)
+		case errors.Is(err, errors.KindIO):
+			p := lockstate.RefusedProgram{Name: f.holder.Name, PID: f.holder.PID, Cause: lockstate.LostLock}
+			return errors.New(errors.KindIO, "the mount refuses writes by %s: %w", p.Who(), err)
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// lockedBy returns the files on whose locks the caller relies, the oldest first.
+func (r *Remote) lockedBy(request lineage.Request) []remoteFile {
+	var files []remoteFile
+	r.mu.Lock()
+	for _, f := range r.locked {
+		files = append(files, *f)
+	}
+	r.mu.Unlock()
+	files = slices.DeleteFunc(files, func(f remoteFile) bool {
+		return !f.HoldsLocks() || f.holder.Relier(overtaken.Caller(request)) == nil
+	})
+	slices.SortFunc(files, func(a, b remoteFile) int { return cmp.Compare(a.id, b.id) })
+	return files
+}
