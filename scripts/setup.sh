@@ -169,6 +169,11 @@ install_peer() (
 	apt_install "$2"
 ) >&2
 
+# install_postgres accepts any release, because one may be in use. Its server is not on the PATH.
+install_postgres() {
+	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || install_peer "" postgresql postgresql.service
+}
+
 if [ "$purpose" = peers ]; then # the benchmark reports a peer that is missing
 	install_peer mfsmaster moosefs-master moosefs-master.service || true
 	install_peer mfschunkserver moosefs-chunkserver moosefs-chunkserver.service || true
@@ -177,8 +182,7 @@ if [ "$purpose" = peers ]; then # the benchmark reports a peer that is missing
 	install_peer glusterd glusterfs-server "glusterd.service glustereventsd.service" || true
 	install_peer mergerfs mergerfs || true
 	install_peer sqlite3 sqlite3 || true
-	# Its server is not on the PATH. Any release will do, and may be in use.
-	compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || install_peer "" postgresql postgresql.service || true
+	install_postgres || true
 fi
 if [ "$purpose" != check ] && [ "$purpose" != lint ]; then
 	need fusermount3 fuse3
@@ -308,6 +312,7 @@ if [ "$purpose" = long ]; then # tests/recipes; a package with services comes be
 	install_peer ganesha.nfsd nfs-ganesha "nfs-ganesha.service nfs-ganesha-lock.service"
 	install_peer "" nfs-ganesha-vfs
 	install_peer nfs-cp libnfs-utils
+	install_postgres
 fi
 if [ "$purpose" = long ]; then
 	fetch_release_modules "$gocmd"
