@@ -20,10 +20,12 @@ type app struct {
 	awaitCloses func()
 }
 
-func (a *app) Thread() uint32            { return a.process.PID }
-func (a *app) Process() *lineage.Process { return a.process }
-func (a *app) AwaitCloses(uint64)        { a.awaitCloses() }
-func (a *app) ctx() context.Context      { return context.WithValue(ctx, lineage.RequestKey{}, a) }
+func (a *app) ProcessOf(_, _ uint32) *lineage.Process { return a.process }
+func (a *app) AwaitCloses(context.Context, uint64)    { a.awaitCloses() }
+
+func (a *app) ctx() context.Context {
+	return context.WithValue(ctx, lineage.RequestKey{}, &lineage.Request{Mount: a, Thread: a.process.PID})
+}
 
 // takeover is a laptop with the file work/f, and a rival.
 type takeover struct {

@@ -120,7 +120,7 @@ func changed(r *filepb.EntryResponse, err error) (fs.Entry, error) {
 func (r *Remote) keep(ctx context.Context, o *fileconn.Open) fs.Handle {
 	f := &remoteFile{Open: o}
 	if request := lineage.RequestOf(ctx); request != nil {
-		f.opener = request.Thread()
+		f.opener = request.Thread
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

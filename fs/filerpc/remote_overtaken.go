@@ -56,7 +56,7 @@ func (r *Remote) checkLocks(ctx context.Context, a *fileconn.Attachment, through
 			return err
 		})(ctx, a)
 		if errors.Is(err, errors.KindIO) {
-			request.AwaitCloses(f.Ino())
+			request.Mount.AwaitCloses(ctx, f.Ino())
 		}
 		switch {
 		case err == nil:
@@ -73,7 +73,7 @@ func (r *Remote) checkLocks(ctx context.Context, a *fileconn.Attachment, through
 }
 
 // lockedBy returns the files on whose locks the caller relies, the oldest first.
-func (r *Remote) lockedBy(request lineage.Request) []remoteFile {
+func (r *Remote) lockedBy(request *lineage.Request) []remoteFile {
 	var files []remoteFile
 	r.mu.Lock()
 	for _, f := range r.locked {

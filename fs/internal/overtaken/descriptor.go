@@ -1,6 +1,7 @@
 package overtaken
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -38,23 +39,23 @@ func (d *Descriptor) Init(g *Guard, number uint64) {
 }
 
 // NoteOpener precedes the reply to a kernel's open.
-func (d *Descriptor) NoteOpener(r lineage.Request, mayMap bool) {
-	d.opener = r.Thread()
+func (d *Descriptor) NoteOpener(r *lineage.Request, mayMap bool) {
+	d.opener = r.Thread
 	if mayMap {
 		d.mapper = Caller(r)
 	}
 }
 
 // User returns the process that acts in a request through d. It reads /proc only when the thread changes.
-func (d *Descriptor) User(r lineage.Request) *lineage.Process {
-	if last := d.user.Load(); last != nil && last.thread == r.Thread() && last.thread != 0 {
+func (d *Descriptor) User(r *lineage.Request) *lineage.Process {
+	if last := d.user.Load(); last != nil && last.thread == r.Thread && last.thread != 0 {
 		return last.process
 	}
 	p := Caller(r)
 	if p == nil {
 		p = d.asProgram(r.Process().Name)
 	}
-	d.user.Store(&user{thread: r.Thread(), process: p})
+	d.user.Store(&user{thread: r.Thread, process: p})
 	return p
 }
 
@@ -105,7 +106,7 @@ func (l *fileLock) covers(p *lineage.Process) bool {
 }
 
 // NoteLock precedes a request for a file lock through d.
-func (d *Descriptor) NoteLock(r lineage.Request, ino uint64, name rescue.Entry, isFlock bool) {
+func (d *Descriptor) NoteLock(r *lineage.Request, ino uint64, name rescue.Entry, isFlock bool) {
 	holder := NewHolder(d.User(r), d.opener, isFlock, ino, name.Name)
 	g := d.guard
 	g.mu.Lock()
@@ -137,10 +138,10 @@ func (d *Descriptor) LoseLock() {
 }
 
 // Prepare does the waiting that Check needs for an operation of p. The caller holds no lock of a file.
-func (g *Guard) Prepare(r lineage.Request, p *lineage.Process) {
+func (g *Guard) Prepare(ctx context.Context, r *lineage.Request, p *lineage.Process) {
 	for d, l := range g.copyLostLocks() {
 		if l.covers(p) {
-			r.AwaitCloses(l.holder.ino)
+			r.Mount.AwaitCloses(ctx, l.holder.ino)
 			continue
 		}
 		if heir := l.holder.Relier(p); heir != nil && heir.Start < l.lostAt {

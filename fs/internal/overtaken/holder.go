@@ -11,7 +11,7 @@ import (
 var relays = []string{"smbd", "ganesha.nfsd"}
 
 // Caller returns the process that acts in a request without a descriptor. It is nil for a relay.
-func Caller(r lineage.Request) *lineage.Process {
+func Caller(r *lineage.Request) *lineage.Process {
 	p := r.Process()
 	if p.IsKernel || slices.Contains(relays, p.Program.Name) {
 		return nil

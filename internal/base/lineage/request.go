@@ -2,21 +2,34 @@ package lineage
 
 import "context"
 
-// Request is a kernel's request to a file system, which a thread waits for.
-type Request interface {
-	// Thread returns the id of that thread, at no cost.
-	Thread() uint32
-	// Process reads /proc at its first call.
-	Process() *Process
-	// AwaitCloses returns once the file system has heard of each close(2) of the inode that has preceded the request.
-	AwaitCloses(ino uint64)
+// Mount receives a kernel's requests.
+type Mount interface {
+	// ProcessOf is Table.Of.
+	ProcessOf(thread, uid uint32) *Process
+	// AwaitCloses returns once the file system has heard of each earlier close(2) of the inode, or ctx has ended.
+	AwaitCloses(ctx context.Context, ino uint64)
 }
 
-// RequestKey is the context key of a Request.
+// Request says where a kernel's request comes from. One goroutine uses it at a time.
+type Request struct {
+	Mount       Mount
+	Thread, UID uint32
+	process     *Process
+}
+
+// Process reads /proc at its first call.
+func (r *Request) Process() *Process {
+	if r.process == nil {
+		r.process = r.Mount.ProcessOf(r.Thread, r.UID)
+	}
+	return r.process
+}
+
+// RequestKey is the context key of a *Request.
 type RequestKey struct{}
 
 // RequestOf returns nil unless ctx belongs to a kernel's request.
-func RequestOf(ctx context.Context) Request {
-	r, _ := ctx.Value(RequestKey{}).(Request)
+func RequestOf(ctx context.Context) *Request {
+	r, _ := ctx.Value(RequestKey{}).(*Request)
 	return r
 }
