@@ -1,13 +1,13 @@
 package fs
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"dfs/internal/testing/expect"
@@ -37,11 +37,27 @@ func (*dirtyKernel) DropAttr(Ino)                {}
 func (*dirtyKernel) DropNames(Ino)               {}
 func (*dirtyKernel) RaiseSizeNoWait(Ino, uint64) {}
 
+// cuttableAway is a fakeAway whose link may be cut while a session runs.
+type cuttableAway struct {
+	fakeAway
+	isCut atomic.Bool
+}
+
+func (a *cuttableAway) InContact() bool { return !a.isCut.Load() }
+
+func (a *cuttableAway) AwaitContact(ctx context.Context) error {
+	if a.InContact() {
+		return nil
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
 // mappingScene is a laptop on which alice has mapped her durable file "db".
 type mappingScene struct {
 	*laptop
 	disk    laptopDisk
-	away    *fakeAway
+	away    *cuttableAway
 	kernel  *dirtyKernel
 	ino     Ino
 	h       Handle
@@ -54,8 +70,7 @@ func playMapping(t *testing.T, content string, script func(t *testing.T, s *mapp
 	withLaptopDisk(t, func(t *testing.T, d laptopDisk) {
 		s := &mappingScene{laptop: &laptop{w: d.w, logs: &lockedBuffer{}}, disk: d, results: make(chan error, 100)}
 		s.kernel = &dirtyKernel{dirty: make(chan func(), 100), busy: make(chan struct{}, 1)}
-		s.away = &fakeAway{contact: make(chan struct{}), onReclaim: func() {}}
-		close(s.away.contact)
+		s.away = &cuttableAway{fakeAway: fakeAway{onReclaim: func() {}}}
 		server := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(s.logs, nil)), Pool: d.w.disk.PoolClient,
 			PageBytes: blockSize, ReserveBatch: 64, Invalidator: s.kernel}))
 		saving := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return "home" }}
@@ -75,6 +90,7 @@ func playMapping(t *testing.T, content string, script func(t *testing.T, s *mapp
 
 // open opens a session that may be absent.
 func (s *mappingScene) open() {
+	s.away.isCut.Store(false)
 	s.w.onClerk = func(c *fstest.Clerk) { c.Absence, s.away.clerk = s.away, c }
 	s.resume(-1, 0)
 	s.w.onClerk = nil
@@ -218,15 +234,13 @@ func TestLatePagesAreRescued(t *testing.T) {
 	})
 }
 
-// deferPages cuts the link, and writes pages back that need the cluster.
+// deferPages cuts the link, and defers write-backs of the third page.
 func (s *mappingScene) deferPages(letters ...string) {
-	s.forget(s.ino)
-	s.read(s.h, 1, 0)
-	synctest.Wait()
-	s.away.contact = make(chan struct{})
-	s.cur.Load().be.Store = storeBehindLink{s.store, s.away, new(atomic.Bool)}
+	s.away.isCut.Store(true)
+	how := writing{kind: IOWriteBack, sentUnder: s.cur.Load()}
 	for _, letter := range letters {
-		want(s.t, "write-back", s.writeBack(blocks(letter), 2), 0)
+		s.tryDefer(writeBack{h: expect.Value(s.handles.get(s.h)), data: []byte(blocks(letter)), off: 2 * blockSize, how: how,
+			number: s.deferred.arrivals.Add(1)})
 	}
 	if len(s.deferred.all()) != len(letters) {
 		s.t.Fatal("the write-backs are not deferred")
@@ -237,7 +251,6 @@ func TestDeferredPagesAreRescued(t *testing.T) {
 	playMapping(t, blocks("abcd"), func(t *testing.T, s *mappingScene) {
 		s.deferPages("M", "N")
 		s.overtake()
-		close(s.away.contact)
 		s.wantAfterReturn(blocks("aRcd"), map[string]string{changedCopy: blocks("aRNd")})
 	})
 }
