@@ -170,7 +170,9 @@ func TestRollingUpgrade(t *testing.T) {
 	checkFile(t, thin.Path("second"), second)
 	checkSharing(t, "shared", upgraded, thin)
 	thin.Unmount()
+	c.UseBinary(current) // the release's command does not know the type fuseblk.dfs
 	upgraded.Unmount()
+	c.UseBinary(release)
 	c.Check()
 }
 

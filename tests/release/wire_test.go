@@ -30,6 +30,19 @@ func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster 
 	return c
 }
 
+// unmount uses the second binary, as later commands do. But dfs umount of 0.1 does not know the type fuseblk.dfs.
+func (b builds) unmount(t *testing.T, c *harness.Cluster, mounts ...*harness.Mount) {
+	t.Helper()
+	c.UseBinary(b.second)
+	if b.version == harness.Release01.Version {
+		c.UseBinary(harness.Binary(t))
+	}
+	for _, m := range mounts {
+		m.Unmount()
+	}
+	c.UseBinary(b.second)
+}
+
 // bothWays runs a test with each release as its first binary and this build as its second, and the other way round.
 func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, b builds)) {
 	t.Parallel()
@@ -96,9 +109,7 @@ func TestClients(t *testing.T) {
 		if _, err := c.Try("stat", "/missing"); err == nil || !strings.Contains(err.Error(), "no such file") {
 			t.Errorf("dfs stat of a missing file: %v", err)
 		}
-		for _, m := range []*harness.Mount{native, full, thin} {
-			m.Unmount()
-		}
+		b.unmount(t, c, native, full, thin)
 		c.Run("status")
 		c.Run("scrub")
 		c.Check()
@@ -171,8 +182,8 @@ func TestMixedCluster(t *testing.T) {
 		checkSharing(t, "all changed", mounts...)
 		for _, m := range mounts {
 			checkFile(t, m.Path("filler"), filler)
-			m.Unmount()
 		}
+		b.unmount(t, c, mounts...)
 		c.Check()
 	})
 }
