@@ -82,6 +82,7 @@ type kernelCalls struct {
 	discardReplies func(Ino) bool // see pagecoherence.Kernel
 	raiseSize      func(ino, size uint64) bool
 	mapsDirect     func() bool
+	drainReleases  func(context.Context, Ino)
 }
 
 // adaptInvalidator adds a fallback for each method that inv lacks. inv may be nil.
@@ -91,6 +92,7 @@ func adaptInvalidator(inv Invalidator) kernelCalls {
 		discardReplies: func(Ino) bool { return false },
 		raiseSize:      func(_, _ uint64) bool { return false },
 		mapsDirect:     func() bool { return true },
+		drainReleases:  func(context.Context, Ino) {},
 	}
 	if knower, ok := inv.(Knower); ok {
 		k.knows, k.discardReplies = knower.Knows, knower.Knows
@@ -104,7 +106,15 @@ func adaptInvalidator(inv Invalidator) kernelCalls {
 	if mapper, ok := inv.(DirectMapper); ok {
 		k.mapsDirect = mapper.MapsDirect
 	}
+	if drainer, ok := inv.(releaseDrainer); ok {
+		k.drainReleases = drainer.DrainReleases
+	}
 	return k
+}
+
+// releaseDrainer is an Invalidator that can wait for the Releases of a file that its kernel has queued.
+type releaseDrainer interface {
+	DrainReleases(ctx context.Context, ino Ino)
 }
 
 // promptRaiser is a SizeRaiser that returns as soon as the size is raised, even while the file's last page is locked.

@@ -39,6 +39,7 @@ type node struct {
 	kept atomic.Uint64
 
 	kernel pagecoherence.File
+	closes thinCloses
 
 	hints handOverHints
 	run   direct.Run // guarded by lk

@@ -88,3 +88,47 @@ func TestWakeReaders(t *testing.T) {
 		})
 	}
 }
+
+// countingReleaseFS counts the RELEASEs that it has served.
+type countingReleaseFS struct {
+	syncingFS
+	released atomic.Int64
+}
+
+func (f *countingReleaseFS) Release(context.Context, fs.Handle) error {
+	f.released.Add(1)
+	return nil
+}
+
+// TestDrainReleases keeps the workers from reading, so that the RELEASE is still in the kernel's queue.
+func TestDrainReleases(t *testing.T) {
+	f := &countingReleaseFS{}
+	m := mountFakeWith(t, f, Options{})
+	for round := range int64(20) {
+		fd := openFake(t, m)
+		mapping, err := unix.Mmap(fd, 0, 1, unix.PROT_READ, unix.MAP_PRIVATE)
+		must(t, err)
+		must(t, unix.Close(fd))
+		resume := pauseReaders(m.conn)
+		must(t, unix.Munmap(mapping)) // queues the RELEASE, and sends no FLUSH
+		resume()
+		m.conn.DrainReleases(t.Context(), 1007)
+		if got := f.released.Load(); got != round+1 {
+			t.Fatalf("%d of %d RELEASEs are served", got, round+1)
+		}
+	}
+	m.conn.DrainReleases(t.Context(), 99) // an inode that the kernel does not have
+}
+
+func pauseReaders(c *conn) (resume func()) {
+	var isPaused atomic.Bool
+	go func() {
+		c.releases.reading.Lock()
+		isPaused.Store(true)
+	}()
+	for !isPaused.Load() {
+		_ = c.wakeReaders(1007)
+		time.Sleep(time.Millisecond)
+	}
+	return c.releases.reading.Unlock
+}

@@ -236,7 +236,11 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	c.unallocatedLocked(m.away.Unallocated)
 	k.prefetch.finish(m.Prefetched)
 	for _, f := range m.Files {
-		c.files.replied(f, &c.out)
+		if f.Drain != 0 {
+			c.drainLocked(k, f)
+		} else {
+			c.files.replied(f, &c.out)
+		}
 	}
 	if m.Sync != 0 {
 		c.syncLocked(syncRequest{k, m.Sync, m.Recall, m.EndGrants})

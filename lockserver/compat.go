@@ -15,6 +15,7 @@ type completeHolder struct {
 	Syncer
 	reserver
 	grantee
+	closeDrainer
 }
 
 // adaptHolder adds a fallback for each method that h lacks. h may be nil.
@@ -23,6 +24,7 @@ func adaptHolder(h Holder) *completeHolder {
 	return &completeHolder{
 		compat.Or[Holder](h, idle), compat.Or[RevokePreparer](h, idle), compat.Or[OrphanReporter](h, idle),
 		compat.Or[Syncer](h, idle), compat.Or[reserver](h, idle), compat.Or[grantee](h, idle),
+		compat.Or[closeDrainer](h, idle),
 	}
 }
 
@@ -37,6 +39,7 @@ func (h idleHolder) OrphansLeft() bool                       { return h.orphans 
 func (idleHolder) SyncAll(context.Context) error             { return nil }
 func (idleHolder) ReturnReservation(context.Context) error   { return nil }
 func (idleHolder) EndGrants() error                          { return nil }
+func (idleHolder) DrainCloses(context.Context, LockID)       {}
 
 // completeStream is all that a clerk needs of a stream.
 type completeStream struct {

@@ -39,7 +39,8 @@ func (s *Server) Sessions() ([]SessionInfo, error) {
 
 // newHello returns the Hello of a session of this binary.
 func newHello(session blockstore.Session) *Hello {
-	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(), Features: blockstore.AnnouncedFeatures()}
+	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(),
+		Features: blockstore.AnnouncedFeatures(), DrainsCloses: true}
 }
 
 // announced records what a session's Hello says about its binary. The session must be in the table.
@@ -47,6 +48,7 @@ func (t *Table) announced(id blockstore.WriterID, first *ClientMsg) {
 	h := first.Hello
 	t.sessions[id].feed = sessionFeed{isTooOld: !first.announcement.Supported, isNew: h.Writer == 0}
 	t.sessions[id].version, t.sessions[id].features = version.OfPeer(h.Version), h.Features
+	t.sessions[id].drains.isSupported = h.DrainsCloses
 }
 
 // checkFeatures refuses a new session that lacks an active feature. The state machine would refuse it too, but does

@@ -21,6 +21,8 @@ type Hello struct {
 	// The client's binary. The first release announces neither.
 	Version  string
 	Features blockstore.Features
+
+	DrainsCloses bool // the client answers a FileReply with Drain
 }
 
 // Claim tells one lock at an attach: held in Mode, or (Mode None, Open) let go while
@@ -90,6 +92,10 @@ type FileReply struct {
 	OK   bool
 	Kind errors.Kind
 	Lock FileLock // FileTest
+
+	// Drain, if not 0, makes this no reply but a question with the number Ref: the client is to release the locks of this
+	// file's closed descriptors.
+	Drain LockID
 }
 
 // ClientMsg is one message of a client. Its parts are taken in the order of

@@ -118,6 +118,7 @@ type session struct {
 	label     sessionLabel
 	feed      sessionFeed
 	absence   absence
+	drains    sessionDrains
 
 	version            string // as announced; "" before the first attach in this reign
 	features           blockstore.Features

@@ -32,6 +32,9 @@ type fileWait struct {
 	fileOwner
 	req   FileRequest
 	since time.Time // of the last Tick before the request
+
+	hasAsked  bool       // see awaitsDrains
+	undrained []*session // asked, and not heard from
 }
 
 // Files takes file requests of a session. Each is answered once, unless the
@@ -55,6 +58,8 @@ func (t *Table) Files(id blockstore.WriterID, stream uint64, reqs []FileRequest)
 			t.reclaim(s, r)
 		case fileForget:
 			t.kept.forget(s.absence.predecessor)
+		case fileDrained:
+			t.drained(s, r.Ref)
 		case FileCancel:
 			t.cancelFile(s, r)
 		case FileReleaseOwner:
@@ -103,7 +108,7 @@ func (t *Table) fileRequest(s *session, r FileRequest) {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindInvalid})
 		return
 	}
-	w := &fileWait{fileOwner{s, r.Lock.Owner}, r, t.lastTick}
+	w := &fileWait{fileOwner: fileOwner{s, r.Lock.Owner}, req: r, since: t.lastTick}
 	if s.fileCnt >= t.fileLimit(s, r.ID) && (r.Lock.Type != FileUnlock || t.files[r.ID].cuts(w.fileOwner, r.Lock)) {
 		t.replyFile(s, FileReply{Ref: r.Ref, Kind: errors.KindNoLocks})
 		return
@@ -115,7 +120,7 @@ func (t *Table) fileRequest(s *session, r FileRequest) {
 	}
 	f.queue = append(f.queue, w)
 	s.fileCnt++
-	if r.Op == FileSet && r.Wait && !r.Lock.Flock { // others are here until grants begin again
+	if r.Op == FileSet && r.Wait && !r.Lock.Flock { // others are here only until grants begin again, or closes are drained
 		t.blocked[w.fileOwner] = append(t.blocked[w.fileOwner], w)
 	}
 }
@@ -143,6 +148,8 @@ func (t *Table) tryFile(f *fileLocks, w *fileWait) bool {
 	}
 	switch {
 	case block != nil && t.fenceBlockers(f, w):
+		return false
+	case block != nil && !w.req.Wait && t.awaitsDrains(f, w):
 		return false
 	case w.req.Op == FileTest:
 		answer := w.req.Lock

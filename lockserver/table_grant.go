@@ -323,6 +323,7 @@ func (t *Table) Tick(now time.Time) time.Time {
 	}
 	for _, s := range t.sessions {
 		t.enforceGrantRecall(now, s)
+		t.expireDrains(now, s)
 		switch {
 		case s.over && !now.Before(s.expires):
 			t.free(now, s)

@@ -70,6 +70,7 @@ func (t *Table) Received(received time.Time, id blockstore.WriterID, stream uint
 	if s == nil || s.fencing {
 		return
 	}
+	s.drains.isSilent = false
 	e := received.Add(s.ttl)
 	if !s.ready && e.After(s.claimBy) {
 		e = s.claimBy

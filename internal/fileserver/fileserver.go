@@ -478,6 +478,12 @@ func (l *lateInvalidator) RaiseSizeNoWait(ino fs.Ino, size uint64) {
 	}
 }
 
+func (l *lateInvalidator) DrainReleases(ctx context.Context, ino fs.Ino) {
+	if to := l.to.Load(); to != nil {
+		to.DrainReleases(ctx, to.node(ino))
+	}
+}
+
 func (l *lateInvalidator) DropAttr(ino fs.Ino) {
 	if to := l.to.Load(); to != nil {
 		to.DropAttr(to.node(ino))

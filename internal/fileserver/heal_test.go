@@ -22,6 +22,7 @@ func (s *fakeServer) note(what string)                                 { s.told 
 func (s *fakeServer) SyncAll(context.Context) error                    { return nil }
 func (s *fakeServer) ReturnReservation(context.Context) error          { return nil }
 func (*fakeServer) EndGrants() error                                   { return nil }
+func (*fakeServer) DrainCloses(context.Context, lockserver.LockID)     {}
 func (s *fakeServer) OrphansLeft() bool                                { return true }
 func (s *fakeServer) PrepareRevoke(lockserver.LockID, lockserver.Mode) { s.note("prepare") }
 func (s *fakeServer) LeaseExpired()                                    { s.note("expired") }

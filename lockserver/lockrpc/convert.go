@@ -56,7 +56,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
-			Version: h.Version, Features: uint64(h.Features), Unpacks: true}
+			Version: h.Version, Features: uint64(h.Features), Unpacks: true, DrainsCloses: h.DrainsCloses}
 	}
 	if c := m.Claims; c != nil {
 		w.Claims = &lockpb.Claims{
@@ -104,7 +104,7 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	})
 	if h := w.Hello; h != nil {
 		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli),
-			Version: h.Version, Features: blockstore.Features(h.Features)}
+			Version: h.Version, Features: blockstore.Features(h.Features), DrainsCloses: h.DrainsCloses}
 		if copy(m.Hello.Token[:], h.Token) != len(m.Hello.Token) || len(h.Token) != len(m.Hello.Token) {
 			return nil, errors.New(errors.KindInvalid, "a session token of %d bytes, %d are due: the client is defective", len(h.Token), len(m.Hello.Token))
 		}
@@ -159,7 +159,8 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 			return &lockpb.Revoke{Id: uint64(r.ID), Number: r.Number, To: lockpb.Mode(r.To)}
 		}),
 		Files: each(m.Files, func(r ls.FileReply) *lockpb.FileReply {
-			return &lockpb.FileReply{Ref: r.Ref, Ok: r.OK, Kind: uint32(r.Kind), Lock: fileToWire(r.Lock)}
+			return &lockpb.FileReply{Ref: r.Ref, Ok: r.OK, Kind: uint32(r.Kind), Lock: fileToWire(r.Lock),
+				Drain: uint64(r.Drain)}
 		}),
 	}
 	w.Brought = each(m.Brought, broughtToWire)
@@ -186,7 +187,8 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 			return ls.Revoke{ID: ls.LockID(r.GetId()), Number: r.GetNumber(), To: mode(r.GetTo())}
 		}),
 		Files: each(w.Files, func(r *lockpb.FileReply) ls.FileReply {
-			return ls.FileReply{Ref: r.GetRef(), OK: r.GetOk(), Kind: errors.Kind(r.GetKind()), Lock: fileFromWire(r.GetLock())}
+			return ls.FileReply{Ref: r.GetRef(), OK: r.GetOk(), Kind: errors.Kind(r.GetKind()), Lock: fileFromWire(r.GetLock()),
+				Drain: ls.LockID(r.GetDrain())}
 		}),
 	}
 	m.Brought = each(w.Brought, broughtFromWire)

@@ -34,6 +34,7 @@ func clientMessages() []*ls.ClientMsg {
 			Files:    []ls.FileRequest{{Ref: 1, Op: ls.FileSet, ID: 2, Lock: file, Wait: true}},
 			Reads:    []ls.FirstRead{{ID: 6, Spans: []blockstore.ReadSpan{{VDisk: 1, Block: 2, Count: 3}, {Block: 1 << 60, Count: 1}}}}},
 		{End: &ls.End{Clean: true}},
+		{Hello: &ls.Hello{DrainsCloses: true}},
 	}
 }
 
@@ -66,7 +67,7 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 		{Epoch: 2, Claimed: &ls.Claimed{First: 8, Count: 9}, Seen: 4, Renewed: 3,
 			Grants:  []ls.Grant{{ID: 1, Number: 2, Mode: ls.Exclusive, MinIndex: 3, Open: true}},
 			Revokes: []ls.Revoke{{ID: 4, Number: 5, To: ls.Shared}},
-			Files:   []ls.FileReply{{Ref: 6, OK: true, Lock: file}, {Ref: 7, Kind: 1009}},
+			Files:   []ls.FileReply{{Ref: 6, OK: true, Lock: file}, {Ref: 7, Kind: 1009}, {Ref: 8, Drain: 9}},
 			Brought: []ls.Brought{{ID: 1, Number: 2, Index: 3, Spans: []blockstore.ReadSpan{{VDisk: 6, Block: 7, Count: 8}}, Blocks: []blockstore.ReadResult{{Data: []byte{1, 2}, Present: []byte{3}}, {Data: []byte{4}, Present: []byte{5}}}}}},
 	} {
 		b, err := proto.Marshal(serverToWire(m))

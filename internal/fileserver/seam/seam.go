@@ -22,6 +22,7 @@ type Holder interface {
 	lockserver.Syncer
 	ReturnReservation(ctx context.Context) error
 	EndGrants() error
+	DrainCloses(ctx context.Context, id lockserver.LockID)
 }
 
 // Clerk is all that a file server needs of the lock service.
@@ -52,6 +53,7 @@ type Kernel interface {
 	fs.Knower
 	fs.DirectMapper
 	RaiseSizeNoWait(ino fs.Ino, size uint64)
+	DrainReleases(ctx context.Context, ino fs.Ino)
 }
 
 // FileSystem is all that package fuse calls.

@@ -87,6 +87,7 @@ func (command) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 func (command) OrphansLeft() bool                                { return true }
 func (command) SyncAll(context.Context) error                    { return nil }
 func (command) ReturnReservation(context.Context) error          { return nil }
+func (command) DrainCloses(context.Context, lockserver.LockID)   {}
 
 func (c command) EndGrants() error {
 	if end := c.s.endGrants.Load(); end != nil {

@@ -133,6 +133,7 @@ const (
 	FileOp_FILE_OP_RETURN        FileOp = 6 // of the delegation; has no reply
 	FileOp_FILE_OP_RECLAIM       FileOp = 7 // a lock of the predecessor
 	FileOp_FILE_OP_FORGET        FileOp = 8 // the predecessor's other locks; has no reply
+	FileOp_FILE_OP_DRAINED       FileOp = 9 // answers the FileReply with drain that has the same ref; has no reply
 )
 
 // Enum value maps for FileOp.
@@ -147,6 +148,7 @@ var (
 		6: "FILE_OP_RETURN",
 		7: "FILE_OP_RECLAIM",
 		8: "FILE_OP_FORGET",
+		9: "FILE_OP_DRAINED",
 	}
 	FileOp_value = map[string]int32{
 		"FILE_OP_NONE":          0,
@@ -158,6 +160,7 @@ var (
 		"FILE_OP_RETURN":        6,
 		"FILE_OP_RECLAIM":       7,
 		"FILE_OP_FORGET":        8,
+		"FILE_OP_DRAINED":       9,
 	}
 )
 
@@ -797,6 +800,7 @@ type Hello struct {
 	PredecessorToken []byte                 `protobuf:"bytes,9,opt,name=predecessor_token,json=predecessorToken,proto3" json:"predecessor_token,omitempty"`
 	Unpacks          bool                   `protobuf:"varint,10,opt,name=unpacks,proto3" json:"unpacks,omitempty"`                                           // the client understands Brought.packed
 	KnowsUnallocated bool                   `protobuf:"varint,11,opt,name=knows_unallocated,json=knowsUnallocated,proto3" json:"knows_unallocated,omitempty"` // the client understands ServerMessage.unallocated
+	DrainsCloses     bool                   `protobuf:"varint,12,opt,name=drains_closes,json=drainsCloses,proto3" json:"drains_closes,omitempty"`             // the client understands FileReply.drain
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -904,6 +908,13 @@ func (x *Hello) GetUnpacks() bool {
 func (x *Hello) GetKnowsUnallocated() bool {
 	if x != nil {
 		return x.KnowsUnallocated
+	}
+	return false
+}
+
+func (x *Hello) GetDrainsCloses() bool {
+	if x != nil {
+		return x.DrainsCloses
 	}
 	return false
 }
@@ -2146,6 +2157,7 @@ type FileReply struct {
 	Ok            bool                   `protobuf:"varint,2,opt,name=ok,proto3" json:"ok,omitempty"`
 	Kind          uint32                 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"` // of the error, if not ok
 	Lock          *FileLock              `protobuf:"bytes,4,opt,name=lock,proto3" json:"lock,omitempty"`
+	Drain         uint64                 `protobuf:"varint,5,opt,name=drain,proto3" json:"drain,omitempty"` // if not 0, this is no reply: release the locks of this file's closed descriptors
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2208,6 +2220,13 @@ func (x *FileReply) GetLock() *FileLock {
 	return nil
 }
 
+func (x *FileReply) GetDrain() uint64 {
+	if x != nil {
+		return x.Drain
+	}
+	return 0
+}
+
 var File_lock_proto protoreflect.FileDescriptor
 
 const file_lock_proto_rawDesc = "" +
@@ -2266,7 +2285,7 @@ const file_lock_proto_rawDesc = "" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
-	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xd6\x02\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xfb\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
@@ -2279,7 +2298,8 @@ const file_lock_proto_rawDesc = "" +
 	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\x12\x18\n" +
 	"\aunpacks\x18\n" +
 	" \x01(\bR\aunpacks\x12+\n" +
-	"\x11knows_unallocated\x18\v \x01(\bR\x10knowsUnallocated\"\xb2\x01\n" +
+	"\x11knows_unallocated\x18\v \x01(\bR\x10knowsUnallocated\x12#\n" +
+	"\rdrains_closes\x18\f \x01(\bR\fdrainsCloses\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -2377,12 +2397,13 @@ const file_lock_proto_rawDesc = "" +
 	"\x06Revoke\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +
-	"\x02to\x18\x03 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x02to\"l\n" +
+	"\x02to\x18\x03 \x01(\x0e2\x11.dfs.lock.v1.ModeR\x02to\"\x82\x01\n" +
 	"\tFileReply\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x0e\n" +
 	"\x02ok\x18\x02 \x01(\bR\x02ok\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\rR\x04kind\x12)\n" +
-	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock*:\n" +
+	"\x04lock\x18\x04 \x01(\v2\x15.dfs.lock.v1.FileLockR\x04lock\x12\x14\n" +
+	"\x05drain\x18\x05 \x01(\x04R\x05drain*:\n" +
 	"\x04Mode\x12\r\n" +
 	"\tMODE_NONE\x10\x00\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x01\x12\x12\n" +
@@ -2391,7 +2412,7 @@ const file_lock_proto_rawDesc = "" +
 	"\tFILE_READ\x10\x00\x12\x0e\n" +
 	"\n" +
 	"FILE_WRITE\x10\x01\x12\x0f\n" +
-	"\vFILE_UNLOCK\x10\x02*\xbf\x01\n" +
+	"\vFILE_UNLOCK\x10\x02*\xd4\x01\n" +
 	"\x06FileOp\x12\x10\n" +
 	"\fFILE_OP_NONE\x10\x00\x12\x0f\n" +
 	"\vFILE_OP_SET\x10\x01\x12\x10\n" +
@@ -2401,7 +2422,8 @@ const file_lock_proto_rawDesc = "" +
 	"\x10FILE_OP_DELEGATE\x10\x05\x12\x12\n" +
 	"\x0eFILE_OP_RETURN\x10\x06\x12\x13\n" +
 	"\x0fFILE_OP_RECLAIM\x10\a\x12\x12\n" +
-	"\x0eFILE_OP_FORGET\x10\b2M\n" +
+	"\x0eFILE_OP_FORGET\x10\b\x12\x13\n" +
+	"\x0fFILE_OP_DRAINED\x10\t2M\n" +
 	"\x04Lock\x12E\n" +
 	"\aSession\x12\x1a.dfs.lock.v1.ClientMessage\x1a\x1a.dfs.lock.v1.ServerMessage(\x010\x01B\x1aZ\x18dfs/internal/wire/lockpbb\x06proto3"
 
