@@ -92,6 +92,8 @@ func (w *world) runDivided(t *testing.T) {
 	beside.run(t, "thin", 0.15, 3*time.Minute, beside.testThinMatrix)
 	beside.run(t, "setattr", 0.005, 3*time.Minute, testSendfileAfterSetAttr)
 	beside.run(t, "lockafterclose", 0.02, 3*time.Minute, beside.testLockAfterClose)
+	w.run(t, "lockelsewhere", 0.01, 3*time.Minute, w.testLockElsewhereAfterClose)
+	beside.run(t, "thinlockelsewhere", 0.01, 3*time.Minute, beside.testLockElsewhereAfterClose)
 	beside.run(t, "asyncappend", 0.005, 3*time.Minute, testAsyncAppend)
 }
 
