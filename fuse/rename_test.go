@@ -167,13 +167,16 @@ func TestRenameRace(t *testing.T) {
 		{"plain, the lease ends between", 0, "", lapsing, false, syscall.ENOENT},
 		{"plain, the old name is known, there is no lease", 0, "from", lapsed, false, syscall.ENOENT},
 		{"plain, nothing shows it", 0, "", unseen, false, nil},
-		{"plain, blind", 0, "", revoked, true, nil},
-		{"noreplace, blind", unix.RENAME_NOREPLACE, "", revoked, true, syscall.EEXIST},
+		{"plain, blind", 0, "", revoked, true, syscall.ENOENT},
+		{"noreplace, blind", unix.RENAME_NOREPLACE, "", revoked, true, syscall.ENOENT},
+		{"plain, blind, the old name is known", 0, "from", revoked, true, syscall.ENOENT},
+		{"plain, blind, in a directory that is shared", 0, "shared", revoked, true, syscall.ENOENT},
+		{"plain, blind, the lease ends between", 0, "", lapsing, true, syscall.ENOENT},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			var opt Options
 			if c.blind {
-				opt = classifying(func(uint32, string) renamerace.Kind { return renamerace.None })
+				opt = classifying(func(uint32, string) renamerace.Kind { return renamerace.Unknown })
 			}
 			f, conn, from, to := mountRaceWith(t, false, opt)
 			f.set(c.known == "to", false, revoked)
@@ -276,6 +279,23 @@ func TestNoStale(t *testing.T) {
 	}
 }
 
+func (f *raceFS) Unlink(context.Context, *fs.Caller, fs.Ino, string) error {
+	f.set(true, false, revoked)
+	return nil
+}
+
+// TestNoStaleAfterUnlink: a file that was linked and unlinked on this mount has not moved under a rename.
+func TestNoStaleAfterUnlink(t *testing.T) {
+	runtime.LockOSThread() // one task for all
+	defer runtime.UnlockOSThread()
+	f, _, from, to := mountRaceWith(t, false, classifying(func(uint32, string) renamerace.Kind { return renamerace.Unknown }))
+	must(t, unix.Unlink(from))
+	f.take()
+	if err := unix.Symlink("x", to); err != syscall.EEXIST {
+		t.Errorf("%v, want EEXIST", err)
+	}
+}
+
 // TestRenameOf: what a task that waits for a LOOKUP of "to" is in.
 func TestRenameOf(t *testing.T) {
 	var got atomic.Uint32
@@ -296,7 +316,7 @@ func TestRenameOf(t *testing.T) {
 		{"renameat2", func() error { return at(0) }, renamerace.Move},
 		{"renameat2 exchange", func() error { return at(unix.RENAME_EXCHANGE) }, renamerace.Exchange},
 		{"rename to the same name", func() error { return unix.Rename(to, filepath.Dir(to)+"/./to/") }, renamerace.SameNameFirst},
-		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, renamerace.None},
+		{"rename through that name", func() error { return unix.Rename(from, to+"/to") }, renamerace.Unknown},
 		{"stat", func() error { return unix.Lstat(to, new(unix.Stat_t)) }, renamerace.None},
 		{"rename of to", func() error { return unix.Rename(to, from+"other") }, renamerace.None},
 		{"mkdir", func() error { return unix.Mkdir(to, 0o777) }, renamerace.None},
@@ -311,6 +331,9 @@ func TestRenameOf(t *testing.T) {
 	}
 	if renamerace.Classify(uint32(os.Getpid()), "to") != renamerace.None {
 		t.Error("this process renames nothing")
+	}
+	if renamerace.Classify(0, "to") != renamerace.Unknown {
+		t.Error("a task in another pid namespace cannot be seen")
 	}
 }
 

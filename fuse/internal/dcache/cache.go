@@ -97,7 +97,7 @@ func (c *Cache) DropNames(dir uint64) {
 	if wait := settle - began.Sub(t.lastLookup); wait > 0 {
 		time.Sleep(wait)
 	}
-	c.awaitInvalid(c.startExpiry(dir, t.Names, t.until), dir)
+	c.awaitInvalid(c.startExpiry(dir, t), dir)
 	if time.Since(began) > stallAfter {
 		c.stalled(dir)
 	} else if began.Sub(t.lastLookup) < expireAgain[1] {
@@ -109,12 +109,15 @@ func (c *Cache) DropNames(dir uint64) {
 	}
 }
 
-// startExpiry expires names in the background. The result is done when all are expired, or when they run out at until.
-func (c *Cache) startExpiry(dir uint64, names []string, until time.Time) context.Context {
-	invalid, expired := context.WithDeadline(context.Background(), until)
+// startExpiry expires names in the background. The result is done when all are expired, or when they run out.
+func (c *Cache) startExpiry(dir uint64, t Taken) context.Context {
+	invalid, expired := context.WithDeadline(context.Background(), t.until)
 	go func() {
 		defer expired()
-		c.expire(dir, names, func() bool { return invalid.Err() != nil })
+		c.expire(dir, t.Names, func() bool { return invalid.Err() != nil })
+		if invalid.Err() == nil {
+			c.forgetLost(dir, t)
+		}
 	}()
 	return invalid
 }

@@ -6,7 +6,7 @@
 // The adapter brackets every request with [Registry.Begin] and [Registry.End]. It takes each cache timeout of a reply
 // from [Registry.NameTimeout], [Registry.AttrTimeout] or [Registry.DirAttrTimeout], and calls [Cache.Referenced] before
 // a reply names an inode. It calls [Registry.Changing] before it changes a directory, and delays a GETATTR at a
-// [Registry.Gate]. In return:
+// [Registry.Gate]. [Registry.Named] and [Registry.Renamed] say where a cached name leads (lost.go). In return:
 //
 //   - When [Cache.DropNames] returns, the kernel uses no name of the directory without a new LOOKUP.
 //   - When [Cache.DropAttr] or [Cache.DropData] returns, the kernel uses no older attributes or pages of the inode.

@@ -42,7 +42,7 @@ func (c *Cache) Moved(from, to Name) {
 		return
 	}
 	c.closeGate(to.Dir)
-	invalid := c.startExpiry(to.Dir, []string{to.Name}, time.Now().Add(stableTimeoutMax+ArrivalSlack))
+	invalid := c.startExpiry(to.Dir, Taken{Names: []string{to.Name}, until: time.Now().Add(stableTimeoutMax + ArrivalSlack)})
 	context.AfterFunc(invalid, func() { c.openGate(to.Dir) })
 }
 

@@ -40,14 +40,20 @@ type deadline time.Duration
 func (r *Registry) deadlineAt(t time.Time) deadline { return deadline(t.Sub(r.born)) }
 func (r *Registry) timeOf(d deadline) time.Time     { return r.born.Add(time.Duration(d)) }
 
+// cachedName is an entry in the kernel's cache.
+type cachedName struct {
+	until deadline // when it runs out
+	ino   uint64   // 0: the name is missing, or its inode is not known
+}
+
 // dirNames is the registry's record of one directory. Its deadlines do not include ArrivalSlack.
 type dirNames struct {
-	valid      map[string]deadline // when each name runs out in the kernel
-	expiring   map[string]deadline // the same for the names of a revoke that is under way
-	validUntil time.Time           // when the last name that ever had a timeout runs out
-	lastLookup time.Time           // the last LOOKUP reply that had a timeout
-	usedSince  time.Time           // the start of the time without a revoke
-	quietUntil time.Time           // until then, names get the timeout 0
+	valid      map[string]cachedName // the names that the kernel may hold
+	expiring   map[string]cachedName // the same for the names of a revoke that is under way
+	validUntil time.Time             // when the last name that ever had a timeout runs out
+	lastLookup time.Time             // the last LOOKUP reply that had a timeout
+	usedSince  time.Time             // the start of the time without a revoke
+	quietUntil time.Time             // until then, names get the timeout 0
 	lastDrop   Mark
 }
 
@@ -109,8 +115,8 @@ func (r *Registry) NameTimeout(mark Mark, dir uint64, name string, ttl time.Dura
 		}
 		r.count++
 	}
-	if until := now.Add(ttl); r.deadlineAt(until) > old { // an earlier reply may reach the kernel after this one
-		d.valid[name] = r.deadlineAt(until)
+	if until := now.Add(ttl); r.deadlineAt(until) > old.until { // an earlier reply may reach the kernel after this one
+		d.valid[name] = cachedName{until: r.deadlineAt(until)}
 		d.extendValidity(until)
 	}
 	if lookup {
@@ -121,7 +127,7 @@ func (r *Registry) NameTimeout(mark Mark, dir uint64, name string, ttl time.Dura
 }
 
 func (r *Registry) addDir(dir uint64, usedSince time.Time) *dirNames {
-	d := &dirNames{usedSince: usedSince, valid: map[string]deadline{}, lastDrop: r.drops}
+	d := &dirNames{usedSince: usedSince, valid: map[string]cachedName{}, lastDrop: r.drops}
 	r.dirs[dir] = d
 	return d
 }
@@ -140,6 +146,7 @@ func (r *Registry) addCachedDirs(set map[uint64]bool) {
 // Taken is the names of a directory that the kernel may still hold.
 type Taken struct {
 	Names      []string
+	inodes     []uint64  // see lost.go
 	until      time.Time // all have run out by then
 	lastLookup time.Time
 }
@@ -164,8 +171,12 @@ func (r *Registry) Take(dir uint64) Taken {
 		r.lastLoss = now
 	}
 	t := Taken{lastLookup: d.lastLookup}
-	for name, end := range d.valid {
-		until := r.timeOf(end).Add(ArrivalSlack)
+	for name, entry := range d.valid {
+		until := r.timeOf(entry.until).Add(ArrivalSlack)
+		if entry.ino != 0 && len(r.lost) < namesMax {
+			r.lost[entry.ino] = HeldName{Name{dir, name}, until}
+			t.inodes = append(t.inodes, entry.ino)
+		}
 		if until.After(now) {
 			t.Names = append(t.Names, name)
 		}
@@ -174,7 +185,7 @@ func (r *Registry) Take(dir uint64) Taken {
 		}
 	}
 	r.count -= len(d.valid)
-	d.expiring, d.valid = d.valid, map[string]deadline{}
+	d.expiring, d.valid = d.valid, map[string]cachedName{}
 	d.extendQuiet(quietUntil)
 	d.usedSince = d.quietUntil
 	return t
@@ -268,7 +279,7 @@ func (r *Registry) deadline(n Name) deadline {
 	if d == nil {
 		return 0
 	}
-	return max(d.expiring[n.Name], d.valid[n.Name])
+	return max(d.expiring[n.Name].until, d.valid[n.Name].until)
 }
 
 // extendDeadline may exceed the registry's bounds, since few renames are in flight at a time.
@@ -284,8 +295,8 @@ func (r *Registry) extendDeadline(n Name, until deadline) {
 	if !known {
 		r.count++
 	}
-	if until > old {
-		d.valid[n.Name] = until
+	if until > old.until {
+		d.valid[n.Name] = cachedName{until, old.ino}
 		d.extendValidity(r.timeOf(until))
 	}
 }
@@ -293,11 +304,11 @@ func (r *Registry) extendDeadline(n Name, until deadline) {
 func (r *Registry) sweepNames(now time.Time) {
 	ranOut := r.deadlineAt(now.Add(-ArrivalSlack))
 	for dir, d := range r.dirs {
-		for name, until := range d.valid {
-			if until <= ranOut {
+		for name, entry := range d.valid {
+			if entry.until <= ranOut {
 				delete(d.valid, name)
 				if r.count--; len(d.valid) == 0 {
-					d.valid = map[string]deadline{} // a map keeps its memory
+					d.valid = map[string]cachedName{} // a map keeps its memory
 				}
 			}
 		}

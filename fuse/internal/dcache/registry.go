@@ -42,6 +42,8 @@ type Registry struct {
 	lastLoss time.Time    // when a directory last lost names that the kernel had
 	moving   map[Name]int // the names of RENAMEs in flight
 
+	lost map[uint64]HeldName // by inode; see lost.go
+
 	stability
 	gates       map[uint64]*gate
 	gatesClosed atomic.Int32
@@ -63,6 +65,7 @@ func NewRegistry() *Registry {
 		born: time.Now(), dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
 		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet, stableMax: stableTimeoutMax,
 		stability: stability{states: map[uint64]*dirState{}, readers: map[uint64]*reader{}}, gates: map[uint64]*gate{},
+		lost: map[uint64]HeldName{},
 	}
 }
 
@@ -223,6 +226,7 @@ func (r *Registry) Sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sweepNames(now)
+	maps.DeleteFunc(r.lost, func(_ uint64, n HeldName) bool { return now.Sub(n.Until) > LossMemory })
 	maps.DeleteFunc(r.refused, func(_ uint64, at time.Time) bool { return now.Sub(at) > retryMemory })
 }
 

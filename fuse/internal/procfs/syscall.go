@@ -85,6 +85,11 @@ func (t Task) Rename() (r Rename, ok bool) {
 	if !ok {
 		return Rename{}, false
 	}
+	return t.RenameOf(call)
+}
+
+// RenameOf returns the arguments of the task's call, if that is a rename.
+func (t Task) RenameOf(call Syscall) (r Rename, ok bool) {
 	from, to := call.Args[1], call.Args[3]
 	switch call.Number {
 	case sysRename:

@@ -10,6 +10,8 @@ type task struct {
 	to     dcache.Name // the name that got ESTALE
 	hidden uint64      // the inode that was found at to, and reported as missing
 
+	refusedAt uint64 // the number of the LOOKUP that has ended the first pass
+
 	rmdirRestarted bool // the task is in the second pass of an rmdir
 }
 
@@ -34,7 +36,7 @@ const (
 // refuse ends the first pass at the last LOOKUP, if that LOOKUP belongs to a rename.
 func (t *task) refuse(kind Kind) Verdict {
 	switch kind {
-	case None:
+	case None, Unknown:
 		return Reply
 	case SameNameFirst:
 		t.pass = second
@@ -42,6 +44,7 @@ func (t *task) refuse(kind Kind) Verdict {
 		t.pass = refused
 	}
 	t.to = t.last.At
+	t.refusedAt = t.last.Unique
 	return Restart
 }
 
