@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"testing"
 )
 
@@ -20,18 +21,29 @@ func FreeAddress(t testing.TB) string {
 	for range portsTo - portsFrom {
 		port := portsFrom + rand.IntN(portsTo-portsFrom)
 		// A name in the network's abstract namespace goes with its process.
-		var mine, l net.Listener
+		var mine net.Listener
 		if mine, err = net.Listen("unix", fmt.Sprintf("@dfs-test-port-%d", port)); err != nil {
 			continue
 		}
-		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err != nil {
+		address := fmt.Sprintf("127.0.0.1:%d", port)
+		if err = tryListening(address); err != nil {
 			_ = mine.Close()
 			continue
 		}
-		_ = l.Close()
 		t.Cleanup(func() { _ = mine.Close() })
-		return l.Addr().String()
+		return address
 	}
 	t.Fatalf("no free port from %d to %d: %v", portsFrom, portsTo, err)
 	return ""
+}
+
+// tryListening holds up forks, because a child would keep the port until its exec.
+func tryListening(address string) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }

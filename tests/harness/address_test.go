@@ -1,6 +1,11 @@
 package harness
 
-import "testing"
+import (
+	"net"
+	"os/exec"
+	"sync"
+	"testing"
+)
 
 // TestAddressesAreOnesOwn: no address is given out twice. Of three nodes two had the same once in some three thousand clusters.
 func TestAddressesAreOnesOwn(t *testing.T) {
@@ -11,5 +16,26 @@ func TestAddressesAreOnesOwn(t *testing.T) {
 			t.Fatalf("%s is given out twice", address)
 		}
 		seen[address] = true
+	}
+}
+
+func TestAFreeAddressIsFreeWhileProcessesStart(t *testing.T) {
+	var starts sync.WaitGroup
+	defer starts.Wait()
+	for range 4 {
+		starts.Go(func() {
+			for range 50 {
+				if err := exec.Command("true").Run(); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for range 500 {
+		listener, err := net.Listen("tcp", FreeAddress(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = listener.Close()
 	}
 }
