@@ -15,10 +15,10 @@ func TestAppendOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		readersDone := make(chan struct{})
 		o := appendOrder{awaitReaders: func(uint64) { <-readersDone }, pending: map[uint64]appendPart{}}
-		o.arrived(&gofuse.InHeader{Unique: 1, NodeId: 8}) // of another file, and never served
+		o.arrived(&gofuse.InHeader{Unique: 2, NodeId: 8}) // of another file, and never served
 		var order []uint64
 		var workers sync.WaitGroup
-		for _, number := range []uint64{8, 6, 4, 2} {
+		for _, number := range []uint64{10, 6, 8, 4} {
 			h := &gofuse.InHeader{Unique: number, NodeId: 7}
 			o.arrived(h)
 			workers.Go(func() {
@@ -30,10 +30,27 @@ func TestAppendOrder(t *testing.T) {
 		}
 		close(readersDone)
 		workers.Wait()
-		if !slices.Equal(order, []uint64{2, 4, 6, 8}) || len(o.pending) != 1 {
+		if !slices.Equal(order, []uint64{4, 6, 8, 10}) || len(o.pending) != 1 {
 			t.Errorf("served in the order %v; %d parts are pending", order, len(o.pending))
 		}
 	})
+}
+
+func TestRunOfAppendsWakesReadersOnce(t *testing.T) {
+	wakes := 0
+	o := appendOrder{awaitReaders: func(uint64) { wakes++ }, pending: map[uint64]appendPart{}}
+	for _, step := range []struct {
+		number, ino uint64
+		wakes       int
+	}{{2, 7, 1}, {4, 7, 1}, {6, 7, 1}, {10, 7, 2}, {12, 8, 3}} {
+		h := &gofuse.InHeader{Unique: step.number, NodeId: step.ino}
+		o.arrived(h)
+		o.awaitTurn(h)
+		o.served(step.number)
+		if wakes != step.wakes {
+			t.Errorf("%+v: %d wakes", step, wakes)
+		}
+	}
 }
 
 func TestOnlyDirectAppendsAreOrdered(t *testing.T) {
