@@ -52,7 +52,8 @@ func (u engineUse) checkOption(c check) {
 		return
 	}
 	const risk = ": after a lost link, the old instance of a service that has moved can overwrite the new one's files"
-	lacks, unit := u.subject+", which lacks the option end-on-fence"+risk, escape.ShellWord(u.mount.Unit)
+	const stays = ": after a lost link, nothing stops the old instance of a service that has moved, and its writes fail"
+	lacks, unit := u.subject+", which lacks the option end-on-fence"+stays, escape.ShellWord(u.mount.Unit)
 	switch u.mount.OnFence {
 	case mountpoint.Ends:
 	case mountpoint.Unknown:
