@@ -10,7 +10,6 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/lineage"
 )
 
 // Linux's fallocate modes and lseek's whences.
@@ -45,7 +44,6 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 				return err
 			}
 		}
-		a.process = s.prepareWriter(ctx, h, IODirect)
 		err := a.allocateSteps(ctx, ss, h)
 		if err != nil && !isSessionEnd(err) {
 			ss.dropAllocated(h.hold(ss), pagecoherence.Span{From: off, To: off + length})
@@ -77,7 +75,6 @@ type allocation struct {
 	large    bool // beyond the session's credit, so other mounts must see it at once
 	room     admission
 	by       rescue.User
-	process  *lineage.Process
 }
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
@@ -203,7 +200,6 @@ func (a *allocation) allocateStep(ctx context.Context, ss *session, n *node, end
 	t := ss.newTx()
 	defer t.done()
 	t.noted.by = a.by
-	t.program.By = a.process
 	t.completion = completion{state: layout.ClientPart, at: end}
 	if end == a.to {
 		t.completes(completion{})

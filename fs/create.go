@@ -180,7 +180,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		s.abandon(ctx, m.id)
 		m.id = 0
 	}
-	s.noteOpen(ctx, m.id, &m.in)
+	s.noteOpen(ctx, m.id, sighting{}, &m.in)
 	return m, err
 }
 

@@ -69,6 +69,12 @@ func (h *handle) noteSync(ss *session) {
 	}
 }
 
+func (h *handle) forgetSync() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.syncedIn = nil
+}
+
 // finishCommit precedes an unlock, a downgrade or a close. If the file was synced under its lock, it makes the file's
 // directory durable. SQLite needs that:
 //
@@ -78,9 +84,9 @@ func (h *handle) noteSync(ss *session) {
 func (s *Server) finishCommit(ctx context.Context, h *handle) error {
 	h.mu.Lock()
 	syncedIn := h.syncedIn
-	h.syncedIn = nil
+	isLocked := len(h.owners) > 0
 	h.mu.Unlock()
-	if syncedIn == nil {
+	if syncedIn == nil || !isLocked {
 		return nil
 	}
 	return s.do(ctx, func(ss *session) error {

@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"syscall"
@@ -124,6 +125,31 @@ func (a *app) replace(dir Ino) error {
 	return a.l.Rename(a.ctx(), kernelCaller, dir, "f.tmp", dir, "f", 0)
 }
 
+func (a *app) replaceByUnnamed(dir Ino) error {
+	e, h, _, err := a.l.Tmpfile(a.ctx(), kernelCaller, dir, 0o644, syscall.O_RDWR)
+	a.l.must(err)
+	_, err = a.l.Write(a.ctx(), h, []byte("app"), 0, false)
+	a.l.must(err)
+	_, err = a.l.Link(a.ctx(), kernelCaller, e.Attr.Ino, dir, "f.tmp")
+	a.l.must(cmp.Or(err, a.l.Release(ctx, h)))
+	return a.l.Rename(a.ctx(), kernelCaller, dir, "f.tmp", dir, "f", 0)
+}
+
+func (a *app) read(dir Ino, flags uint32) {
+	_, err := a.l.Read(a.ctx(), a.mustOpen(dir, "f", flags), make([]byte, 9), 0)
+	a.l.must(err)
+}
+
+// lock takes a lock on the file "lock" that a dropout keeps.
+func (s *takeover) lock(a *app, l FileLock) Handle {
+	h := a.mustOpen(s.dir, "lock", syscall.O_RDWR)
+	s.must(s.SetLock(a.ctx(), h, l, false))
+	for _, o := range s.handles.fileOwners() {
+		s.away.held = append(s.away.held, away.FileLock{FileOwner: o})
+	}
+	return h
+}
+
 func (a *app) punch(dir Ino) error {
 	return a.l.Allocate(a.ctx(), a.mustOpen(dir, "f", syscall.O_WRONLY), 0, 3, fallocPunchHole|fallocKeepSize)
 }
@@ -132,7 +158,8 @@ var destroyers = map[string]func(*app, Ino) error{"update": (*app).update, "rewr
 	"remove": (*app).remove, "move aside": (*app).moveAside, "punch": (*app).punch}
 
 func TestOvertakenProgramDestroysNothing(t *testing.T) {
-	for saves, save := range map[string]func(*app, Ino) error{"updates": (*app).update, "rewrites": (*app).rewrite, "replaces": (*app).replace} {
+	for saves, save := range map[string]func(*app, Ino) error{"updates": (*app).update, "rewrites": (*app).rewrite, "replaces": (*app).replace,
+		"links": (*app).replaceByUnnamed} {
 		for rivals, rival := range map[string]func(*takeover){"writes": (*takeover).rivalWrites, "replaces": (*takeover).rivalReplaces} {
 			t.Run("it "+saves+", the rival "+rivals, func(t *testing.T) {
 				playTakeover(t, func(t *testing.T, s *takeover) {
@@ -146,7 +173,7 @@ func TestOvertakenProgramDestroysNothing(t *testing.T) {
 					}
 					s.wantRivals()
 					want(t, "a file elsewhere", old.replace(RootIno), 0)
-					want(t, "a program that it starts", s.start(old).replace(s.dir), 0)
+					want(t, "a program that it starts", s.start(old).rewrite(s.dir), 0)
 					s.dropout(func() {})
 					want(t, "after that program and a fence", old.rewrite(s.dir), syscall.EIO)
 					if refused := s.RefusedPrograms(); len(refused) != 1 {
@@ -159,21 +186,22 @@ func TestOvertakenProgramDestroysNothing(t *testing.T) {
 }
 
 func TestOnlyReadingLiftsARefusal(t *testing.T) {
-	read := func(s *takeover, a *app, flags uint32) {
-		_, err := s.Read(a.ctx(), a.mustOpen(s.dir, "f", flags), make([]byte, 9), 0)
-		s.must(err)
-	}
 	for name, test := range map[string]struct {
 		save func(*app, Ino) error
 		then func(*takeover, *app)
 		want syscall.Errno
 	}{
-		"it opens to read":    {(*app).rewrite, func(s *takeover, a *app) { a.mustOpen(s.dir, "f", syscall.O_RDONLY) }, 0},
-		"it opens to update":  {(*app).rewrite, func(s *takeover, a *app) { a.mustOpen(s.dir, "f", syscall.O_RDWR) }, syscall.EIO},
-		"it reads to update":  {(*app).rewrite, func(s *takeover, a *app) { read(s, a, syscall.O_RDWR) }, 0},
-		"its command reads":   {(*app).rewrite, func(s *takeover, a *app) { read(s, s.start(a), syscall.O_RDONLY) }, 0},
-		"a stranger reads":    {(*app).rewrite, func(s *takeover, a *app) { read(s, s.start(nil), syscall.O_RDONLY) }, syscall.EIO},
-		"a database recovers": {(*app).update, func(s *takeover, a *app) { read(s, s.fork(a), syscall.O_RDONLY) }, syscall.EIO},
+		"it opens to read":   {(*app).rewrite, func(s *takeover, a *app) { a.mustOpen(s.dir, "f", syscall.O_RDONLY) }, 0},
+		"it opens to update": {(*app).rewrite, func(s *takeover, a *app) { a.mustOpen(s.dir, "f", syscall.O_RDWR) }, syscall.EIO},
+		"it reads to update": {(*app).rewrite, func(s *takeover, a *app) { a.read(s.dir, syscall.O_RDWR) }, 0},
+		"its command reads":  {(*app).rewrite, func(s *takeover, a *app) { s.start(a).read(s.dir, syscall.O_RDONLY) }, 0},
+		"it is moved aside":  {(*app).rewrite, func(s *takeover, _ *app) { s.must(s.start(nil).moveAside(s.dir)) }, 0},
+		"it reads before another fence": {(*app).rewrite, func(s *takeover, a *app) {
+			a.read(s.dir, syscall.O_RDONLY)
+			s.dropout(s.rivalWrites)
+		}, syscall.EIO},
+		"a stranger reads":    {(*app).rewrite, func(s *takeover, a *app) { s.start(nil).read(s.dir, syscall.O_RDONLY) }, syscall.EIO},
+		"a database recovers": {(*app).update, func(s *takeover, a *app) { s.fork(a).read(s.dir, syscall.O_RDONLY) }, syscall.EIO},
 	} {
 		t.Run(name, func(t *testing.T) {
 			playTakeover(t, func(t *testing.T, s *takeover) {
@@ -245,6 +273,35 @@ func TestProgramsThatWereNotOvertakenGoOn(t *testing.T) {
 			s.dropout(func() { s.must(s.rival.Unlink(ctx, root, s.dir, "f")) })
 			return a.update(s.dir)
 		},
+		"a change that it has read before the fence": func(s *takeover, a *app) error {
+			s.must(a.update(s.dir))
+			s.rivalReplaces()
+			a.read(s.dir, syscall.O_RDONLY)
+			s.dropout(func() {})
+			return a.update(s.dir)
+		},
+		"a download into reserved space": func(s *takeover, a *app) error {
+			h := a.mustOpen(s.dir, "f", syscall.O_WRONLY|syscall.O_TRUNC)
+			s.must(s.Allocate(a.ctx(), h, 0, 3, 0))
+			_, err := s.Write(a.ctx(), h, []byte("app"), 0, false)
+			s.must(cmp.Or(err, s.Release(ctx, h)))
+			s.dropout(s.rivalReplaces)
+			return a.write(s.dir, "next", syscall.O_WRONLY)
+		},
+		"a file with a second name": func(s *takeover, a *app) error {
+			s.must(a.update(s.dir))
+			_, err := s.Link(ctx, root, s.lookup(s.dir, "f").Attr.Ino, RootIno, "f")
+			s.must(cmp.Or(err, a.update(RootIno)))
+			s.dropout(func() {})
+			return a.update(s.dir)
+		},
+		"a command of a database's client": func(s *takeover, a *app) error {
+			s.lock(a, FileLock{Owner: 1, Start: 128, End: 128, Type: LockRead})
+			s.away.isLost = true
+			s.dropout(func() {})
+			want(s.t, "the client's fork", s.fork(a).update(s.dir), syscall.EIO)
+			return s.start(a).update(s.dir)
+		},
 		"undone changes": func(s *takeover, a *app) error {
 			s.must(a.update(s.dir))
 			s.leave()
@@ -279,11 +336,10 @@ func TestLostLockStopsAProcessUntilItCloses(t *testing.T) {
 	playTakeover(t, func(t *testing.T, s *takeover) {
 		holder := s.start(nil)
 		job := s.start(s.start(holder))
-		h := holder.mustOpen(s.dir, "lock", syscall.O_RDWR)
-		s.must(s.SetLock(holder.ctx(), h, awayLock, false))
-		for _, o := range s.handles.fileOwners() {
-			s.away.held = append(s.away.held, away.FileLock{FileOwner: o})
-		}
+		h := s.lock(holder, awayLock)
+		stranger := s.start(nil)
+		stranger.process.PID = 1
+		want(t, "a request through the same descriptor", s.SetLock(stranger.ctx(), h, FileLock{Owner: 2, End: 9, Type: LockWrite}, false), syscall.EAGAIN)
 		s.dropout(func() {})
 		want(t, "with the reclaimed lock", job.rewrite(s.dir), 0)
 
@@ -300,7 +356,27 @@ func TestLostLockStopsAProcessUntilItCloses(t *testing.T) {
 		}
 		s.wantRivals()
 		want(t, "another process", s.start(nil).append(s.dir), 0)
+		want(t, "a new file elsewhere", job.rewrite(RootIno), 0)
+		want(t, "the same again", job.rewrite(RootIno), 0)
+		s.rival.writeAt(s.rival.lookup(RootIno, "f").Attr.Ino, "rival", 0)
+		want(t, "that file after the rival's change", job.rewrite(RootIno), syscall.EIO)
 		holder.awaitCloses = func() { _ = s.Release(ctx, h) } // the kernel reports a close late
 		want(t, "after the close", holder.remove(s.dir), 0)
+	})
+}
+
+func TestGatewayTruncatesNoOtherVersion(t *testing.T) {
+	playTakeover(t, func(t *testing.T, s *takeover) {
+		smbd := s.start(nil)
+		smbd.process.Name = "smbd"
+		h := smbd.mustOpen(s.dir, "f", syscall.O_RDWR)
+		_, err := s.Write(smbd.ctx(), h, []byte("app"), 0, false)
+		s.must(err)
+		s.dropout(s.rivalWrites)
+		_, err = s.SetAttr(smbd.ctx(), kernelCaller, s.lookup(s.dir, "f").Attr.Ino, h, SetAttr{Size: new(uint64(0))})
+		want(t, "ftruncate", err, syscall.EIO)
+		want(t, "fallocate", s.Allocate(smbd.ctx(), h, 0, 3, fallocPunchHole|fallocKeepSize), syscall.EIO)
+		s.wantRivals()
+		want(t, "another descriptor", smbd.update(s.dir), 0)
 	})
 }

@@ -26,14 +26,15 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 		return 0, errors.Of(errors.KindBadHandle)
 	}
 	var got int
+	var seen sighting
 	err = s.do(ctx, func(ss *session) (err error) {
 		if err = h.fail(); err == nil {
-			got, err = ss.readHandle(ctx, h, dst, off, kind)
+			got, err = ss.readHandle(ctx, h, dst, off, kind, &seen)
 		}
 		return err
 	})
 	if err == nil {
-		s.noteRead(ctx, h)
+		s.noteRead(ctx, h, seen)
 	}
 	return got, err
 }
@@ -46,7 +47,7 @@ func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span
 	return ss.lockSingle(ctx, shared(h.ino))
 }
 
-func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind) (int, error) {
+func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind, seen *sighting) (int, error) {
 	arrived := time.Now()
 	l, err := ss.lockRead(ctx, h, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, kind)
 	if err != nil {
@@ -81,6 +82,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if err := ss.answer(ctx, false); err != nil {
 		return 0, err
 	}
+	*seen = ss.see(n, in)
 	touch = !ss.s.opts.NoAtime && h.flags&syscall.O_NOATIME == 0 && n.needsAtime(in, ss.s.opts.Now())
 	return got, nil
 }

@@ -21,6 +21,8 @@ type session struct {
 	s  *Server
 	be completeBackend
 
+	number uint64 // see overtaken.Tracker.Session
+
 	state          atomic.Int32 // a sessionState; written under Server.mu
 	hasSavedAll    atomic.Bool  // the result of flushLapsed, which may arrive in any state from lapsed on
 	hasFailedCheck atomic.Bool
@@ -60,7 +62,7 @@ type session struct {
 }
 
 func newSession(s *Server, be Backend) *session {
-	ss := &session{s: s, be: adaptBackend(be)}
+	ss := &session{s: s, be: adaptBackend(be), number: s.overtaken.Session()}
 	ss.ctx, ss.cancel = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
 	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}

@@ -32,7 +32,7 @@ type Remote struct {
 	mu     sync.Mutex
 	last   fs.Handle
 	table  map[fs.Handle]*remoteFile
-	locked map[fs.Handle]*remoteFile // through which a kernel's caller has requested a file lock
+	locked map[fs.Handle]*remoteFile // through which a kernel's caller has got a file lock
 }
 
 var _ fs.FileSystem = (*Remote)(nil)

@@ -26,6 +26,9 @@ func (r *Remote) SetLock(ctx context.Context, h fs.Handle, l fs.FileLock, wait b
 	if err != nil {
 		return err
 	}
+	if err := o.SetLock(ctx, lockToWire(l), wait); err != nil {
+		return err
+	}
 	r.noteLock(ctx, h, l)
-	return o.SetLock(ctx, lockToWire(l), wait)
+	return nil
 }

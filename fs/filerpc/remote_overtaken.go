@@ -3,6 +3,7 @@ package filerpc
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"dfs/fs"
@@ -10,7 +11,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lineage"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/filepb"
 )
 
@@ -21,11 +21,11 @@ import (
 type remoteFile struct {
 	*fileconn.Open
 	id     fs.Handle
-	opener uint32           // a kernel's thread
-	holder overtaken.Holder // of its last lock request; guarded by Remote.mu
+	opener uint32            // a kernel's thread
+	holder *overtaken.Holder // of its last file lock; guarded by Remote.mu
 }
 
-// noteLock precedes a request for a file lock.
+// noteLock follows a request for a file lock that has succeeded.
 func (r *Remote) noteLock(ctx context.Context, h fs.Handle, l fs.FileLock) {
 	request := lineage.RequestOf(ctx)
 	if request == nil || l.Type == fs.LockUnlock {
@@ -35,7 +35,7 @@ func (r *Remote) noteLock(ctx context.Context, h fs.Handle, l fs.FileLock) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if f := r.table[h]; f != nil && caller != nil {
-		f.holder = overtaken.NewHolder(caller, f.opener, l.Flock, f.Ino(), "")
+		f.holder = overtaken.NewHolder(f.holder, caller, f.opener, overtaken.Lock{Ino: f.Ino(), IsFlock: l.Flock, IsWhole: l.IsWhole()})
 		r.locked[h] = f
 	}
 }
@@ -63,7 +63,7 @@ func (r *Remote) checkLocks(ctx context.Context, a *fileconn.Attachment, through
 		case f.Alive() != nil:
 			return r.checkLocks(ctx, a, through)
 		case errors.Is(err, errors.KindIO):
-			p := lockstate.RefusedProgram{Name: f.holder.Name, PID: f.holder.PID, Cause: lockstate.LostLock}
+			p := overtaken.Refusal{Process: f.holder.Living()}.Program()
 			return errors.New(errors.KindIO, "the mount refuses writes by %s: %w", p.Who(), err)
 		default:
 			return err
@@ -81,7 +81,12 @@ func (r *Remote) lockedBy(request *lineage.Request) []remoteFile {
 	}
 	r.mu.Unlock()
 	files = slices.DeleteFunc(files, func(f remoteFile) bool {
-		return !f.HoldsLocks() || f.holder.Relier(overtaken.Caller(request)) == nil
+		if !f.HoldsLocks() {
+			return true
+		}
+		caller := overtaken.Caller(request)
+		f.holder.FindHeir(caller, math.MaxInt64)
+		return !f.holder.Covers(caller)
 	})
 	slices.SortFunc(files, func(a, b remoteFile) int { return cmp.Compare(a.id, b.id) })
 	return files

@@ -125,7 +125,7 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	service.succeeds(`forked(lambda: update("data", "old"))`)
 	app := startPython(t, s.laptop.Path("app"), "python3")
 	app.succeeds(`save("state", "old")`)
-	transaction := beginTransaction(t, s.laptop.Path("db/db"))
+	transaction := beginTransaction(t, s.laptop.Path("db/db"), 1)
 	bystanders := startBystanders(t, s.laptop.Path("home"))
 	s.laptop.Sync()
 	s.CheckNoErrorLogged()
@@ -137,7 +137,7 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 		}
 		s.writeSynced(s.desktop, "service/data", "new")
 		s.writeSynced(s.desktop, "app/state", "new")
-		rival = beginTransaction(t, s.desktop.Path("db/db"))
+		rival = beginTransaction(t, s.desktop.Path("db/db"), 2000)
 	})
 
 	for name, shell := range map[string]script{"job": job, "idiom": idiom, "daemon": daemon} {
@@ -152,7 +152,7 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	expect.Content(t, s.desktop.Path("app/state"), "new")
 	expect.Contains(t, transaction.query("ROLLBACK; SELECT count(*) FROM notes;"), "I/O error")
 	must(t, rival.cmd.Process.Kill())
-	expect.Match(t, `\Aok\n0\n\z`, run(t, "sqlite3", "-cmd", ".timeout 30000", s.desktop.Path("db/db"), integrityCheck+" -- of old rows"))
+	expect.Match(t, `\Aok\n0\n\z`, run(t, "sqlite3", "-cmd", ".timeout 30000", s.desktop.Path("db/db"), integrityCheck))
 	bystanders()
 	advice := s.awaitRefused("flock (pid", "bash (pid", "bash (pid", "python3 (pid", "python3 (pid", "sqlite3 (pid")
 	expect.Contains(t, advice, "stop the program", "read that file again", "close that file")
@@ -169,11 +169,11 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	s.awaitRefused()
 }
 
-// beginTransaction inserts more rows than SQLite's cache holds, so that only the journal can take them back.
-func beginTransaction(t *testing.T, path string) *database {
+// beginTransaction inserts rows. Many overflow SQLite's cache, so that only the journal can take them back.
+func beginTransaction(t *testing.T, path string, rows int) *database {
 	d := &database{program: startProgram(t, "done\n", "sqlite3", path)}
 	expect.Match(t, `\A\z`, d.query("CREATE TABLE IF NOT EXISTS notes(body); PRAGMA cache_size=5; BEGIN;"+
-		"INSERT INTO notes SELECT randomblob(500) FROM generate_series(1, 2000);"))
+		fmt.Sprintf("INSERT INTO notes SELECT randomblob(500) FROM generate_series(1, %d);", rows)))
 	return d
 }
 

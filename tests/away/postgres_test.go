@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/internal/base/chans"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
@@ -119,8 +120,13 @@ func TestReturningPostgreSQLLosesNoRow(t *testing.T) {
 				successor.query(inserts("new", rowsOfEach))
 				successor.stop(syscall.SIGINT)
 			})
-			old.stop(syscall.SIGINT)
 			_ = load.Wait() // a busy one is cut off
+			if isBusy {
+				harness.Eventually(t, patience, "the old instance to recover or to end", func() bool {
+					return chans.Closed(old.ended) || old.client("CHECKPOINT").Run() == nil
+				})
+			}
+			old.stop(syscall.SIGINT)
 
 			counted := startPostgres(t, s.laptop).query("SELECT count(*) FROM rows WHERE writer != 'busy'")
 			expect.Match(t, fmt.Sprintf(`\A%d\z`, 2*rowsOfEach), counted)

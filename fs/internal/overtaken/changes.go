@@ -11,7 +11,8 @@ import (
 
 // Operation is one commit.
 type Operation struct {
-	By      *lineage.Process // nil for the file server's own work
+	Session uint64           // see Tracker.Session
+	By      *lineage.Process // nil for the file server's own work; Note needs it only for a write
 	Through *Descriptor      // of a write that is no append
 	Offset  uint64           // of that write
 	Appends bool
@@ -30,126 +31,121 @@ type Change struct {
 func (c *Change) links() bool { return c.Linked != rescue.Entry{} }
 
 // Check precedes a commit, under the locks of its inodes. It returns nil if the operation may go on.
-func (g *Guard) Check(op Operation) *Refusal {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (t *Tracker) Check(op Operation) *Refusal {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, c := range op.Changes {
 		if c.Old != nil {
-			g.observe(c.Name, c.Old)
+			t.compare(t.find(c.Old.Ino, c.Name), c.Old)
 		}
 	}
 	if op.By == nil {
 		return nil
 	}
-	if refusal := g.refusalOf(op.By); refusal != nil {
-		if slices.ContainsFunc(op.Changes, g.isClosedToRefused) {
+	if refusal := t.refusalOf(op.By); refusal != nil {
+		if slices.ContainsFunc(op.Changes, t.isMoreThanSavingAs) {
 			return refusal
 		}
-		g.noteMade(op.Changes)
+		t.noteMade(op.Changes)
 	}
 	for _, c := range op.Changes {
-		f := g.files[c.Name]
-		if destroys := c.Unlinks || c.Modifies && !op.Appends; f == nil || !destroys {
-			continue
-		}
-		if w := f.writerOf(op.By); w != nil && w.state == behind {
-			g.refuse(w.program, c.Name, lockstate.ChangedWhole)
-			return new(w.program.refusal)
+		destroys := c.Unlinks || c.Modifies && !op.Appends
+		if a := t.find(c.New.Ino, c.Name).authorOf(op.By); destroys && a != nil && a.state == behind {
+			t.refuse(a.program, c.Name, lockstate.ChangedWhole)
+			return new(a.program.refusal)
 		}
 	}
 	return nil
 }
 
-// isClosedToRefused reports whether a change is more than a refused program may do. A new file in a contested directory
+// isMoreThanSavingAs reports whether a change is more than a refused program may do. A new file in a contested directory
 // can do harm too: SQLite would roll its database back from a stale journal.
-func (g *Guard) isClosedToRefused(c Change) bool {
-	isOwn := c.Old == nil || g.made[c.Old.Ino]
-	if isOwn {
-		return g.contested[c.Linked.Dir]
+func (t *Tracker) isMoreThanSavingAs(c Change) bool {
+	mtime, isMade := t.made[c.New.Ino]
+	if isOwn := c.Old == nil || isMade && c.Old.Mtime == mtime; isOwn {
+		return t.contested[c.Linked.Dir]
 	}
 	return c.Modifies || c.Unlinks || c.links()
 }
 
-func (g *Guard) noteMade(changes []Change) {
-	if len(g.made) >= filesMax {
-		clear(g.made)
+// noteMade follows the check of a refused program's operation.
+func (t *Tracker) noteMade(changes []Change) {
+	if len(t.made) >= filesMax {
+		clear(t.made)
 	}
 	for _, c := range changes {
-		if c.Old == nil {
-			g.made[c.New.Ino] = true
+		if mtime, isMade := t.made[c.New.Ino]; c.Old == nil || isMade && c.Old.Mtime == mtime {
+			t.made[c.New.Ino] = c.New.Mtime
 		}
 	}
 }
 
 // Note follows a commit, under the same locks.
-func (g *Guard) Note(op Operation) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var room [2][]*writer
-	moving := room[:0] // for each name that an inode gets, the writers that come with it
+func (t *Tracker) Note(op Operation) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, c := range op.Changes {
-		if c.Modifies && op.Through != nil && op.By != nil && c.Name != (rescue.Entry{}) {
-			g.noteWrite(op, c)
+		if c.Modifies && op.Through != nil && op.By != nil {
+			t.noteWrite(op, c)
 		}
-		var writers []*writer
-		if f := g.files[c.Name]; f != nil {
-			f.setVersion(c.New)
-			if c.Unlinks {
-				writers = g.takeWriters(c.Name, f)
-			}
+		f := t.find(c.New.Ino, c.Name)
+		if f == nil {
+			continue
 		}
-		if c.links() {
-			moving = append(moving, writers)
+		t.setVersion(f, c.New)
+		if op.Session != t.Session() {
+			f.doubt(true)
+		}
+		if c.Unlinks && f.name == c.Name {
+			t.noteUnlink(f, c)
 		}
 	}
-	for _, c := range op.Changes {
-		if c.links() {
-			g.noteLink(c, moving[0])
-			moving = moving[1:]
+	for _, c := range op.Changes { // apart, because an exchange frees both names first
+		switch f := t.inodes[c.New.Ino]; {
+		case !c.links():
+		case f != nil && f.name == rescue.Entry{}:
+			t.setName(f, c.Linked)
+		default:
+			t.forget(t.names[c.Linked]) // of a file that another mount has removed
 		}
 	}
 }
 
-func (g *Guard) noteWrite(op Operation, c Change) {
-	p := g.programOf(op.By)
-	f := g.fileAt(c.Name)
-	w := f.writerOf(op.By)
-	if w == nil {
-		w = &writer{program: p}
-		f.writers = append(f.writers, w)
-		p.written++
+func (t *Tracker) noteUnlink(f *file, c Change) {
+	for _, a := range f.authors {
+		a.program.endRefusal(f.name)
 	}
-	w.program = p
-	w.turn = p.written
-	w.state = current
+	t.setName(f, rescue.Entry{})
+	if c.New.Nlink == 0 {
+		t.forget(f)
+	}
+}
+
+func (t *Tracker) noteWrite(op Operation, c Change) {
+	p := t.programOf(op.By)
+	f := t.find(c.New.Ino, c.Name)
+	if f == nil {
+		f = new(file)
+		t.setVersion(f, c.New)
+	}
+	if f.name == (rescue.Entry{}) {
+		t.setName(f, c.Name)
+	}
+	a := f.authorOf(op.By)
+	if a == nil {
+		a = new(author)
+		f.authors = append(f.authors, a)
+		p.files++
+	}
+	a.program = p
+	a.filesThen = p.files
+	a.state = current
 	d := op.Through
 	d.hasBegunFile = d.hasBegunFile || c.Old.Size == 0
 	switch overwrites := op.Offset < c.Old.Size; {
 	case overwrites && d.hasBegunFile:
-		w.builder = d
+		a.overwroteNew = d
 	case overwrites:
-		w.overwrites = true
+		a.overwroteOld = true
 	}
-}
-
-// takeWriters follows the removal of a name. A writer that is behind stays, so that it cannot replace the name's next
-// file either.
-func (g *Guard) takeWriters(name rescue.Entry, f *file) (taken []*writer) {
-	g.forgetWriters(name, f, func(w *writer) bool {
-		if w.state != behind {
-			taken = append(taken, w)
-		}
-		return w.state != behind
-	})
-	return taken
-}
-
-func (g *Guard) noteLink(c Change, writers []*writer) {
-	if len(writers) == 0 && g.files[c.Linked] == nil {
-		return
-	}
-	f := g.fileAt(c.Linked)
-	f.writers = slices.DeleteFunc(f.writers, func(w *writer) bool { return w.state != behind }) // of a file that another mount has removed
-	f.writers = append(f.writers, writers...)
-	f.setVersion(c.New)
 }

@@ -2,7 +2,6 @@ package overtaken
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,16 +13,18 @@ import (
 
 // Descriptor is what the rules need to know of an open file.
 type Descriptor struct {
-	guard  *Guard
-	number uint64
-	opener uint32           // a thread
-	mapper *lineage.Process // that is charged with the write-back of mappings; nil: the descriptor itself
-	user   atomic.Pointer[user]
+	tracker *Tracker
+	number  uint64
+	opener  uint32           // a thread
+	mapper  *lineage.Process // that is charged with the write-back of mappings; nil: the descriptor itself
+	user    atomic.Pointer[user]
 
-	// These are guarded by Guard.mu.
-	hasBegunFile bool // it has written while the file was empty
+	// These are guarded by Tracker.mu. The last three stay as they are once the lock is lost.
+	hasBegunFile bool // the file was empty at its open, or at one of its writes
 	isClosed     bool
-	lock         *fileLock // of its last lock request
+	holder       *Holder // of its last file lock
+	lockName     rescue.Entry
+	lostAt       time.Duration // since the boot
 }
 
 // user is the last thread that has used a descriptor.
@@ -33,9 +34,10 @@ type user struct {
 }
 
 // Init must precede all other use. No two descriptors have the same number, and none has 0.
-func (d *Descriptor) Init(g *Guard, number uint64) {
-	d.guard = g
+func (d *Descriptor) Init(t *Tracker, number uint64, isEmpty bool) {
+	d.tracker = t
 	d.number = number
+	d.hasBegunFile = isEmpty
 }
 
 // NoteOpener precedes the reply to a kernel's open.
@@ -77,87 +79,64 @@ func (d *Descriptor) asProgram(name string) *lineage.Process {
 
 // Close follows the last close of d.
 func (d *Descriptor) Close() {
-	g := d.guard
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	t := d.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d.isClosed = true
-	delete(g.lostLocks, d)
-	delete(g.programs, d.ownID())
+	delete(t.lostLocks, d)
+	delete(t.programs, d.ownID())
 }
 
-// fileLock says who relies on the file locks of a descriptor.
-type fileLock struct {
-	holder Holder
-	name   rescue.Entry
-	heirs  []*lineage.Process // see Holder.Relier
-	lostAt time.Duration      // since the boot
-}
-
-func (l *fileLock) refusal() Refusal {
-	refusal := Refusal{Process: l.holder.Process, File: l.name, Cause: lockstate.LostLock}
-	if len(l.heirs) > 0 {
-		refusal.Process = l.heirs[0]
-	}
-	return refusal
-}
-
-func (l *fileLock) covers(p *lineage.Process) bool {
-	return descends(p, l.holder.Process) || slices.ContainsFunc(l.heirs, func(heir *lineage.Process) bool { return descends(p, heir) })
-}
-
-// NoteLock precedes a request for a file lock through d.
-func (d *Descriptor) NoteLock(r *lineage.Request, ino uint64, name rescue.Entry, isFlock bool) {
-	holder := NewHolder(d.User(r), d.opener, isFlock, ino, name.Name)
-	g := d.guard
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if d.lock != nil && d.lock.holder.ID == holder.ID || g.lostLocks[d] {
+// NoteLock follows the grant of a file lock through d. dir is the file's directory.
+func (d *Descriptor) NoteLock(r *lineage.Request, dir uint64, l Lock) {
+	caller := d.User(r)
+	t := d.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	holder := NewHolder(d.holder, caller, d.opener, l)
+	if holder == d.holder || t.lostLocks[d] {
 		return
 	}
-	d.lock = &fileLock{holder: holder, name: name}
-	p := g.programOf(holder.Process)
+	d.holder = holder
+	d.lockName = rescue.Entry{Dir: dir, Name: l.Name}
+	p := t.programOf(holder.Process)
 	if p.lockDirs == nil || len(p.lockDirs) >= filesMax {
 		p.lockDirs = map[uint64]bool{}
 	}
-	p.lockDirs[name.Dir] = true
+	p.lockDirs[dir] = true
 }
 
 // LoseLock applies rule 1.
 func (d *Descriptor) LoseLock() {
-	g := d.guard
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if d.lock == nil || d.isClosed || g.lostLocks[d] {
+	t := d.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if d.holder == nil || d.isClosed || t.lostLocks[d] {
 		return
 	}
-	d.lock.lostAt = boottime.Now()
-	g.lostLocks[d] = true
-	g.contested[d.lock.name.Dir] = true
-	g.isArmed.Store(true)
-	g.onRefuse(d.lock.refusal())
+	d.lostAt = boottime.Now()
+	t.lostLocks[d] = true
+	t.contested[d.lockName.Dir] = true
+	t.isArmed.Store(true)
+	t.onRefuse(d.lockRefusal())
+}
+
+func (d *Descriptor) lockRefusal() Refusal {
+	return Refusal{Process: d.holder.Living(), File: d.lockName, Cause: lockstate.LostLock}
 }
 
 // Prepare does the waiting that Check needs for an operation of p. The caller holds no lock of a file.
-func (g *Guard) Prepare(ctx context.Context, r *lineage.Request, p *lineage.Process) {
-	for d, l := range g.copyLostLocks() {
-		if l.covers(p) {
-			r.Mount.AwaitCloses(ctx, l.holder.ino)
-			continue
-		}
-		if heir := l.holder.Relier(p); heir != nil && heir.Start < l.lostAt {
-			g.mu.Lock()
-			d.lock.heirs = append(d.lock.heirs, heir)
-			g.mu.Unlock()
+func (t *Tracker) Prepare(ctx context.Context, r *lineage.Request, p *lineage.Process) {
+	t.mu.Lock()
+	lost := make(map[*Holder]time.Duration, len(t.lostLocks))
+	for d := range t.lostLocks {
+		lost[d.holder] = d.lostAt
+	}
+	t.mu.Unlock()
+	for holder, lostAt := range lost {
+		holder.FindHeir(p, lostAt)
+		if holder.Covers(p) {
+			r.Mount.AwaitCloses(ctx, holder.lock.Ino)
 		}
 	}
-}
-
-func (g *Guard) copyLostLocks() map[*Descriptor]fileLock {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	locks := map[*Descriptor]fileLock{}
-	for d := range g.lostLocks {
-		locks[d] = *d.lock
-	}
-	return locks
 }

@@ -9,33 +9,50 @@ import (
 	"dfs/internal/vocab/lockstate"
 )
 
-// file is the version that this mount has last left under a name, and the programs that have written there.
+// file is the version of a file that this mount has last seen, and the programs that have written the file.
 type file struct {
+	name         rescue.Entry // zero if it has none yet
 	ino          uint64
 	mtime, ctime layout.Time
 	mayBeUndone  bool
-	writers      []*writer
+	authors      []*author
 }
 
-// writer is what is known of one program's writes to one file.
-type writer struct {
-	program    *program
-	turn       int // program.written at its last write
-	state      writerState
-	overwrites bool        // it has changed bytes that it found in the file
-	builder    *Descriptor // through which it has begun the file, and changed its own bytes
+// author is what is known of one program's writes to one file.
+type author struct {
+	program   *program
+	filesThen int // program.files at its last write
+	state     authorState
+
+	overwroteOld bool        // it has changed bytes that it found in the file
+	overwroteNew *Descriptor // through which it has begun the file, and changed its own bytes
 }
 
-type writerState uint8
+type authorState uint8
 
 const (
-	current writerState = iota
-	inDoubt             // a session has ended since its last write
+	current authorState = iota
+	inDoubt             // a session has ended since it has written or read the file
 	behind              // and another mount has changed the file
 )
 
 // isInPlace is false for a program that went back only while it saved a whole file, as the writer of a ZIP file does.
-func (w *writer) isInPlace() bool { return w.overwrites || w.builder != nil && !w.builder.isClosed }
+func (a *author) isInPlace() bool {
+	return a.overwroteOld || a.overwroteNew != nil && !a.overwroteNew.isClosed
+}
+
+func (a *author) awaitsRead() bool { return a.state != current && !a.isInPlace() }
+
+func (f *file) isInDoubt(a *author) bool {
+	return a.state == inDoubt && !a.program.lockDirs[f.name.Dir]
+}
+
+func (f *file) doubt(mayBeUndone bool) {
+	f.mayBeUndone = f.mayBeUndone || mayBeUndone
+	for _, a := range f.authors {
+		a.state = max(a.state, inDoubt)
+	}
+}
 
 // isForeign reports whether another mount has made in. An undone change leaves some earlier version, of which only the
 // order is known.
@@ -46,42 +63,61 @@ func (f *file) isForeign(in *layout.Inode) bool {
 	return f.ino != in.Ino || f.mtime != in.Mtime
 }
 
-func (f *file) setVersion(in *layout.Inode) {
-	f.ino, f.mtime, f.ctime = in.Ino, in.Mtime, in.Ctime
-	f.mayBeUndone = false
-}
-
-func (f *file) writerOf(p *lineage.Process) *writer {
-	for _, w := range f.writers {
-		if w.program.ID == p.Program.ID {
-			return w
+// authorOf returns nil unless p's program has written f. Both may be nil.
+func (f *file) authorOf(p *lineage.Process) *author {
+	if f == nil || p == nil {
+		return nil
+	}
+	for _, a := range f.authors {
+		if a.program.ID == p.Program.ID {
+			return a
 		}
 	}
 	return nil
 }
 
-func (g *Guard) fileAt(name rescue.Entry) *file {
-	if g.files[name] == nil {
-		g.files[name] = new(file)
+// find returns the record of an inode, or else that of the file which it has replaced, or nil.
+func (t *Tracker) find(ino uint64, name rescue.Entry) *file {
+	if f := t.inodes[ino]; f != nil {
+		return f
 	}
-	return g.files[name]
+	return t.names[name]
 }
 
-func (g *Guard) forgetWriters(name rescue.Entry, f *file, isGone func(*writer) bool) {
-	f.writers = slices.DeleteFunc(f.writers, isGone)
-	if len(f.writers) == 0 {
-		delete(g.files, name)
+func (t *Tracker) setVersion(f *file, in *layout.Inode) {
+	if f.ino != in.Ino {
+		delete(t.inodes, f.ino)
+		t.inodes[in.Ino] = f
+	}
+	f.ino, f.mtime, f.ctime = in.Ino, in.Mtime, in.Ctime
+	f.mayBeUndone = false
+}
+
+// setName gives f a name or none, and forgets the file that had this name.
+func (t *Tracker) setName(f *file, name rescue.Entry) {
+	delete(t.names, f.name)
+	f.name = name
+	if name != (rescue.Entry{}) {
+		t.forget(t.names[name])
+		t.names[name] = f
 	}
 }
 
-// Suspects returns the files of rule 2, with their inode numbers. The next session must Observe each before it takes calls.
-func (g *Guard) Suspects() map[rescue.Entry]uint64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (t *Tracker) forget(f *file) {
+	if f != nil {
+		delete(t.inodes, f.ino)
+		delete(t.names, f.name)
+	}
+}
+
+// Suspects returns the files of rule 2, with their inode numbers. The next session must Judge each before it takes calls.
+func (t *Tracker) Suspects() map[rescue.Entry]uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	suspects := map[rescue.Entry]uint64{}
-	for name, f := range g.files {
-		for _, w := range f.writers {
-			if w.isInDoubt(name) && w.isInPlace() && !w.program.isRefused() {
+	for name, f := range t.names {
+		for _, a := range f.authors {
+			if f.isInDoubt(a) && a.isInPlace() && !a.program.isRefusedForGood() {
 				suspects[name] = f.ino
 			}
 		}
@@ -89,68 +125,60 @@ func (g *Guard) Suspects() map[rescue.Entry]uint64 {
 	return suspects
 }
 
-func (w *writer) isInDoubt(name rescue.Entry) bool {
-	return w.state == inDoubt && !w.program.lockDirs[name.Dir]
+// Judge compares a suspect with the version that is remembered. A nil inode could not be read, and counts as changed.
+func (t *Tracker) Judge(name rescue.Entry, in *layout.Inode) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.compare(t.names[name], in)
 }
 
-// Observe compares a file with the version that this mount has left. A nil inode could not be read, and counts as changed.
-func (g *Guard) Observe(name rescue.Entry, in *layout.Inode) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.observe(name, in)
-}
-
-func (g *Guard) observe(name rescue.Entry, in *layout.Inode) {
-	f := g.files[name]
+func (t *Tracker) compare(f *file, in *layout.Inode) {
 	if f == nil || in != nil && !f.isForeign(in) {
 		return
 	}
-	for _, w := range f.writers {
-		if !w.isInDoubt(name) {
+	for _, a := range f.authors {
+		if !f.isInDoubt(a) {
 			continue
 		}
-		w.state = behind
-		if w.isInPlace() {
-			g.contested[name.Dir] = true
-			g.refuse(w.program, name, lockstate.ChangedInPlace)
+		a.state = behind
+		if a.isInPlace() && !a.program.HasEnded() {
+			t.contested[f.name.Dir] = true
+			t.refuse(a.program, f.name, lockstate.ChangedInPlace)
 		}
 	}
 }
 
-func (g *Guard) refuse(p *program, name rescue.Entry, cause lockstate.RefusalCause) {
-	refusal := Refusal{Process: p.Process, File: name, Cause: cause}
-	if !p.isRefused() && p.refusal != refusal {
-		p.refusal = refusal
-		g.onRefuse(refusal)
+// See notes the version that an open or a read has found, under the inode's lock. A later fence then blames nobody for
+// it. See reports whether NoteRead may lift rule 3 for some program.
+func (t *Tracker) See(session uint64, name rescue.Entry, in *layout.Inode) (awaitsRead bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.find(in.Ino, name)
+	if f == nil || session != t.Session() {
+		return false
 	}
+	t.compare(f, in)
+	t.setVersion(f, in)
+	return slices.ContainsFunc(f.authors, (*author).awaitsRead)
 }
-
-// AwaitsRead reports whether a read of the file may lift rule 3 for some program.
-func (g *Guard) AwaitsRead(name rescue.Entry) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	f := g.files[name]
-	return f != nil && slices.ContainsFunc(f.writers, (*writer).awaitsRead)
-}
-
-func (w *writer) awaitsRead() bool { return w.state != current && !w.isInPlace() }
 
 // NoteRead lifts rule 3 for the reader's program, and for its parent's, because a script reads with `$(cat FILE)`.
-func (g *Guard) NoteRead(name rescue.Entry, reader *lineage.Process) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	f := g.files[name]
-	for _, p := range []*lineage.Process{reader, reader.Parent} {
-		if f == nil || p == nil {
-			return
-		}
-		w := f.writerOf(p)
-		if w == nil || !w.awaitsRead() {
+func (t *Tracker) NoteRead(session, ino uint64, reader *lineage.Process) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f := t.inodes[ino]
+	for _, a := range []*author{f.authorOf(reader), f.authorOf(reader.Parent)} {
+		if a == nil || !a.awaitsRead() || session != t.Session() {
 			continue
 		}
-		if w.program.refusal.File == name && !w.program.isRefused() {
-			w.program.refusal = Refusal{}
-		}
-		g.forgetWriters(name, f, func(other *writer) bool { return other == w })
+		a.state = current
+		a.program.endRefusal(f.name)
+	}
+}
+
+// endRefusal takes a refusal by rule 3 out of the status.
+func (p *program) endRefusal(name rescue.Entry) {
+	if p.refusal.File == name && !p.isRefusedForGood() {
+		p.refusal = Refusal{}
 	}
 }

@@ -25,6 +25,9 @@ func (r *Request) Process() *Process {
 	return r.process
 }
 
+// SetProcess replaces the result of Process.
+func (r *Request) SetProcess(p *Process) { r.process = p }
+
 // RequestKey is the context key of a *Request.
 type RequestKey struct{}
 

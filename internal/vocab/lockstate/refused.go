@@ -45,7 +45,7 @@ func (p RefusedProgram) Why(file string) string {
 	if p.Cause == LostLock {
 		return "it has lost its lock on " + file
 	}
-	return "another mount has changed " + file + " since it wrote there"
+	return "another mount has changed " + file + " since the program wrote it"
 }
 
 // Next says how to go on.
