@@ -60,6 +60,7 @@ func TestSyncRemovesItsCopyOnceSent(t *testing.T) {
 	syncfs := s.openForSync()
 	restore := s.writeUnsent("letter")
 	s.wantEIO(syncfs())
+	s.awaitCopy()
 	restore()
 	harness.Eventually(t, patience, "the copy to go", func() bool { return len(unsent.List(mounting.UnsentDirs())) == 0 })
 	must(t, syncfs())

@@ -22,7 +22,12 @@ func TestDefaultMountSyncs(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	content := strings.Repeat("x", 1<<20)
 	for name, flush := range map[string]func(dir string){
-		"syncfs": func(dir string) { want(t, "sync", run(t, "", nil, "sync", "-f", dir), 0, "^$") },
+		"syncfs": func(dir string) {
+			root, err := os.Open(dir)
+			must(t, err)
+			defer root.Close()
+			must(t, unix.Syncfs(int(root.Fd())))
+		},
 		"umount": func(dir string) { must(t, unix.Unmount(dir, 0)) },
 	} {
 		m := c.Mount("--lease", "3s")

@@ -76,6 +76,9 @@ func TestSQLiteWALBesideFullMount(t *testing.T) {
 	machine.Need(t, machine.Program("sqlite3"))
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	fullMount, thinMount := c.Mount(), c.Mount("-o", "via")
+	expect.WriteFile(t, fullMount.Path("db"), "")
+	must(t, os.Chmod(fullMount.Path("db"), 0o666)) // the node takes the thin mount's users for nobody
+	must(t, os.Chmod(fullMount.Dir, 0o777))
 	full := openSQLite(t, fullMount.Path("db"))
 	expect.Match(t, "^wal$", full.run(t, "PRAGMA journal_mode=WAL; CREATE TABLE t(n);"))
 	thin := openSQLite(t, thinMount.Path("db"))
@@ -86,6 +89,8 @@ func TestSQLiteWALBesideFullMount(t *testing.T) {
 		commits++
 		if failure := thin.run(t, insert); failure == "" {
 			commits++
+		} else {
+			expect.Contains(t, failure, "disk I/O error")
 		}
 	}
 	expect.Match(t, fmt.Sprintf(`^%d\nok$`, commits), full.run(t, "SELECT count(*) FROM t; PRAGMA integrity_check;"))
