@@ -399,7 +399,6 @@ type Mount struct {
 func (c *Cluster) Mount(args ...string) *Mount {
 	c.t.Helper()
 	machine.Need(c.t, machine.FUSE)
-	c.limitMounts()
 	dir, err := os.MkdirTemp(c.Dir, "mnt-")
 	if err != nil {
 		c.t.Fatal(err)

@@ -48,14 +48,3 @@ func Mounted(dir string) bool {
 	table, err := os.ReadFile("/proc/self/mountinfo")
 	return err == nil && strings.Contains(string(table), " "+dir+" ")
 }
-
-// mountsMax bounds the mounts of one cluster. Each takes two processes and a loop device.
-const mountsMax = 40
-
-// limitMounts ends a test that mounts in an endless loop, before it exhausts the machine.
-func (c *Cluster) limitMounts() {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without it no mount is found either
-	if strings.Count(string(table), " "+c.Dir+"/mnt-") >= mountsMax {
-		c.t.Fatalf("the cluster has %d mounts already; a test that needs a high device number must pass --blkdev=false", mountsMax)
-	}
-}
