@@ -125,6 +125,7 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	service.succeeds(`forked(lambda: update("data", "old"))`)
 	app := startPython(t, s.laptop.Path("app"), "python3")
 	app.succeeds(`save("state", "old")`)
+	run(t, "sqlite3", s.laptop.Path("db/db"), "CREATE TABLE notes AS SELECT zeroblob(500) AS body FROM generate_series(1, 2000)")
 	transaction := beginTransaction(t, s.laptop.Path("db/db"), 1)
 	bystanders := startBystanders(t, s.laptop.Path("home"))
 	s.laptop.Sync()
@@ -152,7 +153,8 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	expect.Content(t, s.desktop.Path("app/state"), "new")
 	expect.Contains(t, transaction.query("ROLLBACK; SELECT count(*) FROM notes;"), "I/O error")
 	must(t, rival.cmd.Process.Kill())
-	expect.Match(t, `\Aok\n0\n\z`, run(t, "sqlite3", "-cmd", ".timeout 30000", s.desktop.Path("db/db"), integrityCheck))
+	expect.Match(t, `\Aok\n0\n\z`, run(t, "sqlite3", "-cmd", ".timeout 30000", s.desktop.Path("db/db"),
+		"PRAGMA integrity_check; SELECT count(*) FROM notes WHERE body != zeroblob(500);"))
 	bystanders()
 	advice := s.awaitRefused("flock (pid", "bash (pid", "bash (pid", "python3 (pid", "python3 (pid", "sqlite3 (pid")
 	expect.Contains(t, advice, "stop the program", "read that file again", "close that file")
@@ -169,11 +171,10 @@ func TestOvertakenProgramsCannotWrite(t *testing.T) {
 	s.awaitRefused()
 }
 
-// beginTransaction inserts rows. Many overflow SQLite's cache, so that only the journal can take them back.
+// beginTransaction changes rows. Many overflow SQLite's cache, so that only the journal can take them back.
 func beginTransaction(t *testing.T, path string, rows int) *database {
 	d := &database{program: startProgram(t, "done\n", "sqlite3", path)}
-	expect.Match(t, `\A\z`, d.query("CREATE TABLE IF NOT EXISTS notes(body); PRAGMA cache_size=5; BEGIN;"+
-		fmt.Sprintf("INSERT INTO notes SELECT randomblob(500) FROM generate_series(1, %d);", rows)))
+	expect.Match(t, `\A\z`, d.query(fmt.Sprintf("PRAGMA cache_size=5; BEGIN; UPDATE notes SET body = randomblob(500) WHERE rowid <= %d;", rows)))
 	return d
 }
 

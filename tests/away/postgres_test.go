@@ -114,11 +114,11 @@ func TestReturningPostgreSQLLosesNoRow(t *testing.T) {
 				load = old.client(inserts("busy", 100*rowsOfEach))
 			}
 			must(t, load.Start())
+			var successor *postgres
 			s.overtake(func() {
 				must(t, os.Remove(s.desktop.Path("pg/postmaster.pid"))) // on another box, its pid would not exist
-				successor := startPostgres(t, s.desktop)
+				successor = startPostgres(t, s.desktop)
 				successor.query(inserts("new", rowsOfEach))
-				successor.stop(syscall.SIGINT)
 			})
 			_ = load.Wait() // a busy one is cut off
 			if isBusy {
@@ -127,9 +127,11 @@ func TestReturningPostgreSQLLosesNoRow(t *testing.T) {
 				})
 			}
 			old.stop(syscall.SIGINT)
+			successor.query(inserts("last", 1))
+			successor.stop(syscall.SIGQUIT) // like a crash, so that the next instance needs the WAL
 
 			counted := startPostgres(t, s.laptop).query("SELECT count(*) FROM rows WHERE writer != 'busy'")
-			expect.Match(t, fmt.Sprintf(`\A%d\z`, 2*rowsOfEach), counted)
+			expect.Match(t, fmt.Sprintf(`\A%d\z`, 2*rowsOfEach+1), counted)
 			expect.Contains(t, expect.ReadFile(t, s.laptop.Log), fmt.Sprintf("postgres (pid %d)", old.server.Process.Pid))
 		})
 	}
