@@ -26,6 +26,9 @@ import (
 const (
 	// deferredBytesMax bounds the memory of deferred write-backs. Further ones fail.
 	deferredBytesMax = 64 << 20
+	// deferAfter is how long a write-back that can be deferred waits for a silent cluster. It is short, because the kernel
+	// waits for all write-backs before it tells the mount of a sync(2) (fuse_sync_fs_writes).
+	deferAfter = 3 * time.Second
 	// deferredRetry is the pause between two attempts.
 	deferredRetry = 100 * time.Millisecond
 	// verifyWait bounds the wait for the locks of the files with old pages, because all calls wait meanwhile.
@@ -64,7 +67,15 @@ func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
 	if hasWaitRunOut && s.tryDefer(b) {
 		return b.off, nil
 	}
-	at, err := s.write(ctx, b.h, b.data, b.off, b.how)
+	brief, stop := progress.WithTimeoutWhile(ctx, deferAfter, s.isInContact)
+	defer stop()
+	at, err := s.write(brief, b.h, b.data, b.off, b.how)
+	if isCutShort := err != nil && brief.Err() != nil && ctx.Err() == nil; isCutShort {
+		if s.tryDefer(b) {
+			return b.off, nil
+		}
+		at, err = s.write(ctx, b.h, b.data, b.off, b.how)
+	}
 	if isUnanswered(err) && s.tryDefer(b) {
 		return b.off, nil
 	}

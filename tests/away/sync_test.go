@@ -14,6 +14,7 @@ import (
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/tier"
+	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
 )
 
@@ -113,5 +114,36 @@ func TestSyncCoversMappings(t *testing.T) {
 				t.Errorf("%d of %d bytes are left (error: %v)", bytes.Count([]byte(got), want[:1]), size, err)
 			}
 		})
+	}
+}
+
+// TestSyncOfMappingWithoutTheLink: the kernel waits for the write-back before it sends the sync.
+func TestSyncOfMappingWithoutTheLink(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.SyncReachesMounts)
+	s := startLaptop(t)
+	syncfs := s.openForSync()
+	s.writeSynced(s.laptop, "mapped", "old")
+	fd, err := unix.Open(s.laptop.Path("mapped"), unix.O_RDWR|unix.O_CLOEXEC, 0)
+	must(t, err)
+	mapping, err := unix.Mmap(fd, 0, 3, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	must(t, err)
+	defer func() { must(t, unix.Munmap(mapping)) }()
+	must(t, unix.Close(fd))
+	copy(mapping, "new")
+	restore := s.cutLink()
+	s.awaitSession(lockstate.Absent)
+	began := time.Now()
+	err = syncfs()
+	took := time.Since(began)
+	restore()
+	s.wantEIO(err)
+	t.Logf("syncfs has failed after %v", took)
+	if took > patience {
+		t.Error("syncfs has waited out the quorum wait")
+	}
+	harness.Eventually(t, patience, "a sync to succeed", func() bool { return syncfs() == nil })
+	if got := s.Run("read", "/mapped"); got != "new" {
+		t.Errorf("the file holds %q", got)
 	}
 }
