@@ -82,3 +82,16 @@ func TestEndOnFenceSavesTheStoresOfAMapping(t *testing.T) {
 	s.laptop.Start()
 	s.checkMappingRescued()
 }
+
+// A program still has the mapping when the mount gets its signal.
+func TestEndingMountWritesMappingsBack(t *testing.T) {
+	tier.Long(t)
+	machine.Need(t, machine.Program("python3"))
+	s := startPair(t)
+	s.writeSynced(s.desktop, "mapped", "old")
+	mapper := startPython(t, s.laptop.Dir, "python3")
+	mapper.succeeds(`pages = mmap.mmap(os.open("mapped", os.O_RDWR), 0); pages[:] = b"new"`)
+	s.laptop.Process().Signal(unix.SIGTERM)
+	s.awaitExit()
+	expect.Content(t, s.desktop.Path("mapped"), "new")
+}

@@ -79,8 +79,8 @@ func (m *Mount) Wait(ctx context.Context) error {
 	case <-m.requests.shutdown:
 		hurry()
 	case e.fence = <-m.requests.fenced:
-		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; unsynced "+
-			"changes to mappings are lost, and every access fails until you stop its programs and mount again",
+		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; "+
+			"every access fails until you stop its programs and mount again",
 			"dir", m.kernel.Dir(), "cause", e.fence, "next", "dfs umount "+escape.ShellWord(m.kernel.Dir()))
 	case <-ctx.Done():
 		e.isAttached = true
@@ -154,7 +154,11 @@ func (e *ending) flush() error {
 	}
 	ctx, cancel := progress.WithTimeoutWhile(e.flushing.Attach(e.limit()), e.patience(), e.isMoving)
 	defer cancel()
-	err := e.fs.SyncAll(ctx)
+	var err error
+	if !e.isStuck { // the stuck request may hold a page
+		err = e.fs.WriteBackMappings(ctx)
+	}
+	err = cmp.Or(e.fs.SyncAll(ctx), err)
 	if err != nil && e.limit().Err() != nil {
 		err = errors.New(errors.KindTimeout, "not finished within %v", saveBy)
 	}

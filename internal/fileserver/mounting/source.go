@@ -26,6 +26,7 @@ type fileSystem interface {
 	router.Source
 	// Close flushes and ends the session. The error says what could not be flushed.
 	Close(ctx context.Context) error
+	WriteBackMappings(ctx context.Context) error
 	SaveUnsent() away.Unsent
 	// UpdateCopy brings the provisional copy of the unsent files up to date.
 	UpdateCopy() away.CopyState
@@ -75,6 +76,7 @@ func (thinClient) UpdateCopy() away.CopyState                                { r
 func (thinClient) VoidKernel()                                               {}
 func (thinClient) Shrunk(fs.Ino) bool                                        { return true }
 func (thinClient) Given(context.Context, fs.Ino) error                       { return nil }
+func (thinClient) WriteBackMappings(context.Context) error                   { return nil }
 func (thinClient) SyncMount(context.Context) error                           { return nil }
 func (thinClient) SetKernel(*fuse.Mount, func(fs.Ino) fs.Ino)                {}
 func (thinClient) setMonitor(*activity.Monitor, Config)                      {}
