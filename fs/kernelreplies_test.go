@@ -393,17 +393,21 @@ func TestFillOvertakesAWriteBeyondTheEnd(t *testing.T) {
 		off   uint64
 		kind  IOKind
 		atEnd bool
-		want  pagecoherence.Span
+		want  []pagecoherence.Span
 	}{
-		"an append lands in a cached page": {10, IODirect, true, pagecoherence.Span{From: 4096, To: 8192}},
-		"the kernel zeroes the gap":        {9000, IOPages, false, pagecoherence.Span{From: 0, To: 8192}},
+		"an append lands in a cached page": {10, IODirect, true, []pagecoherence.Span{{From: 4096, To: 8192}}},
+		// One invalidation precedes the write. The other ends the distrust of the zeros, and may wait for locked pages.
+		"the kernel zeroes the gap": {9000, IOPages, false, []pagecoherence.Span{{From: 0, To: 8192}, {From: 0, To: 8192}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withOpenFile(t, func(_ *testing.T, f *openFile) {
 				f.grow(5000)
 				f.read(f.here, 8192, 0)
-				write := func() { f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd))) }
-				f.expectDropped(write, c.want)
+				write := func() {
+					f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd)))
+					synctest.Wait()
+				}
+				f.expectDropped(write, c.want...)
 			})
 		})
 	}
