@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/vocab/receipt"
+	"dfs/internal/base/lineage"
 	"dfs/lockserver"
 )
 
@@ -37,12 +37,14 @@ type gapScene struct {
 }
 
 const (
-	storer, gapWriter receipt.Task = 1, 2
+	storer, gapWriter uint32 = 1, 2
 	// zeroedPage has a store at each end of the gap.
 	zeroedPage = "Old,\x00\x00\x00\x00\x00;"
 )
 
-func as(task receipt.Task) context.Context { return context.WithValue(ctx, receipt.TaskKey{}, task) }
+func as(task uint32) context.Context {
+	return context.WithValue(ctx, lineage.RequestKey{}, &lineage.Request{Mount: &app{process: lineage.Hidden(0)}, Thread: task})
+}
 
 func newGapScene(t *testing.T) *gapScene {
 	w := newWorld(t, 1<<16)
@@ -74,7 +76,7 @@ func (s *gapScene) dirty() {
 	s.kernel.launder <- s.writeBack
 }
 
-func (s *gapScene) writeBeyond(task receipt.Task) {
+func (s *gapScene) writeBeyond(task uint32) {
 	s.must(errorOf(s.Write(as(task), s.here, []byte("new"), 10, false)))
 }
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"dfs/internal/base/lineage"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/receipt"
 )
 
 // This file keeps the zeros out of the file with which the kernel fills the gap between its size and a buffered write:
@@ -37,7 +37,7 @@ type gapState struct {
 // exposure is the bytes by which the size was raised while a READ had pages locked.
 type exposure struct {
 	fill
-	reader receipt.Task
+	reader uint32 // a thread
 }
 
 // Erased is a part of a page as it was before a write-back put zeros into it.
@@ -58,7 +58,7 @@ func (g *gapState) raised(added Span) {
 }
 
 // filled notes a READ. If it has arrived after the raise, no task that knows the old size can be waiting for it.
-func (g *gapState) filled(reader receipt.Task, arrived time.Time) {
+func (g *gapState) filled(reader uint32, arrived time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.lastRaise.at.Before(arrived) {
@@ -124,20 +124,20 @@ func (f *File) DistrustGap(ctx context.Context, w *Write) {
 	if w.direct || !w.gap.Empty() {
 		return
 	}
-	w.gap, w.Erased = f.gaps.before(w, receipt.TaskOf(ctx))
+	w.gap, w.Erased = f.gaps.before(w, lineage.ThreadOf(ctx))
 	if !w.gap.Empty() {
 		f.distrustZeros(w.gap)
 	}
 }
 
 // before returns the exposed bytes before w, and the erased ones among them, newest first.
-func (g *gapState) before(w *Write, writer receipt.Task) (gap Span, erased []Erased) {
+func (g *gapState) before(w *Write, writer uint32) (gap Span, erased []Erased) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expireLocked()
 	var all fill
 	for _, e := range g.exposed {
-		if e.reader.Is(writer) { // it has begun its write after this raise and the earlier ones
+		if writer != 0 && e.reader == writer { // it has begun its write after this raise and the earlier ones
 			all = fill{}
 		} else if !e.at.After(w.arrived) {
 			all.merge(e.fill)

@@ -31,6 +31,14 @@ func (r *Request) SetProcess(p *Process) { r.process = p }
 // RequestKey is the context key of a *Request.
 type RequestKey struct{}
 
+// ThreadOf returns the thread of the request that ctx belongs to, or 0 if that is unknown.
+func ThreadOf(ctx context.Context) uint32 {
+	if r := RequestOf(ctx); r != nil {
+		return r.Thread
+	}
+	return 0
+}
+
 // RequestOf returns nil unless ctx belongs to a kernel's request.
 func RequestOf(ctx context.Context) *Request {
 	r, _ := ctx.Value(RequestKey{}).(*Request)
