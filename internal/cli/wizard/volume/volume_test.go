@@ -30,6 +30,7 @@ func TestCandidates(t *testing.T) {
 27 26 0:41 / /srv/covered rw - tmpfs none rw
 28 21 8:65 / /media/usb rw - exfat /dev/sde1 rw
 29 21 0:42 / /mnt/dfs rw - fuse.dfs none rw
+30 21 7:0 / /srv/dfs rw - fuseblk.dfs none rw
 `
 	var got []string
 	for _, m := range candidates(mountinfo.Parse(table)) {
