@@ -187,8 +187,8 @@ func TestWhatIsRescuedOfAMapping(t *testing.T) {
 			s.dirty(blocks("M"), 0)
 			s.dirty(blocks("N"), 2)
 			s.fence()
-			<-s.results
-			<-s.results
+			want(s.t, "write-back", <-s.results, syscall.EIO)
+			want(s.t, "write-back", <-s.results, syscall.EIO)
 			if lost := s.logs.lines("are lost"); len(lost) != 1 {
 				s.t.Errorf("the log has %q", lost)
 			}
@@ -263,7 +263,7 @@ func TestPagesReachTheNextMount(t *testing.T) {
 		"refused": {func(s *mappingScene) {
 			s.dirty(blocks("M"), 2)
 			s.overtake()
-			<-s.results
+			want(s.t, "write-back", <-s.results, syscall.EIO)
 		}, map[string]string{changedCopy: blocks("aRMd")}},
 		"end-on-fence": {func(s *mappingScene) {
 			s.dirty(blocks("M"), 0)
@@ -288,7 +288,11 @@ func TestPagesReachTheNextMount(t *testing.T) {
 
 func TestProvisionalCopyHasPages(t *testing.T) {
 	for name, lose := range map[string]func(s *mappingScene){
-		"refused":  func(s *mappingScene) { s.dirty(blocks("M"), 2); s.fence(); <-s.results },
+		"refused": func(s *mappingScene) {
+			s.dirty(blocks("M"), 2)
+			s.fence()
+			want(s.t, "write-back", <-s.results, syscall.EIO)
+		},
 		"deferred": func(s *mappingScene) { s.deferPages("M") },
 	} {
 		t.Run(name, func(t *testing.T) {
