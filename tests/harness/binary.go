@@ -35,10 +35,18 @@ func Main(m *testing.M) {
 		os.Exit(0)
 	}
 	IgnoreMachineConfig()
+	actAsGateway()
 	_ = os.Setenv(unsent.Variable, filepath.Join(binaryDir(os.Getpid()), "unsent")) // fails only for an invalid name
 	code := m.Run()
 	_ = os.RemoveAll(binaryDir(os.Getpid()))
 	os.Exit(code)
+}
+
+// actAsGateway gives the process the name of a file server. A test plays many programs on many mounts. As one program, it
+// would be refused after a fence for the files that it has itself changed through another mount. Tests of that rule start
+// real programs.
+func actAsGateway() {
+	_ = os.WriteFile("/proc/self/comm", []byte("ganesha.nfsd"), 0) // without /proc, no test mounts anything
 }
 
 // Binary builds cmd/dfs once per test process and returns its path. DFS_BINARY overrides.

@@ -38,8 +38,8 @@ func begin(t *testing.T, db, first, rest string) (commit func() error) {
 	}
 }
 
-// TestWokenBesideATransaction: a program that lost its file lock goes on while another is in its transaction. It cannot write the database. But calls by name are
-// not fenced (docs/reference/differences.md): its rollback removes the other's journal. The other commits all the same, and reports an I/O error when it finds no journal to remove.
+// TestWokenBesideATransaction: a program that lost its file lock goes on while another is in its transaction. It cannot write the database.
+// Nor can its rollback remove the other's journal.
 func TestWokenBesideATransaction(t *testing.T) {
 	tier.Long(t)
 	c := harness.Start(t, harness.Options{})
@@ -55,8 +55,8 @@ func TestWokenBesideATransaction(t *testing.T) {
 	if lockless() == nil {
 		t.Error("a transaction was committed without its lock")
 	}
-	if err := holder(); err == nil || !strings.Contains(err.Error(), "disk I/O error") {
-		t.Errorf("the transaction whose journal was to be removed: %v", err)
+	if err := holder(); err != nil {
+		t.Errorf("the other transaction: %v", err)
 	}
 	for _, m := range []*harness.Mount{stopped, other} {
 		if got, err := sh("/", `sqlite3 -bail "$1" 'pragma integrity_check; select who from log'`, m.Path("db")); got != "ok\nother\n" {
