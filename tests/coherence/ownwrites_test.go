@@ -59,6 +59,9 @@ func TestOwnWritesKeepPages(t *testing.T) {
 		t.Errorf("the stopped mount reads %q", got)
 	}
 
+	f, err = os.OpenFile(a.Path("f"), os.O_RDWR, 0) // the old descriptor was overtaken
+	must(t, err)
+	defer f.Close()
 	write()
 	must(t, os.WriteFile(b.Path("f"), []byte("again"), 0o666))
 	if got := firstBytesOf(f); got != "again" {

@@ -89,6 +89,13 @@ func TestPauseMount(t *testing.T) {
 	if err := f.Sync(); err != nil {
 		t.Errorf("the loss is told more than once: %v", err)
 	}
+	if _, err := f.WriteAt([]byte("stale "), 0); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a write through the overtaken descriptor gave %v", err)
+	}
+	_ = f.Close()
+	if f, err = os.OpenFile(frozen.Path("shared"), os.O_RDWR, 0); err != nil {
+		t.Fatal(err)
+	}
 	put(f, "fourth")
 	if err := f.Sync(); err != nil {
 		t.Errorf("fsync after the pause: %v", err)
