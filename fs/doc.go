@@ -30,7 +30,7 @@
 //  2. create.go: Server.Create calls make, which shows all those steps for a new file. For one that exists, handles.go
 //     has Server.Open. Each close(2) calls Flush, which writes nothing: it drops the process's POSIX locks, and reports
 //     data that an ended session has lost. After the last close, Release drops the handle and its flock, and has an
-//     unlinked file freed. Only Fsync waits for the disks.
+//     unlinked file freed. Only fsync.go waits for the disks: in Fsync, and at the unlock of a synced file.
 //  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
@@ -47,7 +47,7 @@
 //     fileserver.FileServer.Close, then SaveUnsent. If SyncAll fails, SaveUnsent comes first and Close has nothing to do.
 //     If the cluster ends the session first, SessionEnded notes the lost changes in their files' handles, and
 //     fileserver.FileServer.heal calls Attach for the next session. Handles stay open, but one that has lost a POSIX lock
-//     or flock fails from then on (resume.go).
+//     or flock fails from then on (resume.go). The programs that another mount has overtaken are refused (overtaken.go).
 //
 // # From a cache miss to the disks
 //
