@@ -39,7 +39,7 @@ func (r *recent) changedAfter(dir uint64, t time.Time) bool {
 // JudgeMove takes a LOOKUP that has found an inode, and that Judge has let pass. It stops the call if the task may be
 // renaming that same inode from a name which has lost it. isGone reports whether a name no longer leads to the inode.
 func (tr *Tracker) JudgeMove(pid uint32, l Lookup, isGone func(dcache.Name) bool) Verdict {
-	former, ok := tr.formerName(pid, l)
+	former, isCached, ok := tr.formerName(pid, l)
 	age := l.Began.Sub(former.Until)
 	if !ok || age > dcache.LossMemory {
 		return Reply
@@ -48,7 +48,9 @@ func (tr *Tracker) JudgeMove(pid uint32, l Lookup, isGone func(dcache.Name) bool
 	if kind == None && (procfs.Task{PID: pid}).IsRingWorker() { // /proc shows the call that has started the worker
 		kind = Unknown
 	}
-	if kind == None || kind == Unknown && age > unseenMemory || !isGone(former.Name) {
+	// Judge has restarted such a rename after any loss of names, and a second pass takes no name from the cache.
+	isRestarted := isCached && (kind == Move || kind == Exchange)
+	if kind == None || isRestarted || kind == Unknown && age > unseenMemory || !isGone(former.Name) {
 		return Reply
 	}
 	tr.mu.Lock()
@@ -76,7 +78,7 @@ func (t *task) stopAtMoved(kind Kind, former dcache.Name) Verdict {
 
 // formerName returns another name under which the task may hold the inode that l has found. The task has that name
 // either from its previous LOOKUP, or from the kernel's cache.
-func (tr *Tracker) formerName(pid uint32, l Lookup) (former dcache.HeldName, ok bool) {
+func (tr *Tracker) formerName(pid uint32, l Lookup) (former dcache.HeldName, isCached, ok bool) {
 	l.replied = time.Now()
 	cached, isLost := tr.history.TakeLostName(l.Ino)
 	tr.mu.Lock()
@@ -90,7 +92,7 @@ func (tr *Tracker) formerName(pid uint32, l Lookup) (former dcache.HeldName, ok 
 	tr.mu.Unlock()
 	foundItElsewhere := previous.Ino == l.Ino && previous.At != l.At
 	if foundItElsewhere && !changedHere && previous.mayHaveChanged(tr.history, l.replied) {
-		return dcache.HeldName{Name: previous.At, Until: previous.replied}, true
+		return dcache.HeldName{Name: previous.At, Until: previous.replied}, false, true
 	}
-	return cached, isLost && cached.Name != l.At
+	return cached, true, isLost && cached.Name != l.At
 }

@@ -127,3 +127,19 @@ func TestUnseenCaller(t *testing.T) {
 		})
 	}
 }
+
+// The new name leads to a directory that the kernel had cached under a third name. A second ESTALE would reach the program.
+func TestAMovedTargetRestartsARenameOnce(t *testing.T) {
+	m := newMover(t, 7, Move)
+	m.isDir = true
+	m.cacheName(3)
+	m.cache.Take(3)
+	m.look(2, Restart)
+	m.unique++
+	source := leaseless(inDir(2, "source"))
+	source.Unique, source.Ino = m.unique, 6
+	if got := m.Judge(m.pid, source); got != Reply {
+		t.Errorf("the old name's verdict is %d", got)
+	}
+	m.look(2, Reply)
+}
