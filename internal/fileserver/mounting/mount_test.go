@@ -17,12 +17,13 @@ import (
 // unflushable is a file system whose changes reach no majority of the nodes.
 type unflushable struct{ fileSystem }
 
-func (unflushable) SyncAll(context.Context) error { return errors.Of(errors.KindTimeout) }
-func (unflushable) SaveUnsent() away.Unsent       { return away.Unsent{} }
-func (unflushable) UpdateCopy() away.CopyState    { return away.CopyState{} }
-func (unflushable) Close(context.Context) error   { return nil }
-func (unflushable) LeaseLeft() time.Duration      { return 0 }
-func (unflushable) unsaved() away.Unsaved         { return away.Unsaved{} }
+func (unflushable) SyncAll(context.Context) error           { return errors.Of(errors.KindTimeout) }
+func (unflushable) WriteBackMappings(context.Context) error { return nil }
+func (unflushable) SaveUnsent() away.Unsent                 { return away.Unsent{} }
+func (unflushable) UpdateCopy() away.CopyState              { return away.CopyState{} }
+func (unflushable) Close(context.Context) error             { return nil }
+func (unflushable) LeaseLeft() time.Duration                { return 0 }
+func (unflushable) unsaved() away.Unsaved                   { return away.Unsaved{} }
 
 // TestStopWithoutFlush: a mount that is told to end and cannot flush says so, and leaves no dead mount point behind.
 func TestStopWithoutFlush(t *testing.T) {

@@ -67,6 +67,8 @@ type slowRescue struct {
 	flushes, sends, rescues time.Duration
 }
 
+func (s slowRescue) WriteBackMappings(context.Context) error { return nil }
+
 func (s slowRescue) SyncAll(ctx context.Context) error { return retry.Sleep(ctx, s.flushes) }
 
 func (s slowRescue) unsaved() away.Unsaved {
