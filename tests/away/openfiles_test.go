@@ -48,6 +48,8 @@ func TestUnmapInALongGap(t *testing.T) {
 func TestScratchFileOutlastsASleep(t *testing.T) {
 	tier.Long(t)
 	s := startSite(t, "work")
+	// In a real sleep the guard stops too. Here it would continue the stopped process if any request waited.
+	s.laptop = s.Mount("--lease", laptopLease.String(), "--blkdev=false")
 	s.Run("quota", "set", "/work", "--size", "1M")
 	content := strings.Repeat("s", 700<<10)
 	s.writeSynced(s.laptop, "work/scratch", content)

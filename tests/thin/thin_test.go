@@ -359,12 +359,14 @@ func TestOpenFilesOutliveTheirNode(t *testing.T) {
 	lost := false
 	for i := 0; i < len(c.Nodes) && !lost; i++ { // any may be the one that serves: whichever answered first
 		c.Nodes[i].Kill()
-		for f, text := range kept {
-			kept[f] = goesOn(t, f, text)
-		}
 		_, err := locked[0].WriteString("x")
 		if lost = errors.Is(err, syscall.EIO); !lost {
 			must(t, err)
+		} else {
+			_ = locked[0].Close() // it reports the loss again; until then, all the process's changes are refused
+		}
+		for f, text := range kept {
+			kept[f] = goesOn(t, f, text)
 		}
 		if _, err := locked[1].WriteString("x"); err != nil {
 			t.Error(err)
