@@ -9,7 +9,6 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/standbyfeed"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -214,16 +213,4 @@ func (f *fleet) eraseLimit(s *situation) *poolpb.EraseLimit {
 		}
 	}
 	return limit
-}
-
-// expected keeps each standby's last entry too, by which the standby is judged at its next start.
-func (f *fleet) expected(s *situation) standbyfeed.Expected {
-	e := standbyfeed.Expected{LogFrom: math.MaxUint64}
-	for _, sb := range f.known() {
-		if !sb.isObsolete() {
-			e.LogFrom = min(e.LogFrom, sb.progress.Synced)
-			e.MayRepair = e.MayRepair || !sb.isDraft && !s.hasStopped(sb)
-		}
-	}
-	return e
 }
