@@ -32,6 +32,7 @@ type situation struct {
 	hasLeader   bool // a lone voter has then applied its whole log
 	isRecovered bool // or marked as old
 	isOld       bool
+	isMirrored  bool // by the owner's word
 	timeline    slot.Timeline
 	storeBytes  uint64
 
@@ -59,6 +60,7 @@ func (m *Manager) observeStore() *situation {
 		tab := state.Pool()
 		s.hasPool = tab.Copies > 0 && len(voters) > 0
 		s.isRecovered, s.isOld, s.timeline = tab.Recovered, tab.StoreIsOld(), tab.Timeline
+		s.isMirrored = slices.ContainsFunc(voters, func(m raftstore.Member) bool { return m.Self && string(m.ID) == tab.MirroredStore })
 		s.patience = min(max(time.Duration(tab.HealAfterSeconds)*time.Second, patienceMin), patienceMax)
 		s.storeBytes = state.Space().UsedBlocks * wal.BlockSize
 	})
