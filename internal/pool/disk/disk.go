@@ -28,6 +28,7 @@ type Disk struct {
 	SharesStore bool
 	MountPoint  bool // see Machine.IsMountPoint
 	Hardware    Hardware
+	IsSSD       bool // see Dir.IsSSD
 
 	machine     Machine
 	path        string
@@ -116,6 +117,7 @@ func (d *Disk) scan(m Machine, store string) error {
 	}
 	d.MountPoint = m.IsMountPoint(d.path)
 	d.Hardware = d.dir.Hardware()
+	d.IsSSD = d.dir.IsSSD()
 	if store != "" {
 		other, err := m.FileSystem(store)
 		d.SharesStore = err == nil && other == d.FileSystem

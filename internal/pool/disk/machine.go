@@ -38,6 +38,8 @@ type Device interface {
 	// Probe reads one block from the device itself.
 	Probe() error
 	Hardware() Hardware
+	// IsSSD reports whether all drives are known to be SSDs.
+	IsSSD() bool
 	// Drives returns the kernel's names of the drives below partitions, LVM, dm-crypt, md and btrfs, such as "sda", in
 	// order. A loop device counts as a drive. The result is empty if the drives are unknown, as with ZFS.
 	Drives() []string

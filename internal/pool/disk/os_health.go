@@ -23,6 +23,8 @@ func errDeviceGone() error { return errors.New(errors.KindIO, "its device is off
 
 func (d *osDir) Hardware() Hardware { return d.devices.hardware() }
 
+func (d *osDir) IsSSD() bool { return d.devices.areSSDs() }
+
 func (d *osDir) Drives() []string { return d.devices.driveNames() }
 
 // Birth is the inode's number, and its birth time where the file system keeps that.

@@ -97,6 +97,19 @@ func hidesDrives(dir string) bool {
 	return err != nil && attribute(dir, "loop/backing_file") == ""
 }
 
+// areSSDs implements Dir.IsSSD. Memory cards and USB sticks do not rotate either, but are slow and wear out soon.
+func (b blockDevices) areSSDs() bool {
+	if b.pattern == "" {
+		return false
+	}
+	isOther := func(drive string) bool {
+		mayBeCardOrStick := strings.HasPrefix(filepath.Base(drive), "mmcblk") || strings.Contains(drive, "/usb")
+		return mayBeCardOrStick || hidesDrives(drive) || attribute(drive, "queue/rotational") != "0"
+	}
+	drives, _ := b.drives() // none after an error
+	return len(drives) > 0 && !slices.ContainsFunc(drives, isOther)
+}
+
 // gone reports whether the kernel has given up all drives of the file system. It sends them no command.
 func (b blockDevices) gone() bool {
 	if b.pattern == "" {

@@ -55,6 +55,23 @@ func TestWhatSysfsKnows(t *testing.T) {
 	}
 }
 
+func TestOnlyRealSSDsCount(t *testing.T) {
+	for drive, want := range map[string]bool{"ata1/sda": true, "nvme0n1": true, "ata2/sdb": false, "usb1/sdc": false, "mmcblk0": false} {
+		root, rotational := t.TempDir(), "0\n"
+		if drive == "ata2/sdb" {
+			rotational = "1\n"
+		}
+		writeSysfs(t, root, map[string]string{"top/slaves/a": ">" + drive, drive + "/queue/rotational": rotational,
+			drive + "/device/state": "running", "top/slaves/b": ">sdz", "sdz/queue/rotational": "0\n", "sdz/device/state": "running"})
+		if got := (blockDevices{pattern: root + "/top"}).areSSDs(); got != want {
+			t.Errorf("a mirror of an SSD and %s: got %v", drive, got)
+		}
+	}
+	if (blockDevices{}).areSSDs() {
+		t.Error("unknown drives count as SSDs")
+	}
+}
+
 func writeSysfs(t *testing.T, root string, files map[string]string) {
 	for path, text := range files {
 		path = filepath.Join(root, path)

@@ -169,6 +169,8 @@ func (poolDir) Settle() {}
 
 func (poolDir) Hardware() disk.Hardware { return disk.Hardware{} }
 
+func (poolDir) IsSSD() bool { return false }
+
 func (poolDir) Drives() []string { return nil }
 
 func (d poolDir) Birth(string) string { return d.birth }
