@@ -32,7 +32,7 @@ type Pool struct {
 	Used      uint64 // by live and dropped slots, and by allocated zeros
 	Available uint64 // 0 unless Writable
 	Freeing   uint64 // the part of Used that the collector may free soon
-	Shared    uint64 // the store's free space that is in Available too; only a leader of release 0.3 has any
+	Shared    uint64 // the store's free space that is in Available too; see StandbyDisk.Shared
 	Released  uint64 // the part of Freeing that no snapshot can hold
 	Promised  uint64 // free on the disks, but kept for allocated zeros; 0 unless Writable
 	Owed      uint64 // allocated zeros for which the working disks have no room; 0 unless Writable

@@ -53,6 +53,7 @@ type Division struct {
 	Ballast     int64 // to be held
 	Other       int64 // used by other programs
 	Short       bool  // the disk cannot hold the stored data and the working room
+	Limited     bool  // the standby's disk lowers Capacity
 	FreeMin     int64 // that neither store, pool nor ballast may take, so that the log can grow
 }
 

@@ -25,6 +25,9 @@
 // pool has no room (Pool.Owed) then count against the store's room. With a pool of 8,000 GB that holds 1,000, zeros of
 // 7,100 GB take 100 GB of the store's part of avail. If they exceed the store's free space too, size rises to used.
 //
+// On one box, the capacity is at most what the standby's disk can hold. That disk's free space can go to the pool or to
+// the standby, so avail counts it only once (Pool.Shared).
+//
 // While the pool is down, avail is only the store's room below its limit. If the store has no more than 4 MiB free,
 // avail is 0, because large files pass through the store, and keep their pointers to the pool there.
 //

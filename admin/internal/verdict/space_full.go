@@ -62,7 +62,9 @@ func (s spaceView) fullStore() (disks []Warning) {
 		return disks
 	}
 	cause := "the store is full, so writes fail with ENOSPC"
-	if s.figures.Pool != nil {
+	if s.isLimitedByStandby() {
+		cause += "; the store cannot grow beyond the room on its standby's disk"
+	} else if s.figures.Pool != nil {
 		cause += fmt.Sprintf("; pool disks do not enlarge the store, and node %s is the smallest voter", smallestVoter(members))
 	}
 	if n := members.Replying().WithID(limitingNode(members, s.figures.Leader)); n != nil && n.Details.Disk != nil {
@@ -87,7 +89,14 @@ func (s spaceView) poolRefusal() Warning {
 	return full
 }
 
+func (s spaceView) isLimitedByStandby() bool {
+	return s.figures.Pool != nil && s.figures.Pool.StandbyLimitsStore
+}
+
 func (s spaceView) storeRemedy() string {
+	if s.isLimitedByStandby() {
+		return s.withSnapshots("remove files, or " + s.pool.addDiskRemedy())
+	}
 	return s.withSnapshots("remove files, raise --capacity, or move to larger disks with dfs node replace")
 }
 

@@ -126,6 +126,10 @@ var spaceCases = map[string]struct {
 		b.fillStore(100)
 		b.Members[2].Details.Disk = &raftstore.DiskStatus{Short: true, OtherBytes: 1 << 30}
 	}, `^the disk of node c is full \(other programs use 1.0 GiB.*\ndisk_full : on node c, free space.*$`},
+	"the standby's disk": {func(b twoBoxes) {
+		b.fillStore(100)
+		b.Pool.StandbyLimitsStore = true
+	}, `^the store is full.*standby's disk.*\nstore_full : remove files, or add a disk.*$`},
 	"a store that can grow": {func(b twoBoxes) {
 		b.fillStore(1, held{size: 60})
 		for _, n := range b.Members {

@@ -60,6 +60,9 @@ func (t *term) clusterSpace() (out *poolpb.SpaceResponse) {
 		tab, store := s.Pool(), s.Space()
 		out = t.reports.space(tab)
 		out.StoreCapacity, out.StoreUsed = store.CapacityBlocks, store.UsedBlocks
+		if t.Standbys != nil {
+			out.Shared = t.Standbys.SharedBlocks(store.CapacityBlocks, out.Available)
+		}
 		out.Revived = tab.Revived
 		if stopped == "" && !tab.Recovered {
 			out.Freeing = minus(tab.DroppedBlocks, held)

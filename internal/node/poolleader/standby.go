@@ -52,6 +52,7 @@ func (t *term) describeStandby(out *report.Pool) {
 		return
 	}
 	out.Standby = t.Standbys.Status()
+	out.StandbyLimitsStore = t.Standbys.LimitsStore()
 	if s := out.Standby; s != nil && (s.State == report.StandbyBuilding || s.MovingTo != "") {
 		out.Idle = false
 	}

@@ -124,7 +124,8 @@ func (o *observation) describe() report.Pool {
 		Settling: r.settling(tab, silentAfter), UsedBytes: o.space.Used * slot.BlockSize,
 		AvailableBytes: o.space.Available * slot.BlockSize, SnapshotBytes: held * slot.BlockSize,
 		ReleasedBytes: o.space.Released * slot.BlockSize, OwedBytes: o.space.Owed * slot.BlockSize,
-		Segments: len(tab.Segments), Home: tab.Home, Switching: tab.Switching, MirroredStore: tab.MirroredStore}
+		SharedBytes: o.space.Shared * slot.BlockSize,
+		Segments:    len(tab.Segments), Home: tab.Home, Switching: tab.Switching, MirroredStore: tab.MirroredStore}
 	var plan healing.Plan
 	var planning sync.WaitGroup // in a large pool, the plan takes longer than all the rest
 	planning.Go(func() { plan = healing.Next(tab, withoutSilentDisks(tab, disks), o.narrowing) })

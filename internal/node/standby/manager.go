@@ -8,6 +8,8 @@
 // Manager.EraseLimit keeps the pool's disks from erasing what a standby may point to (spec/standby.pml). A standby counts
 // from the moment at which its build begins. The node remembers it before it is whole, so it counts after a restart too.
 //
+// The store's capacity is at most what the disk of a working standby can hold. A stopped or missing one sets no limit.
+//
 // A whole standby is removed only in two cases. Another one follows the log and has caught up. Or none is wanted,
 // because the owner has turned it off, or the cluster works with a second voter. After a recovery, and while the store
 // is marked as old, a standby may have more than the store. Then none is removed.
@@ -23,6 +25,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dfs/blockstore/raftstore"
@@ -30,6 +33,8 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
+	"dfs/internal/space"
+	"dfs/internal/space/diskspace"
 	"dfs/internal/vocab/standbyfeed"
 	"dfs/internal/wire/poolpb"
 )
@@ -43,6 +48,7 @@ type Options struct {
 	Replica *raftstore.Node
 	Source  standbyfeed.Source
 	Start   Starter
+	Owner   *diskspace.Owner // of the store's disk
 	Sites   func() []storage.Site
 	// Passphrase returns the cluster's, from memory. It is zero if there is none.
 	Passphrase func() vault.Recipient
@@ -58,6 +64,7 @@ type Manager struct {
 	memory     memory
 	wake       chan struct{} // asks for a round
 	wg         sync.WaitGroup
+	limiting   atomic.Pointer[space.StandbyDisk] // nil unless a standby follows the log
 
 	mu sync.Mutex
 	fleet
@@ -69,6 +76,7 @@ func New(opt Options) *Manager {
 	m.hosts, m.started = map[slot.DiskID]*host{}, time.Now()
 	if remembered, exists := m.memory.load(); exists {
 		m.current = &standby{whereabouts: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
+		opt.Owner.LimitStore(diskspace.PresentCapacity)
 	}
 	opt.Source.Expect(m.expected(&situation{now: time.Now(), patience: patienceMax}))
 	return m
@@ -106,9 +114,11 @@ func (m *Manager) round(ctx context.Context) {
 	}
 	m.mu.Lock()
 	m.followDisks(ctx, s)
+	m.update(s)
 	p := m.plan(s)
 	m.carryOut(p, s)
 	m.tendDisks(s)
+	m.limitStore(s)
 	m.opt.Source.Expect(m.expected(s))
 	current := m.current
 	m.mu.Unlock()

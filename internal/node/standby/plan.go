@@ -19,7 +19,7 @@ const (
 	settleWait = 10 * time.Second
 )
 
-// fleet is what a Manager knows of the node's standbys. Its methods only decide.
+// fleet is what a Manager knows of the node's standbys. Its methods only decide, except for update.
 type fleet struct {
 	hosts map[slot.DiskID]*host // the open disks
 	all   []*standby            // on those
@@ -59,11 +59,9 @@ func (f *fleet) find(matches func(*standby) bool) *standby {
 
 func (f *fleet) draft() *standby { return f.find(func(sb *standby) bool { return sb.isDraft }) }
 
-// plan also updates current and wasLone.
+// plan changes nothing.
 func (f *fleet) plan(s *situation) (p plan) {
 	if s.isLone {
-		f.wasLone = s.now
-		f.elect(s)
 		p.start = slices.DeleteFunc(slices.Clone(f.all), func(sb *standby) bool {
 			return sb.stop != nil || s.place(sb.Disk).isExposed
 		})
@@ -87,7 +85,12 @@ func (f *fleet) plan(s *situation) (p plan) {
 	return p
 }
 
-func (f *fleet) elect(s *situation) {
+// update precedes the plan of a round. It elects the current standby.
+func (f *fleet) update(s *situation) {
+	if !s.isLone {
+		return
+	}
+	f.wasLone = s.now
 	if c := f.current; c != nil && c.host == nil && s.place(c.Disk).ID == 0 {
 		c.fate = behind // its disk was forgotten
 	}
@@ -120,8 +123,9 @@ func (s *situation) hasCaughtUp(sb *standby) bool {
 
 // isBetter reports whether a standby's disk is preferable to that of the current one.
 func (f *fleet) isBetter(s *situation, sb *standby) bool {
-	isMisplaced := s.place(f.current.Disk).obstacle() != "" || sb.Disk == s.choice.Disk
-	return isMisplaced && sb.Disk != f.current.Disk && s.place(sb.Disk).obstacle() == ""
+	isUnfit := func(sb *standby) bool { return s.place(sb.Disk).obstacle() != "" || s.hasOutgrown(sb) }
+	isPreferred := s.isPreferred(sb.Disk) && !s.isPreferred(f.current.Disk)
+	return (isPreferred || isUnfit(f.current)) && sb.Disk != f.current.Disk && !isUnfit(sb)
 }
 
 // isSuperseded reports whether the current standby makes another whole one useless.
@@ -134,43 +138,51 @@ func (f *fleet) isSuperseded(s *situation, sb *standby) bool {
 
 // planBuild begins a draft if one is due, and ends one that is useless.
 func (f *fleet) planBuild(s *situation, p *plan) {
-	isAnyDiskDue, isChosenDue := f.due(s)
+	isAnyDiskDue, isPreferredDue := f.due(s)
 	if d := f.draft(); d != nil {
-		isWanted := isAnyDiskDue || isChosenDue && d.Disk == s.choice.Disk
+		isWanted := isAnyDiskDue || isPreferredDue && s.isPreferred(d.Disk)
 		if !isWanted || s.hasStopped(d) || d.problem != nil || s.place(d.Disk).obstacle() != "" {
 			p.remove = append(p.remove, d)
-			p.isWaiting = isAnyDiskDue || isChosenDue
+			p.isWaiting = isAnyDiskDue || isPreferredDue
 		}
 		return
 	}
 	isAwaited := func(sb *standby) bool { return sb != f.current && !sb.isObsolete() && !s.hasStopped(sb) }
 	isUnread := func(at place) bool { return f.hosts[at.ID] == nil || !f.hosts[at.ID].isScanned }
 	switch {
-	case !isAnyDiskDue && !isChosenDue:
+	case !isAnyDiskDue && !isPreferredDue:
 	case f.find(isAwaited) != nil, s.now.Sub(f.started) < settleWait && slices.ContainsFunc(s.places, isUnread):
 		p.isWaiting = true
 	case isAnyDiskDue:
 		p.buildOn, p.problem = f.choose(s, s.places)
+		if p.buildOn == nil && s.hasOutgrown(f.current) {
+			p.problem = "it has outgrown that disk, and " + p.problem
+		}
+	case s.choice.Disk != 0:
+		p.buildOn, p.problem = f.choose(s, s.preferredPlaces())
 	default:
-		p.buildOn, p.problem = f.choose(s, []place{s.place(s.choice.Disk)})
+		p.buildOn, _ = f.choose(s, s.preferredPlaces()) // an SSD without room is no problem
 	}
 	if p.buildOn != nil && isUnread(*p.buildOn) {
 		p.buildOn, p.isWaiting = nil, true
 	}
 }
 
-// due reports whether a new standby is needed on any disk, and whether one is needed on the disk of the owner's choice.
-func (f *fleet) due(s *situation) (onAny, onChosen bool) {
+// due reports whether a new standby is needed on any disk, and whether one is needed on a preferred disk.
+func (f *fleet) due(s *situation) (onAny, onPreferred bool) {
 	c := f.current
-	if c == nil || c.isObsolete() || s.hasStopped(c) {
+	if c == nil || c.isObsolete() || s.hasStopped(c) || s.hasOutgrown(c) {
 		return true, false
 	}
 	at := s.place(c.Disk)
 	mayReturn := at.ID != 0 && at.Disk == nil
-	return !mayReturn && at.obstacle() != "", c.Disk != s.choice.Disk && s.place(s.choice.Disk).ID != 0
+	if mayReturn && s.choice.Disk == 0 { // it may be an SSD itself
+		return false, false
+	}
+	return !mayReturn && at.obstacle() != "", !s.isPreferred(c.Disk) && len(s.preferredPlaces()) > 0
 }
 
-// choose returns the chosen disk, or else the roomiest. Without one, it says why the first of them cannot take a standby.
+// choose returns a preferred disk, or else the roomiest. Without one, it says why the first of them cannot take a standby.
 func (f *fleet) choose(s *situation, places []place) (_ *place, problem string) {
 	rank := func(p place) int {
 		hasFailed := f.current != nil && f.current.Disk == p.ID && !f.current.isObsolete()
@@ -179,14 +191,14 @@ func (f *fleet) choose(s *situation, places []place) (_ *place, problem string) 
 			return 3
 		case hasFailed:
 			return 2
-		case p.ID != s.choice.Disk:
+		case !s.isPreferred(p.ID):
 			return 1
 		}
 		return 0
 	}
 	order := func(a, b place) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(b.freeBytes, a.freeBytes)) }
 	for _, p := range slices.SortedStableFunc(slices.Values(places), order) {
-		reason := cmp.Or(p.obstacle(), p.shortage(p.ID == s.choice.Disk))
+		reason := cmp.Or(p.obstacle(), p.shortage(f.needsOnlyItsRoom(s, p)))
 		if h := f.hosts[p.ID]; reason == "" && h != nil && s.now.Before(h.retryAt) {
 			reason = fmt.Sprintf("an attempt on %s has failed: %v", escape.ShellWord(p.Path), h.failure)
 		}

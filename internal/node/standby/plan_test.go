@@ -46,7 +46,7 @@ func newBox() *box {
 func (b *box) add(id slot.DiskID, changes ...func(*standby)) *standby {
 	sb := b.hosts[id].newStandby("dir")
 	sb.fate, sb.stop = follows, func() {}
-	sb.progress = standbyfeed.Progress{Synced: 100, Covered: 100, Moved: b.now}
+	sb.progress = standbyfeed.Progress{Synced: 100, Covered: 100, Moved: b.now, UsedBytes: gib}
 	for _, change := range changes {
 		change(sb)
 	}
@@ -84,8 +84,15 @@ func (b *box) setFree(bytes uint64) {
 	}
 }
 
+// outgrow leaves a standby half of its room.
+func (b *box) outgrow(sb *standby) {
+	sb.progress.UsedBytes = gib / 2
+	b.places[sb.Disk-1].freeBytes = 0
+}
+
 // decide returns the plan, the limit of erasing and the status in words.
 func (b *box) decide() string {
+	b.update(b.situation)
 	p := b.plan(b.situation)
 	var words []string
 	if p.buildOn != nil {
@@ -134,7 +141,7 @@ var planCases = map[string]struct {
 	"a replacement that has caught up": {func(b *box) { b.add(2, with(behind)); b.add(3) },
 		"remove /2, limit 100/100, following /3"},
 	"the only one stays without room": {func(b *box) { b.add(1, with(behind)); b.setFree(0) }, "limit 100/-, stopped /1 " +
-		"it makes no progress; a new one cannot be built: /1 has 0 B free, and needs 2.0 GiB"},
+		"it makes no progress; a new one cannot be built: /1 has 0 B free, and needs 1.0 GiB"},
 	"a missing disk is awaited": {func(b *box) { b.remember(2, 20*time.Second) }, "limit 0/0, stopped /2 /2 is out of use"},
 	"but not for ever":          {func(b *box) { b.remember(2, time.Minute) }, "build /3, limit 0/-, stopped /2 /3 /2 is out of use"},
 	"a drain":                   {func(b *box) { b.add(2); b.places[1].Draining = true }, "build /3, limit 100/100, following /2 /3"},
@@ -159,6 +166,22 @@ var planCases = map[string]struct {
 		"limit -/-, stopped /3 its disk has left the node; a new one cannot be built: /1 has 0 B free, and needs 2.0 GiB"},
 	"a resume gives it up": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.timeline = slot.Timeline(b.now.Unix()) },
 		"remove /2, limit 100/100, following /1"},
+	"an SSD comes first":               {func(b *box) { b.places[0].isSSD = true }, "build /1, building /1"},
+	"the owner's choice before an SSD": {func(b *box) { b.places[0].isSSD, b.choice.Disk = true, 3 }, "build /3, building /3"},
+	"an SSD without room": {func(b *box) { b.add(2); b.places[0].isSSD, b.places[0].freeBytes = true, gib },
+		"limit 100/100, following /2"},
+	"a new SSD":             {func(b *box) { b.add(2); b.places[0].isSSD = true }, "build /1, limit 100/100, following /2 /1"},
+	"a move to an SSD ends": {func(b *box) { b.add(2); b.add(1); b.places[0].isSSD = true }, "remove /2, limit 100/100, following /1"},
+	"no move between SSDs": {func(b *box) { b.add(1); b.places[0].isSSD, b.places[1].isSSD = true, true },
+		"limit 100/100, following /1"},
+	"an outgrown one needs only its room": {func(b *box) { b.setFree(gib); b.outgrow(b.add(1)) },
+		"build /2, limit 100/100, following /1 /2"},
+	"an outgrown one stays without room": {func(b *box) { b.setFree(0); b.outgrow(b.add(1)) },
+		"limit 100/100, following /1 it has outgrown that disk, and /2 has 0 B free, and needs 1.0 GiB"},
+	"an outgrown one leaves an SSD": {func(b *box) { b.outgrow(b.add(1)); b.add(2); b.places[0].isSSD = true },
+		"remove /1, limit 100/100, following /2"},
+	"a new one beside a broken one needs only its room": {func(b *box) { b.add(3, with(behind)); b.setFree(gib) },
+		"build /3, limit 100/-, stopped /3 /3 it makes no progress"},
 	"off":                 {func(b *box) { b.add(1); b.choice.Off = true }, "remove /1, limit 100/100, off"},
 	"off in an old store": {func(b *box) { b.add(1); b.choice.Off, b.isRecovered = true, true }, "limit 100/100, off"},
 	"a second voter":      {func(b *box) { b.add(1); b.isLone = false }, "remove /1, limit 100/100"},

@@ -45,9 +45,12 @@ type situation struct {
 // place is a disk of the node.
 type place struct {
 	storage.Site
-	freeBytes uint64
-	roomBytes uint64 // that a standby takes there
-	isExposed bool   // it is less protected than the store, whose catalog has the keys of the disks
+	freeBytes     uint64 // for the pool, with the erasable bytes
+	withheldBytes uint64 // free too, but kept for a standby
+	roomBytes     uint64 // that a standby takes there
+	logBytes      uint64 // the part of that for its log
+	isSSD         bool
+	isExposed     bool // it is less protected than the store, whose catalog has the keys of the disks
 }
 
 // observeStore leaves out the disks and the owner's choice.
@@ -76,7 +79,11 @@ func (m *Manager) observe() *situation {
 	for _, site := range sites {
 		p := place{Site: site}
 		if d := site.Disk; d != nil {
-			p.freeBytes = d.Room().FreeBytes
+			room := d.Room()
+			p.freeBytes = room.FreeBytes + min(site.ErasableBytes, room.UsedBytes)
+			p.withheldBytes = room.WithheldBytes
+			p.isSSD = d.IsSSD
+			p.logBytes = standbydir.RoomBytes(0, d.SizeBytes())
 			p.roomBytes = standbydir.RoomBytes(s.storeBytes, d.SizeBytes())
 			p.isExposed = strength(d.Protection().State) < strength(m.protection)
 		}
@@ -130,11 +137,11 @@ func (p place) obstacle() string {
 	return ""
 }
 
-// shortage says why a new standby does not fit, or returns "". Unless the owner has chosen the disk, the standby leaves
-// half of the free space, so that it never fills the pool.
-func (p place) shortage(isChosen bool) string {
+// shortage says why a new standby does not fit, or returns "". As a rule it leaves half of the free space, so that it
+// never fills the pool.
+func (p place) shortage(needsOnlyItsRoom bool) string {
 	needed := standbydir.FreeFactor * p.roomBytes
-	if isChosen {
+	if needsOnlyItsRoom {
 		needed = p.roomBytes
 	}
 	if p.freeBytes >= needed {
@@ -151,4 +158,16 @@ func (s *situation) hasStopped(sb *standby) bool {
 // follows reports whether a standby, which may be nil, is whole and gets the log.
 func (s *situation) follows(sb *standby) bool {
 	return sb != nil && sb.fate == follows && !s.hasStopped(sb)
+}
+
+// isPreferred reports whether a disk is the owner's choice or, without a choice, an SSD.
+func (s *situation) isPreferred(id slot.DiskID) bool {
+	if s.choice.Disk != 0 {
+		return id == s.choice.Disk
+	}
+	return s.place(id).isSSD
+}
+
+func (s *situation) preferredPlaces() []place {
+	return slices.DeleteFunc(slices.Clone(s.places), func(p place) bool { return !s.isPreferred(p.ID) })
 }

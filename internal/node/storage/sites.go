@@ -16,6 +16,8 @@ type Site struct {
 	Disk             *disk.Disk
 	Draining         bool
 	SharesStoreDrive bool
+	// ErasableBytes are deleted data, which the disk erases when it needs the space.
+	ErasableBytes uint64
 }
 
 // Sites lists the node's disks, from memory. It takes the result of StoreDrives.
@@ -30,6 +32,7 @@ func (s *Service) Sites(storeDrives []string) (sites []Site) {
 		site := Site{ID: d.id, Path: d.path}
 		if health, _ := d.health(); health == poolpb.Health_HEALTH_OK && d.keeper.isListed() {
 			site.Disk = d.keeper.disk
+			site.ErasableBytes, _ = d.keeper.erasable()
 			site.Draining = d.keeper.isDraining()
 			site.SharesStoreDrive = site.Disk.SharesStore || slices.ContainsFunc(d.keeper.driveNames, isBelowStore)
 		}

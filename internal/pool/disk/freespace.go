@@ -18,23 +18,25 @@ const (
 	trialPauseMin, trialPauseMax = time.Second, 30 * time.Second
 )
 
-// Room is what a disk reports of its space. Writing and freeing do not change the sum of its two figures.
+// Room is what a disk reports of its space. Writing and freeing do not change the sum of its first two figures.
 type Room struct {
 	UsedBytes, FreeBytes uint64
+	WithheldBytes        uint64 // free too, but kept for a standby
 	Shortage             string // why FreeBytes is less than statfs shows, or ""
 }
 
 // roomState is guarded by Disk.mu.
 type roomState struct {
-	frozen       *Room                // during Disk.freeing
-	allocated    map[slot.Part]uint64 // to writes under way: no longer in Status.FreeBytes, and not yet in UsedBytes
-	recounts     map[slot.Part]recount
-	settledBytes uint64
-	sizeBytes    uint64 // of the file system
-	otherBytes   uint64
-	standby      StandbyRoom
-	noInodes     bool
-	limit        *limit
+	frozen        *Room                // during Disk.freeing
+	allocated     map[slot.Part]uint64 // to writes under way: no longer in Status.FreeBytes, and not yet in UsedBytes
+	recounts      map[slot.Part]recount
+	settledBytes  uint64
+	sizeBytes     uint64 // of the file system
+	otherBytes    uint64
+	standby       StandbyRoom
+	withheldBytes uint64
+	noInodes      bool
+	limit         *limit
 }
 
 func (r *roomState) allocatedBytes() (sum uint64) {
@@ -62,7 +64,8 @@ func (d *Disk) Room() Room {
 	if d.room.frozen != nil {
 		return *d.room.frozen
 	}
-	r := Room{UsedBytes: d.status.UsedBytes, FreeBytes: d.status.FreeBytes + d.room.allocatedBytes()}
+	r := Room{UsedBytes: d.status.UsedBytes, FreeBytes: d.status.FreeBytes + d.room.allocatedBytes(),
+		WithheldBytes: d.room.withheldBytes}
 	switch l := d.room.limit; {
 	case d.room.noInodes && r.FreeBytes > 0:
 		r.FreeBytes, r.Shortage = 0, "its file system has no free inode; remove other programs' files there"
@@ -106,7 +109,8 @@ func (d *Disk) measure() error {
 	d.room.noInodes = v.NoInodes
 	d.room.sizeBytes = v.SizeBytes
 	d.room.otherBytes = minus(v.SizeBytes, v.FreeBytes+v.ReservedBytes+d.status.UsedBytes+d.room.standby.UsedBytes)
-	free = minus(free, minus(d.room.standby.Bytes, d.room.standby.UsedBytes))
+	d.room.withheldBytes = min(free, minus(d.room.standby.Bytes, d.room.standby.UsedBytes))
+	free -= d.room.withheldBytes
 	taken := minus(d.status.UsedBytes, usedBefore) + d.room.allocatedBytes()
 	freed := minus(usedBefore, d.status.UsedBytes)
 	least, most := minus(free, taken), free+freed

@@ -41,6 +41,11 @@ type Pool struct {
 	OwedBytes      uint64 `json:"owed_bytes"`     // promised by fallocate beyond the room of the working disks
 	Segments       int    `json:"segments"`
 
+	// StandbyLimitsStore says that the store's capacity is what the standby's disk can hold.
+	StandbyLimitsStore bool `json:"standby_limits_store,omitempty"`
+	// SharedBytes is the store's room for large files that the standby's disk loses as the pool fills.
+	SharedBytes uint64 `json:"shared_bytes,omitempty"`
+
 	Layouts    []Layout `json:"layouts,omitempty"`     // the widest first; none in a pool of whole copies
 	SavedBytes uint64   `json:"saved_bytes,omitempty"` // on the disks, against whole copies that are as safe
 

@@ -15,6 +15,7 @@ func SpaceOf(p *Pool) space.Pool {
 		Writable: p.Writable,
 		Used:     p.UsedBytes / slot.BlockSize,
 		Released: p.ReleasedBytes / slot.BlockSize,
+		Shared:   p.SharedBytes / slot.BlockSize,
 		Owed:     p.OwedBytes / slot.BlockSize,
 	}
 	if p.Writable {

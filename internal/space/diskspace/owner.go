@@ -25,6 +25,7 @@ type Owner struct {
 	step     atomic.Int64
 	strained atomic.Bool // the disk was short at the last measurement, or a write has found it full since
 	divided  atomic.Bool
+	limit    atomic.Int64 // see LimitStore
 
 	mu      sync.Mutex
 	store   func() (space.Replica, error)
@@ -62,6 +63,15 @@ func (o *Owner) SetStore(store func() (space.Replica, error)) {
 	defer o.mu.Unlock()
 	o.store = store
 }
+
+// Special arguments of LimitStore.
+const (
+	NoLimit         = 0
+	PresentCapacity = -1 // the capacity may not rise
+)
+
+// LimitStore bounds the capacity that the member offers, for the sake of its standby. It never blocks.
+func (o *Owner) LimitStore(bytes int64) { o.limit.Store(bytes) }
 
 // Measure divides the file system anew. It does not wake a sleeping disk.
 func (o *Owner) Measure() (space.Division, error) {
@@ -101,6 +111,14 @@ func (o *Owner) Last() space.Division {
 
 func (o *Owner) divideLocked() space.Division {
 	d := o.last.Divide()
+	limit := o.limit.Load()
+	if limit == PresentCapacity {
+		limit = o.last.Admitted
+	}
+	if limit != NoLimit {
+		d.Limited = limit < d.Capacity
+		d.Capacity, d.CapacityMax = min(d.Capacity, limit), min(d.CapacityMax, limit)
+	}
 	switch {
 	case o.dir == "":
 		d.Ballast = 0

@@ -34,6 +34,18 @@ func TestMembersAndDisksOnOneFileSystemShareIt(t *testing.T) {
 	}
 }
 
+func TestALimitLowersTheOffer(t *testing.T) {
+	o := NewSimulatedOwner(func() (int64, error) { return tib, nil })
+	o.SetStore(func() (space.Replica, error) { return space.Replica{Admitted: 5 * gib}, nil })
+	whole, _ := o.Measure()
+	for limit, want := range map[int64]int64{NoLimit: whole.Capacity, 2 * tib: whole.Capacity, gib: gib, PresentCapacity: 5 * gib} {
+		o.LimitStore(limit)
+		if d := o.Last(); d.Capacity != want || d.CapacityMax != want || d.Limited != (want < whole.Capacity) {
+			t.Errorf("with the limit %d: %+v", limit, d)
+		}
+	}
+}
+
 // Release 0.3 accepted several datasets of the store's ZFS pool as disks.
 func TestRoomOfTwoDisksIsNotDividedAgain(t *testing.T) {
 	o := NewSimulatedOwner(func() (int64, error) { return tib, nil })

@@ -1,0 +1,63 @@
+package standby
+
+import (
+	"dfs/internal/pool/slot"
+	"dfs/internal/space"
+	"dfs/internal/space/diskspace"
+)
+
+// diskOf describes the disk of a standby that follows the log. Only such a standby has reported its use.
+func (s *situation) diskOf(sb *standby) space.StandbyDisk {
+	at := s.place(sb.Disk)
+	return space.StandbyDisk{Own: sb.progress.UsedBytes + at.withheldBytes, PoolFree: at.freeBytes, Log: at.logBytes}
+}
+
+// hasOutgrown reports whether a standby's disk can no longer give it its room. It may lack a sixteenth of the store, so
+// that a store which grows and shrinks a little does not move it to and fro.
+func (s *situation) hasOutgrown(sb *standby) bool {
+	if !s.follows(sb) {
+		return false
+	}
+	d := s.diskOf(sb)
+	return d.Own+d.PoolFree+s.storeBytes/16 < s.place(sb.Disk).roomBytes
+}
+
+// needsOnlyItsRoom reports whether a new standby may take more than half of a disk's free space. It may if writers would
+// soon fail otherwise, or if it takes the place of a broken one on that disk.
+func (f *fleet) needsOnlyItsRoom(s *situation, at place) bool {
+	c := f.current
+	replacesBroken := c != nil && c.Disk == at.ID && (c.isObsolete() || c.problem != nil)
+	return at.ID == s.choice.Disk || replacesBroken || s.hasOutgrown(c)
+}
+
+// storeLimit returns the argument of diskspace.Owner.LimitStore, and the disk that sets the limit.
+func (f *fleet) storeLimit(s *situation) (bytes int64, _ *space.StandbyDisk) {
+	c := f.current
+	switch {
+	case c == nil || !s.isLone || c.isObsolete() || s.hasStopped(c):
+		return diskspace.NoLimit, nil
+	case !s.follows(c) || s.place(c.Disk).Disk == nil: // it is starting
+		return diskspace.PresentCapacity, nil
+	}
+	d := s.diskOf(c)
+	return int64(max(1, d.Capacity())), &d
+}
+
+// limitStore gives writers ENOSPC before they fill the standby's disk. It needs mu.
+func (m *Manager) limitStore(s *situation) {
+	bytes, limiting := m.storeLimit(s)
+	m.opt.Owner.LimitStore(bytes)
+	m.limiting.Store(limiting)
+}
+
+// SharedBlocks returns space.Pool.Shared for a store's capacity and a pool's available blocks. It takes no lock.
+func (m *Manager) SharedBlocks(capacity, available uint64) uint64 {
+	d := m.limiting.Load()
+	if d == nil {
+		return 0
+	}
+	return d.Shared(capacity*slot.BlockSize, available*slot.BlockSize) / slot.BlockSize
+}
+
+// LimitsStore reports whether the store could be larger without the standby.
+func (m *Manager) LimitsStore() bool { return m.limiting.Load() != nil && m.opt.Owner.Last().Limited }
