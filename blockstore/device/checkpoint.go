@@ -68,6 +68,21 @@ func (d *Device) finish(round uint64, st chunkmap.State) error {
 	return d.commit(st)
 }
 
+// Flush writes what is applied to the disk, so that the host has no backlog of it. It makes no checkpoint. It must run
+// between two calls of Apply.
+func (d *Device) Flush() error {
+	if err := d.enter(); err != nil {
+		return err
+	}
+	defer d.leave()
+	d.commitMu.Lock()
+	defer d.commitMu.Unlock()
+	if err := d.windows.WriteAll(); err != nil {
+		return err
+	}
+	return d.syncFiles("flush")
+}
+
 // syncFiles makes the data and checksum files durable, or the device dead. commitMu is held. Who held it before may have failed to sync a file,
 // which then looks clean both to us and to the host: so the device must still be alive.
 func (d *Device) syncFiles(what string) error {

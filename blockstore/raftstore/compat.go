@@ -110,6 +110,9 @@ func (partialDevice) CollectLayer(blockstore.ChunkID, int, *reuse.Blocks) (more 
 	return false, nil
 }
 
+// Flush leaves everything to the next checkpoint.
+func (partialDevice) Flush() error { return nil }
+
 func (p partialDevice) Prefetch(span wal.Span) {
 	if d, ok := p.original.(interface{ Prefetch(wal.Span) }); ok {
 		d.Prefetch(span)

@@ -5,7 +5,7 @@
 // # Contract
 //
 // Propose answers when the command is committed and applied here; an error of kind KindUnavailable means that the outcome is
-// unknown. What was answered survives the loss of any minority of data directories and of power everywhere. An entry that cannot be
+// unknown. A lone voter's change also waits for its standby (standby.IsAwaited). What was answered survives the loss of any minority of data directories and of power everywhere. An entry that cannot be
 // decoded, a failed disk, or a write past its deadline stops this replica (Options.Fatal); the others go on.
 // An entry is verified before it is stored, and again before it is applied (verify.go).
 //

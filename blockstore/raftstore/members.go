@@ -121,7 +121,7 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 	}
 	sid, saddr := identity.ServerID(id, c.Incarnation), identity.ServerAddress(addr, c.Incarnation)
 	if voter {
-		return ms.configured(r.AddVoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
+		return ms.configured(ctx, r.AddVoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
 	}
 	if err := ms.holdsAll(ctx, addr); err != nil {
 		return errors.New(errors.KindOf(err), "cannot add node %s: %w", id, err)
@@ -133,15 +133,15 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 	if err := ms.checkFeatures(ctx, c); err != nil {
 		return err
 	}
-	return ms.configured(r.AddNonvoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
+	return ms.configured(ctx, r.AddNonvoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))
 }
 
 // configured waits for a change of the membership.
-func (ms *membership) configured(f raft.IndexFuture) error {
+func (ms *membership) configured(ctx context.Context, f raft.IndexFuture) error {
 	if err := raftnet.Await(f, ms.proposer.raftOver); err != nil {
 		return ms.proposer.proposeError(err)
 	}
-	return nil
+	return ms.proposer.standbys.Await(ctx, f.Index())
 }
 
 // promoteLag is how many entries a member may lack when it becomes a voter.
@@ -169,7 +169,7 @@ func (ms *membership) Promote(ctx context.Context, id blockstore.NodeID) error {
 	if now := ms.applier.Applied(); applied+promoteLag < now {
 		return errors.New(errors.KindBusy, "member %s has applied %d of %d entries; promote it later", id, applied, now)
 	}
-	return ms.configured(r.AddVoter(s.ID, s.Address, 0, ms.proposer.applyWait(ctx)))
+	return ms.configured(ctx, r.AddVoter(s.ID, s.Address, 0, ms.proposer.applyWait(ctx)))
 }
 
 // Remove takes a member out of the cluster. Its data directory cannot come back: empty it, and add the node anew. It is refused (KindInvalid) where
@@ -189,7 +189,7 @@ func (ms *membership) Remove(ctx context.Context, id blockstore.NodeID) error {
 	if err := ms.bearsLossOf(ctx, id); err != nil {
 		return err
 	}
-	return ms.configured(r.RemoveServer(s.ID, 0, ms.proposer.applyWait(ctx)))
+	return ms.configured(ctx, r.RemoveServer(s.ID, 0, ms.proposer.applyWait(ctx)))
 }
 
 // removeAskWait bounds the look at who answers before a removal.

@@ -126,7 +126,7 @@ func (n *Node) openReplica() (err error) {
 	}
 	n.reader.repairer, n.peerService = n.replica.Repairer, n.replica.Source
 	n.feeder.Node = standby.Node{Applier: n.applier, Stores: n.stores, Self: n.discovery.Self, Source: n.replica.Source,
-		Members: n.configuration}
+		Members: n.configuration, Closing: n.life.closing}
 	return nil
 }
 
@@ -139,7 +139,7 @@ func (n *Node) buildParts() {
 	kept := &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
 		limits: limits, log: log}
 	n.proposer = &proposer{view: view, applier: a, limits: limits, closing: n.life.closing, raftOver: n.life.raftOver,
-		disk: n.disk, inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
+		disk: n.disk, standbys: &n.feeder, inFlight: semaphore.NewWeighted(limits.InFlightBytes)}
 	n.prover.commit = n.commitOwn
 	n.membership = &membership{view: view, proposer: n.proposer, applier: a, discovery: n.discovery, peers: n.fetcher,
 		followers: n.followers, heartbeat: limits.HeartbeatTimeout, admitting: semaphore.NewWeighted(1),

@@ -13,6 +13,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftnet"
+	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/stats"
 )
@@ -22,6 +23,7 @@ type proposer struct {
 	view     *clusterView
 	applier  *applier.Applier
 	disk     *localDisk
+	standbys *standby.Feeder
 	limits   Limits
 	closing  chan struct{}
 	raftOver chan struct{}
@@ -74,7 +76,7 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 	}
 	p.inFlightBytes.Add(size)
 	forget := p.applier.NoteChecked(&cmd)
-	begun := time.Now()
+	isAwaited, begun := standby.IsAwaited(&cmd), time.Now()
 	f := r.Apply(cmd.Encode(), p.applyWait(ctx))
 	go func() {
 		err := raftnet.Await(f, p.raftOver)
@@ -90,6 +92,12 @@ func (p *proposer) ProposeAsync(ctx context.Context, cmd blockstore.Command, don
 		if res.Err == applier.ErrStopped || res.Err == applier.ErrCopying {
 			done(blockstore.Result{}, res.Err)
 			return
+		}
+		if res.Err == nil && isAwaited {
+			if err := p.standbys.Await(ctx, f.Index()); err != nil {
+				done(blockstore.Result{}, err)
+				return
+			}
 		}
 		done(*res, nil)
 	}()

@@ -35,6 +35,35 @@ type standbyRig struct {
 	ended    chan struct{}
 
 	copyDelay time.Duration
+	hang      atomic.Pointer[chan struct{}] // the standby reads no call until it is closed
+	flushTime atomic.Int64                  // of its device, in nanoseconds
+	flushes   atomic.Int64
+	expected  standbyfeed.Expected
+}
+
+// hangingConn is the standby's end of the feed.
+type hangingConn struct {
+	net.Conn
+	rig *standbyRig
+}
+
+func (c hangingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if end := c.rig.hang.Load(); end != nil {
+		<-*end
+	}
+	return n, err
+}
+
+type slowDevice struct {
+	*device.Device
+	rig *standbyRig
+}
+
+func (d slowDevice) Flush() error {
+	d.rig.flushes.Add(1)
+	time.Sleep(time.Duration(d.rig.flushTime.Load()))
+	return d.Device.Flush()
 }
 
 // lateConn gives nothing to read before a time.
@@ -65,12 +94,14 @@ func (r *standbyRig) source() standbyfeed.Source { return r.c.leader().ForNode()
 
 func (r *standbyRig) start(isDraft bool) {
 	var own, other standbyfeed.Link
-	own.Feed, other.Feed = net.Pipe()
+	ownFeed, otherFeed := net.Pipe()
+	own.Feed, other.Feed = ownFeed, hangingConn{otherFeed, r}
 	ownFetch, otherFetch := net.Pipe()
 	own.Fetch, other.Fetch = ownFetch, lateConn{otherFetch, time.Now().Add(r.copyDelay)}
 	ctx, cancel := context.WithCancel(context.Background())
 	source, ended := r.source(), make(chan struct{})
-	source.Expect(standbyfeed.Expected{MayRepair: !isDraft})
+	r.expected.MayRepair = !isDraft
+	source.Expect(r.expected)
 	r.progress.Store(new(standbyfeed.Progress))
 	var result error
 	var running sync.WaitGroup
@@ -95,7 +126,7 @@ func (r *standbyRig) follow(link standbyfeed.Link) {
 	err := dir.Stopped().Follow(link, func(node, incarnation string, create bool) (_ blockstore.Device, err error) {
 		dev, err = device.Open(filepath.Join(dir.Dir, "blocks"),
 			device.Options{NodeID: node, ClusterID: incarnation, Create: create, Logger: dir.Logger, NoDirect: true})
-		return dev, err
+		return slowDevice{dev, r}, err
 	})
 	if dev != nil {
 		err = stderrors.Join(err, dev.Close())
@@ -289,22 +320,24 @@ func TestTheLogIsKeptForAStandbyThatIsAway(t *testing.T) {
 	})
 }
 
-func TestAnImportIsAppliedOnlyAfterItsEnd(t *testing.T) {
+func TestAnImportLeavesTheStandbysDiskToItsLog(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		r := newStandbyRig(t)
 		r.build()
-		blockBytes := func() int64 { return diskUsage(t, filepath.Join(r.c.dirOf("standby"), "blocks")) }
-		before := blockBytes()
-		for i := range uint64(16) { // more than a checkpoint's worth, and for longer than a trickle waits
-			r.write(100+i, 0, 120, 'b', 120)
-			time.Sleep(time.Duration(min(i/3, 1)) * 5 * time.Second)
-		}
-		if now := blockBytes(); now != before || r.progress.Load().Synced < r.last {
-			t.Fatalf("during the import, the blocks went from %d to %d bytes, and the log has %+v", before, now, r.progress.Load())
-		}
 		time.Sleep(time.Minute)
-		if blockBytes() == before {
-			t.Fatal("a minute after the import, nothing is applied")
+		r.flushTime.Store(int64(time.Second))
+		r.flushes.Store(0)
+		for i := range uint64(30) { // 14 MiB in 15 s
+			r.write(100+i, 0, 120, 'b', 120)
+			time.Sleep(500 * time.Millisecond)
+		}
+		if slices := r.flushes.Load(); slices > 2 || r.progress.Load().Synced < r.last-1 {
+			t.Fatalf("during the import, %d slices were applied, and the log has %+v", slices, r.progress.Load())
+		}
+		time.Sleep(20 * time.Second)
+		applied := diskUsage(t, filepath.Join(r.c.dirOf("standby"), "blocks"))
+		if slices := r.flushes.Load(); slices < 10 || applied < 14<<20 {
+			t.Fatalf("after the import, %d slices with %d bytes are applied", slices, applied)
 		}
 	})
 }

@@ -28,6 +28,12 @@ type Source interface {
 	Feed(ctx context.Context, link Link, opt Options) error
 	// Expect replaces what the replica knows of the standbys, also of those that do not run.
 	Expect(Expected)
+	// Await returns when the applied changes up to an index may be acknowledged. The replica calls it itself, but
+	// not for the leader's changes of the pool's table.
+	Await(ctx context.Context, index uint64) error
+	// Owed returns the index up to which changes may have been acknowledged. It is math.MaxUint64 while acknowledgements
+	// do not wait.
+	Owed() uint64
 }
 
 // Expected describes a node's standbys together.
@@ -36,12 +42,18 @@ type Expected struct {
 	LogFrom uint64
 	// MayRepair says that a whole standby runs, or is about to. The repair of a damaged block waits for it.
 	MayRepair bool
+	// DueUntil ends the time in which acknowledgements wait for a whole standby. They do not wait for one that is far behind.
+	DueUntil time.Time
 }
 
 // Options describes one run of a standby.
 type Options struct {
 	IsDraft  bool  // the directory is empty, and gets a copy of the store first
 	LogBytes int64 // the room for the standby's log and its double-write area
+	// SentMax is the highest index that this store can have sent to the standby's disk, or 0 if that is unknown.
+	SentMax uint64
+	// BeforeSending may be nil. It is called once the log is known to continue the standby. Its error ends the run.
+	BeforeSending func() error
 	// Report is called once the standby is known to follow the node's log, and then at least every few seconds while it
 	// replies. It must not block.
 	Report func(Progress)

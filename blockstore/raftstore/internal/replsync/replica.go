@@ -26,6 +26,8 @@ type Device interface {
 	CollectLayer(id blockstore.ChunkID, n int, to *reuse.Blocks) (more bool, err error)
 	// Prefetch starts the disk's reads of a span of the live view, and does not wait for them.
 	Prefetch(span wal.Span)
+	// Flush writes what is applied to the disk. It makes no checkpoint.
+	Flush() error
 	// Incomplete reports whether a copy has begun and not ended, even in an earlier process.
 	Incomplete() bool
 	// Suspects lists the blocks that the redo found damaged.

@@ -1,6 +1,8 @@
 package standby
 
 import (
+	"time"
+
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/raftlog"
@@ -8,31 +10,35 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// append touches the disk only if there are entries, or if something has changed since the last call.
+// usageEvery is the least time between two measurements of the standby's size.
+const usageEvery = time.Second
+
+// append touches the disk only if there are entries, or if something has changed since the last measurement.
 func (r *replica) append(entries []*raft.Log) (Status, error) {
 	if err := r.failed.Load(); err != nil {
 		return Status{}, *err
 	}
-	if hasRoom := r.stores.BytesSinceSnapshot() < r.logBytes/backlogDivisor; hasRoom && len(entries) > 0 {
+	if len(entries) > 0 {
 		if err := r.store(entries); err != nil {
 			return Status{}, err
 		}
 	}
-	if len(entries) > 0 {
+	copied := r.sync.Copier.Progress()
+	now := Status{Steps: r.applier.Applied() + copied.ChunksListed + copied.ChunksDone, RoomBytes: r.roomBytes(),
+		IsWhole: !r.isDraft || r.applier.Progress.Settled(), UsedBytes: r.status.UsedBytes, measured: r.status.measured}
+	now.Synced, _ = r.stores.Entries.LastIndex()
+	if len(entries) > 0 || now.RoomBytes == 0 {
 		chans.Wake(r.appended)
 	}
-	copied := r.sync.Copier.Progress()
-	now := Status{Steps: r.applier.Applied() + copied.ChunksListed + copied.ChunksDone,
-		IsWhole: !r.isDraft || r.applier.Progress.Settled(), UsedBytes: r.status.UsedBytes}
-	now.Synced, _ = r.stores.Entries.LastIndex()
-	if now != r.status {
+	if now != r.status && time.Since(now.measured) >= usageEvery {
 		usage, err := r.dev.Usage()
 		if err != nil {
 			return Status{}, err
 		}
 		now.UsedBytes = usage.Used + uint64(r.stores.Entries.DiskBytes())
+		now.measured = time.Now()
+		r.status = now
 	}
-	r.status = now
 	return now, nil
 }
 

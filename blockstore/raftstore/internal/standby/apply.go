@@ -9,13 +9,36 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// Entries are applied once none has arrived for applyAfterIdle, but at least every applyEvery.
-const applyAfterIdle, applyEvery = 2 * time.Second, 30 * time.Second
+// The log is applied in slices, and each slice is written to the disk before the next one begins. A small file costs a
+// hard disk a seek, so a slice takes up to two seconds. Unpaced, an import would queue minutes of seeks in front of the
+// log's next sync.
+const sliceBytes = 1 << 20
 
-// An import has more unapplied entries than the log's room divided by importDivisor. Applying it costs a hard disk a seek
-// for each small file, and the log's syncs would queue behind those. So it is applied only after a pause of applyEvery,
-// or when the log has less than the room divided by checkpointDivisor left.
-const importDivisor = 32
+const (
+	// While no entry arrives for applyAfterIdle, slices follow each other.
+	applyAfterIdle = 2 * time.Second
+	// Otherwise the pause after a slice is yieldFactor times as long as that slice took, which leaves the disk to the writers.
+	yieldFactor = 16
+	// Less than a slice is applied after applyEvery at the latest.
+	applyEvery = 30 * time.Second
+)
+
+// The parts of the log's room, in 32nds. The rest is for spare segments and the double-write area.
+const (
+	entriesParts = 24
+	redoParts    = 1 // of those: the entries that are applied and await a checkpoint
+	urgentParts  = 1 // with less room than this, slices follow each other
+)
+
+func (r *replica) parts(n int64) int64 { return r.logBytes / 32 * n }
+
+func (r *replica) unappliedBytes() int64 { return r.stores.Entries.BytesSince(r.applier.Applied() + 1) }
+
+// roomBytes grows with each applied entry, and not only at a checkpoint. So a full log slows the writers evenly.
+func (r *replica) roomBytes() int64 {
+	used := max(r.unappliedBytes()+r.parts(redoParts), r.stores.BytesSinceSnapshot())
+	return max(0, r.parts(entriesParts)-used)
+}
 
 // cursor is the last entry that the applier or the copier has got.
 type cursor struct {
@@ -25,41 +48,40 @@ type cursor struct {
 
 // applyLoop applies the standby's log until the run ends or fails.
 func (r *replica) applyLoop(at *cursor) {
-	for r.awaitTurn(at) {
+	for pause := time.Duration(0); r.awaitTurn(pause); {
 		last, _ := r.stores.Entries.LastIndex()
-		err := r.applyUpTo(at, last)
-		if err == nil {
-			err = r.reclaim()
-		}
-		if err == nil {
-			err = r.checkpointIfDue(at) // also without new entries, since a copy may have ended with a full log
-		}
-		if err != nil {
-			r.fail(err)
-			return
+		for isTurn := true; isTurn; {
+			begun := time.Now()
+			if err := r.applySlice(at, last); err != nil {
+				r.fail(err)
+				return
+			}
+			pause = min(yieldFactor*time.Since(begun), applyEvery)
+			areWritersIdle := len(r.appended) == 0
+			isTurn = at.index < last && !r.applier.Stopped() && (areWritersIdle || r.isUrgent())
 		}
 	}
 }
 
-// awaitTurn waits for entries, and then for the end of their burst. It returns false when the run ends.
-func (r *replica) awaitTurn(at *cursor) bool {
+func (r *replica) isUrgent() bool { return r.isDraft || r.roomBytes() < r.parts(urgentParts) }
+
+// awaitTurn waits for entries, and then for their turn. It returns false when the run ends.
+func (r *replica) awaitTurn(pause time.Duration) bool {
+	paused := time.Now().Add(pause)
 	select {
 	case <-r.appended:
 	case <-r.life.Done():
 		return false
 	}
 	latest := time.After(applyEvery)
-	for !r.isDraft && r.stores.BytesSinceSnapshot() < r.logBytes/backlogDivisor-r.logBytes/checkpointDivisor {
-		idle := applyAfterIdle
-		if isImport := r.stores.Entries.BytesSince(at.index+1) >= r.logBytes/importDivisor; isImport {
-			idle, latest = applyEvery, nil
-		}
+	isSliceDue := func() bool { return r.unappliedBytes() >= sliceBytes && time.Now().After(paused) }
+	for !r.isUrgent() && !isSliceDue() {
 		select {
 		case <-r.appended:
 			continue
 		case <-r.life.Done():
 			return false
-		case <-time.After(idle):
+		case <-time.After(applyAfterIdle):
 		case <-latest:
 		case <-r.hurry:
 		}
@@ -68,8 +90,9 @@ func (r *replica) awaitTurn(at *cursor) bool {
 	return true
 }
 
-func (r *replica) applyUpTo(at *cursor, last uint64) error {
-	for at.index < last && !r.applier.Stopped() {
+// applySlice applies the next slice of the entries up to last. It may be empty.
+func (r *replica) applySlice(at *cursor, last uint64) error {
+	for bytes := 0; bytes < sliceBytes && at.index < last && !r.applier.Stopped(); {
 		l := new(raft.Log)
 		if err := r.stores.Entries.GetLog(at.index+1, l); err != nil {
 			return errors.New(errors.KindCorrupt, "its log entry %d cannot be read: %w", at.index+1, err)
@@ -79,11 +102,17 @@ func (r *replica) applyUpTo(at *cursor, last uint64) error {
 		}
 		r.sync.Copier.Deliver(l)
 		at.index, at.term = l.Index, l.Term
-		if err := r.checkpointIfDue(at); err != nil {
+		bytes += bytesOf(l)
+	}
+	if !r.isDraft { // nobody waits for a draft
+		if err := r.dev.Flush(); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := r.reclaim(); err != nil {
+		return err
+	}
+	return r.checkpointIfDue(at) // also without new entries, since a copy may have ended with a full log
 }
 
 // reclaim frees the blocks of deleted snapshots.
@@ -98,7 +127,7 @@ func (r *replica) reclaim() (err error) {
 // nor while the device is ahead of the cursor, as after a crash before a manifest was stored.
 func (r *replica) checkpointIfDue(at *cursor) error {
 	redoBytes := r.stores.BytesSinceSnapshot() - r.stores.Entries.BytesSince(at.index+1)
-	isWanted := redoBytes >= r.logBytes/checkpointDivisor || r.applier.CheckpointWanted()
+	isWanted := redoBytes >= r.parts(redoParts) || r.applier.CheckpointWanted()
 	if !isWanted || r.applier.Copying() || r.applier.Stopped() || r.applier.Applied() != at.index {
 		return nil
 	}

@@ -3,8 +3,11 @@
 //
 // # Contract
 //
-// A standby gets only committed entries, in order, and no proposal waits for it. So a whole standby is a prefix of the
+// A standby gets only entries that the node has synced and applied, in order. So a whole standby is a prefix of the
 // node's log, in an ordinary data directory. It has the node's identity, and becomes a store by a copy and a recovery.
+//
+// The acknowledgement of a change waits until a whole standby's log has it (gate.go). Changes that wait together share a
+// sync. The node's applier, its proofs of leadership and the quiet entries never wait.
 //
 // A standby syncs entries first and applies them later, so a burst of changes costs its disk only sequential writes.
 // It is never overwritten. A catch-up trusts equal indexes, which is wrong after a rollback of the store. So a standby

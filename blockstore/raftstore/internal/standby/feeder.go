@@ -34,19 +34,32 @@ type Node struct {
 	Self    *identity.Self
 	Source  *replsync.Source
 	Members func() raft.Configuration
+	Closing <-chan struct{}
 }
 
-// Feeder is the node's side of its standbys. Only Feed needs Node to be set.
+// Feeder is the node's side of its standbys. Only Feed and Await need Node to be set.
 type Feeder struct {
 	Node
 	expected atomic.Pointer[standbyfeed.Expected]
 	follower atomic.Pointer[rpc.Client] // of a whole standby that follows the log
+	gate     gate
 }
 
 var _ standbyfeed.Source = (*Feeder)(nil)
 
 // Expect implements standbyfeed.Source.
-func (f *Feeder) Expect(e standbyfeed.Expected) { f.expected.Store(&e) }
+func (f *Feeder) Expect(e standbyfeed.Expected) {
+	f.expected.Store(&e)
+	f.gate.expect(e.DueUntil)
+}
+
+// Await implements standbyfeed.Source.
+func (f *Feeder) Await(ctx context.Context, index uint64) error {
+	return f.gate.await(ctx, index, f.Closing, f.Applier.Progress.Wake)
+}
+
+// Owed implements standbyfeed.Source.
+func (f *Feeder) Owed() uint64 { return f.gate.owed() }
 
 // NeededLog is the standbys' part of raftlog.Options.Needed.
 func (f *Feeder) NeededLog(oldest uint64) uint64 {

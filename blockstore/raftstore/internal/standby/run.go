@@ -17,9 +17,12 @@ import (
 )
 
 const (
-	// appendPause lies between two appends that are not full, because each costs the standby's disk a seek.
+	// appendPause lies between two appends that nobody waits for, because each costs the standby's disk a seek.
 	appendPause = 500 * time.Millisecond
 	appendBytes = 8 << 20
+	// nearBytes is the most that a standby may lack when acknowledgements begin to wait for it. A hard disk writes that
+	// much in about a second.
+	nearBytes = 64 << 20
 	// entryOverhead is about what an entry takes in memory beside its data.
 	entryOverhead = 128
 	// quietMax is how long quiet entries are held back, so that the disk of an idle box may sleep.
@@ -83,35 +86,61 @@ func (r *run) step(ctx context.Context) (hasMore bool, _ error) {
 	r.report()
 	isFull := r.pendingBytes >= appendBytes
 	hasChange := r.progress.Covered < r.lastRead()
+	isDue := hasChange || isFull || r.opt.IsDraft || time.Since(r.pendingSince) >= quietMax
 	var due []*raft.Log
-	if hasChange || isFull || r.opt.IsDraft || time.Since(r.pendingSince) >= quietMax {
-		due = r.pending
+	var dueBytes int
+	for isDue && len(due) < len(r.pending) && int64(dueBytes) < r.status.RoomBytes {
+		dueBytes += bytesOf(r.pending[len(due)])
+		due = r.pending[:len(due)+1]
 	}
 	before := r.status
-	now, err := call[Status](ctx, r.client, "Append", due)
-	if errors.Is(err, errors.KindCorrupt) {
-		r.Stores.DropCached() // an entry may have been damaged in this node's memory
-	}
-	if err != nil {
+	if err := r.append(ctx, due); err != nil {
 		return false, err
 	}
-	r.status = now
-	isSynced := now.Synced > before.Synced
-	if isSynced {
-		r.pending, r.pendingBytes = nil, 0
-	}
-	if isIdle := len(due) == 0 && now.IsWhole; isIdle || isSynced || now.Steps != before.Steps {
+	r.pending = slices.Delete(r.pending, 0, len(due))
+	r.pendingBytes -= dueBytes
+	if isIdle := !isDue && r.status.IsWhole; isIdle || len(due) > 0 || r.status.Steps != before.Steps {
 		r.progress.Moved = time.Now()
 	}
+	if err := r.readPending(); err != nil { // for the age of what is left
+		return false, err
+	}
+	r.report()
 	if !r.opt.IsDraft {
 		r.follower.CompareAndSwap(nil, r.client)
+		lackedBytes := r.Stores.Entries.BytesSince(r.progress.Covered + 1)
+		r.gate.report(r.progress.Covered, r.Applier.Applied(), lackedBytes <= min(nearBytes, r.status.RoomBytes))
 	}
-	hasMore = isSynced && isFull
-	if !hasMore { // else the next step reports, with the age of what is left
-		r.report()
-	}
-	return hasMore, nil
+	isCutShort := isFull || isDue && int64(dueBytes) >= before.RoomBytes
+	return isCutShort && r.status.RoomBytes > 0, nil
 }
+
+// append goes on reporting while it waits for the reply, so that the lag of a standby that hangs is known.
+func (r *run) append(ctx context.Context, due []*raft.Log) error {
+	var now Status
+	replied := make(chan error, 1)
+	go func() {
+		var err error
+		now, err = call[Status](ctx, r.client, "Append", due)
+		replied <- err
+	}()
+	for {
+		select {
+		case <-time.After(appendPause):
+			if r.readPending() == nil { // else the end of the step has the error
+				r.report()
+			}
+		case err := <-replied:
+			if errors.Is(err, errors.KindCorrupt) {
+				r.Stores.DropCached() // an entry may have been damaged in this node's memory
+			}
+			r.status = now
+			return err
+		}
+	}
+}
+
+func bytesOf(l *raft.Log) int { return len(l.Data) + entryOverhead }
 
 // readPending reads the applied entries, which are committed, up to the size of an append.
 func (r *run) readPending() error {
@@ -124,7 +153,7 @@ func (r *run) readPending() error {
 			return err
 		}
 		r.pending = append(r.pending, l)
-		r.pendingBytes += len(l.Data) + entryOverhead
+		r.pendingBytes += bytesOf(l)
 	}
 	return nil
 }
@@ -149,6 +178,16 @@ var quietKinds = []blockstore.CommandKind{
 	blockstore.CmdForgetRetired,
 }
 
+// IsAwaited reports whether the acknowledgement of a command waits for the standby. Of the changes of the pool's table,
+// only a grant does: dfs node adopt takes a standby that lacks one for old. The leader must go on with the others while a
+// disk hangs, and the owner's commands wait at their end.
+func IsAwaited(cmd *blockstore.Command) bool {
+	if cmd.Kind == blockstore.CmdChangePool {
+		return cmd.Writer != 0
+	}
+	return !slices.Contains(quietKinds, cmd.Kind)
+}
+
 // isChange reports whether an entry is not quiet.
 func isChange(l *raft.Log) bool {
 	if !applier.IsCommand(l) {
@@ -160,13 +199,21 @@ func isChange(l *raft.Log) bool {
 
 // pause returns when there may be something to do.
 func (r *run) pause(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pingEvery)
-	defer cancel()
-	_ = retry.Sleep(ctx, appendPause) // the caller checks ctx
-	if r.opt.IsDraft || r.progress.Covered < r.lastRead() {
+	if r.status.RoomBytes <= 0 {
+		_ = retry.Sleep(ctx, pollPause) // the caller checks ctx
 		return
 	}
-	_ = r.Applier.Progress.Wait(ctx, func() bool { return r.Applier.Applied() > r.lastRead() }) // likewise
+	isAwaited := func() bool { return !r.opt.IsDraft && r.gate.isAwaited(r.progress.Covered) }
+	r.waitFor(ctx, appendPause, isAwaited)
+	if hasChange := r.progress.Covered < r.lastRead(); !r.opt.IsDraft && !hasChange {
+		r.waitFor(ctx, pingEvery-appendPause, func() bool { return r.Applier.Applied() > r.lastRead() })
+	}
+}
+
+func (r *run) waitFor(ctx context.Context, limit time.Duration, isDone func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = r.Applier.Progress.Wait(ctx, isDone) // the caller checks ctx
 }
 
 // awaitCovered waits until the standby has all changes up to an index.

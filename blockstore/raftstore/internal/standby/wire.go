@@ -45,10 +45,13 @@ type StartRequest struct {
 
 // Status is the reply to an append.
 type Status struct {
-	Synced    uint64 // it takes no entries while its log is full
+	Synced    uint64
+	RoomBytes int64  // for further entries; the node exceeds it by one entry at most
 	Steps     uint64 // grows while it copies or applies
 	IsWhole   bool
 	UsedBytes uint64
+
+	measured time.Time // of UsedBytes; it is not sent
 }
 
 // StacksRequest is for replsync.LayerFetcher.FetchStacks.
