@@ -17,7 +17,7 @@ func (c *Client) arrangeWithStandby(ctx context.Context, l PoolLayout, spread po
 	if err != nil {
 		return f, err
 	}
-	request := &poolpb.PlaceStandbyRequest{Place: place, DryRun: true}
+	request := &poolpb.PlaceStandbyRequest{Place: place, FastCommits: spread.FastCommits, DryRun: true}
 	notes, err := changePool(ctx, c, poolpb.PoolAdminClient.PlaceStandby, request)
 	switch awaitsEnabling := l.Enable && errors.Is(err, errors.KindNotSupported); {
 	case errors.Is(err, errors.KindNotImpl):
@@ -26,7 +26,7 @@ func (c *Client) arrangeWithStandby(ctx context.Context, l PoolLayout, spread po
 	case err != nil && !awaitsEnabling:
 		return f, err
 	}
-	spread.Standby = ""
+	spread.Standby, spread.FastCommits = "", nil
 	setsMore := l != PoolLayout{DryRun: l.DryRun} || spread != pool.Spread{}
 	if setsMore {
 		if f, err = c.arrange(ctx, l, spread); err != nil {
@@ -34,19 +34,31 @@ func (c *Client) arrangeWithStandby(ctx context.Context, l PoolLayout, spread po
 		}
 	}
 	if !l.DryRun {
-		notes, err = changePool(ctx, c, poolpb.PoolAdminClient.PlaceStandby, &poolpb.PlaceStandbyRequest{Place: place})
+		request.DryRun = false
+		notes, err = changePool(ctx, c, poolpb.PoolAdminClient.PlaceStandby, request)
 	}
 	f.Notes = append(f.Notes, notes...)
 	if setsMore {
-		err = unfinished(err, "the other settings are in effect", "dfs pool set --standby "+place)
+		err = unfinished(err, "the other settings are in effect", standbyCommand(request))
 	}
 	return f, err
 }
 
-// resolveStandby returns "auto", "off", or the id of the disk that name stands for. Unlike in DrainDisk, a path needs
+func standbyCommand(request *poolpb.PlaceStandbyRequest) string {
+	command := "dfs pool set"
+	if request.Place != "" {
+		command += " --standby " + request.Place
+	}
+	if request.FastCommits != nil {
+		command += fmt.Sprintf(" --fast-commits=%t", request.GetFastCommits())
+	}
+	return command
+}
+
+// resolveStandby returns "", "auto", "off", or the id of the disk that name stands for. Unlike in DrainDisk, a path needs
 // no node, because only the lone voter's disks can take the standby.
 func (c *Client) resolveStandby(ctx context.Context, name string) (string, error) {
-	if name == pool.StandbyAuto || name == pool.StandbyOff {
+	if name == "" || name == pool.StandbyAuto || name == pool.StandbyOff {
 		return name, nil
 	}
 	status, err := c.settledPool(ctx)

@@ -20,9 +20,9 @@ type poolFlags struct {
 	pool.Spread
 }
 
-// setsLayout reports whether the flags ask for more than a place for the standby.
+// setsLayout reports whether the flags ask for more than the settings of the standby.
 func (f poolFlags) setsLayout() bool {
-	return f.PoolLayout != admin.PoolLayout{DryRun: f.DryRun} || f.Spread != pool.Spread{Standby: f.Standby}
+	return f.PoolLayout != admin.PoolLayout{DryRun: f.DryRun} || f.Spread != f.OfStandby()
 }
 
 // addPoolSettings defines the poolFlags.
@@ -38,11 +38,16 @@ func addPoolSettings(c *cobra.Command) *poolFlags {
 	c.Flags().StringVar(&s.On, "on", "", "with --across disks: the `NODE` that keeps the data, if several have disks")
 	c.Flags().StringVar(&s.Standby, "standby", "",
 		"on one box: the pool disk `DIR` that keeps a standby of the store, or auto, or off (at first auto)")
+	areCommitsFast := c.Flags().Bool("fast-commits", false,
+		"on one box: fsync does not wait for the standby, so a dead store disk loses the last changes")
 	isMirrored := c.Flags().Bool("store-is-mirrored", false,
-		"with --across disks: tell dfs status that the store, the node's --data, lies on a mirror")
+		"with --across disks: the store, the node's --data, lies on a mirror, so fsync need not wait for the standby")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("store-is-mirrored") {
 			s.StoreIsMirrored = isMirrored
+		}
+		if c.Flags().Changed("fast-commits") {
+			s.FastCommits = areCommitsFast
 		}
 		switch {
 		case c.Flags().Changed("across") && s.Across != pool.AcrossBoxes && s.Across != pool.AcrossDisks:
@@ -69,7 +74,7 @@ func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
 Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.
 
 On one box, add --across disks. The store has the names of all files, so dfs keeps a standby of it on a pool disk with
-enough room. If the store's disk dies, dfs node adopt recovers all but the last seconds.
+enough room. If the store's disk dies, dfs node adopt recovers all synced changes.
 --dry-run also says whether the other files on the disks would fit.`,
 		Example: "  dfs pool enable --parity 1    # three boxes: any one may fail\n" +
 			"  dfs pool enable --parity 2    # six boxes: any two may fail\n" +
@@ -88,16 +93,17 @@ func newPoolSetCommand(wait *time.Duration) *cobra.Command {
 every full mount and every machine that runs dfs backup. A change of --across is refused unless all data fits afterwards.
 
 A single box keeps a standby of its store on a pool disk. --standby chooses that disk, by its path or its id in
-dfs disk ls. The old standby stays until the new one is whole.`,
+dfs disk ls. The old standby stays until the new one is whole. Each fsync waits for the standby's disk.
+--fast-commits trades that safety for speed, and --fast-commits=false brings it back.`,
 		Example: "  dfs pool set --parity 1 --dry-run\n  dfs pool set --parity 1\n" +
 			"  dfs pool set --across boxes    # once a second box has disks\n" +
 			"  dfs pool set --across disks --on box1    # back to one box\n" +
-			"  dfs pool set --standby /srv/ssd2    # lets the hard disks sleep\n" +
+			"  dfs pool set --standby /srv/ssd2    # an SSD: fast and safe, and the hard disks can sleep\n" +
 			"  dfs pool set --heal-after 1d    # before a box goes away for repair"}
 	s := addPoolSettings(c)
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
-		if !s.setsLayout() && s.Standby == "" {
-			return usage(c, errors.New("nothing to set: give --copies, --parity, --across, --standby or --heal-after"))
+		if !s.setsLayout() && s.Spread == (pool.Spread{}) {
+			return usage(c, errors.New("nothing to set: give --copies, --parity, --across, --standby, --fast-commits or --heal-after"))
 		}
 		return o.setPool(ctx, *s, "the settings are in effect (see: dfs pool status)")
 	})

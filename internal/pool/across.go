@@ -21,4 +21,8 @@ type Spread struct {
 	On              string // the home node, with AcrossDisks
 	StoreIsMirrored *bool
 	Standby         string // StandbyAuto, StandbyOff, or a pool disk as the operator has typed it
+	FastCommits     *bool
 }
+
+// OfStandby returns the choices that concern the standby.
+func (s Spread) OfStandby() Spread { return Spread{Standby: s.Standby, FastCommits: s.FastCommits} }

@@ -86,7 +86,7 @@ func (b standbyBox) children() (pids []int) {
 	return pids
 }
 
-// writeSmall also syncs, so it returns only if no writer waits for the standby.
+// writeSmall also syncs, so it waits up to 30 s for a standby that is silent.
 func (b standbyBox) writeSmall(name string) {
 	b.t.Helper()
 	b.write(name, 20_000)
@@ -155,9 +155,9 @@ func TestWritersGoOnWhileTheStandbysDiskHangs(t *testing.T) {
 	resume := b.a.Disks[0].Hang()
 	b.writeSmall("during the hang")
 	b.awaitStopped("no progress")
-	expect.Match(t, "erases", b.advice("standby_stopped").Cause)
+	expect.Match(t, "may damage older files", b.advice("standby_stopped").Cause)
 	b.writeSmall("later")
-	b.Run("status", "--check") // it degrades only after five minutes
+	b.lineFails("status --check", "degraded")
 
 	resume()
 	b.awaitOn(0)

@@ -25,7 +25,7 @@
 //  4. The pool's nodes and disks, in the order of the leader's report (pool_disks.go).
 //  5. A pool that is paused after a recovery.
 //  6. Lost data that only snapshots have (pool_losses.go). Missing copies or shards, which the repairs above usually bring back.
-//  7. A standby that has stopped for five minutes (pool_standby.go).
+//  7. A standby that has stopped for 30 s (pool_standby.go).
 //
 // While the state of the pool's disks is unknown, one fault says so in place of 4 to 7. A degraded cluster with two
 // members and no fault needs a third node. A shortage supplies the next step only if the cluster is healthy.

@@ -35,9 +35,11 @@ func storeExposure(f *Figures) string {
 		return "the store relies on its mirror, and has a standby"
 	case isStoreMirrored(f):
 		return "the store relies on its mirror"
+	case standby == report.StandbyFollowing && poolOf(f).standby().FastCommits:
+		return "if the store's disk dies, fast commits lose the last changes, even synced ones"
 	case standby == report.StandbyFollowing:
-		return "if the store's disk dies, its standby has all but the last changes"
-	case standby == report.StandbyStopped:
+		return "if the store's disk dies, its standby has all synced changes"
+	case standby.IsWhole():
 		return "if the store's disk dies, the changes that its standby lacks are lost"
 	case last.IsZero():
 		return "the store has no second copy"
@@ -113,7 +115,7 @@ func loneStore(f *Figures) []Warning {
 		w.Next = "for a standby, " + p.standbyRoomRemedy() + "; otherwise " + w.Next
 	case report.StandbyBuilding:
 		w.Next = "wait for its standby, which is being built (see " + p.dfs.Line("pool status") + ")"
-	case report.StandbyFollowing, report.StandbyStopped: // protect the store
+	case report.StandbyCatchingUp, report.StandbyFollowing, report.StandbyStopped: // protect the store
 	}
 	return []Warning{w}
 }

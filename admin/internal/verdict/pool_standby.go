@@ -8,8 +8,8 @@ import (
 	"dfs/internal/pool/report"
 )
 
-// standbyGraceSeconds is how long a standby may make no progress before the cluster is degraded.
-const standbyGraceSeconds = 5 * 60
+// standbyLateSeconds is the lag from which a standby that is catching up gets a warning.
+const standbyLateSeconds = 5 * 60
 
 // standby returns the zero value if the cluster keeps no standby, or if the pool's disks are not known yet.
 func (p pool) standby() report.Standby {
@@ -19,29 +19,22 @@ func (p pool) standby() report.Standby {
 	return *p.Standby
 }
 
-// hasWholeStandby reports whether a standby would give the files back, if not their last changes.
-func (p pool) hasWholeStandby() bool {
-	state := p.standby().State
-	return state == report.StandbyFollowing || state == report.StandbyStopped
-}
+func (p pool) hasWholeStandby() bool { return p.standby().State.IsWhole() }
 
-// stoppedStandby returns a stopped standby as a warning at first, and then as a fault.
-//
-// It stays a warning while a successor is built, like a first build. Otherwise an upgrade would degrade a box on which
-// an older release has left the standby behind.
+// stoppedStandby returns a stopped standby as a warning while the writers wait for it, and then as a fault.
 func (p pool) stoppedStandby() (faults, warnings []Warning) {
 	s := p.standby()
 	if s.State != report.StandbyStopped || p.isStoreOld() { // an old store erases nothing, and may need this standby
 		return nil, nil
 	}
 	stopped := []Warning{{Kind: WarnStandbyStopped, Node: p.leader,
-		Cause: fmt.Sprintf("the store's standby on disk %s has made no progress for %s, so a pool disk that needs space "+
-			"now erases data that the standby points to%s", s.Disk, spanText(s.StoppedSeconds), standbyProblem(s)),
+		Cause: fmt.Sprintf("the store's standby on disk %s has made no progress for %s, so the death of the store's disk "+
+			"would lose the newer changes, and may damage older files%s", s.Disk, spanText(s.StoppedSeconds), standbyProblem(s)),
 		Next: "check that disk (dmesg) and the node's log; to use another disk, run: " + p.placeStandby("DIR")}}
-	switch {
-	case s.MovingTo != "":
+	if s.MovingTo != "" {
 		stopped[0].Next = "wait for the new standby, which is being built (see " + p.dfs.Line("pool status") + ")"
-	case s.StoppedSeconds >= standbyGraceSeconds:
+	}
+	if s.StoppedSeconds >= report.StandbySilenceSeconds {
 		return stopped, nil
 	}
 	return nil, stopped
@@ -54,6 +47,10 @@ func standbyWarnings(f *Figures) []Warning {
 	case s.State == report.StandbyMissing && !isStoreUnprotected(f):
 		return []Warning{{Kind: WarnStandbyMissing, Node: p.leader, Cause: "the store has no standby" + standbyProblem(s),
 			Next: p.standbyRoomRemedy() + "; to do without a standby, run: " + p.placeStandby("off")}}
+	case s.State == report.StandbyCatchingUp && s.LagSeconds >= standbyLateSeconds:
+		return []Warning{{Kind: WarnStandbyBehind, Node: p.leader,
+			Cause: fmt.Sprintf("the store's standby on disk %s lacks the changes of the last %s", s.Disk, spanText(s.LagSeconds)),
+			Next:  "it catches up once programs write less; to use a faster disk, run: " + p.placeStandby("DIR")}}
 	case s.State == report.StandbyFollowing && s.Problem != "":
 		return []Warning{{Kind: WarnStandbyStuck, Node: p.leader,
 			Cause: "the store's standby stays on disk " + s.Disk + standbyProblem(s), Next: p.standbyRoomRemedy()}}

@@ -19,6 +19,10 @@ func stoppedFor(seconds uint64) report.Standby {
 	return report.Standby{State: report.StandbyStopped, Disk: "d1", StoppedSeconds: seconds, Problem: "it \x1b hangs"}
 }
 
+func catchingUp(seconds uint64) report.Standby {
+	return report.Standby{State: report.StandbyCatchingUp, Disk: "d1", LagSeconds: seconds}
+}
+
 func mirror(f *Figures) { f.Pool.MirroredStore = "a" }
 
 func falseMirror(f *Figures) { f.Pool.MirroredStore, f.Pool.UnmirroredDrive = "a", "sda" }
@@ -40,16 +44,16 @@ var standbyVerdictCases = map[string]struct {
 	want    string
 }{
 	"following": {standby: following,
-		want: `^healthy: the only node is up; 1 more of .* may fail; if the store's disk dies, its standby has all but the last changes$`},
-	"following, with a backup job": {following, backUpBeside(""), `^healthy: .*its standby has all but.*$`},
+		want: `^healthy: the only node is up; 1 more of .* may fail; if the store's disk dies, its standby has all synced changes$`},
+	"following, with a backup job": {following, backUpBeside(""), `^healthy: .*its standby has all synced.*$`},
 	"following, with a mirror":     {following, mirror, `^healthy: .*relies on its mirror, and has a standby$`},
 	"following, with a mirror of one drive": {following, falseMirror,
-		`^healthy: .*standby has all but.*\nstore_not_mirrored: .*to rely on the standby instead, run: .*=false.*$`},
-	"moving": {following, func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk2" }, `^healthy: .*has all but.*$`},
+		`^healthy: .*standby has all synced.*\nstore_not_mirrored: .*to rely on the standby instead, run: .*=false.*$`},
+	"moving": {following, func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk2" }, `^healthy: .*has all synced.*$`},
 	"unable to move": {following, func(f *Figures) { f.Pool.Standby.Problem = "no other disk has room" },
-		`^healthy: .*has all but.*\nstandby_cannot_move: .* on disk d1: no other disk has room\. Next: add a disk .*--standby DIR.*$`},
+		`^healthy: .*has all synced.*\nstandby_cannot_move: .* on disk d1: no other disk has room\. Next: add a disk .*--standby DIR.*$`},
 	"following, with an older storage node": {following, addOlderStorageNode,
-		`^healthy: the only node is up; if .*has all but.*\nmisses_old_store: node s .*rolled back, and erases .*standby.*$`},
+		`^healthy: the only node is up; if .*has all synced.*\nmisses_old_store: node s .*rolled back, and erases .*standby.*$`},
 	"off, with an older storage node": {switchedOff, addOlderStorageNode,
 		`^healthy: the only node is up; there is no second copy\nmisses_old_store: node s .*rolled back\. Next.*$`},
 
@@ -70,13 +74,19 @@ var standbyVerdictCases = map[string]struct {
 	"missing, in a pool across boxes":        {missing, func(f *Figures) { f.Pool.Home = "" }, `^healthy: .*\nstandby_missing: .*$`},
 	"missing before the disks have reported": {missing, func(f *Figures) { f.Pool.Settling = true }, `not known yet\. Next: .*$`},
 
-	"stopped": {standby: stoppedFor(299),
-		want: `^healthy: .*the changes that its standby lacks are lost\nstandby_stopped: .* disk d1 .*needs space now erases ` +
-			`data that the standby points to: it \\x1b hangs\. Next: check that disk.*--standby DIR.*$`},
-	"stopped for five minutes": {standby: stoppedFor(300),
-		want: `^degraded: the store's standby .* no progress for 5 minutes, .*erases.*; 1 more of .*Next: check that disk.*$`},
+	"with fast commits": {following, func(f *Figures) { f.Pool.Standby.FastCommits = true },
+		`^healthy: .*fast commits lose the last changes, even synced ones$`},
+	"catching up": {standby: catchingUp(299), want: `^healthy: .*the changes that its standby lacks are lost$`},
+	"catching up for long": {standby: catchingUp(300),
+		want: `^healthy: .*\nstandby_behind: .* d1 lacks the changes of the last 5 minutes\. Next: .*--standby DIR.*$`},
+
+	"stopped": {standby: stoppedFor(29),
+		want: `^healthy: .*the changes that its standby lacks are lost\nstandby_stopped: .* disk d1 .*may damage older ` +
+			`files: it \\x1b hangs\. Next: check that disk.*--standby DIR.*$`},
+	"stopped for 30 s": {standby: stoppedFor(30),
+		want: `^degraded: the store's standby .* no progress for 30 ?s.*would lose the newer.*; 1 more of .*Next: check that disk.*$`},
 	"stopped, with a successor": {stoppedFor(3600), func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk1" },
-		`^healthy: .*\nstandby_stopped: .*Next: wait for the new standby.*$`},
+		`^degraded: .*Next: wait for the new standby.*$`},
 	"stopped on a failed disk": {stoppedFor(300), failFirstDisk,
 		`^degraded: .*disk d1 of node a has failed; the store's standby .*Next: check it \(dmesg\); to replace it.*$`},
 	"ahead of an old store": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d1" },
@@ -104,7 +114,7 @@ func TestVerdictsWithAStandby(t *testing.T) {
 
 // Notifications tell problems apart by these fields, and would take a change in them for the end of one problem.
 func TestAStoppedStandbyStaysOneProblem(t *testing.T) {
-	warning := Judge(boxWithStandby(stoppedFor(60)), time.Now()).Warnings[0]
+	warning := Judge(boxWithStandby(stoppedFor(20)), time.Now()).Warnings[0]
 	fault := Judge(boxWithStandby(stoppedFor(600)), time.Now()).Faults[0]
 	if warning.Kind != fault.Kind || warning.Node != fault.Node || warning.Subject != fault.Subject {
 		t.Errorf("the warning is %+v, and the fault is %+v", warning, fault)

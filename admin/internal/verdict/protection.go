@@ -80,11 +80,13 @@ func againstLoneStoreDisk(f *Figures, now time.Time) protection.Line {
 	switch {
 	case p.isActive && !p.isKnown():
 		return unreported()
+	case standby == report.StandbyFollowing && p.standby().FastCommits && !isStoreMirrored(f):
+		return protected("all but the last changes (fast commits); standby " + report.StandbyText(p.Pool))
 	case standby == report.StandbyFollowing:
 		return protected("standby " + report.StandbyText(p.Pool))
 	case p.Pool != nil && isStoreMirrored(f):
 		return protected("you have said that it is mirrored")
-	case standby == report.StandbyStopped:
+	case standby.IsWhole():
 		return unprotected("standby "+report.StandbyText(p.Pool), "")
 	case hasJob && isCurrent(job, now):
 		return protected("only by the backup of " + ago(job.LastGood, now))

@@ -86,6 +86,7 @@ const (
 
 	WarnStandbyMissing WarningKind = "standby_missing"
 	WarnStandbyStopped WarningKind = "standby_stopped" // a fault once it lasts
+	WarnStandbyBehind  WarningKind = "standby_behind"
 	WarnStandbyStuck   WarningKind = "standby_cannot_move"
 
 	NoteAdmitted   WarningKind = "admitted"

@@ -8,37 +8,64 @@ import (
 	"strings"
 
 	"dfs/blockstore"
+	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/node/catalog"
 	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
+	"dfs/internal/wire/poolpb"
 )
 
-// choice is the value of dfs pool set --standby. With the zero value, the node chooses the disk.
+// choice has the values of dfs pool set --standby and --fast-commits. With the zero value, the node chooses the disk.
 type choice struct {
 	Off  bool        `json:"off,omitempty"`
 	Disk slot.DiskID `json:"disk,string,omitempty"`
+
+	FastCommits bool `json:"fast_commits,omitempty"`
 }
 
 var choiceKind = catalog.Kind[choice]{Prefix: "pool/standby", Magic: "dfs-standby-choice", Format: 1,
 	Remedy: "dfs pool set --standby auto replaces it"}
 
-// Place serves poolpb.PlaceStandbyRequest, on the leader.
+// Place is Set for a place alone.
 func (m *Manager) Place(ctx context.Context, where string, dryRun bool) (notes []string, err error) {
+	return m.Set(ctx, &poolpb.PlaceStandbyRequest{Place: where, DryRun: dryRun})
+}
+
+// Set serves a request on the leader.
+func (m *Manager) Set(ctx context.Context, in *poolpb.PlaceStandbyRequest) (notes []string, err error) {
 	s := m.observe()
-	c := choice{Off: where == pool.StandbyOff}
-	switch {
-	case c.Off && s.isLone:
-		notes = []string{"without a standby, the names of all files are lost with the store's disk, unless that has a mirror or a backup"}
-	case !c.Off && where != pool.StandbyAuto:
-		if c.Disk, err = m.findPlace(s, where); err != nil {
+	c := s.choice
+	if in.Place != "" {
+		c.Off, c.Disk = in.Place == pool.StandbyOff, 0
+	}
+	switch in.Place {
+	case "", pool.StandbyAuto:
+	case pool.StandbyOff:
+		if s.isLone {
+			notes = []string{"without a standby, the names of all files are lost with the store's disk, unless that has a mirror or a backup"}
+		}
+	default:
+		if c.Disk, err = m.findPlace(s, in.Place); err != nil {
 			return nil, err
 		}
 	}
-	if dryRun {
+	if in.FastCommits != nil {
+		c.FastCommits = in.GetFastCommits()
+	}
+	if in.GetFastCommits() && s.isLone && !s.isMirrored {
+		notes = append(notes, "if the store's disk dies, the last changes are now lost, even those that fsync has confirmed")
+	}
+	if in.DryRun {
 		return notes, nil
 	}
+	defer chans.Wake(m.wake)
 	return notes, choiceKind.Put(ctx, m.opt.Replica, "", c, blockstore.AnyVersion)
+}
+
+// Await returns when the changes so far may be acknowledged. It is for the owner's changes of the pool's table.
+func (m *Manager) Await(ctx context.Context) error {
+	return m.opt.Source.Await(ctx, m.opt.Replica.Applied())
 }
 
 // findPlace takes a disk's path or id.

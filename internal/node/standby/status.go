@@ -16,9 +16,15 @@ func (m *Manager) Status() *report.Standby {
 	if !s.hasPool || !s.isLone {
 		return nil
 	}
+	owed := m.opt.Source.Owed()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.describe(s)
+	out := m.describe(s)
+	hasAll := func(sb *standby) bool { return s.follows(sb) && sb.progress.Covered >= owed }
+	if out.State == report.StandbyFollowing && !out.FastCommits && m.find(hasAll) == nil {
+		out.State = report.StandbyCatchingUp
+	}
+	return out
 }
 
 // Forecast says which room the first standby of a new pool will take, or why there will be none. It returns nothing if
@@ -43,7 +49,7 @@ func (f *fleet) describe(s *situation) *report.Standby {
 	}
 	p := f.plan(s)
 	next := f.replacement(s, p)
-	out := &report.Standby{State: report.StandbyMissing}
+	out := &report.Standby{State: report.StandbyMissing, FastCommits: s.hasFastCommits()}
 	if s.choiceErr != nil {
 		p.problem = cmp.Or(p.problem, s.choiceErr.Error())
 	}
@@ -97,7 +103,7 @@ func (f *fleet) describeCurrent(s *situation, out *report.Standby) {
 	if c.fate != follows {
 		out.LagSeconds = max(out.LagSeconds, seconds(paused), 1) // nothing shows that it is up to date
 	}
-	if s.hasStopped(c) || c.isObsolete() || cause != "" && paused >= patienceMin {
+	if s.hasStopped(c) || c.isObsolete() || paused >= silenceMax || cause != "" && paused >= patienceMin {
 		out.State, out.StoppedSeconds = report.StandbyStopped, seconds(paused)
 		out.LagSeconds = max(out.LagSeconds, out.StoppedSeconds)
 		out.Problem = cmp.Or(cause, errNoProgress.Error())

@@ -49,7 +49,7 @@ func exportPool(out sink, p *report.Pool) {
 // exportStandby exports no lag without a whole standby, because 0 would say that it lacks nothing.
 func exportStandby(out sink, s report.Standby) {
 	out.with("state", string(s.State)).gauge("pool_standby_info", "The state of the standby of a lone voter's store.", 1)
-	if s.State == report.StandbyFollowing || s.State == report.StandbyStopped {
+	if s.State.IsWhole() {
 		out.gauge("pool_standby_lag_seconds", "Age of the oldest change that the standby lacks.", float64(s.LagSeconds))
 	}
 }

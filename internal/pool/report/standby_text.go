@@ -20,6 +20,8 @@ func StandbyText(p *Pool) string {
 		return "being built " + text
 	case s.State == StandbyStopped:
 		text = "stopped " + text + ", " + lag
+	case s.State == StandbyCatchingUp:
+		text = "catching up " + text + ", " + lag
 	case s.State != StandbyFollowing:
 		return escape.Name(string(s.State))
 	case s.LagSeconds == 0:

@@ -75,8 +75,9 @@ func (Across) EnumDescriptor() ([]byte, []int) {
 
 type PlaceStandbyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Place         string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"` // "auto", "off", or the path or id of a disk of the leader
+	Place         string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"` // "auto", "off", or the path or id of a disk of the leader; empty changes nothing
 	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	FastCommits   *bool                  `protobuf:"varint,3,opt,name=fast_commits,json=fastCommits,proto3,oneof" json:"fast_commits,omitempty"` // acknowledgements do not wait for the standby
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -121,6 +122,13 @@ func (x *PlaceStandbyRequest) GetPlace() string {
 func (x *PlaceStandbyRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *PlaceStandbyRequest) GetFastCommits() bool {
+	if x != nil && x.FastCommits != nil {
+		return *x.FastCommits
 	}
 	return false
 }
@@ -690,10 +698,12 @@ var File_pool_admin_proto protoreflect.FileDescriptor
 
 const file_pool_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x10pool_admin.proto\x12\vdfs.pool.v1\"D\n" +
+	"\x10pool_admin.proto\x12\vdfs.pool.v1\"}\n" +
 	"\x13PlaceStandbyRequest\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"%\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12&\n" +
+	"\ffast_commits\x18\x03 \x01(\bH\x00R\vfastCommits\x88\x01\x01B\x0f\n" +
+	"\r_fast_commits\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05flush\x18\x01 \x01(\bR\x05flush\"(\n" +
 	"\x0eStatusResponse\x12\x16\n" +
@@ -812,6 +822,7 @@ func file_pool_admin_proto_init() {
 	if File_pool_admin_proto != nil {
 		return
 	}
+	file_pool_admin_proto_msgTypes[0].OneofWrappers = []any{}
 	file_pool_admin_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
