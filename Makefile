@@ -129,7 +129,7 @@ repeat: ## the fault and concurrency packages TIMES=20 times in a row (JOBS=5 of
 	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/repeat.sh "$$go" $${TIMES:-20} $${JOBS:-5}
 
 spec: ## models of leases, locks, the pool and the standby, checked exhaustively (spec/README.md)
-	@set -e; scripts/setup.sh spec >/dev/null; for model in standby pool reclaim absence lease; do spec/check.sh $$model; done
+	@set -e; scripts/setup.sh spec >/dev/null; for model in standby standby_wait pool reclaim absence lease; do spec/check.sh $$model; done
 
 errcover: ## which errors of the storage packages no test has produced
 	@set -e; go=$$(scripts/setup.sh long | tail -n 1); scripts/errcover.sh "$$go"

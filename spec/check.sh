@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks a model exhaustively: every run of the full model must hold, every guard taken out must be missed, and every
-# goal must be reached. MODEL is lease (the default), absence, reclaim, pool or standby. MODEL.sh lists what to
-# check of MODEL.pml.
+# goal must be reached. MODEL is lease (the default), absence, reclaim, pool, standby or standby_wait.
+# MODEL.sh lists what to check of MODEL.pml.
 #
 #   spec/check.sh [MODEL]         everything; prints the tables that README.md and pool.md explain
 #   spec/check.sh [MODEL] NAME    one run, guard or goal; prints the counter-example, if any
