@@ -23,7 +23,7 @@ func (s adminService) PlaceStandby(ctx context.Context, in *poolpb.PlaceStandbyR
 		if err := t.Activator.Activate(ctx, upgrade.Request{Features: blockstore.FeatureCatalog, DryRun: in.DryRun}); err != nil {
 			return nil, err
 		}
-		return t.Standbys.Place(ctx, in.Place, in.DryRun)
+		return t.Standbys.Set(ctx, in)
 	})
 }
 

@@ -27,11 +27,6 @@ type choice struct {
 var choiceKind = catalog.Kind[choice]{Prefix: "pool/standby", Magic: "dfs-standby-choice", Format: 1,
 	Remedy: "dfs pool set --standby auto replaces it"}
 
-// Place is Set for a place alone.
-func (m *Manager) Place(ctx context.Context, where string, dryRun bool) (notes []string, err error) {
-	return m.Set(ctx, &poolpb.PlaceStandbyRequest{Place: where, DryRun: dryRun})
-}
-
 // Set serves a request on the leader.
 func (m *Manager) Set(ctx context.Context, in *poolpb.PlaceStandbyRequest) (notes []string, err error) {
 	s := m.observe()

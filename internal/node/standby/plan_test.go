@@ -131,7 +131,7 @@ var planCases = map[string]struct {
 	"a draft counts":     {func(b *box) { b.add(2, asDraft) }, "limit 100/100, building /2"},
 	"a draft that hangs": {func(b *box) { b.add(2, asDraft, pausedFor(time.Minute)) }, "remove /2, limit 50/-, building"},
 	"all is well":        {func(b *box) { b.add(1) }, "limit 100/100, following /1"},
-	"a pause":            {func(b *box) { b.add(1, pausedFor(59*time.Second)) }, "limit 50/50, following /1"},
+	"a pause":            {func(b *box) { b.add(1, pausedFor(29*time.Second)) }, "limit 50/50, following /1"},
 	"a stop prefers another disk": {func(b *box) { b.add(2, pausedFor(time.Minute)) },
 		"build /3, limit 50/-, stopped /2 /3 it makes no progress"},
 	"a full disk spares the draft beside a stopped one": {func(b *box) { b.add(2, pausedFor(time.Hour)); b.add(3, asDraft) },
