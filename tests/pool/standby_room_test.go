@@ -62,7 +62,6 @@ func (b standbyBox) losesSSDAndPower() {
 	if s := b.PoolStatus().Standby; s.State != report.StandbyFollowing {
 		b.t.Fatalf("the standby does not work: %+v", s)
 	}
-	b.awaitOn(0)
 	must(b.t, syscall.Kill(b.children()[0], syscall.SIGKILL))
 	b.a.Kill()
 	b.mount.Kill()
@@ -160,4 +159,56 @@ func (b standbyBox) overwriteUntilStopped(name string) {
 	harness.Eventually(b.t, patience, "a stopped standby to limit nothing", func() bool {
 		return harness.DF(b.t, b.mount.Dir).Avail > 800*mib
 	})
+}
+
+// Small files take no slot of the pool, so only the standby shows that this store is old.
+func TestAnAbsentStandbyIsJudgedAfterTheLogIsCut(t *testing.T) {
+	tier.Long(t)
+	for name, isRolledBack := range map[string]bool{"after a rollback": true, "without one": false} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, testcluster.Options{Nodes: 1, NoPool: true, NodeFlags: []string{"--checkpoint", "1M", "--keep-log", "1M"}})
+			b := standbyBox{s, s.Nodes[0]}
+			for _, size := range []int64{800, 700, 200} {
+				b.a.AddDisk(s.NewExt4Disk(size * mib))
+			}
+			s.lineSays("pool enable --copies 2 --across disks --heal-after 10s", "the pool is enabled")
+			b.awaitOn(0)
+			var old image
+			b.reboot(func() { old = b.takeImage(b.a.Data) })
+			b.awaitOn(0)
+			for n := range 100 {
+				b.writeSmall(fmt.Sprint("newer", n))
+			}
+			end := b.StatusOf(b.a).Details.CommitIndex
+			var plug func()
+			b.reboot(func() {
+				plug = b.a.Disks[0].Unplug()
+				if isRolledBack {
+					b.putBack(old)
+				}
+			})
+			b.awaitOn(1)
+			b.reboot(func() { must(t, os.Remove(filepath.Join(b.a.Data, "raft", "hold"))) }) // it keeps the log for minutes after a copy
+			for n := 0; b.StatusOf(b.a).Details.FirstLogIndex < end+100; n++ {
+				if n == 20 {
+					t.Fatal("the log is not cut")
+				}
+				for i := range 50 {
+					b.write(fmt.Sprint("note", n, "-", i), 30_000)
+				}
+			}
+
+			plug()
+			if !isRolledBack {
+				b.WaitDiskState(b.a.Disks[0], report.OK)
+				b.awaitNoneOn(0)
+				b.Run("status", "--wait-healthy")
+				return
+			}
+			b.advice(admin.FaultOldStore)
+			if len(b.standbysOn(0)) != 1 {
+				t.Error("the newer standby is gone")
+			}
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"dfs/internal/pool/slot"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 )
@@ -16,6 +17,12 @@ func TestGoldenChoice(t *testing.T) {
 			t.Errorf("read back %+v: %v", got, err)
 		}
 	}
+}
+
+func TestGoldenMemoryOfWhatWasSent(t *testing.T) {
+	m := memory{dir: t.TempDir(), sent: map[slot.DiskID]uint64{7: stillSending, 8: 100}}
+	expect.NoError(t, m.store(whereabouts{Disk: 7, Path: "/srv/disk1"}))
+	golden.Check(t, "standby-json-v1-sent.hex", []byte(expect.ReadFile(t, filepath.Join(m.dir, memoryName))))
 }
 
 func TestGoldenMemory(t *testing.T) {

@@ -74,6 +74,8 @@ type Manager struct {
 func New(opt Options) *Manager {
 	m := &Manager{opt: opt, protection: protectionOf(opt.Data), memory: memory{dir: opt.Data}, wake: make(chan struct{}, 1)}
 	m.hosts, m.started = map[slot.DiskID]*host{}, time.Now()
+	status := opt.Replica.Status()
+	m.memory.startIndex = max(status.LastLogIndex, status.CheckpointIndex)
 	if remembered, exists := m.memory.load(); exists {
 		m.current = &standby{whereabouts: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
 		opt.Owner.LimitStore(diskspace.PresentCapacity)
@@ -112,6 +114,7 @@ func (m *Manager) round(ctx context.Context) {
 	if !s.hasPool {
 		return
 	}
+	m.memory.noteDisks(s.places, m.opt.Replica.Applied())
 	m.mu.Lock()
 	m.followDisks(ctx, s)
 	m.update(s)

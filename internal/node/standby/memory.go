@@ -1,6 +1,8 @@
 package standby
 
 import (
+	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,48 +20,104 @@ type whereabouts struct {
 	Path string      `json:"path"`
 }
 
+// record is the body of the file.
+type record struct {
+	whereabouts
+	// Sent has, for each disk, the highest log index that a standby there can have got from this store. A rollback of the
+	// store takes it back too. So a standby beyond it has another history, even if the log is cut there.
+	Sent map[slot.DiskID]uint64 `json:"sent,omitempty"`
+}
+
+// stillSending is in record.Sent until the node's next start, which replaces it by the end of the log.
+const stillSending = math.MaxUint64
+
 // memory is the file in the store's directory which says that a standby exists, even while its disk is missing.
 type memory struct {
-	dir string
+	dir        string
+	startIndex uint64 // the end of the log at the node's start
 
 	mu     sync.Mutex
-	stored *whereabouts // nil without the file
+	stored *record // nil without the file
+	sent   map[slot.DiskID]uint64
 }
 
 // load takes a file that it cannot read for that of a standby on an unknown disk.
-func (m *memory) load() (w whereabouts, exists bool) {
+func (m *memory) load() (_ whereabouts, exists bool) {
+	m.sent = map[slot.DiskID]uint64{}
 	content, err := os.ReadFile(filepath.Join(m.dir, memoryName))
 	if os.IsNotExist(err) {
-		return w, false
+		return whereabouts{}, false
 	}
-	if jsonfile.Decode(content, memoryMagic, memoryVersion, &w) != nil {
-		w = whereabouts{}
+	var r record
+	if jsonfile.Decode(content, memoryMagic, memoryVersion, &r) != nil {
+		r = record{}
 	}
-	m.stored = &w
-	return w, true
+	m.stored = &r
+	for id, index := range r.Sent {
+		if index == stillSending {
+			index = m.startIndex
+		}
+		m.sent[id] = index
+	}
+	return r.whereabouts, true
+}
+
+// noteDisks assumes that a disk without a record has got the whole log so far.
+func (m *memory) noteDisks(places []place, applied uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range places {
+		if _, isKnown := m.sent[p.ID]; !isKnown {
+			m.sent[p.ID] = max(m.startIndex, applied)
+		}
+	}
+}
+
+func (m *memory) sentTo(id slot.DiskID) uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.sent[id]
+}
+
+// beginSending must precede the first entry for a standby. A first draft leaves the file to storeFirst.
+func (m *memory) beginSending(id slot.DiskID) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sent[id] = stillSending
+	if m.stored == nil {
+		return nil
+	}
+	return m.write(m.stored.whereabouts)
 }
 
 func (m *memory) store(w whereabouts) error {
-	return m.storeIf(w, func() bool { return m.stored == nil || *m.stored != w })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.write(w)
 }
 
 // storeFirst keeps the record of another standby.
 func (m *memory) storeFirst(w whereabouts) error {
-	return m.storeIf(w, func() bool { return m.stored == nil })
-}
-
-func (m *memory) storeIf(w whereabouts, isDue func() bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !isDue() {
+	if m.stored != nil {
 		return nil
 	}
-	content, err := jsonfile.Encode(memoryMagic, memoryVersion, w)
+	return m.write(w)
+}
+
+// write leaves a file alone that is current. It needs mu.
+func (m *memory) write(w whereabouts) error {
+	if m.stored != nil && m.stored.whereabouts == w && maps.Equal(m.stored.Sent, m.sent) {
+		return nil
+	}
+	r := &record{whereabouts: w, Sent: maps.Clone(m.sent)}
+	content, err := jsonfile.Encode(memoryMagic, memoryVersion, r)
 	if err == nil {
 		err = durable.WriteFile(m.dir, memoryName, content)
 	}
 	if err == nil {
-		m.stored = &w
+		m.stored = r
 	}
 	return err
 }

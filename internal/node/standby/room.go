@@ -34,7 +34,9 @@ func (f *fleet) needsOnlyItsRoom(s *situation, at place) bool {
 func (f *fleet) storeLimit(s *situation) (bytes int64, _ *space.StandbyDisk) {
 	c := f.current
 	switch {
-	case c == nil || !s.isLone || c.isObsolete() || s.hasStopped(c):
+	case c == nil || !s.isLone || c.isObsolete():
+		return diskspace.NoLimit, nil
+	case s.hasStopped(c) || s.now.Sub(c.progress.Moved) >= silenceMax:
 		return diskspace.NoLimit, nil
 	case !s.follows(c) || s.place(c.Disk).Disk == nil: // it is starting
 		return diskspace.PresentCapacity, nil

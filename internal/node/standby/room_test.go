@@ -19,6 +19,7 @@ func TestOnlyAWorkingStandbyLimitsTheStore(t *testing.T) {
 		"a disk that opens":     {func(b *box) { b.remember(1, time.Second) }, diskspace.PresentCapacity},
 		"a missing disk":        {func(b *box) { b.remember(1, time.Minute) }, diskspace.NoLimit},
 		"a stopped one":         {func(b *box) { b.add(1, pausedFor(time.Minute)) }, diskspace.NoLimit},
+		"a silent one":          {func(b *box) { b.add(1, pausedFor(silenceMax)) }, diskspace.NoLimit},
 		"one that is ahead":     {func(b *box) { b.add(1, with(ahead)) }, diskspace.NoLimit},
 		"beside a second voter": {func(b *box) { b.add(1); b.isLone = false }, diskspace.NoLimit},
 	} {

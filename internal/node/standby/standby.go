@@ -226,7 +226,8 @@ func (m *Manager) runOnce(ctx context.Context, sb *standby) error {
 		}
 	}
 	room := int64(standbydir.RoomBytes(0, sb.host.disk.SizeBytes()))
-	return m.opt.Source.Feed(ctx, link, standbyfeed.Options{IsDraft: sb.isDraft, LogBytes: room, Report: report})
+	return m.opt.Source.Feed(ctx, link, standbyfeed.Options{IsDraft: sb.isDraft, LogBytes: room, Report: report,
+		SentMax: m.memory.sentTo(sb.Disk), BeforeSending: func() error { return m.memory.beginSending(sb.Disk) }})
 }
 
 // remove ends a standby that has left the fleet, and removes its directory.

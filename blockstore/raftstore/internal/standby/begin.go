@@ -27,6 +27,9 @@ func (r *run) begin(ctx context.Context) error {
 	} else {
 		err = r.judge(position)
 	}
+	if err == nil && r.opt.BeforeSending != nil {
+		err = r.opt.BeforeSending()
+	}
 	if err != nil {
 		return err
 	}
@@ -54,8 +57,11 @@ func (r *run) judge(p Position) error {
 	if p.Index > max(last, r.Stores.SnapshotIndex()) {
 		return standbyfeed.AheadError{Written: p.Written}
 	}
+	isBeyondSent := r.opt.SentMax != 0 && p.Index > r.opt.SentMax && p.Server == r.Self.ServerID()
 	var own raft.Log
 	switch err := r.read(p.Index, &own); {
+	case stderrors.Is(err, standbyfeed.ErrBehind) && isBeyondSent:
+		return standbyfeed.AheadError{Written: p.Written}
 	case err != nil:
 		return err
 	case own.Term != p.Term || !own.AppendedAt.Equal(p.Written):
