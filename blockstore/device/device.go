@@ -15,6 +15,7 @@ import (
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/space/diskspace"
 	"dfs/wal"
@@ -207,12 +208,12 @@ func (d *Device) path(name string) string { return filepath.Join(d.status.Dir, n
 // openHeader reads the header, or creates the device.
 func (d *Device) openHeader(opt *Options) error {
 	path := d.path(headerName)
-	b, err := os.ReadFile(path)
+	b, err := hostfile.ReadSmall(path)
 	if stderrors.Is(err, os.ErrNotExist) {
 		if err := d.create(opt); err != nil {
 			return err
 		}
-		b, err = os.ReadFile(path)
+		b, err = hostfile.ReadSmall(path)
 	}
 	if err != nil {
 		return err

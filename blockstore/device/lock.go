@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/lockfile"
 )
 
@@ -17,7 +18,7 @@ func lockDir(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockName)
 	f, err := lockfile.Lock(path, 0o600)
 	if errors.Is(err, errors.KindBusy) {
-		pid, _ := os.ReadFile(path) // pidText copes with nothing
+		pid, _ := hostfile.ReadSmall(path) // pidText copes with nothing
 		return nil, errors.New(errors.KindBusy, "device directory %s is in use by process %s: stop that node first", dir, pidText(pid))
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/base/hostfile/overlay"
 )
@@ -48,7 +49,7 @@ func (o Options) OpenOverlay(dir *overlay.Dir) (_ *Device, damagedEntries int, _
 
 // readHeader accepts the header of any node.
 func (d *Device) readHeader() error {
-	b, err := os.ReadFile(d.path(headerName))
+	b, err := hostfile.ReadSmall(d.path(headerName))
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (d Dir) hasLostInner() bool {
 
 // isPlainIdentity reports whether a file exists, and is no Sentinel.
 func (d Dir) isPlainIdentity(name string) bool {
-	content, err := os.ReadFile(filepath.Join(d.Path, name))
+	content, err := hostfile.ReadSmall(filepath.Join(d.Path, name))
 	var frame struct {
 		Body sentinelBody `json:"body"`
 	}
@@ -45,7 +45,7 @@ func (d Dir) isPlainIdentity(name string) bool {
 func (d Dir) wrappedKeyIDs() (ids []string) {
 	for _, name := range d.WrapNames() {
 		var w wrap
-		content, err := os.ReadFile(d.wrapPath(name))
+		content, err := hostfile.ReadSmall(d.wrapPath(name))
 		if err == nil && jsonfile.Decode(content, wrapMagic, wrapVersion, &w) == nil {
 			ids = append(ids, w.KeyID)
 		}

@@ -179,7 +179,7 @@ func (d Dir) KeepSentinel(s Sentinel) error {
 		return err
 	}
 	path := filepath.Join(d.Path, s.File)
-	if old, err := os.ReadFile(path); err == nil && slices.Equal(old, content) {
+	if old, err := hostfile.ReadSmall(path); err == nil && slices.Equal(old, content) {
 		return nil
 	}
 	return d.Replace(path, content)
@@ -270,7 +270,7 @@ func (d Dir) Unlock(key fscrypt.Key) error {
 
 // Key returns the key of an unlocked vault.
 func (d Dir) Key() (key fscrypt.Key, _ error) {
-	stored, err := os.ReadFile(filepath.Join(d.Inner(), keyName))
+	stored, err := hostfile.ReadSmall(filepath.Join(d.Inner(), keyName))
 	copy(key[:], stored)
 	if err == nil {
 		err = d.checkKey(key)

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/jsonfile"
@@ -120,7 +121,7 @@ func (d Dir) readWrap(name string) (wrap, error) {
 	if err != nil {
 		return wrap{}, err
 	}
-	content, err := os.ReadFile(d.wrapPath(name))
+	content, err := hostfile.ReadSmall(d.wrapPath(name))
 	if err != nil {
 		return wrap{}, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/pool/disk"
@@ -42,7 +43,7 @@ type memory struct {
 func loadMemory(dir string) (*memory, error) {
 	m, path := &memory{dir: dir}, filepath.Join(dir, memoryName)
 	m.file.Store(&memoryFile{})
-	b, err := os.ReadFile(path)
+	b, err := hostfile.ReadSmall(path)
 	if err == nil {
 		err = jsonfile.Decode(b, memoryMagic, memoryVersion, m.file.Load())
 	}

@@ -1,15 +1,15 @@
 package disk
 
 import (
-	"os"
 	"path/filepath"
 
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/jsonfile"
 )
 
 // PeekLabel reads the label of a directory that may be locked, or in use by a node.
 func PeekLabel(dir string) (label Label, _ error) {
-	content, err := os.ReadFile(filepath.Join(dir, labelName))
+	content, err := hostfile.ReadSmall(filepath.Join(dir, labelName))
 	if err != nil {
 		return label, err
 	}

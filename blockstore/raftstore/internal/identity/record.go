@@ -8,7 +8,6 @@ import (
 	stderrors "errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/internal/net/mux"
@@ -139,12 +139,12 @@ type Recovery struct {
 // Read reads the identity of dir. A directory without one is KindNotExist.
 func Read(dir string) (*Record, error) {
 	path := filepath.Join(dir, File)
-	b, err := os.ReadFile(path)
+	b, err := hostfile.ReadSmall(path)
 	if stderrors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New(errors.KindNotExist, "%s is not there: %s is not the data directory of a node", path, dir)
 	}
 	if err != nil {
-		return nil, errors.New(errors.KindIO, "cannot read the identity of the data directory: %w", err)
+		return nil, errors.New(errors.KindOf(err), "cannot read the identity of the data directory: %w", err)
 	}
 	id, err := decodeRecord(b)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"dfs/blockstore/internal/boltfile"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/vocab/cutplan"
 	"dfs/wal/seglog"
 )
@@ -131,7 +132,7 @@ func readableManifests(dir string) (list []raft.SnapshotMeta) {
 	paths, _ := fs.Glob(os.DirFS(dir), "snapshots/*/meta.json") // the pattern is valid
 	for _, path := range paths {
 		var meta raft.SnapshotMeta
-		text, err := os.ReadFile(filepath.Join(dir, path))
+		text, err := hostfile.ReadSmall(filepath.Join(dir, path))
 		if err == nil && !strings.Contains(path, ".tmp/") && json.Unmarshal(text, &meta) == nil {
 			list = append(list, meta)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
 )
@@ -54,12 +55,12 @@ func decodeMark(b []byte) (*Mark, error) {
 // LoadMark reads the mark of dir. It returns nil if there is none.
 func LoadMark(dir string) (*Mark, error) {
 	path := filepath.Join(dir, MarkFile)
-	b, err := os.ReadFile(path)
+	b, err := hostfile.ReadSmall(path)
 	if stderrors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, errors.New(errors.KindIO, "cannot read the note of a copy: %w", err)
+		return nil, errors.New(errors.KindOf(err), "cannot read the note of a copy: %w", err)
 	}
 	m, err := decodeMark(b)
 	if err != nil {

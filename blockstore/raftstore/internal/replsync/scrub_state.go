@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/wal"
@@ -54,7 +55,7 @@ type scrubFile struct {
 
 func loadScrubFile(dir string, log *slog.Logger) *scrubFile {
 	var state scrubState
-	b, err := os.ReadFile(filepath.Join(dir, scrubFileName))
+	b, err := hostfile.ReadSmall(filepath.Join(dir, scrubFileName))
 	if err == nil {
 		err = jsonfile.Decode(b, scrubMagic, scrubVersion, &state)
 	}
