@@ -116,11 +116,14 @@ func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (
 	at, depth := "/", 0
 	for part := range strings.FieldsFuncSeq(top, func(r rune) bool { return r == '/' }) {
 		old, now := ways[0][depth], ways[1][depth]
+		if old.Inode == nil && now.Inode == nil {
+			return sides, nil
+		}
 		if old.IsDir() && now.Inode != nil && !now.IsDir() {
 			return sides, errors.New(errors.KindNotDir, "%q is no directory now: restore that path, with --delete", at)
 		}
 		p.push(at, [2]fsimage.File{old, now}).isAbove = true
-		at = path.Join(at, part)
+		at = top[:len(path.Join(at, part))] // the paths share their memory
 		depth++
 	}
 	return [2]fsimage.File{ways[0][depth], ways[1][depth]}, nil
