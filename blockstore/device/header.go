@@ -32,6 +32,9 @@ type header struct {
 	layered   bool // the version is headerLayers
 }
 
+// isLost reports whether h stands in for a header that cannot be read.
+func (h *header) isLost() bool { return h.nodeID == "" }
+
 func (h *header) encode() []byte {
 	b := make([]byte, headerFixed, headerFixed+4+len(h.nodeID)+len(h.clusterID))
 	copy(b, headerMagic)

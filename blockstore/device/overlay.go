@@ -20,26 +20,38 @@ import (
 // For dfs's own packages: OpenOverlay opens a stopped node's device without writing to it. Recovery and Apply change only
 // the overlay, and the caller must make no checkpoint. It uses Logger and CacheChunks. KindBusy: the node runs.
 //
-// Unlike Open, it accepts block files that are cut off or missing, whose blocks are then bad. It also accepts damaged
-// entries in the chunk map, and returns their number. Listings omit such a chunk, and a read of it fails.
+// Unlike Open, it accepts a lost header, and block files that are cut off or missing, whose blocks are then bad. It also
+// accepts damaged entries in the chunk map, and returns their number. Listings omit such a chunk, and a read of it fails.
 func (o Options) OpenOverlay(dir *overlay.Dir) (_ *Device, damagedEntries int, _ error) {
-	lock, err := lockfile.Share(filepath.Join(dir.Path, lockName))
+	d, damagedEntries, err := o.openReadOnly(dir.Path, overlayVolume{dir})
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := d.windows.Recover(d.Applied(), d.chunks.Locate); err != nil {
+		return nil, 0, stderrors.Join(err, d.release())
+	}
+	return d, damagedEntries, nil
+}
+
+// openReadOnly loads the last checkpoint. It does without a header that is lost.
+func (o Options) openReadOnly(dir string, volume Volume) (_ *Device, damagedEntries int, _ error) {
+	lock, err := lockfile.Share(filepath.Join(dir, lockName))
 	if os.IsNotExist(err) { // a copy may lack that file
-		lock, err = os.Open(dir.Path)
+		lock, err = os.Open(dir)
 	}
 	if err != nil {
 		return nil, 0, err
 	}
-	d := &Device{status: status.Status{Dir: dir.Path, Log: o.Logger}, lockFile: lock}
+	d := &Device{status: status.Status{Dir: dir, Log: o.Logger}, lockFile: lock}
 	d.commitOnHost = func(func() error) error { return nil }
-	files := window.Options{Volume: givenVolume{overlayVolume{dir}}, Inline: true}
+	files := window.Options{Volume: givenVolume{volume}, Inline: true}
 	d.chunks, d.windows = chunkmap.New(&d.status, cmp.Or(o.CacheChunks, CacheChunksDefault), files)
 	err = d.readHeader()
 	if err == nil {
 		damagedEntries, err = d.chunks.OpenReadOnly(d.path(chunkmap.FileName))
 	}
 	if err == nil {
-		err = d.recoverOverlay()
+		err = d.loadReadOnly()
 	}
 	if err != nil {
 		return nil, 0, stderrors.Join(err, d.release())
@@ -47,35 +59,36 @@ func (o Options) OpenOverlay(dir *overlay.Dir) (_ *Device, damagedEntries int, _
 	return d, damagedEntries, nil
 }
 
-// readHeader accepts the header of any node.
+// readHeader accepts the header of any node. In place of a lost one it takes the newest version, which reads all maps.
 func (d *Device) readHeader() error {
 	b, err := hostfile.ReadSmall(d.path(headerName))
-	if err != nil {
-		return err
+	h := new(header)
+	if err == nil {
+		h, err = decodeHeader(b)
 	}
-	h, err := decodeHeader(b)
-	if err != nil {
+	switch {
+	case errors.Is(err, errors.KindTooNew), errors.Is(err, errors.KindAccess):
 		return errors.New(errors.KindOf(err), "%s: %w", d.path(headerName), err)
+	case err != nil:
+		d.header = header{layered: true}
+	default:
+		d.header, d.first = *h, !bytes.Equal(h.encode(), b)
 	}
-	d.status.DeviceID, d.header = h.deviceID, *h
-	d.status.Layered.Store(h.layered)
-	d.first = !bytes.Equal(h.encode(), b)
+	d.status.Layered.Store(d.header.layered)
 	return nil
 }
 
-// recoverOverlay has the steps of open that follow the opening of the map.
-func (d *Device) recoverOverlay() error {
+// loadReadOnly has the steps of open from the opening of the map to the recovery of the block files.
+func (d *Device) loadReadOnly() error {
 	st, err := d.chunks.Table.State()
 	if err != nil {
 		return err
 	}
-	if st.DeviceID != d.status.DeviceID {
+	if !d.header.isLost() && st.DeviceID != d.header.deviceID {
 		return errors.New(errors.KindForeign, "%s belongs to another device", d.path(chunkmap.FileName))
 	}
-	if err := d.loadCheckpoint(st); err != nil {
-		return err
-	}
-	return d.windows.Recover(st.Index, d.chunks.Locate)
+	d.status.DeviceID, d.header.deviceID = st.DeviceID, st.DeviceID
+	return d.loadCheckpoint(st)
 }
 
 // overlayVolume is an overlay as a Volume.

@@ -22,7 +22,7 @@ import (
 // This file has the rules for the store and the pool disks: what setup proposes, and what it accepts.
 
 // The directories that setup uses on a disk that has other files. Backups always get theirs.
-const storeSubdir, poolSubdir, backupSubdir = "dfs", "pool", "dfs-backup"
+const storeSubdir, poolSubdir, backupSubdir = "dfs", disk.Subdir, "dfs-backup"
 
 const lostAndFound = "lost+found"
 

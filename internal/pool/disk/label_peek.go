@@ -19,3 +19,15 @@ func PeekLabel(dir string) (label Label, _ error) {
 	err = jsonfile.Decode(content, labelMagic, formatVersion, &label)
 	return label, err
 }
+
+// Subdir is the directory that dfs setup makes for the pool on a disk that has other files.
+const Subdir = "pool"
+
+// Within returns the subdirectory of dir if only that is a pool disk, and else dir.
+func Within(dir string) string {
+	inner := filepath.Join(dir, Subdir)
+	if !hostfile.Exists(filepath.Join(dir, labelName)) && hostfile.Exists(filepath.Join(inner, labelName)) {
+		return inner
+	}
+	return dir
+}

@@ -23,6 +23,7 @@ import (
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/manual"
+	"dfs/internal/pool/disk"
 )
 
 // Options names the directories.
@@ -60,7 +61,7 @@ func Open(ctx context.Context, opt Options) (*Source, error) {
 // open takes the disks first, so that a mistake there does not have to wait for the redo.
 func (s *Source) open(ctx context.Context) error {
 	for _, path := range s.opt.Disks {
-		if err := s.openDisk(path); err != nil {
+		if err := s.openDisk(disk.Within(path)); err != nil {
 			return err
 		}
 	}
