@@ -35,8 +35,12 @@ type peerService = replsync.Source
 // CatchUp describes the running copy from another replica, or the last one.
 func (n *Node) CatchUp() Progress { return n.replica.Copier.Progress() }
 
-// Scrub verifies every block of this replica once, as fast as the disk allows, and repairs damaged ones. It calls
-// progress, if not nil, from time to time.
+// Scrub verifies every block of this replica once, as fast as the disk allows, and repairs damaged ones. Then it checks
+// the log of a standby. It calls progress, if not nil, from time to time.
 func (n *Node) Scrub(ctx context.Context, progress func(ScrubProgress)) (ScrubProgress, error) {
-	return n.replica.Scrubber.Scrub(ctx, progress)
+	sum, err := n.replica.Scrubber.Scrub(ctx, progress)
+	if err != nil {
+		return sum, err
+	}
+	return sum, n.feeder.RereadLog(ctx)
 }

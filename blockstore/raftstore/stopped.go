@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/blockstore/raftstore/internal/standby"
+	"dfs/internal/base/errors"
 	"dfs/internal/vocab/cutplan"
 	basemembership "dfs/internal/vocab/membership"
 	"dfs/internal/vocab/standbyfeed"
@@ -27,7 +28,7 @@ func (o stoppedNode) Inspect() (*blockstore.State, basemembership.Stored, error)
 		return nil, basemembership.Stored{}, err
 	}
 	found := basemembership.Stored{Node: s.Node, Cluster: s.Cluster, LogKind: string(raftlog.KindIn(o.Dir)),
-		LastIndex: s.LastIndex, Written: s.LastTime}
+		Incarnation: s.record.Incarnation.String(), LastIndex: s.LastIndex, Written: s.LastTime}
 	recovery := s.record.Recovered
 	startsAlone := recovery != nil && s.LastIndex < recovery.Index
 	for _, m := range s.Members {
@@ -76,7 +77,7 @@ func (o stoppedNode) Follow(link standbyfeed.Link,
 		}})
 }
 
-func (o stoppedNode) PlanCut(others []string) (cutplan.Plan, error) {
+func (o stoppedNode) PlanCut(others []string) (*logcut.Plan, error) {
 	lock, err := lockDir(o.Dir)
 	if err != nil {
 		return nil, err
@@ -88,6 +89,18 @@ func (o stoppedNode) PlanCut(others []string) (cutplan.Plan, error) {
 	}
 	return logcut.Open(logcut.Config{Dir: o.Dir, Lock: lock, Record: record, Device: completeDevice(o.Device),
 		Others: others, Logger: o.Logger})
+}
+
+func (o stoppedNode) PlanStandbyCut(node, incarnation string) (*logcut.Plan, error) {
+	record, err := identity.Read(o.Dir)
+	if err != nil && !errors.Is(err, errors.KindTooNew) {
+		record = &identity.Record{Node: blockstore.NodeID(node), Lives: true}
+		err = record.Incarnation.UnmarshalText([]byte(incarnation))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return logcut.Open(logcut.Config{Dir: o.Dir, Record: record, Device: completeDevice(o.Device), Logger: o.Logger})
 }
 
 func (o stoppedNode) ProbeQuorum(ctx context.Context) (cutplan.Quorum, error) {

@@ -22,7 +22,8 @@ func (Options) Fragments(dir string) ([]fragment.Fragment, error) {
 	finder := fragmentFinder{ending: map[uint64]fragment.Fragment{}}
 	for _, file := range files {
 		if prefix, seq, ok := parseName(file.Name()); ok && prefix == segPrefix {
-			if err := finder.scanSegment(filepath.Join(dir, file.Name()), seq); err != nil {
+			err := finder.scanSegment(filepath.Join(dir, file.Name()), seq)
+			if err != nil && !os.IsNotExist(err) { // an open log removes the segments behind a cut
 				return nil, err
 			}
 		}

@@ -36,6 +36,7 @@ type Position struct {
 // Summary says what a cut keeps and gives up.
 type Summary struct {
 	Node, Cluster string
+	Address       string   // the node's
 	Others        []string // the other members
 	Aside         string   // the directory that gets the old log
 	Snapshot      string   // the name of the one that the cut takes, if any

@@ -18,6 +18,7 @@ type Leadership struct {
 // Stored is what the data directory of a stopped node says of that node.
 type Stored struct {
 	Node        NodeID
+	Incarnation string
 	Address     string   // as recorded; "" if the node was removed
 	OtherVoters []string // at its next start
 	Cluster     string   // its id

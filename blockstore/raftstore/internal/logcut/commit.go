@@ -55,7 +55,7 @@ func (p *Plan) Commit() (cluster string, err error) {
 		cmd := blockstore.CreateSnapshotCommand(name, time.Now())
 		tail = append(tail, &raft.Log{Index: tail[len(tail)-1].Index + 1, Term: term, Type: raft.LogCommand, Data: cmd.Encode()})
 	}
-	record := p.cfg.Record.Recover(p.address, tail[len(tail)-1].Index, term)
+	record := p.cfg.Record.Recover(p.summary.Address, tail[len(tail)-1].Index, term)
 	if err = p.stage(record, tail); err == nil {
 		err = p.forgetImages()
 	}
@@ -141,7 +141,7 @@ func (p *Plan) writeManifest(store raft.SnapshotStore, record *identity.Record) 
 	if err != nil {
 		return err
 	}
-	manifest := replsync.Manifest{Applied: index, Sources: []string{p.address}, State: state}
+	manifest := replsync.Manifest{Applied: index, Sources: []string{p.summary.Address}, State: state}
 	_, err = sink.Write(manifest.Encode())
 	return cmp.Or(err, sink.Close())
 }

@@ -18,7 +18,7 @@ import (
 // Config names what a cut works on.
 type Config struct {
 	Dir    string   // the data directory
-	Lock   *os.File // of Dir; the plan closes it
+	Lock   *os.File // of Dir, or nil; the plan closes it
 	Record *identity.Record
 	Device replsync.Device
 	Others []string // data directories of other members
@@ -29,7 +29,6 @@ type Config struct {
 type Plan struct {
 	cfg        Config
 	sources    sources
-	address    string // the node's
 	checkpoint cutplan.Position
 	history    history
 	replay     *Replay // at the last kept entry
@@ -40,7 +39,7 @@ type Plan struct {
 var _ cutplan.Plan = (*Plan)(nil)
 
 // Open plans a cut.
-func Open(cfg Config) (cutplan.Plan, error) {
+func Open(cfg Config) (*Plan, error) {
 	p := &Plan{cfg: cfg}
 	p.checkpoint.Index, _ = cfg.Device.Meta()
 	p.summary = cutplan.Summary{Node: string(cfg.Record.Node), Cluster: cfg.Record.Cluster,
@@ -56,6 +55,9 @@ func Open(cfg Config) (cutplan.Plan, error) {
 
 // Summary says what Commit would do.
 func (p *Plan) Summary() cutplan.Summary { return p.summary }
+
+// State returns the state at the last kept entry. Commit changes it.
+func (p *Plan) State() *blockstore.State { return p.replay.state }
 
 // Close releases all directories.
 func (p *Plan) Close() {
@@ -92,13 +94,13 @@ func (p *Plan) findMembers() error {
 		p.summary.Others = nil
 		for _, member := range s.membersOf(p.cfg.Record) {
 			if member.ID == p.cfg.Record.ServerID() {
-				p.address, _, _ = identity.Split(string(member.Address))
+				p.summary.Address, _, _ = identity.Split(string(member.Address))
 				continue
 			}
 			node, _, _ := identity.Split(string(member.ID))
 			p.summary.Others = append(p.summary.Others, node)
 		}
-		if p.address != "" {
+		if p.summary.Address != "" {
 			return nil
 		}
 	}

@@ -22,7 +22,10 @@ type Stopped interface {
 	// Follow runs the directory as a standby, until the node closes the link. The caller closes the device afterwards.
 	Follow(link standbyfeed.Link, open func(node, incarnation string, create bool) (blockstore.Device, error)) error
 	// PlanCut plans the recovery from a damaged log. others are data directories of other members, whose logs fill holes.
-	PlanCut(others []string) (cutplan.Plan, error)
+	PlanCut(others []string) (*Plan, error)
+	// PlanStandbyCut is PlanCut for a standby or its copy, which the caller has locked. It only reads, and takes the node
+	// and its incarnation from the arguments if node.json is lost.
+	PlanStandbyCut(node, incarnation string) (*Plan, error)
 	// ProbeQuorum finds out whether the cluster runs without the node.
 	ProbeQuorum(ctx context.Context) (cutplan.Quorum, error)
 }

@@ -56,6 +56,8 @@ type replica struct {
 	wg     sync.WaitGroup
 	failed atomic.Pointer[error]
 
+	isLogDamaged atomic.Bool
+
 	appended chan struct{} // holds a token while there may be entries to apply
 	hurry    chan struct{} // holds a token while those should not wait
 
@@ -153,6 +155,7 @@ func (r *replica) start(q StartRequest) (err error) {
 	r.wg.Go(func() { r.applyLoop(&cursor{index: newest.Index, term: newest.Term, members: newest.Configuration}) })
 	if !r.isDraft {
 		r.wg.Go(func() { r.sync.Run(r.life) })
+		r.wg.Go(r.rereadLoop)
 	}
 	return nil
 }
@@ -162,7 +165,7 @@ func (r *replica) openBlocks() (err error) {
 	if r.dev, err = r.OpenDevice(r.record, r.isDraft); err != nil {
 		return err
 	}
-	if r.applier, err = applier.New(r.dev, r.Logger, r.fail, r.life.Done()); err != nil {
+	if r.applier, err = applier.New(savingDevice{r.dev, &r.isLogDamaged}, r.Logger, r.fail, r.life.Done()); err != nil {
 		return err
 	}
 	last, lastTerm, err := r.stores.LastEntry()
