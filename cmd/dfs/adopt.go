@@ -28,7 +28,8 @@ func newAdoptCommand() *cobra.Command {
 service. Mount the disks first. The command finds those at their old paths, and formats nothing.
 
 If the store's disk is dead, give an empty --data on a new one, and each pool disk with --disk. The command copies the
-newest standby from there, and runs dfs fsck. The changes of the last seconds are lost.
+newest standby from there, and runs dfs fsck. It has all synced changes, unless dfs status had said
+otherwise.
 
 The node keeps its name and its data. An encrypted box asks for its passphrase or recovery key, and keeps both.
 If the configuration is lost, the certificate authority is new, so other machines must log in again. The output lists
@@ -37,8 +38,8 @@ what else to set up.
 Repeat the command if it was interrupted, or a disk was missing. That keeps the keys, and restarts the service.
 If the cluster has other members, use dfs join --replace instead.
 
-The command refuses a store that is older than its pool disks, such as a mirror's stale half, or a standby that had
-stopped.`,
+The command refuses a store that is older than its pool disks, such as a mirror's stale half, and a standby that had
+stopped, has lost part of its log, or lists other members. --accept-old-store takes those.`,
 		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/disk1 --disk /mnt/disk2",
 		RunE:    func(c *cobra.Command, _ []string) error { return runAdopt(c, opt) },
 	}
@@ -89,12 +90,17 @@ func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 		o.notice("warning: restart this box's shares yourself: " + escape.Error(err))
 	}
 	o.printf("node %s runs (see: dfs status)\nfor this box's mount and its backup jobs, run: dfs setup\n", a.ID)
-	if a.Standby != "" && a.IsRecovered {
+	if isCheckDue(a) {
 		if err := o.checkAdopted(c.Context(), a); err != nil {
 			return errors.New(errors.KindOf(err), "%w\nthe node runs, but has not passed its check; see: dfs fsck", err)
 		}
 	}
 	return o.printErr
+}
+
+// isCheckDue is false beside newer data, which a clean check would free before the owner could salvage it.
+func isCheckDue(a *setup.Adoption) bool {
+	return a.Started && a.Standby != "" && a.IsRecovered && a.NewerDisk == ""
 }
 
 // checkAdopted does what dfs fsck does.
@@ -123,7 +129,7 @@ func (o *operator) checkAdopted(ctx context.Context, a *setup.Adoption) (err err
 func adoptionText(a *setup.Adoption, config string) string {
 	text := "This machine has its store back.\n"
 	if a.Standby != "" {
-		text = "This machine has its store back, from a standby. Changes after its last one are lost.\n" +
+		text = "This machine has its store back, from a standby.\n" +
 			"  standby        " + escape.Line(a.Standby) + "\n"
 	} else if a.Resumed {
 		text = "This machine keeps its keys and its configuration.\n"
@@ -135,8 +141,13 @@ func adoptionText(a *setup.Adoption, config string) string {
 	if !a.Started {
 		text += "If its address is new, then run: dfs node move" + config + "\n"
 	}
-	if isChecked := a.Started && a.Standby != ""; a.IsRecovered && !isChecked {
+	if a.IsRecovered && !isCheckDue(a) {
 		text += "The pool frees no space until the running node has passed: dfs fsck" + config + "\n"
+	}
+	if a.Cut.Obstacle != nil {
+		text += "The standby's log was damaged. " + setup.CutCost(a.Cut) + "\n  Before you write files, run: dfs fsck --repair" + config + "\n"
+	} else if a.Flaw != nil {
+		text += "The standby did not open on its disk, but its copy lacks nothing. Check that disk: " + escape.Error(a.Flaw) + "\n"
 	}
 	for _, cause := range a.Skipped {
 		text += "warning: a newer standby may have been left out, because " + escape.Error(cause) + "\n"
@@ -149,7 +160,9 @@ func adoptionText(a *setup.Adoption, config string) string {
 		text += fmt.Sprintf("The pool disk that was at %s is MISSING. Mount it, and run: dfs node adopt --disk DIR%s\n"+
 			"  If it is gone for good, run: dfs disk forget %v%[2]s\n", escape.ShellWord(d.Path), config, d.ID)
 	}
-	if a.NewerDisk != "" {
+	if a.NewerDisk != "" && a.IsRecovered {
+		text += "The pool disks may have newer files, which a clean dfs fsck frees. To keep them, first see: dfs salvage --help\n"
+	} else if a.NewerDisk != "" {
 		text += "The store is older than its pool disks. They keep the newer data until you run: dfs pool resume" + config + "\n"
 	}
 	if a.NeedsUpgrade {

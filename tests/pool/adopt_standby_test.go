@@ -90,7 +90,7 @@ func TestAdoptTakesTheNewestWholeStandby(t *testing.T) {
 		newest := b.placeImage(newer, 1, "standby-1")
 		b.placeImage(b.takeImage(b.a.Data), 1, "standby-2.tmp")
 		broken := b.placeImage(b.takeImage(b.a.Data), 2, "standby-1")
-		must(t, os.Remove(filepath.Join(broken, "raft/stable.db")))
+		must(t, os.Remove(filepath.Join(broken, "blocks/map.db")))
 		must(t, os.RemoveAll(b.a.Data))
 
 		b.adopt(false, "holds no store.*--disk", "--config", t.TempDir(), "--data", b.a.Data)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
@@ -25,6 +27,7 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/pool/disk"
+	"dfs/internal/vocab/cutplan"
 )
 
 // Adoption is the result of Adopt.
@@ -37,6 +40,9 @@ type Adoption struct {
 	Standby string
 	// Skipped names the disks and standbys that could not be read. They may have been newer than Standby.
 	Skipped []error
+	// Flaw says why the standby did not open in place, or is nil. Cut says what its copy has kept, then.
+	Flaw error
+	Cut  cutplan.Summary
 	// IsRecovered says that the pool will free nothing until it has passed fsck.
 	IsRecovered bool
 	Written     time.Time // of the newest log entry, if that is known
@@ -76,7 +82,10 @@ func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) 
 	if err != nil {
 		return nil, err
 	}
-	dirs := opt.Disks
+	var dirs []string
+	for _, dir := range opt.Disks {
+		dirs = append(dirs, disk.Within(dir))
+	}
 	opt.Disks = nil // the store has the list, not the settings
 	if opt.Data, err = dataToAdopt(opt.NodeOptions, current); err != nil {
 		return nil, err
@@ -222,7 +231,7 @@ func (a *Adoption) takeDisks(ctx context.Context, store string) error {
 	}
 	expected := a.Config.Disks() // restored settings may name a path that its disk has left
 	for _, d := range a.Disks {
-		if !d.Found {
+		if !d.Found || isReadOnly(d.Path) {
 			expected = append(expected, d.Path)
 		} else if _, err := systemd.AdoptDisk(ctx, d.Path, fstab.MountPointOf(d.Path)); err != nil {
 			return errors.New(errors.KindOf(err), "%w; the node is stopped: repair or unmount %s, and repeat this command",
@@ -236,6 +245,9 @@ func (a *Adoption) takeDisks(ctx context.Context, store string) error {
 	}
 	return nil
 }
+
+// isReadOnly reports whether a directory is on a read-only mount, as after an error of its disk.
+func isReadOnly(dir string) bool { return unix.Access(dir, unix.W_OK) == unix.EROFS }
 
 // Await returns when the node, which must be running, leads at its present address, and has reported its disks.
 func (a *Adoption) Await(ctx context.Context, progress func(admin.Event)) error {

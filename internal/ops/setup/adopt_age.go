@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/cutplan"
 )
 
 // standbyLagMax is by how much the disks may be newer than a standby that was working when the store died.
@@ -57,9 +59,12 @@ func (a *Adoption) checkAge(ctx context.Context, data, store string) error {
 
 // findDiskWrittenLater returns the path of a disk which proves that the standby had stopped, or "". The frontier alone
 // does not, because the disks are ahead of each standby by some seconds. The times alone do not either, because a disk
-// erases long after the last entry.
+// erases long after the last entry. A standby that loses entries in a cut counts as stopped at the damage.
 func (s *standby) findDiskWrittenLater(ctx context.Context, disks []storage.Location) string {
 	newer := findNewerDisk(ctx, s.state, s.LastIndex, disks)
+	if s.cut.Obstacle != nil {
+		return cmp.Or(newer, s.disk.Path)
+	}
 	wasWrittenLater := func(d storage.Location) bool { return d.Found && hasCopyAfter(d.Path, s.Written.Add(standbyLagMax)) }
 	if newer == "" || !slices.ContainsFunc(disks, wasWrittenLater) {
 		return ""
@@ -125,10 +130,23 @@ func errOldStore(data, newerDisk, standbyAdvice string) error {
 }
 
 func errOldStandby(s *standby, newerDisk string, skipped []error) error {
+	if s.cut.Obstacle != nil {
+		return errors.New(errors.KindCorrupt, `the log of the standby %s is damaged. Nothing was changed.%s
+  %s
+  If the store or a pool disk with another standby exists, mount it, and give it with --data or --disk.
+  To go on with that loss, repeat this command with --accept-old-store.`,
+			escape.ShellWord(s.path), listOf(skipped), CutCost(s.cut))
+	}
 	return errors.New(errors.KindStale, `the standby %s had stopped: it was last changed at %s, and %s holds later data. Nothing was changed.%s
   If the store or a pool disk with a newer standby exists, mount it, and give it with --data or --disk.
   To go on without the newer files, repeat this command with --accept-old-store.`,
 		escape.ShellWord(s.path), timeText(s.Written), escape.ShellWord(newerDisk), listOf(skipped))
+}
+
+// CutCost says what the cut of a standby's log gives up.
+func CutCost(cut cutplan.Summary) string {
+	return fmt.Sprintf("The changes from %s to %s are lost (log entries %d to %d). A file that they changed may be old, "+
+		"new, a mix of both, or gone.", timeText(cut.Kept.Time), timeText(cut.Newest.Time), cut.Kept.Index+1, cut.Newest.Index)
 }
 
 // isUnread reports whether a disk is missing, or has stayed locked.

@@ -17,17 +17,23 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/disk"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/cutplan"
 	"dfs/internal/vocab/standbydir"
 )
 
-// standby is a whole standby that opens.
+// standby is a whole standby of which a store can be made.
 type standby struct {
 	*loneStore
 	path string
 	disk vault.Dir
+	flaw error           // why it does not open in place, or nil
+	cut  cutplan.Summary // only with a flaw
 }
 
 func (s *standby) stamp() slot.Stamp { return stampOf(s.state, s.Stored) }
+
+// needsRecovery reports whether the copy may not run without a recovery, even if the standby is old.
+func (s *standby) needsRecovery() bool { return s.flaw != nil || len(s.OtherVoters) > 0 }
 
 // disks returns the node's disks at the paths that the standby knows.
 func (s *standby) disks() (disks []storage.Location) {
@@ -74,16 +80,18 @@ func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []s
 		return nil, errNoStandby(opt.Data, causes)
 	}
 	newest := slices.MaxFunc(search.found, func(a, b *standby) int { return a.stamp().Compare(b.stamp()) })
-	return newest, newest.checkFits(current)
+	a.Flaw, a.Cut = newest.flaw, newest.cut
+	return newest, newest.checkFits(current, opt.AcceptOldStore)
 }
 
 // checkFits refuses a standby with which the node could not run alone. current may be nil.
-func (s *standby) checkFits(current *config.Config) error {
+func (s *standby) checkFits(current *config.Config, acceptsOld bool) error {
 	switch name := escape.ShellWord(s.path); {
-	case len(s.OtherVoters) > 0:
-		return errors.New(errors.KindInvalid, "by the standby %s, the cluster has other members (%s), and nothing was "+
-			"changed: they have the store, so see dfs join --help for --replace; if all are lost, see dfs salvage --help",
-			name, strings.Join(s.OtherVoters, ", "))
+	case len(s.OtherVoters) > 0 && !acceptsOld:
+		return errors.New(errors.KindInvalid, `by the standby %s, the cluster has other members (%s). Nothing was changed.
+  If one of them still has the store, see dfs join --help for --replace.
+  Only if all of them were removed or are lost, repeat this command with --accept-old-store. The standby was last changed at %s.`,
+			name, strings.Join(s.OtherVoters, ", "), timeText(s.Written))
 	case current == nil:
 	case current.ServerValue("id") != string(s.Node):
 		return errors.New(errors.KindForeign, "the standby %s belongs to node %s, but %s is of node %s, and nothing was "+
@@ -216,10 +224,19 @@ func inspectDisk(path string) (found []*standby, skipped []error) {
 }
 
 func inspectStandby(diskPath, path string) (*standby, error) {
-	state, stored, err := node.Inspect(path)
-	if err := cmp.Or(err, ReturnToOwner(path)); err != nil {
+	state, stored, flaw := node.Inspect(path)
+	if err := ReturnToOwner(path); err != nil && !isReadOnly(path) {
 		return nil, err
 	}
-	store, err := newLoneStore(state, stored, diskPath)
-	return &standby{loneStore: store, path: path, disk: vault.At(diskPath)}, err
+	found := node.Survey{State: state, Stored: stored}
+	if errors.Is(flaw, errors.KindBusy) {
+		return nil, flaw
+	} else if flaw != nil {
+		var err error
+		if found, err = node.SurveyStandby(path); err != nil {
+			return nil, err
+		}
+	}
+	store, err := newLoneStore(found.State, found.Stored, diskPath)
+	return &standby{loneStore: store, path: path, disk: vault.At(diskPath), flaw: flaw, cut: found.Cut}, err
 }

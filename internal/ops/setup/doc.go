@@ -19,8 +19,9 @@
 //
 //  1. The directory gets the mark "adopting". No node starts beside it.
 //  2. In an encrypted cluster, the directory becomes a vault.
-//  3. The standby's files are copied and synced.
-//  4. The copy is recovered as by dfs node recover, and gets its list of disks.
+//  3. The standby's files are copied and synced. A bad sector becomes zeros, which fail their checksum.
+//  4. A copy that does not open is mended (node.MendCopy). It is recovered as by dfs node recover, and gets its
+//     list of disks.
 //  5. The mark is removed. From here on the directory is a store like any other.
 //
 // If Adopt finds the mark and a standby that opens, it deletes what steps 2 to 4 have made, and starts over.

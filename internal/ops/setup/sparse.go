@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,7 +19,11 @@ import (
 	"dfs/internal/space/diskspace"
 )
 
-const copyBufferBytes = 1 << 20
+const (
+	copyBufferBytes = 1 << 20
+	// A file may have so many unreadable pages. With more, its disk is failing as a whole.
+	badPagesMax, pageBytes = 256, 4096
+)
 
 // allocatedBytes returns the space that some entries of dir take. It leaves out what it cannot read.
 func allocatedBytes(dir string, names []string) (bytes uint64) {
@@ -81,6 +86,7 @@ func copyData(ctx context.Context, in, out *os.File) error {
 		return err
 	}
 	buffer := make([]byte, min(info.Size(), copyBufferBytes))
+	source := skippingReader{file: in}
 	for at, end := int64(0), int64(0); ctx.Err() == nil; {
 		if at == end {
 			at, err = in.Seek(end, unix.SEEK_DATA)
@@ -94,7 +100,7 @@ func copyData(ctx context.Context, in, out *os.File) error {
 			}
 		}
 		part := buffer[:min(end-at, int64(len(buffer)))]
-		if _, err := in.ReadAt(part, at); err != nil {
+		if err := source.read(part, at); err != nil {
 			return err
 		}
 		if _, err := out.WriteAt(part, at); err != nil {
@@ -103,4 +109,29 @@ func copyData(ctx context.Context, in, out *os.File) error {
 		at += int64(len(part))
 	}
 	return ctx.Err()
+}
+
+// skippingReader reads zeros in place of a bad sector. All of a store has checksums, which then show what is lost.
+type skippingReader struct {
+	file     io.ReaderAt
+	badPages int
+}
+
+func (r *skippingReader) read(p []byte, at int64) error {
+	_, err := r.file.ReadAt(p, at)
+	if !stderrors.Is(err, unix.EIO) || r.badPages == badPagesMax {
+		return err
+	}
+	if len(p) <= pageBytes {
+		r.badPages++
+		clear(p)
+		return nil
+	}
+	for page := range slices.Chunk(p, pageBytes) {
+		if err := r.read(page, at); err != nil {
+			return err
+		}
+		at += pageBytes
+	}
+	return nil
 }
