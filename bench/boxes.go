@@ -73,6 +73,8 @@ var boxLoads = []boxLoad{
 	{"adopt", (*site).loseSSDAtRest, `^parity1-1-ssd$`, true},
 	{"seeks", (*site).loseSSDWithSeeks, `^parity1-1-hdd$`, true},
 	{"standby", (*site).compareWithoutStandby, `^parity1-1-hdd$`, true},
+	{"commits", (*site).compareCommits, `^parity1-1-hdd$`, true},
+	{"fastcommits", (*site).compareFastCommits, `^parity1-1-hdd$`, true},
 }
 
 func boxLoadNames() (names []string) {
@@ -128,13 +130,15 @@ func runBoxes(ctx context.Context, c config, machine string) error {
 	return errors.Join(append(failures, r.missedBoxBounds(), ctx.Err())...)
 }
 
+const hardDiskOperationsPerSecond = 150
+
 func startLayout(ctx context.Context, c config, layout string) (*site, error) {
 	parts := layoutName.FindStringSubmatch(layout)
 	boxes, _ := strconv.Atoi(parts[2]) // it is a digit
 	limits := lab.Limits{BytesPerSecond: boxDiskBytesPerSecond}
 	hardDisks, storeSize := parts[3] == "-hdd", ""
 	if hardDisks {
-		limits.OperationsPerSecond = 150
+		limits.OperationsPerSecond = hardDiskOperationsPerSecond
 		storeSize = "4G"
 	}
 	if parts[4] != "" {

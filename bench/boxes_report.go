@@ -65,8 +65,10 @@ var boxRowSpecs = []boxRow{
 	{"lostage", "age of the oldest change lost with the SSD", workload.Seconds},
 	{"importlost", "age of the oldest change lost with the SSD, at the end of an import of small files", workload.Seconds},
 	{"importlag", "the greatest lag that the status showed during that import", workload.Seconds},
-	{"standbysync", "synced 4 KiB writes, against no standby", unitTimes},
-	{"standbycreate", "creating small files, against no standby", unitTimes},
+	{"standbysync", "synced 4 KiB writes, against the faster of mergerfs and btrfs", unitTimes},
+	{"standbysync16", "the same with 16 writers", unitTimes},
+	{"fastsync", "synced writes with fast commits, against no standby", unitTimes},
+	{"standbycreate", "creating 200,000 small files, against no standby", unitTimes},
 	{"standbywrite", "a large write, against no standby", unitTimes},
 	{"adopt", "from a new SSD to a mount with 200,000 files, against cp -a of the standby", unitTimes},
 	{"importadopt", "the same after a power cut at the end of their import", unitTimes},
@@ -131,7 +133,7 @@ var boxParts = []struct {
 	layouts, rows []string
 }{
 	{"one box", figureList, []string{"parity1-1", "parity1-1-unequal", "parity1-1-hdd"},
-		[]string{"localwrite", "localread", "poolsize", "standbysync", "standbycreate", "standbywrite"}},
+		[]string{"localwrite", "localread", "poolsize", "standbysync", "standbysync16", "fastsync", "standbycreate", "standbywrite"}},
 	{"dead SSD", figureList, []string{"parity1-1-ssd", "parity1-1-hdd"},
 		[]string{"importlost", "adopt", "importadopt", "buildrate", "adoptrate", "buildmemory", "importmemory"}},
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},

@@ -197,6 +197,9 @@ func (s *site) loseSSDUnderWriter(f figures) error {
 		f["lostage"] = max(f["lostage"], age)
 	}
 	if err == nil {
+		err = s.administer("pool", "set", "--fast-commits") // so that the writer goes on beside a standby that hangs
+	}
+	if err == nil {
 		_, err = s.cutAndCompare(f, r, hangTime, true)
 	}
 	for i := 0; i < fillers && err == nil; i++ {
