@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/advice"
@@ -81,7 +80,7 @@ func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []str
 	if i := slices.IndexFunc(a.Disks, isUnread); i >= 0 && !opt.AcceptOldStore {
 		return "", nil, errUnreadDisk(from, a.Disks[i].Path, a.Skipped)
 	}
-	a.IsRecovered = a.NewerDisk == ""
+	a.IsRecovered = a.NewerDisk == "" || from.needsRecovery()
 	c := standbyCopy{from: from, to: vault.At(opt.Data), disks: a.Disks, isOld: !a.IsRecovered,
 		encryption: cmp.Or(from.roster.Encryption, EncryptionOf(current))}
 	if current != nil {
@@ -92,7 +91,7 @@ func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []str
 	}
 	opt.Copying(from.path, c.bytes)
 	store, err = c.run(ctx)
-	if err := cmp.Or(err, ReturnToOwner(opt.Data), ReturnToOwner(from.path)); err != nil {
+	if err := cmp.Or(err, ReturnToOwner(opt.Data)); err != nil {
 		return "", nil, errors.New(errors.KindOf(err), "%w\nthe standby is as it was; when the cause is fixed, repeat this "+
 			"command; if the standby's disk has read errors, use an image of it", err)
 	}
@@ -174,11 +173,7 @@ func (c *standbyCopy) prepare(allowUnencrypted bool) error {
 		return errors.New(errors.KindNoSpace, "the store needs at least %s, but %s has only %s free, and nothing was "+
 			"changed: mount a larger disk there", parse.SizeText(need), escape.ShellWord(c.to.Path), parse.SizeText(room))
 	}
-	_, incarnation, err := raftstore.Identity(c.from.path)
-	if err != nil {
-		return err
-	}
-	if c.encryption == nil || slices.Contains(c.encryption.Plain, incarnation) {
+	if c.encryption == nil || slices.Contains(c.encryption.Plain, c.from.Incarnation) {
 		c.state = vault.Plain
 		return nil
 	}
@@ -216,7 +211,7 @@ func (c *standbyCopy) run(ctx context.Context) (store string, _ error) {
 		return "", err
 	}
 	defer func() { _ = target.Close() }() // it was never written
-	source, err := lockfile.Lock(filepath.Join(c.from.path, lockFile), 0o600)
+	source, err := lockfile.Share(filepath.Join(c.from.path, lockFile))
 	if err != nil {
 		return "", err
 	}
@@ -225,6 +220,9 @@ func (c *standbyCopy) run(ctx context.Context) (store string, _ error) {
 		return "", err
 	}
 	if err := copyEntries(ctx, c.from.path, store, copiedEntries); err != nil {
+		return "", err
+	}
+	if err := node.MendCopy(store, c.from.Stored); err != nil {
 		return "", err
 	}
 	if !c.isOld {

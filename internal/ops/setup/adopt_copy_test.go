@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
@@ -123,12 +122,10 @@ func TestALoneNodeWithoutDataNamesAdopt(t *testing.T) {
 
 func TestOnlyAKnownPlainStoreStaysPlain(t *testing.T) {
 	from := &standby{loneStore: &loneStore{state: blockstore.NewState()}, path: t.TempDir()}
-	must(t, claimData(from.path, "a", false))
-	_, incarnation, err := raftstore.Identity(from.path)
-	must(t, err)
+	from.Incarnation = "2"
 	c := standbyCopy{from: from, to: vault.At(smalldisk.New(t, "128m")), encryption: &roster.Encryption{Plain: []string{"1"}}}
 	expect.Error(t, c.prepare(false), errors.KindNotSupported, vault.AdmitFlag)
-	c.encryption.Plain = []string{incarnation}
+	c.encryption.Plain = []string{from.Incarnation}
 	if err := c.prepare(false); err != nil || c.state != vault.Plain {
 		t.Errorf("the store is to be %s: %v", c.state, err)
 	}
