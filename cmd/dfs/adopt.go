@@ -163,7 +163,8 @@ func adoptionText(a *setup.Adoption, config string) string {
 	if a.NewerDisk != "" && a.IsRecovered {
 		text += "The pool disks may have newer files, which a clean dfs fsck frees. To keep them, first see: dfs salvage --help\n"
 	} else if a.NewerDisk != "" {
-		text += "The store is older than its pool disks. They keep the newer data until you run: dfs pool resume" + config + "\n"
+		text += "The store is older than its pool disks, so the files are read-only. The disks keep the newer data until " +
+			"you run: dfs pool resume --accept-old-store" + config + "\n"
 	}
 	if a.NeedsUpgrade {
 		text += "The store has the formats of an older release. Before you make a token, run: dfs upgrade finish" + config + "\n"
@@ -179,7 +180,7 @@ func setUpAgainText(a *setup.Adoption) string {
 	if a.Standby != "" && a.Resumed {
 		return `
 This machine keeps its keys and its configuration. Still to do:
-  mounts          dfs umount --force DIR, and mount again, on each machine
+  mounts          those of dfs setup start again by themselves; mount any others again
   backup jobs     dfs setup, or dfs backup job add for each job
   shares          restart each that runs on another machine
   storage nodes   restart each, if there are any

@@ -89,7 +89,7 @@ func TestDeadSSDWithOnlyThePassphrase(t *testing.T) {
 	a.Plug(t, a.Unplug(t, standbyDisk), standbyDisk) // locks it
 
 	a.run(typed(passphrase)+"dfs node adopt"+withStandbyDisk,
-		"(?s)from a standby.*last written.*disk1 is back.*keeps its keys.*mount again.*node a runs.*frees space again")
+		"(?s)from a standby.*last written.*disk1 is back.*keeps its keys.*mount any others again.*node a runs.*frees space again")
 	a.run("find "+store+" "+standbyDisk+" -name lost+found -prune -o ! -user dfs -print", "^$")
 	a.run("dfs ls --config /var/lib/login /", "large")
 	s.checkUnlocksWith(s.key)

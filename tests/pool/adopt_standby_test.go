@@ -109,7 +109,7 @@ func TestAdoptTakesTheNewestWholeStandby(t *testing.T) {
 		}
 
 		out := b.adopt(true, "standby +"+newest+"\n +last written +2.*dfs fsck.*warning: .*"+broken+
-			" does not open.*keeps its keys.*mount again.*backup job add", b.disk(0))
+			" does not open.*keeps its keys.*mount any others again.*backup job add", b.disk(0))
 		if strings.Contains(out, "old system disk") || strings.Contains(out, "MISSING") {
 			t.Error("the output names losses that have not happened")
 		}
