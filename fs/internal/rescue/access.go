@@ -97,6 +97,7 @@ type accessStep struct {
 	*AccessChange
 	gen         wal.Gen
 	ino         uint64
+	btime       layout.Time
 	mtime       layout.Time
 	lastRemoval wal.Gen // before it
 }
@@ -104,7 +105,8 @@ type accessStep struct {
 // Restriction is the lost changes to an inode's Access, if they took a right from somebody.
 type Restriction struct {
 	Ino    uint64      `json:"ino"`
-	Wider  []Access    `json:"wider"` // the states that the loss may have left, and that Wanted narrows
+	Btime  layout.Time `json:"btime,omitzero"` // tells the file from one with its number in another history
+	Wider  []Access    `json:"wider"`          // the states that the loss may have left, and that Wanted narrows
 	Wanted Access      `json:"wanted"`
 	Mtime  layout.Time `json:"mtime"` // at the last of these changes
 	// FollowsRemoval says that an earlier removal, move or truncation is lost too, anywhere in the tree.
@@ -116,8 +118,8 @@ func lostRestrictions(steps []accessStep, durable wal.Gen) (list []Restriction) 
 	all := map[uint64]Restriction{}
 	for _, s := range steps {
 		if s.gen > durable {
-			all[s.ino] = Restriction{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New, Mtime: s.mtime,
-				FollowsRemoval: s.lastRemoval > durable}
+			all[s.ino] = Restriction{Ino: s.ino, Wider: append(all[s.ino].Wider, s.Old), Wanted: s.New,
+				Btime: s.btime, Mtime: s.mtime, FollowsRemoval: s.lastRemoval > durable}
 		}
 	}
 	for _, ino := range slices.Sorted(maps.Keys(all)) {
@@ -136,7 +138,8 @@ func lostRestrictions(steps []accessStep, durable wal.Gen) (list []Restriction) 
 // A change may also grant rights, as a chown does. Those were meant for the contents that its user saw. For example,
 // `: >f; chown bob f` must not give bob the old text. So an inode with other contents only loses permission bits.
 func (n Restriction) Redo(in *layout.Inode, now Access) (a Access, isDue bool) {
-	if !slices.ContainsFunc(n.Wider, now.Equals) {
+	isAnotherFile := n.Btime != layout.Time{} && n.Btime != in.Btime
+	if isAnotherFile || !slices.ContainsFunc(n.Wider, now.Equals) {
 		return now, false
 	}
 	hasOtherContents := in.Mtime != n.Mtime

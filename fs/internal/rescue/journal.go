@@ -165,7 +165,7 @@ func (j *Journal) Note(gen wal.Gen, changes []Change, apply func()) {
 			j.changeCount++
 		}
 		if c.Access != nil && !c.Exempt {
-			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Mtime, j.lastRemoval})
+			j.access = append(j.access, accessStep{c.Access, gen, c.New.Ino, c.New.Btime, c.New.Mtime, j.lastRemoval})
 		}
 		if c.Unlinked != (Entry{}) || c.Truncates {
 			j.lastRemoval = gen
