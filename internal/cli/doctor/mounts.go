@@ -18,6 +18,12 @@ func checkMount(c check, s mountpoint.State) {
 		c.add(Warning, dead, "run dfs umount "+dir+", and mount again")
 	case s.Dead:
 		c.add(Problem, dead, "systemctl restart "+unit)
+	case s.Failure != nil:
+		again := "run systemctl restart " + unit
+		if s.Unit == "" {
+			again = "run dfs umount --force " + dir + ", and mount again"
+		}
+		c.add(Problem, fmt.Sprintf("the mount at %s does not work: %v", dir, s.Failure), "if dfs status finds the cluster, "+again)
 	case s.Stray != "" && s.Mounted:
 		c.add(Warning, stray+"; the mount hides them, and the next one will fail",
 			"systemctl stop "+unit+" && "+advice.MoveAside(s.Dir)+" && systemctl start "+unit)

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"syscall"
 	"testing"
 
 	"dfs/internal/ops/mountpoint"
@@ -12,6 +13,7 @@ func TestMounts(t *testing.T) {
 	want(t, OK, "is mounted", of(mountpoint.State{Point: p, Mounted: true}))
 	want(t, Problem, "'/no/a b' is not mounted", of(mountpoint.State{Point: p}))
 	want(t, Problem, "is dead", of(mountpoint.State{Point: p, Mounted: true, Dead: true}))
+	want(t, Problem, "does not work: input/output error", of(mountpoint.State{Point: p, Mounted: true, Failure: syscall.EIO}))
 	want(t, Problem, "mv -n '/no/a b' '/no/a b.old-1'", of(mountpoint.State{Point: p, Stray: "photos"}))
 	want(t, Warning, `"photos"; the mount hides`, of(mountpoint.State{Point: p, Mounted: true, Stray: "photos"}))
 	want(t, Warning, "programs can write", of(mountpoint.State{Point: p, Mounted: true, Writable: true}))

@@ -115,7 +115,8 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 		return
 	}
 	m := w.mountAt(dir)
-	works := m.Mounted && !m.Dead
+	isStranded := m.Failure != nil && w.cluster != nil // else it may only wait for the cluster
+	works := m.Mounted && !m.Dead && !isStranded
 	switch {
 	case m.Unit == "":
 		p.add(w.mountStep(dir, works))

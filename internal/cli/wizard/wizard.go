@@ -25,6 +25,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/cli/wizard/dialog"
+	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
 )
 
@@ -180,7 +181,11 @@ func (w *wizard) attempt(ctx context.Context, s step) error {
 // finish says what is left to the owner.
 func (w *wizard) finish(ctx context.Context, p *plan) *admin.Status {
 	if !w.isBox() && w.mountDir() != "" && fuse.Mounted(w.mountDir()) {
-		w.dialog.Say("The files are in " + escape.Line(w.mountDir()) + ".")
+		if err := mountpoint.TryFiles(w.mountDir()); err != nil {
+			w.dialog.Say(fmt.Sprintf("The mount at %s does not work (%v): run dfs doctor.", escape.Line(w.mountDir()), err))
+		} else {
+			w.dialog.Say("The files are in " + escape.Line(w.mountDir()) + ".")
+		}
 	}
 	for _, text := range append(p.chores, w.keyChores...) {
 		w.dialog.Say(text)

@@ -3,8 +3,10 @@ package mountpoint
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +18,9 @@ import (
 
 // probeWait bounds the question to a mount. A dead one fails at once.
 const probeWait = 2 * time.Second
+
+// filesWait bounds a call through a mount. It covers an election, and the flush of removals that statfs waits for.
+const filesWait = 8 * time.Second
 
 // attributeBytesMax is the size of the largest extended attribute.
 const attributeBytesMax = 64 << 10
@@ -36,28 +41,35 @@ type State struct {
 	Point
 	Mounted  bool
 	Dead     bool   // it is mounted, but the mount's process has ended
+	Failure  error  // of a mount that runs, but gives only errors
 	Stray    string // the name of one of the files in the bare directory
 	Writable bool   // the bare directory is not immutable
 	OnFence  OnFence
 }
 
 // Inspect describes the listed points, and those of this machine's other dfs mounts.
-func Inspect(listed []Point) (states []State) {
+func Inspect(listed []Point) []State {
 	points := slices.Clone(listed)
 	for _, line := range dfsLines("/proc/self/mounts") {
 		if !includes(points, line.Point) {
 			points = append(points, Point{Dir: line.Point, OnDemand: true})
 		}
 	}
-	for _, p := range points {
-		states = append(states, inspect(p))
+	states := make([]State, len(points))
+	var probes sync.WaitGroup // each may wait for the cluster
+	for i, p := range points {
+		probes.Go(func() { states[i] = inspect(p) })
 	}
+	probes.Wait()
 	return states
 }
 
 func inspect(p Point) State {
 	s := State{Point: p, Mounted: fuse.Mounted(p.Dir)}
 	s.OnFence, s.Dead = probe(p.Dir)
+	if s.Mounted && !s.Dead {
+		s.Failure = TryFiles(p.Dir)
+	}
 	if p.Unit == "" {
 		return s
 	}
@@ -86,6 +98,21 @@ func probe(dir string) (_ OnFence, dead bool) {
 		return onFenceIn(value, err), errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
 	case <-time.After(probeWait):
 		return Unknown, false
+	}
+}
+
+// TryFiles makes a call that needs the cluster. A refusal of this user is no failure.
+func TryFiles(dir string) error {
+	reply := make(chan error, 1)
+	go func() { reply <- unix.Statfs(dir, new(unix.Statfs_t)) }()
+	select {
+	case err := <-reply:
+		if errors.Is(err, os.ErrPermission) {
+			return nil
+		}
+		return err
+	case <-time.After(filesWait):
+		return fmt.Errorf("no reply within %v", filesWait)
 	}
 }
 
