@@ -24,7 +24,7 @@ type (
 	PoolLayoutUsage = poolreport.Layout
 	// PoolStandby is the standby of a lone voter's store.
 	PoolStandby = poolreport.Standby
-	// StandbyState is "off", "missing", "building", "following" or "stopped".
+	// StandbyState is "off", "missing", "building", "catching_up", "following" or "stopped".
 	StandbyState = poolreport.StandbyState
 )
 
@@ -115,7 +115,7 @@ func (c *Client) SetPoolLayout(ctx context.Context, l PoolLayout) (PoolForecast,
 
 // For dfs's own packages: SetPoolLayoutAcross is SetPoolLayout that also chooses the failure domains and the standby.
 func (c *Client) SetPoolLayoutAcross(ctx context.Context, l PoolLayout, spread pool.Spread) (PoolForecast, error) {
-	if spread.Standby != "" {
+	if spread.OfStandby() != (pool.Spread{}) {
 		return c.arrangeWithStandby(ctx, l, spread)
 	}
 	return c.arrange(ctx, l, spread)
@@ -154,9 +154,15 @@ func (c *Client) NarrowPool(ctx context.Context, delay time.Duration) (notes []s
 	return reply.GetNotes(), err
 }
 
-// ResumePool lets the pool free space again, after a recovery or after the collector has stopped. After
-// FaultOldStore, the disks then erase what the store does not know.
+// ResumePool lets the pool free space again, after a recovery or after the collector has stopped. It refuses after
+// FaultOldStore.
 func (c *Client) ResumePool(ctx context.Context) (notes []string, err error) {
+	return changePool(ctx, c, poolpb.PoolAdminClient.Resume, &poolpb.ResumeRequest{})
+}
+
+// AcceptOldStore is ResumePool that also ends FaultOldStore. The files become writable, and the disks permanently erase
+// the data that the store does not know, and a standby that is newer than the store.
+func (c *Client) AcceptOldStore(ctx context.Context) (notes []string, err error) {
 	return changePool(ctx, c, poolpb.PoolAdminClient.Resume, &poolpb.ResumeRequest{AcceptOldStore: true})
 }
 

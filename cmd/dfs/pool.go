@@ -15,18 +15,26 @@ func newPoolCommand() *cobra.Command {
 		Example: "  dfs pool enable --parity 1\n  dfs pool status"}
 	wait := leaderGroup(c)
 	c.AddCommand(newPoolEnableCommand(wait), newPoolSetCommand(wait), newPoolStatusCommand(wait), newPoolKeepCommand(wait),
-		newPoolNarrowCommand(wait),
-		operate(&cobra.Command{Use: "resume [CLUSTER]", Short: "let the pool free space again",
-			Long: `The pool frees nothing after dfs node recover, until dfs fsck passes, or once its collector has found a contradiction.
+		newPoolNarrowCommand(wait), newPoolResumeCommand(wait))
+	return c
+}
+
+func newPoolResumeCommand(wait *time.Duration) *cobra.Command {
+	c := &cobra.Command{Use: "resume [CLUSTER]", Short: "let the pool free space again",
+		Long: `The pool frees nothing after dfs node recover, until dfs fsck passes, or once its collector has found a contradiction.
 Run dfs fsck and dfs pool status --lost first. This command accepts the losses that they report.
 
-The pool also erases nothing while its disks hold data that the store does not know. If a newer store exists, put it
-back instead: this command erases that data permanently.`,
-			Example: "  dfs fsck && dfs pool resume",
-		}, 0, wait, func(ctx context.Context, o *operator) error {
-			return o.changed("the pool frees space")(o.client.ResumePool(ctx))
-		}))
-	return c
+The files are read-only while the pool's disks hold data that the store does not know. If a newer store or standby
+exists, take that instead: --accept-old-store permanently erases that data, and a newer standby.`,
+		Example: "  dfs fsck && dfs pool resume"}
+	accepts := c.Flags().Bool("accept-old-store", false, "go on with a store that is older than the pool's disks")
+	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		resume := o.client.ResumePool
+		if *accepts {
+			resume = o.client.AcceptOldStore
+		}
+		return o.changed("the pool frees space")(resume(ctx))
+	})
 }
 
 func newPoolNarrowCommand(wait *time.Duration) *cobra.Command {

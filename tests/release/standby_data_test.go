@@ -203,7 +203,7 @@ func TestOpensReleasedOldStore(t *testing.T) {
 	must(t, os.Rename(s.path("newer/data"), s.path("a/data")))
 	s.startLoneBox()
 	s.waitOldStore() // the disks have the other store's mark
-	s.runAll("pool resume", "pool status --wait-idle")
+	s.runAll("pool resume --accept-old-store", "pool status --wait-idle")
 	s.checkPooledTree(tree)
 	s.checkShardsAreWhole(len(loneDisks))
 }

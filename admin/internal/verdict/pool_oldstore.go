@@ -27,11 +27,12 @@ func oldStore(f *Figures) []Warning {
 			fault.Cause += fmt.Sprintf(" (first found on %s of node %s)", escape.ShellWord(n.Disks[i].Path), n.ID)
 		}
 	}
+	fault.Cause += ", so the files are read-only"
 	return []Warning{fault}
 }
 
 func (p pool) oldStoreRemedy() string {
-	goOn := "run " + p.dfs.Line("pool resume")
+	goOn := "run " + p.dfs.Line("pool resume --accept-old-store")
 	if !p.Enabled {
 		goOn = "enable the pool again, and " + goOn
 	}
@@ -40,7 +41,7 @@ func (p pool) oldStoreRemedy() string {
 		remedy += "if a pool disk has a newer standby, stop the node, move the store aside, and take the standby " +
 			"with dfs node adopt; "
 	}
-	remedy += "to go on with this store, " + goOn + ", which erases that data permanently"
+	remedy += "to go on with this store, " + goOn + ", which makes the files writable again, and erases that data and any newer standby permanently"
 	if nodes := p.unguardedNodes(); len(nodes) > 0 {
 		return fmt.Sprintf("upgrade the nodes whose release would not keep that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
 	}

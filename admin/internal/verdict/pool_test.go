@@ -82,7 +82,8 @@ var poolVerdictCases = map[string]struct {
 		p.Safety = report.Safety{Survives: 2, Recovered: true, NewerDisk: "db", LostBytes: 1}
 		p.Nodes[1].Disks[0].EraseProblem = report.OldStore
 	}, `^degraded: CRITICAL: the pool's disks hold data that this store does not know \(first found on ` +
-		`'/my disk' of node b\); 1 B of file data is lost; 1 more may fail\. Next: if a newer store exists.*dfs pool resume.*permanently$`},
+		`'/my disk' of node b\), so the files are read-only; 1 B of file data is lost; 1 more may fail\. ` +
+		`Next: if a newer store exists.*dfs pool resume --accept-old-store.*newer standby permanently$`},
 	"an old store and an older node": {func(p *pooledCluster) {
 		p.Safety.Recovered, p.Safety.NewerDisk, p.Nodes[3].MissesOldStore = true, "db", true
 	}, `Next: upgrade the nodes whose release would not keep that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},

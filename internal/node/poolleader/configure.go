@@ -40,6 +40,9 @@ func (s adminService) change(ctx context.Context,
 	}
 	defer chans.Wake(t.wake)
 	notes, err := command(t)
+	if err == nil && t.Standbys != nil {
+		err = t.Standbys.Await(ctx) // changes of the pool's table do not wait by themselves
+	}
 	return &poolpb.ChangeResponse{Notes: notes}, err
 }
 
@@ -238,10 +241,11 @@ func (s adminService) Resume(ctx context.Context, in *poolpb.ResumeRequest) (*po
 		var notes []string
 		if tab.StoreIsOld() {
 			if !in.AcceptOldStore {
-				return nil, errors.New(errors.KindInvalid, "the pool stays stopped, because %s; see dfs status, "+
-					"with a dfs newer than 0.7", report.OldStore)
+				return nil, errors.New(errors.KindInvalid, "nothing was changed, because %s; see dfs status. "+
+					"With --accept-old-store, this command permanently erases that data, and any standby that is newer "+
+					"than the store", report.OldStore)
 			}
-			notes = []string{"the data that this store does not know will now be erased"}
+			notes = []string{"the files are writable again, and the data that this store does not know will now be erased"}
 		}
 		t.collector.Resume()
 		return notes, t.Propose(ctx, table.Resume{})
