@@ -60,7 +60,9 @@ func (ss *session) redoRestrictions(ctx context.Context) error {
 			return nil
 		})
 	}
-	if err := g.Wait(); err != nil {
+	if err := g.Wait(); errors.Is(err, errors.KindReadOnly) {
+		return nil // awaitUnsent tries again
+	} else if err != nil {
 		return err
 	}
 	ss.s.rescuer.ForgetRestrictions(len(restrictions))

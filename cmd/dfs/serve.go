@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	stderrors "errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/net/history"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/serve"
 	"dfs/posixclient"
@@ -49,6 +51,7 @@ type share struct {
 	accounts *serve.Accounts
 	listener net.Listener
 	log      *slog.Logger
+	end      context.CancelCauseFunc // stops the protocol, after history.ErrOther
 }
 
 // command makes a subcommand. check runs before anything is opened, and run serves until its context ends.
@@ -129,6 +132,8 @@ func isLocal(listen string) bool {
 func (s *share) exposed() bool { return !s.insecure && !isLocal(s.listen) }
 
 func (s *share) open(ctx context.Context, run func(context.Context) error) (err error) {
+	ctx, s.end = context.WithCancelCause(ctx)
+	defer s.end(nil)
 	connect := s.openFiles
 	if s.withAccounts {
 		connect = s.openAccounts
@@ -143,12 +148,16 @@ func (s *share) open(ctx context.Context, run func(context.Context) error) (err 
 	}
 	defer func() { _ = s.listener.Close() }()
 	gcpace.ForShare()
-	return run(ctx)
+	err = run(ctx)
+	if stderrors.Is(context.Cause(ctx), history.ErrOther) {
+		return fmt.Errorf("the share has ended, because %w; start it again", history.ErrOther)
+	}
+	return err
 }
 
 // connOptions are those of a share without accounts.
 func (s *share) connOptions() fileconn.Options {
-	return fileconn.Options{Ticket: fileconn.NoTicket, Allow: s.allow}
+	return fileconn.Options{Ticket: fileconn.NoTicket, Allow: s.allow, Ended: s.end}
 }
 
 // openFiles sets s.files, which also renews the certificate of s.target.

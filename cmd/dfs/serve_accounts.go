@@ -112,6 +112,7 @@ func (s *share) openAccounts(ctx context.Context) (closeAccounts func() error, e
 	if s.accounts, err = serve.OpenAccounts(ctx, s.target, s.wait, s.allow, s.log); err != nil {
 		return nil, err
 	}
+	s.accounts.Ended = s.end
 	unfollow := s.target.Follow() // renews the certificate of all connections
 	return func() error {
 		s.accounts.Close()

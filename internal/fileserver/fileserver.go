@@ -15,11 +15,11 @@ import (
 	"dfs/fs"
 	"dfs/fuse"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/retry"
 	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/history"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/fsparts"
@@ -28,9 +28,6 @@ import (
 	"dfs/lockserver/lockrpc"
 	"dfs/wal"
 )
-
-// reopenPause is the pause between attempts to open a new session after one was lost.
-const reopenPause = 500 * time.Millisecond
 
 // closeWait bounds the end of a session that nobody waits for any more.
 const closeWait = 20 * time.Second
@@ -64,9 +61,11 @@ type Options struct {
 	MayBeAbsent bool
 	// Unsent allows SaveUnsent, and may be nil. It needs MayBeAbsent.
 	Unsent *away.UnsentOptions
-	// Fenced, if set, forbids a second session. When the first one is lost, the file server refuses all further calls,
-	// and then calls Fenced with the cause. An expired lease alone loses no session that may be absent.
-	Fenced func(cause error)
+	// HasOneSession forbids a second session. An expired lease alone loses no session that may be absent.
+	HasOneSession bool
+	// Ended is called when no session may follow a lost one: with HasOneSession, or after history.ErrOther. The file
+	// server refuses all calls by then. It may be nil.
+	Ended func(cause error)
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock func() time.Duration
 
@@ -86,6 +85,7 @@ type FileServer struct {
 	views   *snapview.Pool
 	pool    *poolrpc.Client
 	checks  *selfcheckrpc.Sender
+	history history.Tracker
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -94,7 +94,7 @@ type FileServer struct {
 
 	file        *sessionFile     // nil: none
 	predecessor away.Predecessor // of the next session; only Open and then heal use it
-	isFenced    bool             // see Options.Fenced; Close reads it when heal has ended
+	isFenced    bool             // see Options.Ended; Close reads it when heal has ended
 
 	counters atomic.Pointer[func() lockstate.Counters] // see SetCounters
 
@@ -111,6 +111,9 @@ type backend struct {
 	store  *blockrpc.Client
 	log    *wal.Writer
 	end    func() // abandon, but in tests
+
+	history *history.Tracker
+	written atomic.Pointer[blockrpc.Client] // store, for the clerk, which runs before that exists
 }
 
 // holder is the file server as one session's clerk sees it: what that clerk still does when the session is over must not
@@ -185,7 +188,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
-	equipment := fsparts.Equipment{Link: cl.Link(), Failed: f.checks.Report}
+	equipment := fsparts.Equipment{Link: cl.Link(), Failed: f.checks.Report, Writable: f.history.Writable}
 	if opt.MayBeAbsent {
 		host, _ := os.Hostname() // it only labels the folders
 		equipment.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
@@ -243,7 +246,7 @@ func (f *FileServer) current() *backend {
 
 // attach opens a session and gives it to the file server.
 func (f *FileServer) attach(ctx context.Context) error {
-	be, err := openBackend(ctx, f.cluster, f.Server, f.opt, f.predecessor)
+	be, err := openBackend(ctx, f.cluster, f.Server, f.opt, f.predecessor, &f.history)
 	if err != nil {
 		return err
 	}
@@ -265,11 +268,13 @@ func (f *FileServer) attach(ctx context.Context) error {
 
 // openBackend opens a session whose locks s holds. After an error nothing is left open.
 func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Options,
-	predecessor away.Predecessor) (_ *backend, err error) {
-	b := &backend{holder: &holder{Holder: s}}
+	predecessor away.Predecessor, seen *history.Tracker) (_ *backend, err error) {
+	b := &backend{holder: &holder{Holder: s}, history: seen}
 	b.end = b.abandon
-	b.clerk, err = lockrpc.New(cl, lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock,
-		LocksMax: opt.LocksMax, Logger: opt.Logger})
+	locks := lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, LocksMax: opt.LocksMax,
+		Logger: opt.Logger}
+	locks.SetAdmit(b.admit)
+	b.clerk, err = lockrpc.New(cl, locks)
 	if err != nil {
 		return nil, err
 	}
@@ -289,6 +294,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 	if err != nil {
 		return nil, err
 	}
+	b.written.Store(b.store)
 	b.log, err = wal.NewWriter(b.store, wal.Options{PendingBytesMax: opt.PendingBytesMax, IdleFlush: idleFlush})
 	if err != nil {
 		b.store.Close()
@@ -300,81 +306,6 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 }
 
 func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }
-
-// heal opens a new session whenever the last one was lost, unless Options.Fenced forbids that.
-func (f *FileServer) heal() {
-	if f.opt.Fenced != nil {
-		f.stayFenced()
-		return
-	}
-	h := healer{lost: f.lost, live: f.Live, leave: f.leaveCurrent, attach: f.attach, log: f.opt.Logger}
-	h.run(f.ctx)
-}
-
-// stayFenced waits for the loss of the session, and then fails the calls that would wait for the next one.
-func (f *FileServer) stayFenced() {
-	select {
-	case <-f.ctx.Done():
-	case cause := <-f.lost:
-		_ = f.Server.Close(f.ctx) // without a session it has nothing to flush, and cannot fail
-		f.isFenced = true
-		f.opt.Fenced(cause)
-	}
-}
-
-// leaveCurrent abandons the session that has ended, which becomes the next one's predecessor.
-func (f *FileServer) leaveCurrent() {
-	b := f.current()
-	if clerk := b.clerk.ForFileServer().Away(); clerk != nil {
-		f.predecessor = clerk.AsPredecessor()
-	}
-	f.leave(b)
-}
-
-// healer replaces sessions that were lost. leave gives the present one up and does not wait for anything, attach opens the next.
-type healer struct {
-	lost   <-chan error
-	live   func() bool
-	leave  func()
-	attach func(ctx context.Context) error
-	log    *slog.Logger
-}
-
-func (h *healer) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case cause := <-h.lost:
-			if h.live() { // said of a session that was lost while it was being opened: another has come since
-				continue
-			}
-			h.log.Info("the session has ended; opening a new one", "cause", cause)
-		}
-		h.leave()
-		if !h.reopen(ctx) {
-			return
-		}
-	}
-}
-
-// reopen opens a session, trying until ctx ends.
-func (h *healer) reopen(ctx context.Context) bool {
-	for {
-		err := h.attach(ctx)
-		if err == nil {
-			h.log.Info("a new session is open")
-			return true
-		}
-		if ctx.Err() != nil {
-			return false
-		}
-		h.log.Warn("could not open a new session; retrying", "error", err)
-		if retry.Sleep(ctx, reopenPause) != nil {
-			return false
-		}
-	}
-}
 
 // leave abandons a session that is over, in the background: its clerk may be in the midst of dropping what the kernel has, which waits for
 // requests that wait for the next session.

@@ -128,7 +128,8 @@ func TestStayFenced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cause, reported := errors.Of(errors.KindSessionEnded), make(chan error, 1)
 		f := &FileServer{ctx: t.Context(), lost: make(chan error, 1), Server: expect.Value(fs.New(fs.Options{QuorumWait: -1}))}
-		f.opt.Fenced = func(cause error) { reported <- cause }
+		f.opt.HasOneSession = true
+		f.opt.Ended = func(cause error) { reported <- cause }
 		call := make(chan error, 1)
 		go func() {
 			_, err := f.GetAttr(t.Context(), &fs.Caller{}, fs.RootIno)

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/client/selfcheckrpc"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/history"
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/vocab/away"
@@ -73,11 +74,12 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	}
 	checks := selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
 	defer checks.Close()
-	opt.job.Failed = checks.Report
+	var seen history.Tracker
+	opt.job.Failed, opt.job.Writable = checks.Report, seen.Writable
 	server.Equip(opt.job)
 	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
-	be, err := openBackend(opening, cl, server, opt, away.Predecessor{})
+	be, err := openBackend(opening, cl, server, opt, away.Predecessor{}, &seen)
 	if err != nil {
 		return 0, err
 	}

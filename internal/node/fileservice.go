@@ -33,6 +33,7 @@ func newFileService(opt *Options, cl *cluster.Cluster) *fileService {
 		Node:        string(opt.ID),
 		SessionFile: filepath.Join(opt.Data, "session.json"),
 		FS:          fs.Options{CacheBytes: opt.CacheBytes, Now: opt.Host.Now},
+		Ended:       opt.Fatal,
 		Logger:      opt.Logger,
 	}}
 	s.rpc = filerpc.NewServer(filerpc.Options{Node: string(opt.ID), Open: s.open, Identity: opt.Identity,

@@ -135,6 +135,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	}
 	g.locks.Leader = g.locks.ForNode()
 	options.SetReservations(reservations.New(g.replica, g.locks, g.log))
+	options.Replica = g.guardHistory(server)
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err

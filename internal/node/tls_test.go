@@ -175,12 +175,13 @@ var forbidden = map[pki.Role]func(method string) bool{
 	pki.RoleMount: func(m string) bool {
 		return !hasAny(m, ".BlockStore/", ".Lock/", ".Feed/", ".Files/", ".Visitors/Check", "/RecordFailedCheck") && !isStatusCall(m) &&
 			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room") &&
-			!hasAny(m, ".ChunkMap/Diff")
+			!hasAny(m, ".ChunkMap/Diff", ".History/")
 	},
-	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check") },
+	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check", ".History/") },
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
 	pki.RoleShare: func(m string) bool {
-		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded")
+		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded",
+			".History/")
 	},
 	pki.RoleStorage: func(m string) bool {
 		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster", ".DiskKeys/", "/RecordFailedCheck")

@@ -21,6 +21,7 @@ import (
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/net/history"
 	"dfs/internal/wire/accountpb"
 	"dfs/posixclient"
 )
@@ -44,6 +45,9 @@ var ErrWrongLogin = stderrors.New("wrong user or password")
 // Accounts logs the users of a share in. It keeps one connection to the cluster for each account, until the account is
 // changed or removed. It is safe for concurrent use.
 type Accounts struct {
+	// Ended learns of history.ErrOther, after which no login works. It may be set before the first login.
+	Ended func(cause error)
+
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	target  *config.Target
@@ -138,6 +142,9 @@ func (a *Accounts) guess(ctx context.Context, from netip.Addr, password string, 
 		grant, failure = check()
 		return failure == nil, nil
 	})
+	if isRecovered := errors.Is(failure, errors.KindForeign); isRecovered && a.Ended != nil {
+		a.Ended(history.ErrOther)
+	}
 	if err := cmp.Or(err, loginError(failure)); err != nil {
 		return nil, err
 	}
@@ -227,7 +234,7 @@ func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login,
 	defer context.AfterFunc(ctx, cancel)()
 	target := &config.Target{Addrs: a.addresses(), Dial: a.target.Dial} // without Config: the share renews the certificate
 	files, err := posixclient.Options{Umask: accountUmask, Wait: a.leader.Wait}.Dial(dialing, target,
-		fileconn.Options{Ticket: grant.GetTicket(), Allow: a.allow, Name: "share of " + grant.GetName()})
+		fileconn.Options{Ticket: grant.GetTicket(), Allow: a.allow, Name: "share of " + grant.GetName(), Ended: a.Ended})
 	if err != nil {
 		return nil, loginError(err) // the account may have changed since the grant
 	}

@@ -26,12 +26,20 @@ type Options struct {
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock  func() time.Duration
 	Logger *slog.Logger
+
+	admit admitFunc // may be nil
 }
+
+// admitFunc takes the outcome of opening a stream, and returns the one that counts. ctx ends with the stream.
+type admitFunc = func(ctx context.Context, leader *grpc.ClientConn, err error) error
+
+// For dfs's own packages: SetAdmit lets f refuse each stream before its hello. KindSessionEnded ends the session.
+func (o *Options) SetAdmit(f admitFunc) { o.admit = f }
 
 // New makes a clerk of the cluster's lock service, without opening its session: its holder
 // and its OnEpoch can still be set, then Start.
 func New(c *cluster.Cluster, o Options) (*lockserver.SessionClerk, error) {
-	clerk, err := lockserver.NewClerk(transport{c}, lockserver.ClerkOptions{
+	clerk, err := lockserver.NewClerk(transport{c, o.admit}, lockserver.ClerkOptions{
 		Name: o.Name, TTL: o.TTL, Holder: o.Holder, OnEpoch: o.OnEpoch, LocksMax: o.LocksMax, Clock: o.Clock, Logger: o.Logger,
 	})
 	if err == nil {
@@ -55,23 +63,32 @@ func Open(ctx context.Context, c *cluster.Cluster, o Options) (*lockserver.Sessi
 }
 
 // transport opens streams to whom the cluster takes for the leader.
-type transport struct{ c *cluster.Cluster }
+type transport struct {
+	c     *cluster.Cluster
+	admit admitFunc
+}
 
 var _ lockserver.Transport = transport{}
 
 func (t transport) Dial(ctx context.Context) (lockserver.ClientStream, error) {
 	conn, l, err := t.c.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithCancel(ctx)
-	stream, err := lockpb.NewLockClient(conn).Session(ctx)
-	if err != nil {
-		cancel()
-		t.c.Failed(l.Address, err)
-		return nil, err
+	stream := &clientStream{cancel: cancel, c: t.c, addr: l.Address}
+	if err == nil {
+		stream.BidiStreamingClient, err = lockpb.NewLockClient(conn).Session(ctx)
 	}
-	return &clientStream{BidiStreamingClient: stream, cancel: cancel, c: t.c, addr: l.Address}, nil
+	if t.admit != nil { // second, so that a restart of the node in between breaks the stream
+		err = t.admit(ctx, conn, err)
+	}
+	switch {
+	case err == nil:
+		return stream, nil
+	case conn == nil:
+		cancel()
+	default:
+		stream.Close(err)
+	}
+	return nil, err
 }
 
 type clientStream struct {
@@ -130,5 +147,5 @@ func (s *clientStream) Close(why error) {
 
 // EndDead ends the session of a process that is known to be dead; see lockserver.EndDead.
 func EndDead(ctx context.Context, c *cluster.Cluster, session blockstore.Session) error {
-	return lockserver.EndDead(ctx, transport{c}, session)
+	return lockserver.EndDead(ctx, transport{c: c}, session)
 }

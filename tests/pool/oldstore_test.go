@@ -96,8 +96,7 @@ func TestARolledBackStoreDestroysNoNewerFile(t *testing.T) {
 		right = s.takeImage(a.Data)
 		s.putBack(old)
 	})
-	s.writeSeries("later", 1, 20*mib)
-	s.remove("older0")
+	s.checkReadOnly(s.mount, "older0")
 	s.verify("on the old store")
 	if code, out := s.Exit("status", "--check"); code != 4 || !strings.Contains(out, unknownData) {
 		t.Errorf("status exits with %d:\n%s", code, out)
@@ -153,6 +152,7 @@ func TestAdoptRefusesAnOldStore(t *testing.T) {
 func TestAStoreFromBeforeItsPoolIsOld(t *testing.T) {
 	tier.Long(t)
 	s, a := newErasingBox(t)
+	s.write("oldest", 1)
 	var old, right image
 	s.reboot(func() { old = s.takeImage(a.Data) })
 	s.Run(strings.Fields(enableOnOneBox + " --store-is-mirrored")...)
@@ -163,7 +163,7 @@ func TestAStoreFromBeforeItsPoolIsOld(t *testing.T) {
 	})
 	expect.Match(t, "enable the pool again", s.advice(admin.FaultOldStore).Next)
 	s.Run(strings.Fields(enableOnOneBox + " --store-is-mirrored")...)
-	s.writeSeries("later", 4, mib)
+	s.checkReadOnly(s.mount, "oldest")
 	s.advice(admin.FaultOldStore)
 	s.reboot(func() { s.putBack(right) })
 	s.verify("on the right store")
@@ -181,7 +181,7 @@ func TestThreeBoxesStartFromOldImages(t *testing.T) {
 		right = s.takeImage(s.stores()...)
 		s.putBack(old)
 	})
-	s.writeSeries("later", 1, 20*mib)
+	s.checkReadOnly(s.mount, "older0")
 	s.advice(admin.FaultOldStore)
 	s.reboot(func() { s.putBack(right) })
 	s.verify("on the right stores")

@@ -27,7 +27,9 @@ func oldStore(f *Figures) []Warning {
 			fault.Cause += fmt.Sprintf(" (first found on %s of node %s)", escape.ShellWord(n.Disks[i].Path), n.ID)
 		}
 	}
-	fault.Cause += ", so the files are read-only"
+	if !p.MissesOldStore {
+		fault.Cause += ", so the files are read-only"
+	}
 	return []Warning{fault}
 }
 

@@ -37,6 +37,8 @@ var (
 	status = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleMonitor, pki.RoleStorage}}
 	// files is for the file service, which confines a client to its ids and its subtree.
 	files = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient}}
+	// fileClients is for what every client of the files needs, also a share with accounts.
+	fileClients = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleMount, pki.RoleClient, pki.RoleShare}}
 	// logins is for a share with accounts. Its file calls have the role client once their ticket is verified.
 	logins = rule{roles: []pki.Role{pki.RoleAdmin, pki.RoleShare}}
 	// blocks is for what a file server needs. Such a call may change only blocks and the caller's own session.
@@ -52,7 +54,8 @@ var (
 
 // table has the rule of each gRPC method. A method without a row is refused.
 var table = map[string]rule{
-	clusterpb.Cluster_Info_FullMethodName: everyone,
+	clusterpb.Cluster_Info_FullMethodName:    everyone,
+	clusterpb.History_Confirm_FullMethodName: fileClients,
 
 	linkpb.Links_Echo_FullMethodName:  status,
 	linkpb.Links_Check_FullMethodName: status,

@@ -24,7 +24,8 @@ func TestAShareMayOnlyCheckLogins(t *testing.T) {
 		}
 	}
 	slices.Sort(allowed)
-	want := []string{"Accounts.ChangeOwnPassword", "Accounts.FindEnded", "Accounts.LogIn", "Cluster.Info", "Enrolment.Renew"}
+	want := []string{"Accounts.ChangeOwnPassword", "Accounts.FindEnded", "Accounts.LogIn", "Cluster.Info", "Enrolment.Renew",
+		"History.Confirm"}
 	if !slices.Equal(allowed, want) {
 		t.Errorf("a share may call %q", allowed)
 	}

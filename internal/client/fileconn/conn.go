@@ -11,6 +11,8 @@
 //
 // The other nodes are those that were dialled, and the members as the node in use last listed them (members.go).
 //
+// A connection belongs to one history of the store (package history). In another one, all its calls fail.
+//
 // File locks live on one node. If the connection to it breaks, the client returns there if it can (detour.go).
 package fileconn
 
@@ -29,6 +31,7 @@ import (
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/history"
 	"dfs/internal/net/link"
 	"dfs/internal/wire/filepb"
 )
@@ -53,6 +56,8 @@ type Conn struct {
 
 	session session
 	proofs  proofs
+	history history.Tracker
+	ended   sync.Once // calls Options.Ended
 
 	lockWaits chan struct{} // a token for each call that waits for a file lock on a node
 
@@ -155,11 +160,24 @@ func (c *Conn) belongs(ctx context.Context, a *Attachment) error {
 	return c.learnMembers(ctx, a)
 }
 
+// join refuses a node whose store is of another history.
+func (c *Conn) join(ctx, life context.Context, a *Attachment) error {
+	ctx, cancel := context.WithTimeout(ctx, attachWait+c.link.Slack())
+	defer cancel()
+	return c.history.Join(ctx, life, a.CC)
+}
+
 // ID is the client's secret name, 16 random bytes.
 func (c *Conn) ID() []byte { return c.id }
 
 // Live returns the attachment in use, nil if there is none.
 func (c *Conn) Live() (*Attachment, error) {
+	if err := c.history.Err(); err != nil {
+		if c.opt.Ended != nil {
+			c.ended.Do(func() { c.opt.Ended(err) })
+		}
+		return nil, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -194,6 +212,9 @@ func (c *Conn) Get(ctx context.Context) (*Attachment, error) {
 		a, err := c.attachAny(search)
 		if err == nil {
 			return c.use(a)
+		}
+		if c.history.Err() != nil {
+			return c.Live()
 		}
 		if errors.Is(err, errors.KindForeign) || c.opt.isTicketRefused(err) {
 			return nil, err
@@ -263,6 +284,9 @@ func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWa
 	}
 	if got.err == nil {
 		got.err = c.belongs(ctx, a)
+	}
+	if got.err == nil {
+		got.err = c.join(ctx, life, a)
 	}
 	if got.err != nil {
 		a.close()

@@ -364,7 +364,7 @@ func (c *Conn) follow(a *Attachment) {
 func (c *Conn) needsOther(a *Attachment) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.closed && (c.current == nil || c.current == a) && (len(c.opens) > 0 || c.detour != nil)
+	return !c.closed && c.history.Err() == nil && (c.current == nil || c.current == a) && (len(c.opens) > 0 || c.detour != nil)
 }
 
 // reopenAll opens on the node of a what is open and is not so there.

@@ -22,6 +22,7 @@ type Options struct {
 	Allow          Privileges
 	Name           string               // what operators see instead of the client's address; may be ""
 	MembersChanged func(addrs []string) // is called with each new list of the members; may be nil
+	Ended          func(cause error)    // is called once, when calls begin to fail with history.ErrOther; may be nil
 	// BeforeChange may refuse each attempt of a change. through is the change's file, or nil. It may be nil.
 	BeforeChange func(ctx context.Context, a *Attachment, through *Open) error
 }

@@ -39,6 +39,7 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 	var said []string
 	var refusal refusedError
 	var ended error
+	strangers := 0
 	nodes := len(c.addrs())
 	for turn := 0; turn < nodes || search.Pending() > 0; turn++ {
 		var deadline time.Time
@@ -54,7 +55,9 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 		case !ok:
 		case got.err != nil:
 			said = append(said, got.err.Error())
-			stderrors.As(got.err, &refusal)
+			if !stderrors.As(got.err, &refusal) && errors.Is(got.err, errors.KindForeign) {
+				strangers++
+			}
 			if c.opt.isTicketRefused(got.err) {
 				ended = got.err
 			}
@@ -66,6 +69,9 @@ func (c *Conn) attachAny(ctx context.Context) (*Attachment, error) {
 			})
 			return got.a, nil
 		}
+	}
+	if strangers == nodes {
+		c.history.NoteOtherCluster()
 	}
 	if final := cmp.Or(refusal.error, ended); final != nil && !c.attachedBefore() {
 		return nil, final

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/progress"
+	"dfs/internal/net/history"
 	"dfs/internal/vocab/away"
 )
 
@@ -45,7 +46,7 @@ func (c Config) CheckEndOnFence() error {
 type endRequests struct {
 	stuck    chan struct{} // closed when the mount has aborted its connection
 	shutdown chan struct{} // closed when the helper of umount(8) asks for the end
-	fenced   chan error    // with EndOnFence, why the session was lost; the file server refuses all calls already
+	fenced   chan error    // why no session may follow the lost one; all calls are refused already
 }
 
 // ending is the one way in which a mount ends, whatever the cause.
@@ -79,8 +80,11 @@ func (m *Mount) Wait(ctx context.Context) error {
 	case <-m.requests.shutdown:
 		hurry()
 	case e.fence = <-m.requests.fenced:
-		m.log.Error("the cluster has ended this mount's session, so the option end-on-fence ends the mount; "+
-			"every access fails until you stop its programs and mount again",
+		reason := "the cluster has ended this mount's session, so the option end-on-fence ends the mount"
+		if stderrors.Is(e.fence, history.ErrOther) {
+			reason = "the cluster's store was rolled back or replaced, so the mount ends"
+		}
+		m.log.Error(reason+"; every access fails until you stop its programs and mount again",
 			"dir", m.kernel.Dir(), "cause", e.fence, "next", "dfs umount "+escape.ShellWord(m.kernel.Dir()))
 	case <-ctx.Done():
 		e.isAttached = true
@@ -99,7 +103,11 @@ func (m *Mount) Wait(ctx context.Context) error {
 
 func (e *ending) run() error {
 	if e.fence != nil { // nothing can be sent. The dead mount stays, so that no program writes to the directory below
-		return errors.New(errors.KindIO, "%w", stderrors.Join(errFenced, unsentError(e.fs.SaveUnsent()), e.closeSession()))
+		reason := errFenced
+		if stderrors.Is(e.fence, history.ErrOther) {
+			reason = fmt.Errorf("the mount has ended, because %w", history.ErrOther)
+		}
+		return errors.New(errors.KindIO, "%w", stderrors.Join(reason, unsentError(e.fs.SaveUnsent()), e.closeSession()))
 	}
 	unflushed := e.send()
 	if unflushed == nil && e.isAttached {

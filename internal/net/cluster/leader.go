@@ -314,7 +314,8 @@ func (c *Cluster) note(ans answer) bool {
 		if n.foreign == nil {
 			c.opts.Log.Warn("node of another cluster is not used", "address", n.addr, "node", info.Node, "cluster", info.ClusterID, "ours", c.id)
 		}
-		n.foreign = errors.New(errors.KindForeign, "the node at %s (%s) is of cluster %s, not of %s: correct the list of addresses", n.addr, info.Node, info.ClusterID, c.id)
+		n.foreign = errors.New(errors.KindForeign, "the node at %s (%s) is of cluster %s, not of %s: "+
+			"connect again if the cluster was recovered, and else correct the list of addresses", n.addr, info.Node, info.ClusterID, c.id)
 		n.last = n.foreign.Error()
 		if c.leader == n {
 			c.leader = nil

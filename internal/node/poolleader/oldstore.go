@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/pool/report"
@@ -126,4 +127,14 @@ func frontierFromWire(in *poolpb.Frontier) slot.Frontier {
 		f.Ends[slot.SegmentID(end.Segment)] = int(end.Slot)
 	}
 	return f
+}
+
+// StoreIsOld reports whether the store is marked. Until the pool is enabled, only the running term has the mark.
+func (l *Leader) StoreIsOld() (isOld bool) {
+	if t := l.term.Load(); t != nil {
+		t.view(func(tab *table.Table, _ uint64) { isOld = tab.StoreIsOld() })
+		return isOld
+	}
+	l.opt.Replica.View(func(s *blockstore.State, _ uint64) { isOld = s.Pool().StoreIsOld() })
+	return isOld
 }

@@ -4,6 +4,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
+	"slices"
 )
 
 // reportedFrontier is what the leader compares with its table, before it accepts the disk.
@@ -42,4 +43,13 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 			k.retryNow(r)
 		}
 	}
+}
+
+// IsOpening reports whether a disk may still prove the store old, because no leader has accepted it yet.
+func (s *Service) IsOpening() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.drives, func(d *drive) bool {
+		return d.refusal == "" && d.problem == nil && (d.keeper == nil || !d.keeper.isListed())
+	})
 }

@@ -19,6 +19,9 @@ type Equipment struct {
 	Rescue *away.RescueOptions // makes the server save the files whose changes end with a session
 	Kept   away.KeptOrphans    // a Collector leaves the files on these lists that a process may have open
 	Skips  Skips               // for the calls of MovePieces whose context is away.Optional
+
+	// Writable may refuse each change: with KindAgain for the moment, or with KindReadOnly.
+	Writable func(ctx context.Context) error
 }
 
 // Skips is the set of files that are not moved to the pool, because an absent mount has locked them.

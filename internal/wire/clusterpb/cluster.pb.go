@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Age says whether the store is older than its pool's disks or its standby. Only a current store takes records.
+type Age int32
+
+const (
+	Age_AGE_CURRENT  Age = 0
+	Age_AGE_UNJUDGED Age = 1
+	Age_AGE_OLD      Age = 2
+)
+
+// Enum value maps for Age.
+var (
+	Age_name = map[int32]string{
+		0: "AGE_CURRENT",
+		1: "AGE_UNJUDGED",
+		2: "AGE_OLD",
+	}
+	Age_value = map[string]int32{
+		"AGE_CURRENT":  0,
+		"AGE_UNJUDGED": 1,
+		"AGE_OLD":      2,
+	}
+)
+
+func (x Age) Enum() *Age {
+	p := new(Age)
+	*p = x
+	return p
+}
+
+func (x Age) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Age) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (Age) Type() protoreflect.EnumType {
+	return &file_cluster_proto_enumTypes[0]
+}
+
+func (x Age) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Age.Descriptor instead.
+func (Age) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_proto_rawDescGZIP(), []int{0}
+}
+
 type InfoRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -263,6 +313,179 @@ func (x *Member) GetVoter() bool {
 	return false
 }
 
+// Point is a place in a store's history. The zero point lies in every history.
+type Point struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Nonce         uint64                 `protobuf:"fixed64,2,opt,name=nonce,proto3" json:"nonce,omitempty"`                         // tells the term from that of the same number in another history
+	LastWrite     uint64                 `protobuf:"varint,3,opt,name=last_write,json=lastWrite,proto3" json:"last_write,omitempty"` // the log index of a record
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Point) Reset() {
+	*x = Point{}
+	mi := &file_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Point) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Point) ProtoMessage() {}
+
+func (x *Point) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Point.ProtoReflect.Descriptor instead.
+func (*Point) Descriptor() ([]byte, []int) {
+	return file_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Point) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Point) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
+	}
+	return 0
+}
+
+func (x *Point) GetLastWrite() uint64 {
+	if x != nil {
+		return x.LastWrite
+	}
+	return 0
+}
+
+type ConfirmRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seen          *Point                 `protobuf:"bytes,1,opt,name=seen,proto3" json:"seen,omitempty"`
+	IsForwarded   bool                   `protobuf:"varint,2,opt,name=is_forwarded,json=isForwarded,proto3" json:"is_forwarded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmRequest) Reset() {
+	*x = ConfirmRequest{}
+	mi := &file_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmRequest) ProtoMessage() {}
+
+func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ConfirmRequest) GetSeen() *Point {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+func (x *ConfirmRequest) GetIsForwarded() bool {
+	if x != nil {
+		return x.IsForwarded
+	}
+	return false
+}
+
+type ConfirmResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IsOther       bool                   `protobuf:"varint,1,opt,name=is_other,json=isOther,proto3" json:"is_other,omitempty"` // the store's history lacks the point
+	Now           *Point                 `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`
+	Age           Age                    `protobuf:"varint,3,opt,name=age,proto3,enum=dfs.cluster.v1.Age" json:"age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmResponse) Reset() {
+	*x = ConfirmResponse{}
+	mi := &file_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmResponse) ProtoMessage() {}
+
+func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
+func (*ConfirmResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ConfirmResponse) GetIsOther() bool {
+	if x != nil {
+		return x.IsOther
+	}
+	return false
+}
+
+func (x *ConfirmResponse) GetNow() *Point {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *ConfirmResponse) GetAge() Age {
+	if x != nil {
+		return x.Age
+	}
+	return Age_AGE_CURRENT
+}
+
 var File_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_proto_rawDesc = "" +
@@ -287,9 +510,27 @@ const file_cluster_proto_rawDesc = "" +
 	"\x06Member\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05voter\x18\x03 \x01(\bR\x05voter2L\n" +
+	"\x05voter\x18\x03 \x01(\bR\x05voter\"P\n" +
+	"\x05Point\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\x12\x1d\n" +
+	"\n" +
+	"last_write\x18\x03 \x01(\x04R\tlastWrite\"^\n" +
+	"\x0eConfirmRequest\x12)\n" +
+	"\x04seen\x18\x01 \x01(\v2\x15.dfs.cluster.v1.PointR\x04seen\x12!\n" +
+	"\fis_forwarded\x18\x02 \x01(\bR\visForwarded\"|\n" +
+	"\x0fConfirmResponse\x12\x19\n" +
+	"\bis_other\x18\x01 \x01(\bR\aisOther\x12'\n" +
+	"\x03now\x18\x02 \x01(\v2\x15.dfs.cluster.v1.PointR\x03now\x12%\n" +
+	"\x03age\x18\x03 \x01(\x0e2\x13.dfs.cluster.v1.AgeR\x03age*5\n" +
+	"\x03Age\x12\x0f\n" +
+	"\vAGE_CURRENT\x10\x00\x12\x10\n" +
+	"\fAGE_UNJUDGED\x10\x01\x12\v\n" +
+	"\aAGE_OLD\x10\x022L\n" +
 	"\aCluster\x12A\n" +
-	"\x04Info\x12\x1b.dfs.cluster.v1.InfoRequest\x1a\x1c.dfs.cluster.v1.InfoResponseB\x1dZ\x1bdfs/internal/wire/clusterpbb\x06proto3"
+	"\x04Info\x12\x1b.dfs.cluster.v1.InfoRequest\x1a\x1c.dfs.cluster.v1.InfoResponse2U\n" +
+	"\aHistory\x12J\n" +
+	"\aConfirm\x12\x1e.dfs.cluster.v1.ConfirmRequest\x1a\x1f.dfs.cluster.v1.ConfirmResponseB\x1dZ\x1bdfs/internal/wire/clusterpbb\x06proto3"
 
 var (
 	file_cluster_proto_rawDescOnce sync.Once
@@ -303,23 +544,33 @@ func file_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_proto_rawDescData
 }
 
-var file_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_cluster_proto_goTypes = []any{
-	(*InfoRequest)(nil),  // 0: dfs.cluster.v1.InfoRequest
-	(*InfoResponse)(nil), // 1: dfs.cluster.v1.InfoResponse
-	(*Leadership)(nil),   // 2: dfs.cluster.v1.Leadership
-	(*Member)(nil),       // 3: dfs.cluster.v1.Member
+	(Age)(0),                // 0: dfs.cluster.v1.Age
+	(*InfoRequest)(nil),     // 1: dfs.cluster.v1.InfoRequest
+	(*InfoResponse)(nil),    // 2: dfs.cluster.v1.InfoResponse
+	(*Leadership)(nil),      // 3: dfs.cluster.v1.Leadership
+	(*Member)(nil),          // 4: dfs.cluster.v1.Member
+	(*Point)(nil),           // 5: dfs.cluster.v1.Point
+	(*ConfirmRequest)(nil),  // 6: dfs.cluster.v1.ConfirmRequest
+	(*ConfirmResponse)(nil), // 7: dfs.cluster.v1.ConfirmResponse
 }
 var file_cluster_proto_depIdxs = []int32{
-	2, // 0: dfs.cluster.v1.InfoResponse.leadership:type_name -> dfs.cluster.v1.Leadership
-	3, // 1: dfs.cluster.v1.InfoResponse.members:type_name -> dfs.cluster.v1.Member
-	0, // 2: dfs.cluster.v1.Cluster.Info:input_type -> dfs.cluster.v1.InfoRequest
-	1, // 3: dfs.cluster.v1.Cluster.Info:output_type -> dfs.cluster.v1.InfoResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: dfs.cluster.v1.InfoResponse.leadership:type_name -> dfs.cluster.v1.Leadership
+	4, // 1: dfs.cluster.v1.InfoResponse.members:type_name -> dfs.cluster.v1.Member
+	5, // 2: dfs.cluster.v1.ConfirmRequest.seen:type_name -> dfs.cluster.v1.Point
+	5, // 3: dfs.cluster.v1.ConfirmResponse.now:type_name -> dfs.cluster.v1.Point
+	0, // 4: dfs.cluster.v1.ConfirmResponse.age:type_name -> dfs.cluster.v1.Age
+	1, // 5: dfs.cluster.v1.Cluster.Info:input_type -> dfs.cluster.v1.InfoRequest
+	6, // 6: dfs.cluster.v1.History.Confirm:input_type -> dfs.cluster.v1.ConfirmRequest
+	2, // 7: dfs.cluster.v1.Cluster.Info:output_type -> dfs.cluster.v1.InfoResponse
+	7, // 8: dfs.cluster.v1.History.Confirm:output_type -> dfs.cluster.v1.ConfirmResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_cluster_proto_init() }
@@ -332,13 +583,14 @@ func file_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_proto_rawDesc), len(file_cluster_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   4,
+			NumEnums:      1,
+			NumMessages:   7,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_cluster_proto_goTypes,
 		DependencyIndexes: file_cluster_proto_depIdxs,
+		EnumInfos:         file_cluster_proto_enumTypes,
 		MessageInfos:      file_cluster_proto_msgTypes,
 	}.Build()
 	File_cluster_proto = out.File
