@@ -92,6 +92,7 @@ func (f *statusFlags) run(ctx context.Context, o *operator) (err error) {
 	}
 	setup.AddLocalEncryption(s, o.target.Config)
 	setup.AdviseMove(ctx, s, o.target.Config)
+	setup.CheckLoneStore(s, o.target.Config)
 	if err := f.print(o, s); err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ func checkCluster(ctx context.Context, r *Report, s Subject) {
 	}
 	setup.AddLocalEncryption(status, s.Config)
 	setup.AdviseMove(ctx, status, s.Config)
+	setup.CheckLoneStore(status, s.Config)
 	if status.Verdict == admin.Healthy && !status.Full {
 		c.ok("%s", status.Summary())
 	} else {

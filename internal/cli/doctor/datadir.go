@@ -12,8 +12,19 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/manual"
+	"dfs/internal/client/config"
+	"dfs/internal/ops/setup"
 	"dfs/internal/space/diskspace"
 )
+
+// checkStoreFailed reports a member's disk that the other checks could not measure, or would wait for.
+func checkStoreFailed(c check, configured *config.Config) bool {
+	fault := (&setup.StoreDisk{Config: configured}).Fault()
+	if fault != nil {
+		c.add(Problem, fault.Cause, fault.Next)
+	}
+	return fault != nil
+}
 
 // checkDataDir measures the directory that has the data, and reports whether that is encrypted. It does not look into
 // a locked one. dir may be empty.

@@ -82,7 +82,8 @@ func Run(ctx context.Context, s Subject) *Report {
 		checkMount(r.check("mounts"), state)
 	}
 	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts)
-	isVault := checkDataDir(ctx, r.check("disk"), s.Data, configured)
+	hasFailed := configured && s.Data != "" && checkStoreFailed(r.check("disk"), s.Config)
+	isVault := !hasFailed && checkDataDir(ctx, r.check("disk"), s.Data, configured)
 	if isVault || setup.IsEncrypted(s.Config) {
 		checkCipher(r.check("encryption"), vault.LacksAES())
 		m.checkSwap(r.check("encryption"))

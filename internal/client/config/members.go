@@ -61,6 +61,15 @@ func (c *Config) FormerAddresses() []string {
 	return members
 }
 
+// IsLoneMember reports whether this machine's node is the only member, as far as the machine has last seen.
+func (c *Config) IsLoneMember() bool {
+	members := c.rememberedMembers()
+	if members == nil {
+		members = c.Addresses()
+	}
+	return c.IsNode() && !c.IsStorage() && len(members) == 1
+}
+
 // rememberedMembers reads the cache. A missing or damaged one counts as empty.
 func (c *Config) rememberedMembers() []string {
 	text, err := readFile(filepath.Join(c.CredentialsDir(), membersFile))
