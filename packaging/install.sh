@@ -33,7 +33,7 @@ if [ "$helperdir" = "$prefix/sbin" ]; then helper_target=../bin/dfs; else helper
 each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
-	for name in dfs{,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service dfs-{running,mounted}.target \
+	for name in dfs{,-alarm,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service dfs-{running,mounted}.target \
 		dfs-ready@.target dfs-mount-points.{service,path}; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
@@ -135,7 +135,7 @@ install)
 uninstall)
 	if systemd_sees_us && [ -e "$prefix/lib/systemd/system/dfs.service" ]; then
 		systemctl stop dfs.service dfs-{mount,restart,retry,share}'@*.service' dfs-{running,mounted}.target \
-			dfs-{shutdown,mount-points}'.*'
+			dfs-{alarm,shutdown,mount-points}'.*'
 		"$program" protect-mount-points --undo || true # an earlier release lacks the command
 	fi
 	for name in "${helpers[@]}"; do # the links of another installation stay
@@ -155,6 +155,7 @@ esac
 if systemd_sees_us; then
 	systemctl daemon-reload
 	[ "$1" != install ] || systemctl start dfs-mount-points.{path,service}
+	[ "$1" != install ] || systemctl try-restart dfs-alarm.service
 	# A unit that an earlier release has started lacks the target that orders its shutdown.
 	if systemctl --quiet is-active dfs.service 'dfs-mount@*.service'; then
 		systemctl --no-block start dfs-running.target dfs-mounted.target

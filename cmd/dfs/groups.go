@@ -16,7 +16,8 @@ func addCommands(root *cobra.Command) {
 	group("Run, mount and share:",
 		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
 		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())
-	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand())
+	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand(),
+		newAlarmCommand())
 	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
 	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())
 	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())

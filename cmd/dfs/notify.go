@@ -69,6 +69,9 @@ Every node must be able to reach the target.`,
 			return usage(c, err)
 		}
 		t, err := o.client.AddNotifyTarget(ctx, url, opt)
+		if err == nil && !opt.Heartbeat {
+			o.warnOfAlarmCopy(ctx)
+		}
 		return o.printSuccess(err, "%s target %s: %s\ntry it with: dfs notify test\n", t.Kind, t.ID, t.Destination)
 	})
 }

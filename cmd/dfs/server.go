@@ -181,6 +181,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 		return explainLostAddress(ctx, err, opt, configured)
 	}
 	opt.Jobs = unattended.NewWorker(opt)
+	opt.AlarmDir = alarmDir(configured)
 	started := systemd.ExtendStart(log)
 	running, err := node.Start(opt)
 	started()

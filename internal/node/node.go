@@ -66,6 +66,8 @@ type Options struct {
 	StartStandby standby.Starter
 	// Jobs does the work of backup jobs. With nil, the node takes none.
 	Jobs jobs.Worker
+	// AlarmDir is that of watch.Options.
+	AlarmDir string
 
 	// Credentials, if not nil, make every connection TLS. They must have the node's role and name ID.
 	Credentials *pki.Credentials

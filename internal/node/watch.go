@@ -15,7 +15,7 @@ func (g *group) openWatcher(opt *Options, h *host) {
 	links := new(linkcheck.Cache)
 	g.watcher = watch.New(watch.Options{
 		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
-		Send: (*notify.Target).Send, Log: g.log,
+		Send: (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir,
 		// Each reading has new connections, so it sees what dfs status would see on this machine.
 		Status: func(ctx context.Context) (*admin.Status, error) {
 			client, err := admin.Dial(ctx, []string{opt.Advertise}, admin.Options{Dial: opt.Host.Dial})

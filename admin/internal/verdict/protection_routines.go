@@ -117,7 +117,11 @@ func againstUnnoticed(f *Figures) (l protection.Line) {
 	case len(kinds) == 0:
 		l = unprotected("every target fails", f.Commands.Line("notify test"))
 	case len(f.Members) == 1 && !slices.Contains(kinds, "heartbeat"):
-		l = protected("you are told by " + strings.Join(kinds, ", ") + " while the box runs")
+		sender := "node"
+		if f.Watch.GetWorking().GetHasAlarm() {
+			sender = "box"
+		}
+		l = protected("you are told by " + strings.Join(kinds, ", ") + " while the " + sender + " runs")
 	default:
 		l = protected("you are told by " + strings.Join(kinds, ", "))
 	}

@@ -28,7 +28,7 @@ func protectedBox(others ...blockstore.NodeID) *Figures {
 		NewestScheduledUnixNanos: new(noon.Add(-12 * time.Minute).UnixNano())}
 	f.BackupJobs = []backupjob.Job{{Node: "a", LastGood: noon.Add(-9 * time.Hour), Due: noon.Add(time.Hour),
 		Settings: backupjob.Settings{Name: "j", Target: "sftp://vault/dfs", EverySeconds: 86400}}}
-	f.Watch.Working = &watchpb.WorkingTargets{Kinds: []string{"ntfy", "mail", "ntfy"}}
+	f.Watch.Working = &watchpb.WorkingTargets{Kinds: []string{"ntfy", "mail", "ntfy"}, HasAlarm: true}
 	return f
 }
 
@@ -185,6 +185,7 @@ func TestProtectionAgainstUnnoticedFaults(t *testing.T) {
 	failing := func(f *Figures) { f.Watch.Failing = []*watchpb.Target{{Kind: "mail"}} }
 	checkLines(t, protection.Unnoticed, map[string]protectionCase{
 		"yes: you are told by mail, ntfy while the box runs":       when(),
+		"yes: you are told by mail, ntfy while the node runs":      when(func(f *Figures) { f.Watch.Working.HasAlarm = false }),
 		"yes: you are told by mail, ntfy":                          when(failing).with("b", "c"),
 		"yes: you are told by heartbeat":                           when(working("heartbeat")),
 		"no: nobody is told | sudo dfs setup":                      when(working()),

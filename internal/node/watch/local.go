@@ -19,6 +19,7 @@ type localState map[string]localTarget
 type localTarget struct {
 	Settings notify.Settings `json:"settings"`
 	Alone    sendLog         `json:"alone"`
+	Cluster  string          `json:"cluster,omitempty"` // only for the alarm
 }
 
 const (
@@ -60,7 +61,7 @@ func (n *notifier) saveLocal() {
 	}
 	state := localState{}
 	for id, c := range n.channels {
-		state[id] = localTarget{c.settings, c.alone.sendLog}
+		state[id] = localTarget{Settings: c.settings, Alone: c.alone.sendLog}
 	}
 	content, err := state.encode()
 	if err == nil && !bytes.Equal(content, n.saved) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/internal/observe/notify"
 )
@@ -24,15 +25,21 @@ type notifier struct {
 	catalogVersion uint64              // which channels reflects
 	saved          []byte              // the content of the local file
 	lastReading    time.Time
+	cluster        string // the id, for the alarm
 
 	deliveries sync.WaitGroup
 	done       chan delivery
 }
 
-func (n *notifier) run(ctx context.Context) {
+func newNotifier(w *Watcher) *notifier {
+	return &notifier{Watcher: w, channels: map[string]*channel{}, done: make(chan delivery)}
+}
+
+// run calls check at an interval, and takes the outcomes of the deliveries.
+func (n *notifier) run(ctx context.Context, every time.Duration, check func(context.Context)) {
 	defer n.deliveries.Wait()
 	n.loadLocal()
-	ticks := time.Tick(tick)
+	ticks := time.Tick(every)
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,11 +51,17 @@ func (n *notifier) run(ctx context.Context) {
 		case d := <-n.done:
 			n.finish(ctx, d)
 		case <-ticks:
-			n.followCatalog()
-			if n.isReadingDue() {
-				n.read(ctx)
-			}
+			check(ctx)
 		}
+	}
+}
+
+func (n *notifier) checkCluster(ctx context.Context) {
+	n.followCatalog()
+	if n.isReadingDue() {
+		n.read(ctx)
+	} else if len(n.channels) == 0 && n.Replica.Leadership().Leader != "" {
+		n.shareTargets(new(admin.Status))
 	}
 }
 
@@ -103,6 +116,7 @@ func (n *notifier) read(ctx context.Context) {
 	}
 	leads := n.leads(ctx)
 	n.followCatalog()
+	n.shareTargets(status)
 	for _, c := range n.channels {
 		if d := c.step(status, leads, time.Now()); d != nil {
 			n.start(ctx, *d)

@@ -128,7 +128,7 @@ func (s service) TestTarget(ctx context.Context, in *watchpb.TargetRequest) (*wa
 func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
 	out := &watchpb.OverviewResponse{UnreadableAccounts: accounts.Unreadable(s.Replica), FailedChecks: s.recentFailedChecks()}
 	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
-	out.Working = &watchpb.WorkingTargets{}
+	out.Working = &watchpb.WorkingTargets{HasAlarm: s.AlarmDir != "" && !s.alarmIsStale.Load()}
 	for _, t := range s.describeAll(targetKind.List(s.Replica)) {
 		if t.GetError() != "" {
 			t.Destination = ""

@@ -6,6 +6,7 @@
 // the delivery: a leader that dies in between causes a duplicate, and never a lost message.
 //
 // A member that reaches no leader reports that by itself, and keeps the send log for that in a file of its own.
+// A lone member that is down cannot, so it leaves its targets for the alarm; see RunAlarm.
 //
 // One goroutine owns all state. Each target has at most one delivery in progress, which delays nothing else.
 package watch
@@ -13,6 +14,7 @@ package watch
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"dfs/admin"
@@ -28,7 +30,7 @@ type Replica interface {
 	View(f func(s *blockstore.State, applied uint64))
 }
 
-// Options says what a Watcher works with. Every field is needed.
+// Options says what a Watcher works with. Every field but AlarmDir is needed.
 type Options struct {
 	Node    string
 	File    string // the path of the node's own record
@@ -36,6 +38,8 @@ type Options struct {
 	Status  func(context.Context) (*admin.Status, error)
 	Send    func(*notify.Target, context.Context, notify.Message) error
 	Log     *slog.Logger
+	// AlarmDir is where the alarm finds its targets. It is private, and empty for a node without an alarm.
+	AlarmDir string
 }
 
 // Watcher is one member's part.
@@ -44,6 +48,8 @@ type Watcher struct {
 	created time.Time
 	adding  chan struct{} // held while a target is added
 	tested  chan struct{} // a test has succeeded, so failed deliveries are retried at once
+
+	alarmIsStale atomic.Bool // the last copy of the targets to AlarmDir has failed
 }
 
 // New returns a Watcher that does nothing before Run or SampleUsage.
@@ -53,7 +59,8 @@ func New(opt Options) *Watcher {
 
 // Run sends notifications until ctx ends. Every member runs it.
 func (w *Watcher) Run(ctx context.Context) {
-	(&notifier{Watcher: w, channels: map[string]*channel{}, done: make(chan delivery)}).run(ctx)
+	n := newNotifier(w)
+	n.run(ctx, tick, n.checkCluster)
 }
 
 func (w *Watcher) send(ctx context.Context, settings notify.Settings, m notify.Message) error {

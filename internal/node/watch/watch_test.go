@@ -242,7 +242,7 @@ func exampleDocuments() map[string][]byte {
 	return map[string][]byte{
 		"target": expect.Value(targetKind.Encode(settings)), "ledger": expect.Value(sendLogKind.Encode(l)),
 		"usage": expect.Value(usageKind.Encode(usageHistory{{at, 1, 2}})),
-		"local": expect.Value(localState{"3fa9c1": {settings, l}}.encode()),
+		"local": expect.Value(localState{"3fa9c1": {Settings: settings, Alone: l}}.encode()),
 	}
 }
 

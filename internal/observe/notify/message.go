@@ -120,8 +120,15 @@ func (m Message) unlockText(id string) string {
 	return "node " + id + " was unlocked " + strings.Join(handouts, ", and ")
 }
 
+// IsStoreFailure reports whether a status blames the disk of a lone member's store. No pool disk takes a cluster down.
+func IsStoreFailure(verdict admin.Verdict, faults []admin.Warning) bool {
+	return verdict == admin.Down && len(faults) > 0 && faults[0].Kind == admin.FaultDisk
+}
+
 func (m Message) worst() string {
 	switch {
+	case IsStoreFailure(m.Verdict, m.Faults):
+		return "the store's disk has failed on " + m.Node
 	case m.Verdict == admin.Down:
 		return "down: node " + m.Node + " reaches no leader"
 	case m.Critical && len(m.Faults) > 0:

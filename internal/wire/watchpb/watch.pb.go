@@ -450,7 +450,8 @@ func (x *OverviewResponse) GetWorking() *WorkingTargets {
 // WorkingTargets are those whose last delivery has not failed.
 type WorkingTargets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"` // one for each target
+	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`                        // one for each target
+	HasAlarm      bool                   `protobuf:"varint,2,opt,name=has_alarm,json=hasAlarm,proto3" json:"has_alarm,omitempty"` // they also hear that a lone member is down
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -490,6 +491,13 @@ func (x *WorkingTargets) GetKinds() []string {
 		return x.Kinds
 	}
 	return nil
+}
+
+func (x *WorkingTargets) GetHasAlarm() bool {
+	if x != nil {
+		return x.HasAlarm
+	}
+	return false
 }
 
 type UnreadableAccount struct {
@@ -715,9 +723,10 @@ const file_watch_proto_rawDesc = "" +
 	"\x12pool_bytes_per_day\x18\x03 \x01(\x04R\x0fpoolBytesPerDay\x12P\n" +
 	"\x13unreadable_accounts\x18\x04 \x03(\v2\x1f.dfs.watch.v1.UnreadableAccountR\x12unreadableAccounts\x12>\n" +
 	"\rfailed_checks\x18\x05 \x03(\v2\x19.dfs.watch.v1.FailedCheckR\ffailedChecks\x126\n" +
-	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\"&\n" +
+	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\"C\n" +
 	"\x0eWorkingTargets\x12\x14\n" +
-	"\x05kinds\x18\x01 \x03(\tR\x05kinds\"=\n" +
+	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1b\n" +
+	"\thas_alarm\x18\x02 \x01(\bR\bhasAlarm\"=\n" +
 	"\x11UnreadableAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\\\n" +
