@@ -107,6 +107,35 @@ func TestAFullBoxLosesNothingWithItsSSD(t *testing.T) {
 	b.losesSSDAndPower()
 }
 
+// Without fsync, the standby's log is full when the store reaches its limit.
+func TestAnImportOfSmallFilesDoesNotStopTheStandby(t *testing.T) {
+	tier.Long(t)
+	b := newStandbyBox(t, 700, 200)
+	b.WaitPool("the standby to limit the store", func(p report.Pool) bool { return p.StandbyLimitsStore })
+	content := make([]byte, 60_000)
+	for n := 0; ; n++ {
+		name := fmt.Sprint("note", n)
+		_, _ = rand.Read(content) // it never fails
+		err := os.WriteFile(b.mount.Path(name), content, 0o644)
+		if errors.Is(err, syscall.ENOSPC) {
+			must(t, os.RemoveAll(b.mount.Path(name)))
+			break
+		}
+		if err != nil || n*len(content) > 700*mib {
+			t.Fatalf("file %d: %v, want ENOSPC", n, err)
+		}
+		b.want[name] = fmt.Sprintf("%x", sha256.Sum256(content))
+	}
+	b.mount.Sync()
+	t.Logf("%d files have fitted", len(b.want))
+	harness.Eventually(t, patience, "the standby to apply the import", func() bool {
+		return harness.DF(t, b.a.Disks[0].Dir).Used > int64(len(b.want)*len(content))
+	})
+	b.remove("note0")
+	b.mount.Sync()
+	b.losesSSDAndPower()
+}
+
 func TestAStandbyLeavesADiskThatHasBecomeTooSmall(t *testing.T) {
 	tier.Long(t)
 	b := newStandbyBox(t, 700, 500, 500) // the others have its room once, but not twice
