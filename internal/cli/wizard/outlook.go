@@ -46,11 +46,18 @@ func (w *wizard) standbyVolume() (best *volume.Volume) {
 	for _, v := range w.poolVolumes() {
 		fits := space.PoolDiskOffer(v.SizeBytes, v.FreeBytes) >= standbydir.FreeFactor*w.standbyBytes(v)
 		isApart := store == nil || !store.SharesDrive(v)
-		if fits && isApart && (best == nil || v.FreeBytes > best.FreeBytes) {
+		if fits && isApart && (best == nil || suitsStandbyBetter(v, best)) {
 			best = v
 		}
 	}
 	return best
+}
+
+func suitsStandbyBetter(v, other *volume.Volume) bool {
+	if isSSD := v.Kind == volume.SSD; isSSD != (other.Kind == volume.SSD) {
+		return isSSD
+	}
+	return v.FreeBytes > other.FreeBytes
 }
 
 func (w *wizard) fitsStandby() bool { return w.standbyVolume() != nil }
