@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/net/history"
-	"dfs/internal/node/lineage"
+	"dfs/internal/node/termlist"
 	"dfs/internal/wire/clusterpb"
 )
 
@@ -27,7 +27,7 @@ type guardedReplica struct {
 // guardHistory registers the service History, and returns the replica for the records of clients.
 func (g *group) guardHistory(h *host) *guardedReplica {
 	r := &guardedReplica{Node: g.replica, group: g, firstLed: sync.OnceValue(time.Now)}
-	clusterpb.RegisterHistoryServer(h, &lineage.Service{Replica: g.replica, Peers: g.peers, Age: r.age})
+	clusterpb.RegisterHistoryServer(h, termlist.New(g.replica, g.peers, r.age))
 	return r
 }
 

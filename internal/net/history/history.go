@@ -2,7 +2,7 @@
 //
 // A store that was rolled back or replaced hands out the same inode numbers again, so a descriptor, a cache or an unsent
 // change would reach another file. A client therefore remembers the latest point that it has seen, and uses a new
-// connection only if the leader finds that point in its own past. Package lineage is the leader's side.
+// connection only if the leader finds that point in its own past. Package termlist is the leader's side.
 package history
 
 import (

@@ -78,7 +78,7 @@ var directions = []direction{
 			"client/fileconn", "base/oflag", "base/parse", "wire")},
 	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
 		allow: internal("net/cluster", "vocab/away", "base/chans", "base/compat", "base/errors", "vocab/lockstate", "base/oflag",
-			"base/progress", "base/retry", "vocab/sleep", "base/version", "net/link", "wire")},
+			"base/progress", "base/retry", "vocab/sleep", "base/version", "net/history", "net/link", "wire")},
 	{from: []string{"dfs"}, except: []string{"dfs/internal/testing", "dfs/internal/tools/testrun", "dfs/tests", "dfs/bench"},
 		deny: []string{"dfs/internal/testing"}, why: "test support is for tests and benchmarks"},
 	{from: []string{"dfs"}, deny: []string{"dfs/internal/testing/simdisk", "dfs/internal/testing/smalldisk"}, why: "simulated disks are for test files"},

@@ -1,4 +1,4 @@
-package lineage
+package termlist
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type leader struct {
 func newLeader() *leader {
 	l := &leader{state: blockstore.NewState(), lock: make(chan struct{}, 1), term: 1}
 	l.state.Apply(1, blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.FeatureCatalog)})
-	l.service = &Service{Replica: l, Age: func() clusterpb.Age { return clusterpb.Age_AGE_CURRENT }}
+	l.service = New(l, nil, func() clusterpb.Age { return clusterpb.Age_AGE_CURRENT })
 	return l
 }
 
@@ -115,7 +115,7 @@ func TestAStoreWithoutACatalogAdmitsClients(t *testing.T) {
 }
 
 func TestGoldenTerms(t *testing.T) {
-	golden.Check(t, "lineage-v1.hex", expect.Value(termsKind.Encode([]term{{Number: 4, Nonce: 44, After: 7}})))
+	golden.Check(t, "termlist-v1.hex", expect.Value(termsKind.Encode([]term{{Number: 4, Nonce: 44, After: 7}})))
 	longest := make([]term, termsMax)
 	for i := range longest {
 		longest[i] = term{Number: math.MaxUint64, Nonce: math.MaxUint64, After: math.MaxUint64}

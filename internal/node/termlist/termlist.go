@@ -1,4 +1,4 @@
-// Package lineage tells clients whether the store still has all that they have seen. Package history is their side.
+// Package termlist tells clients whether the store still has all that they have seen. Package history is their side.
 //
 // Terms and indexes alone cannot show that, because a store that was rolled back uses the same ones again. So before a
 // leader admits its first client, it adds its term to a list in the catalog, with a random nonce. For example:
@@ -8,14 +8,15 @@
 //  3. The image is put back. Its leader lists a term 5 with another nonce, which begins after record 100.
 //
 // The list then lacks the mount's point, however far the store goes on.
-package lineage
+package termlist
 
 import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
@@ -38,7 +39,7 @@ type term struct {
 	After  uint64 `json:"after"` // the index of the last record of the earlier terms
 }
 
-var termsKind = catalog.Kind[[]term]{Prefix: "lineage", Magic: "dfs-lineage", Format: 1, Remedy: "upgrade this node"}
+var termsKind = catalog.Kind[[]term]{Prefix: "termlist", Magic: "dfs-termlist", Format: 1, Remedy: "upgrade this node"}
 
 // Replica is the part of raftstore.Node that a Service uses.
 type Replica interface {
@@ -51,18 +52,23 @@ type Replica interface {
 // Service implements clusterpb.HistoryServer.
 type Service struct {
 	clusterpb.UnimplementedHistoryServer
-	Replica Replica
-	Peers   *cluster.Cluster
-	Age     func() clusterpb.Age
+	replica Replica
+	peers   *cluster.Cluster
+	age     func() clusterpb.Age
 
-	mu     sync.Mutex
-	terms  []term // oldest first; empty if the store cannot keep them
-	listed uint64 // the term in which terms was brought up to date
+	listing *semaphore.Weighted // guards the rest, and is held during a proposal
+	terms   []term              // oldest first; empty if the store cannot keep them
+	listed  uint64              // the term in which terms was brought up to date
+}
+
+// New returns a Service. It calls age only on the leader.
+func New(replica Replica, peers *cluster.Cluster, age func() clusterpb.Age) *Service {
+	return &Service{replica: replica, peers: peers, age: age, listing: semaphore.NewWeighted(1)}
 }
 
 // Confirm implements clusterpb.HistoryServer.
 func (s *Service) Confirm(ctx context.Context, in *clusterpb.ConfirmRequest) (*clusterpb.ConfirmResponse, error) {
-	leadership := s.Replica.Leadership()
+	leadership := s.replica.Leadership()
 	if !leadership.Self {
 		return s.forward(ctx, in)
 	}
@@ -77,14 +83,14 @@ func (s *Service) Confirm(ctx context.Context, in *clusterpb.ConfirmRequest) (*c
 	isKnown := contains(terms, now, in.Seen)
 	if !isKnown {
 		// A deposed leader lacks the points of its successor too.
-		if err := s.Replica.ProveLeadership(ctx); err != nil {
+		if err := s.replica.ProveLeadership(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if s.Replica.Leadership() != leadership { // or now could have the record of a later term
+	if s.replica.Leadership() != leadership { // or now could have the record of a later term
 		return nil, errNotLeader
 	}
-	return &clusterpb.ConfirmResponse{IsOther: !isKnown, Now: now, Age: s.Age()}, nil
+	return &clusterpb.ConfirmResponse{IsOther: !isKnown, Now: now, Age: s.age()}, nil
 }
 
 var errNotLeader = errors.New(errors.KindNotLeader, "this node is not the leader")
@@ -104,37 +110,39 @@ func contains(terms []term, now, seen *clusterpb.Point) bool {
 }
 
 func (s *Service) lastWrite() (index uint64) {
-	s.Replica.View(func(state *blockstore.State, _ uint64) { index = state.LastWriteIndex() })
+	s.replica.View(func(state *blockstore.State, _ uint64) { index = state.LastWriteIndex() })
 	return index
 }
 
 // list returns the terms, to which it first adds the given one.
 func (s *Service) list(ctx context.Context, number uint64) ([]term, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if err := s.listing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.listing.Release(1)
 	if s.listed != number {
 		err := s.add(ctx, number)
 		// A catalog that is full, or not active, must not keep clients out.
 		if err != nil && !errors.Is(err, errors.KindNoSpace) && !errors.Is(err, errors.KindNotSupported) {
 			return nil, err
 		}
-		s.terms, s.listed = termsKind.Get(s.Replica, "").Value, number
+		s.terms, s.listed = termsKind.Get(s.replica, "").Value, number
 	}
 	return s.terms, nil
 }
 
 // add returns once the entry is applied. Its acknowledgement may wait for a standby, which must delay no reader.
 func (s *Service) add(ctx context.Context, number uint64) error {
-	entry := termsKind.Get(s.Replica, "")
+	entry := termsKind.Get(s.replica, "")
 	if entry.Err != nil || slices.ContainsFunc(entry.Value, func(t term) bool { return t.Number >= number }) {
 		return nil
 	}
 	terms := append(entry.Value, term{Number: number, Nonce: rand.Uint64(), After: s.lastWrite()})
 	acknowledged := make(chan error, 1)
 	go func() {
-		acknowledged <- termsKind.Put(ctx, s.Replica, "", terms[max(0, len(terms)-termsMax):], entry.Version)
+		acknowledged <- termsKind.Put(ctx, s.replica, "", terms[max(0, len(terms)-termsMax):], entry.Version)
 	}()
-	for termsKind.Get(s.Replica, "").Version == entry.Version {
+	for termsKind.Get(s.replica, "").Version == entry.Version {
 		select {
 		case err := <-acknowledged:
 			return err
@@ -148,13 +156,13 @@ func (s *Service) forward(ctx context.Context, in *clusterpb.ConfirmRequest) (*c
 	if in.IsForwarded {
 		return nil, errNotLeader
 	}
-	ctx, cancel := s.Peers.Attempt(ctx, forwardWait)
+	ctx, cancel := s.peers.Attempt(ctx, forwardWait)
 	defer cancel()
-	conn, leader, err := s.Peers.Leader(ctx)
+	conn, leader, err := s.peers.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	reply, err := clusterpb.NewHistoryClient(conn).Confirm(ctx, &clusterpb.ConfirmRequest{Seen: in.Seen, IsForwarded: true})
-	s.Peers.Failed(leader.Address, err)
+	s.peers.Failed(leader.Address, err)
 	return reply, err
 }
