@@ -45,7 +45,7 @@ A box has a new address
 
 The only box has lost its SSD
   Stop the node. Mount a new SSD and all pool disks, and put them into fstab.
-  Do not run dfs init. The changes of the last seconds are lost.
+  Do not run dfs init. A working standby has all synced changes.
     dfs node adopt --data DIR --disk DIR1 --disk DIR2
     dfs umount --force --wait 5s /mnt/dfs          # if it is still mounted
     dfs setup                                      # for the mount and backups

@@ -34,8 +34,8 @@ func (g *group) newStandbys(opt *Options) *standby.Manager {
 	return standby.New(standby.Options{
 		Data: opt.Data, Replica: g.replica, Source: g.replica.ForNode().Standbys, Start: opt.StartStandby, Log: g.log,
 		Sites:      func() []storage.Site { return g.disks.Sites(storeDrives()) },
-		Passphrase: g.passphrase,
-		Owner:      opt.disk,
+		Passphrase: g.passphrase, StoreDrives: storeDrives,
+		Owner: opt.disk,
 		MarkOld: func(ctx context.Context, disk slot.DiskID, written time.Time) error {
 			return g.pool.leader.MarkOld(ctx, disk, written) // it opens later
 		},

@@ -238,7 +238,7 @@ func TestTheStandbyShowsThatTheStoreIsOld(t *testing.T) {
 	newer := b.want
 	b.reboot(func() { b.putBack(old) })
 	advice := b.advice(admin.FaultOldStore)
-	b.writeSmall("on the old store")
+	b.checkReadOnly(b.mount, "film")
 	b.awaitStopped("changes that the store lacks")
 	if len(b.standbysOn(0)) != 1 || len(b.standbysOn(1)) != 0 {
 		t.Fatalf("an old store has the standbys %v and %v", b.standbysOn(0), b.standbysOn(1))

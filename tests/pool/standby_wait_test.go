@@ -144,17 +144,14 @@ func TestASilentStandbyReleasesTheWritersAndSendsAMessage(t *testing.T) {
 func TestFastCommitsDoNotWait(t *testing.T) {
 	tier.Long(t)
 	b := newStandbyBox(t, 800, 700)
-	passesTheStandby := func() {
-		b.await("the setting", func(s report.Standby) bool { return s.FastCommits })
-		resume := b.stopChild()
-		b.writeSmall(fmt.Sprint("note", len(b.want)))
-		b.awaitLag(1) // so it has not stopped yet
-		resume()
-	}
 	b.lineSays("pool set --fast-commits --dry-run", "nothing was changed")
 	b.lineSays("status", "all synced changes")
 	b.lineSays("pool set --fast-commits", "even those that fsync has confirmed")
-	passesTheStandby()
+	b.await("the setting", func(s report.Standby) bool { return s.FastCommits })
+	resume := b.stopChild()
+	b.writeSmall("note")
+	b.awaitLag(1) // so it has not stopped yet
+	resume()
 	b.Run("pool", "set", "--standby", b.a.Disks[1].Dir) // it keeps the other setting
 	b.awaitOn(1)
 	b.lineSays("status --check --strict", "fast commits lose the last changes")
@@ -164,7 +161,9 @@ func TestFastCommitsDoNotWait(t *testing.T) {
 	b.awaitOn(1)
 	b.awaitNoneOn(0)
 	b.Run("pool", "set", "--store-is-mirrored")
-	passesTheStandby()
+	if p := b.PoolStatus(); p.Standby.FastCommits != (p.UnmirroredDrive == "") {
+		t.Errorf("the store's only drive is %q, and the standby is %+v", p.UnmirroredDrive, p.Standby)
+	}
 }
 
 func TestASecondBoxComesAndGoesUnderACommit(t *testing.T) {

@@ -115,7 +115,7 @@ func (w *wizard) survivalText() string {
 	var storeLoss string
 	switch targets := w.backupTargets(); {
 	case w.enablesPool() && w.fitsStandby():
-		survived = append(survived, "the death of the store's disk, but for the last seconds")
+		survived = append(survived, "the death of the store's disk")
 	case len(targets) > 0:
 		storeLoss = "If the store's disk dies, only the last backup remains. "
 	default:

@@ -3,7 +3,8 @@
 //
 // # Contract
 //
-// No writer waits for a standby, and no fault of one stops the node. Only a standby's own goroutine touches its disk.
+// Writers wait for a standby only while it makes progress, and no fault of one stops the node.
+// Only a standby's own goroutine touches its disk.
 //
 // Manager.EraseLimit keeps the pool's disks from erasing what a standby may point to (spec/standby.pml). A standby counts
 // from the moment at which its build begins. The node remembers it before it is whole, so it counts after a restart too.
@@ -50,6 +51,8 @@ type Options struct {
 	Start   Starter
 	Owner   *diskspace.Owner // of the store's disk
 	Sites   func() []storage.Site
+	// StoreDrives names the drives below the store. It is empty if they are unknown.
+	StoreDrives func() []string
 	// Passphrase returns the cluster's, from memory. It is zero if there is none.
 	Passphrase func() vault.Recipient
 	// MarkOld marks the store as older than a standby, whose last entry was written at the given time.

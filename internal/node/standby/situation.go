@@ -32,7 +32,7 @@ type situation struct {
 	hasLeader   bool // a lone voter has then applied its whole log
 	isRecovered bool // or marked as old
 	isOld       bool
-	isMirrored  bool // by the owner's word
+	isMirrored  bool // by the owner's word, unless the store lies on one drive
 	timeline    slot.Timeline
 	storeBytes  uint64
 
@@ -73,6 +73,7 @@ func (m *Manager) observeStore() *situation {
 func (m *Manager) observe() *situation {
 	sites := m.opt.Sites() // first: a disk is accepted only after it has had its say on the store's age
 	s := m.observeStore()
+	s.isMirrored = s.isMirrored && len(m.opt.StoreDrives()) != 1
 	entry := choiceKind.Get(m.opt.Replica, "")
 	s.choice, s.choiceErr = entry.Value, entry.Err
 	s.passphrase = m.opt.Passphrase()

@@ -25,18 +25,18 @@ func (r *replica) append(entries []*raft.Log) (Status, error) {
 	}
 	copied := r.sync.Copier.Progress()
 	now := Status{Steps: r.applier.Applied() + copied.ChunksListed + copied.ChunksDone, RoomBytes: r.roomBytes(),
-		IsWhole: !r.isDraft || r.applier.Progress.Settled(), UsedBytes: r.status.UsedBytes, measured: r.status.measured}
+		IsWhole: !r.isDraft || r.applier.Progress.Settled(), UsedBytes: r.status.UsedBytes}
 	now.Synced, _ = r.stores.Entries.LastIndex()
 	if len(entries) > 0 || now.RoomBytes == 0 {
 		chans.Wake(r.appended)
 	}
-	if now != r.status && time.Since(now.measured) >= usageEvery {
+	if now != r.status && time.Since(r.measured) >= usageEvery {
 		usage, err := r.dev.Usage()
 		if err != nil {
 			return Status{}, err
 		}
 		now.UsedBytes = usage.Used + uint64(r.stores.Entries.DiskBytes())
-		now.measured = time.Now()
+		r.measured = time.Now()
 		r.status = now
 	}
 	return now, nil

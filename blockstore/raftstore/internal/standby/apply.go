@@ -25,9 +25,11 @@ const (
 
 // The parts of the log's room, in 32nds. The rest is for spare segments and the double-write area.
 const (
-	entriesParts = 24
-	redoParts    = 1 // of those: the entries that are applied and await a checkpoint
-	urgentParts  = 1 // with less room than this, slices follow each other
+	entriesParts  = 24
+	redoParts     = 1 // of those: the entries that are applied and await a checkpoint
+	copyRedoParts = 4 // the same during a copy
+	segmentParts  = 1
+	urgentParts   = 1 // with less room than this, slices follow each other
 )
 
 func (r *replica) parts(n int64) int64 { return r.logBytes / 32 * n }

@@ -29,9 +29,6 @@ const (
 	nodeAddress = "the store"
 	// readWait is how long a repair of the node waits for the standby to apply its log.
 	readWait = 8 * time.Second
-
-	// The parts of the log's room. The rest is for spare segments and the double-write area.
-	backlogDivisor, checkpointDivisor, segmentDivisor = 2, 8, 32
 )
 
 // limits has a scrub as rare as that of a pool disk, because it keeps the disk awake.
@@ -71,8 +68,9 @@ type replica struct {
 	applier  *applier.Applier
 	sync     *replsync.Replica
 
-	term   uint64 // in the stable store
-	status Status // of the last append
+	term     uint64 // in the stable store
+	status   Status // at the last measurement of its size
+	measured time.Time
 }
 
 // Serve runs a standby until the node closes the link. The node gets each failure as the reply to its next call.
@@ -114,7 +112,7 @@ func (r *replica) open(q OpenRequest) (p Position, err error) {
 	}
 	p.Server = r.record.ServerID()
 	r.stores, err = raftlog.OpenStores(raftlog.Config{Dir: r.Dir, Kind: raftlog.KindSeg, Logger: r.Logger,
-		Seg:            seglog.Options{SegmentBytes: r.logBytes / segmentDivisor &^ (seglog.Block - 1), FreeMax: 2},
+		Seg:            seglog.Options{SegmentBytes: r.parts(segmentParts) &^ (seglog.Block - 1), FreeMax: 2},
 		SnapshotLogger: r.SnapshotLogger, Promised: !r.isDraft, MarkPromised: func() error { return nil }, Fail: r.fail})
 	if err != nil || r.isDraft {
 		return p, err
@@ -173,11 +171,11 @@ func (r *replica) openBlocks() (err error) {
 		return err
 	}
 	r.applier.Start(last, lastTerm)
-	r.stores.Bounds.Copy.Store(r.logBytes / backlogDivisor)
+	r.stores.Bounds.Copy.Store(r.parts(entriesParts))
 	commit := func(change func() error) error { return change() }
 	noNetwork := func(context.Context, string) (net.Conn, error) { return nil, errors.Of(errors.KindNotSupported) }
 	own := limits
-	own.CheckpointBytes = r.logBytes / checkpointDivisor
+	own.CheckpointBytes = r.parts(copyRedoParts)
 	r.sync, err = replsync.New(r.life, replsync.Config{
 		Dir: r.Dir, Device: r.dev, Fetcher: fetcher{client: r.node}, Applier: r.applier, Stores: r.stores, Limits: own,
 		Discovery: &identity.Discovery{Self: identity.NewSelf(r.Dir, r.record, commit), Dial: noNetwork},

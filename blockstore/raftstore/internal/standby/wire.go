@@ -50,8 +50,6 @@ type Status struct {
 	Steps     uint64 // grows while it copies or applies
 	IsWhole   bool
 	UsedBytes uint64
-
-	measured time.Time // of UsedBytes; it is not sent
 }
 
 // StacksRequest is for replsync.LayerFetcher.FetchStacks.
