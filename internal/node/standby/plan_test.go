@@ -71,6 +71,9 @@ func lagging(sb *standby) {
 	sb.progress.Lacks, sb.progress.Covered = sb.progress.Moved.Add(-time.Minute), 70
 }
 
+// unmeasured is the first report of a run, which precedes the standby's first reply.
+func unmeasured(sb *standby) { sb.progress.UsedBytes = 0 }
+
 // remember leaves a standby whose disk is missing.
 func (b *box) remember(id slot.DiskID, since time.Duration) {
 	b.current = &standby{whereabouts: b.hosts[id].whereabouts, progress: standbyfeed.Progress{Moved: b.now.Add(-since)}}
@@ -180,6 +183,10 @@ var planCases = map[string]struct {
 		"limit 100/100, following /1 it has outgrown that disk, and /2 has 0 B free, and needs 1.0 GiB"},
 	"an outgrown one leaves an SSD": {func(b *box) { b.outgrow(b.add(1)); b.add(2); b.places[0].isSSD = true },
 		"remove /1, limit 100/100, following /2"},
+	"an unmeasured one has not outgrown its disk": {func(b *box) { b.add(1, unmeasured); b.places[0].freeBytes = 0 },
+		"limit 100/100, following /1"},
+	"an unmeasured replacement stays": {func(b *box) { b.setFree(0); b.outgrow(b.add(1)); b.add(2, unmeasured, lagging) },
+		"limit 70/70, following /1 /2"},
 	"a new one beside a broken one needs only its room": {func(b *box) { b.add(3, with(behind)); b.setFree(gib) },
 		"build /3, limit 100/-, stopped /3 /3 it makes no progress"},
 	"off":                 {func(b *box) { b.add(1); b.choice.Off = true }, "remove /1, limit 100/100, off"},

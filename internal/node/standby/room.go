@@ -6,7 +6,10 @@ import (
 	"dfs/internal/space/diskspace"
 )
 
-// diskOf describes the disk of a standby that follows the log. Only such a standby has reported its use.
+// isMeasured reports whether a standby follows the log, and has reported its use. The first report of a run lacks that.
+func (s *situation) isMeasured(sb *standby) bool { return s.follows(sb) && sb.progress.UsedBytes > 0 }
+
+// diskOf describes the disk of a standby that is measured.
 func (s *situation) diskOf(sb *standby) space.StandbyDisk {
 	at := s.place(sb.Disk)
 	return space.StandbyDisk{Own: sb.progress.UsedBytes + at.withheldBytes, PoolFree: at.freeBytes, Log: at.logBytes}
@@ -15,7 +18,7 @@ func (s *situation) diskOf(sb *standby) space.StandbyDisk {
 // hasOutgrown reports whether a standby's disk can no longer give it its room. It may lack a sixteenth of the store, so
 // that a store which grows and shrinks a little does not move it to and fro.
 func (s *situation) hasOutgrown(sb *standby) bool {
-	if !s.follows(sb) {
+	if !s.isMeasured(sb) {
 		return false
 	}
 	d := s.diskOf(sb)
@@ -38,7 +41,7 @@ func (f *fleet) storeLimit(s *situation) (bytes int64, _ *space.StandbyDisk) {
 		return diskspace.NoLimit, nil
 	case s.hasStopped(c) || s.now.Sub(c.progress.Moved) >= silenceMax:
 		return diskspace.NoLimit, nil
-	case !s.follows(c) || s.place(c.Disk).Disk == nil: // it is starting
+	case !s.isMeasured(c) || s.place(c.Disk).Disk == nil: // it is starting
 		return diskspace.PresentCapacity, nil
 	}
 	d := s.diskOf(c)

@@ -16,6 +16,7 @@ func TestOnlyAWorkingStandbyLimitsTheStore(t *testing.T) {
 		"a draft":               {func(b *box) { b.add(1, asDraft) }, diskspace.NoLimit},
 		"a working one":         {func(b *box) { b.add(1); b.places[0].freeBytes, b.places[0].withheldBytes = 8*gib, gib }, 9 * gib},
 		"one that starts":       {func(b *box) { b.add(1, with(unjudged)) }, diskspace.PresentCapacity},
+		"an unmeasured one":     {func(b *box) { b.add(1, unmeasured) }, diskspace.PresentCapacity},
 		"a disk that opens":     {func(b *box) { b.remember(1, time.Second) }, diskspace.PresentCapacity},
 		"a missing disk":        {func(b *box) { b.remember(1, time.Minute) }, diskspace.NoLimit},
 		"a stopped one":         {func(b *box) { b.add(1, pausedFor(time.Minute)) }, diskspace.NoLimit},
