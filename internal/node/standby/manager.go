@@ -170,7 +170,8 @@ func (m *Manager) followDisks(ctx context.Context, s *situation) {
 // carryOut needs mu.
 func (m *Manager) carryOut(p plan, s *situation) {
 	for _, sb := range p.remove {
-		if sb.isDraft && s.hasStopped(sb) {
+		isReplaced := !p.endsAll && !sb.isObsolete() // without a pause, the next round would return to a preferred disk
+		if s.hasStopped(sb) && (sb.isDraft || isReplaced) {
 			sb.host.noteFailure(errNoProgress, s.patience)
 		}
 		m.all = slices.DeleteFunc(m.all, func(other *standby) bool { return other == sb })

@@ -206,6 +206,22 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestAStandbyDoesNotReturnAtOnceToAnSSDOnWhichItHasStopped(t *testing.T) {
+	b := newBox()
+	b.now = time.Now()
+	b.places[0].isSSD = true
+	b.add(1, pausedFor(time.Minute), func(sb *standby) { sb.stop, sb.dir = nil, "" })
+	b.add(2)
+	b.update(b.situation)
+	m := &Manager{fleet: b.fleet}
+	m.carryOut(plan{remove: b.plan(b.situation).remove}, b.situation)
+	m.wg.Wait()
+	b.fleet = m.fleet
+	if got, want := b.decide(), "limit 100/100, following /2"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestOnlyAnUnusedStandbyIsRemoved(t *testing.T) {
 	pool := t.TempDir()
 	dir := filepath.Join(pool, "standby-1")
