@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"dfs/admin"
@@ -101,7 +102,11 @@ func (c *channel) nextAlarm(s *admin.Status, now time.Time) delivery {
 	case s.Verdict == admin.Down:
 		d.problems, after = []problem{problem(admin.Down)}, max(after, downGrace)
 	}
-	c.alone.observe(d.problems, false, now)
+	observed := d.problems
+	if s.Verdict == admin.Down && !c.alone.isOpen("store") { // a disk that fails only some tests must not restart downGrace
+		observed = append(slices.Clone(observed), problem(admin.Down))
+	}
+	c.alone.observe(observed, false, now)
 	c.alone.expire(c.settings.After, now)
 	if len(d.problems) > 0 && now.Sub(c.alone.present[d.problems[0]]) < after {
 		return d // not even a reminder, because the box may be booting after its repair

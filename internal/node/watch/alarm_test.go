@@ -171,6 +171,27 @@ func TestAlarmReportsALongLockAndThenADeadDisk(t *testing.T) {
 	})
 }
 
+func TestAlarmReportsADiskThatFailsOnlySomeTests(t *testing.T) {
+	simulateBox(t, func(b *box) {
+		for range downGrace / time.Minute {
+			b.becomes(diskDead)
+			time.Sleep(30 * time.Second)
+			b.becomes(boxLocked)
+			time.Sleep(30 * time.Second)
+		}
+		b.hears(2*alarmEvery, downMessage)
+	})
+}
+
+func TestAlarmIsQuietWhileADeadDiskIsReplaced(t *testing.T) {
+	simulateBox(t, func(b *box) {
+		b.becomes(diskDead)
+		b.hears(time.Hour, diskMessage)
+		b.becomes(boxLocked)
+		b.hears(downGrace - time.Minute)
+	})
+}
+
 func TestAlarmWaitsForALateNetwork(t *testing.T) {
 	simulateBox(t, func(b *box) {
 		b.locked(func() { b.isOffline = true })
