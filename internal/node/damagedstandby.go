@@ -59,8 +59,8 @@ func MendCopy(dir string, standby membership.Stored) error {
 	if err := cmp.Or(peeked.RestoreHeader(string(standby.Node), standby.Incarnation), peeked.Close()); err != nil {
 		return err
 	}
-	if _, _, err := Inspect(dir); err == nil {
-		return nil
+	if _, copied, err := Inspect(dir); err == nil {
+		return checkKept(copied.LastIndex, standby)
 	}
 	dev, err := device.Open(blocks, device.Options{NodeID: string(standby.Node), ClusterID: standby.Incarnation, Logger: log})
 	if err != nil {
@@ -76,11 +76,19 @@ func cutCopy(replica raftstore.Options, standby membership.Stored) error {
 	}
 	defer plan.Close()
 	cut := plan.Summary()
-	if cut.Kept.Index < standby.LastIndex {
-		return errors.New(errors.KindCorrupt, "the standby's log entry %d has become unreadable", cut.Kept.Index+1)
+	if err := checkKept(cut.Kept.Index, standby); err != nil {
+		return err
 	}
 	if _, err := plan.Commit(); err != nil {
 		return err
 	}
 	return os.RemoveAll(cut.Aside) // the standby still has the old log
+}
+
+// checkKept refuses a copy that ends before the original. A bad sector in the last entries looks like a torn write there.
+func checkKept(lastIndex uint64, standby membership.Stored) error {
+	if lastIndex < standby.LastIndex {
+		return errors.New(errors.KindCorrupt, "the standby's log entry %d has become unreadable", lastIndex+1)
+	}
+	return nil
 }
