@@ -85,6 +85,21 @@ func TestAdoptCutsADamagedLog(t *testing.T) {
 	}
 }
 
+// No entry shows what is missing here.
+func TestAdoptAsksBeforeItTakesALogWithoutItsEnd(t *testing.T) {
+	b := newDamagedBox(t)
+	b.save("lost")
+	b.mount.Unmount()
+	b.a.Process().Stop()
+	segments := expect.Value(filepath.Glob(b.standby + "/raft/log/seg-*"))
+	must(t, os.Remove(segments[len(segments)-1]))
+	must(t, os.RemoveAll(b.a.Data))
+	b.adopter.adopt(false, "is damaged. Nothing was changed.*All changes after.*--accept-old-store", b.adopter.disk(0))
+	b.adopter.adopt(true, "All changes after.*dfs fsck --repair", b.adopter.disk(0), "--accept-old-store")
+	b.a.Start()
+	b.WaitReady()
+}
+
 func TestAdoptMendsTheCopyOfADamagedStandby(t *testing.T) {
 	zero := func(path string) error { return os.WriteFile(path, make([]byte, 100), 0o600) }
 	grow := func(path string) error { return os.Truncate(path, 8<<30) }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -52,6 +53,33 @@ func TestFragments(t *testing.T) {
 		}
 		if err != nil || strings.TrimSpace(got) != c.want {
 			t.Errorf("damage of %s: found %q, %v; want %q", c.name, got, err, c.want)
+		}
+	}
+}
+
+func TestCheckEnd(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		damage func(segment string) error
+		isLost bool
+	}{
+		{name: "none", damage: func(string) error { return nil }},
+		{name: "an earlier group", damage: func(s string) error { flip(t, s, Block+30); return nil }},
+		{name: "the unused part", damage: func(s string) error { return os.Truncate(s, 4*Block) }},
+		{name: "the last group", damage: func(s string) error { return os.Truncate(s, 2*Block) }, isLost: true},
+		{name: "all content", damage: func(s string) error { return os.WriteFile(s, make([]byte, 4*Block), 0o600) }, isLost: true},
+		{name: "the segment", damage: os.Remove, isLost: true},
+		{name: "the directory", damage: func(s string) error { return os.RemoveAll(filepath.Dir(s)) }, isLost: true},
+	} {
+		dir := t.TempDir()
+		l := mustOpen(t, dir, still())
+		appendN(t, l, 1, 1, 0, 100)
+		appendN(t, l, 2, 2, 0, 100)
+		if err := cmp.Or(l.Close(), c.damage(segFiles(t, dir)[0])); err != nil {
+			t.Fatal(err)
+		}
+		if err := (Options{}).CheckEnd(dir); (err != nil) != c.isLost {
+			t.Errorf("damage of %s: %v", c.name, err)
 		}
 	}
 }

@@ -45,7 +45,8 @@ type Summary struct {
 	Kept       Position       // the last entry that stays
 	Filled     map[string]int // by data directory, how many of the kept entries come from there
 	Newest     Position       // the last entry that any given log shows; Term may be unknown
-	Obstacle   error          // why the entry after Kept cannot stay; nil if Kept is Newest
+	Obstacle   error          // why the entry after Kept cannot stay; nil if nothing is lost
+	IsEndLost  bool           // there may have been entries after Newest
 	Loss       Loss
 }
 

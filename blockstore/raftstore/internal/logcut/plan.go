@@ -1,6 +1,7 @@
 package logcut
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,6 +24,8 @@ type Config struct {
 	Device replsync.Device
 	Others []string // data directories of other members
 	Logger *slog.Logger
+	// LostEnd says why entries may be missing that no log shows, or is nil.
+	LostEnd error
 }
 
 // Plan is a cut that has changed nothing yet.
@@ -165,6 +168,8 @@ func (p *Plan) findLoss() error {
 	if s.Obstacle == nil && s.Newest.Index > s.Kept.Index {
 		s.Obstacle = errors.New(errors.KindCorrupt, "log entry %d is damaged or missing", s.Kept.Index+1)
 	}
+	s.IsEndLost = p.cfg.LostEnd != nil
+	s.Obstacle = cmp.Or(s.Obstacle, p.cfg.LostEnd)
 	state := p.replay.state
 	canSnapshot := state.Features().Has(blockstore.FeatureSnapshots) && len(state.Snapshots()) < blockstore.SnapshotsMax
 	if s.Obstacle != nil && canSnapshot {

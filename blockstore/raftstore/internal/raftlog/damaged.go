@@ -64,6 +64,14 @@ func OpenReadable(dataDir string) (*Readable, error) {
 	return r, nil
 }
 
+// CheckEnd fails if the log of a data directory may have had entries after all those that OpenReadable finds.
+func CheckEnd(dataDir string) error {
+	if KindIn(dataDir) == KindBolt {
+		return nil
+	}
+	return seglog.Options{}.CheckEnd(filepath.Join(dataDir, "raft", "log"))
+}
+
 // Close ends the use of the fragments.
 func (r *Readable) Close() {
 	if r.bolt != nil {
