@@ -114,6 +114,13 @@ func (s *Service) lastWrite() (index uint64) {
 	return index
 }
 
+// hasBegun reports whether the epoch of a term has begun. Until then, the store still takes records of the previous one,
+// which their writers count to the previous term.
+func (s *Service) hasBegun(number uint64) (begun bool) {
+	s.Replica.View(func(state *blockstore.State, _ uint64) { begun = uint64(state.Epoch()) >= number })
+	return begun
+}
+
 // list returns the terms, to which it first adds the given one.
 func (s *Service) list(ctx context.Context, number uint64) ([]term, error) {
 	if err := s.listing.Acquire(ctx, 1); err != nil {
@@ -136,6 +143,9 @@ func (s *Service) add(ctx context.Context, number uint64) error {
 	entry := termsKind.Get(s.replica, "")
 	if entry.Err != nil || slices.ContainsFunc(entry.Value, func(t term) bool { return t.Number >= number }) {
 		return nil
+	}
+	if !s.hasBegun(number) {
+		return errors.New(errors.KindUnavailable, "the leader's lock service is still starting")
 	}
 	terms := append(entry.Value, term{Number: number, Nonce: rand.Uint64(), After: s.lastWrite()})
 	acknowledged := make(chan error, 1)

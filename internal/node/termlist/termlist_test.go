@@ -11,6 +11,7 @@ import (
 	"dfs/internal/testing/golden"
 	"dfs/internal/vocab/membership"
 	"dfs/internal/wire/clusterpb"
+	"dfs/wal"
 )
 
 // leader is a lone replica. Its acknowledgements wait until the caller leaves, as if for a standby that hangs.
@@ -54,7 +55,15 @@ func (l *leader) ProveLeadership(context.Context) error {
 	return nil
 }
 
+func (l *leader) apply(t *testing.T, cmd blockstore.Command) (result blockstore.Result) {
+	l.View(func(s *blockstore.State, applied uint64) { result, _ = s.Apply(applied+1, cmd) })
+	expect.NoError(t, result.Err)
+	return result
+}
+
+// confirm asks once the lock service has started.
 func (l *leader) confirm(t *testing.T, seen *clusterpb.Point) *clusterpb.ConfirmResponse {
+	l.apply(t, blockstore.Command{Kind: blockstore.CmdBeginEpoch, Epoch: blockstore.Epoch(l.term)})
 	return expect.Value(l.service.Confirm(t.Context(), &clusterpb.ConfirmRequest{Seen: seen}))
 }
 
@@ -86,6 +95,23 @@ func TestOnlyAProvenLeaderEndsAClient(t *testing.T) {
 	l.isDeposed = true
 	_, err := l.service.Confirm(t.Context(), &clusterpb.ConfirmRequest{Seen: seen})
 	expect.Error(t, err, errors.KindNotLeader, "")
+}
+
+// A new leader takes records of the previous epoch until its own begins. Their writer counts them to the previous term.
+func TestARecordOfThePreviousEpochEndsNoClient(t *testing.T) {
+	l, token := newLeader(), blockstore.Token{'w'}
+	seen := l.confirm(t, nil).Now
+	writer := l.apply(t, blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: token, TTLMilli: 1000,
+		Value: uint64(blockstore.SupportedFeatures)}).Writer
+	l.apply(t, blockstore.Command{Kind: blockstore.CmdAttachWriter, Writer: writer, Token: token, Epoch: 1})
+
+	l.term++
+	_, _ = l.service.Confirm(t.Context(), new(clusterpb.ConfirmRequest)) // another client, which may have to ask again
+	seen.LastWrite = l.apply(t, blockstore.Command{Kind: blockstore.CmdWrite, Writer: writer, Token: token, Epoch: 1, Seq: 1,
+		Record: new(wal.Record).AppendTo(nil)}).Index
+	if l.confirm(t, seen).IsOther {
+		t.Error("a change of the leader ends the writer")
+	}
 }
 
 func TestAClientMayMissManyTerms(t *testing.T) {
