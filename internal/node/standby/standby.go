@@ -26,8 +26,8 @@ import (
 // restartPauseMax lies between two starts of a standby that keeps failing, and retryPauseMax between two drafts on a disk.
 const restartPauseMax, retryPauseMax = 20 * time.Second, time.Hour
 
-// trialTime is how long a run must last after a failure, before it counts as progress. A standby on a full disk, for
-// example, starts well each time.
+// trialTime is the first part of a run after a failure, in which progress does not count. A standby on a full disk, for
+// example, starts well each time. So does one on a dying disk, whose first append may take long to fail.
 const trialTime = 5 * time.Second
 
 var (
@@ -217,7 +217,7 @@ func (m *Manager) runOnce(ctx context.Context, sb *standby) error {
 	report := func(p standbyfeed.Progress) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if isOnTrial := sb.problem != nil && time.Since(began) < trialTime; isOnTrial {
+		if isOnTrial := sb.problem != nil && p.Moved.Sub(began) < trialTime; isOnTrial {
 			return
 		}
 		sb.progress, sb.problem = p, nil
