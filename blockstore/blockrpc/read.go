@@ -153,11 +153,10 @@ func (c viewReader) readStep(ctx context.Context, spans []blockstore.ReadSpan, m
 func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via route) ([]blockstore.ReadResult, uint64, error) {
 	spans, minIndex := r.Spans, r.MinIndex
 	resp, err := anyReplica(ctx, c.caller, "reading blocks", minIndex, via, func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.ReadResponse, error) {
-		resp, err := blockpb.NewBlockStoreClient(cc).Read(ctx, requestToWire(r, wait))
+		resp, err := c.readFrom(ctx, cc, requestToWire(r, wait))
 		if err != nil {
 			return nil, err
 		}
-		c.cluster.OfferReadConns(cc, resp.Instance)
 		return resp, checkRead(resp, spans, minIndex)
 	})
 	if err != nil {
@@ -168,6 +167,19 @@ func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via ro
 		out[i] = blockstore.ReadResult{Data: resp.Data[i], Present: resp.Present[i]}
 	}
 	return out, resp.Index, nil
+}
+
+// readFrom reads from one node over gRPC, and accepts its offer of read connections.
+func (c *caller) readFrom(ctx context.Context, cc *grpc.ClientConn, request *blockpb.ReadRequest) (*blockpb.ReadResponse, error) {
+	reply, err := blockpb.NewBlockStoreClient(cc).Read(ctx, request)
+	if err == nil && c.opts.admitter != nil {
+		err = c.opts.admitter.AdmitRead(ctx, cc, reply.Instance)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.cluster.OfferReadConns(cc, reply.Instance)
+	return reply, nil
 }
 
 func requestToWire(r readconn.Request, waitMillis uint32) *blockpb.ReadRequest {

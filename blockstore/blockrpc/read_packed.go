@@ -9,7 +9,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/vocab/packed"
-	"dfs/internal/wire/blockpb"
 )
 
 var _ packed.Reader = viewReader{}
@@ -32,11 +31,10 @@ func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 	ask := func(ctx context.Context, cc *grpc.ClientConn, waitMillis uint32) (packedReply, error) {
 		request := requestToWire(r, waitMillis)
 		request.Packed = true
-		reply, err := blockpb.NewBlockStoreClient(cc).Read(ctx, request)
+		reply, err := c.readFrom(ctx, cc, request)
 		if err != nil {
 			return packedReply{}, err
 		}
-		c.cluster.OfferReadConns(cc, reply.Instance)
 		if isOlderNode := len(reply.Packed) == 0; isOlderNode {
 			if err := checkRead(reply, spans, r.MinIndex); err != nil {
 				return packedReply{}, err

@@ -194,7 +194,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 		equipment.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
 	}
 	f.Rescue = f.Equip(equipment)
-	if f.views, err = newViews(cl, o, f.checks.Report); err != nil {
+	if f.views, err = newViews(cl, o, f.checks.Report, &f.history); err != nil {
 		return nil, err
 	}
 	if opt.SessionFile != "" {
@@ -290,7 +290,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 			_ = b.clerk.Close(ctx) // if this fails, the session runs out with its lease
 		}
 	}()
-	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(), blockrpc.ClientOptions{Log: opt.Logger})
+	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(), storeOptions(opt.Logger, seen))
 	if err != nil {
 		return nil, err
 	}
@@ -303,6 +303,13 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 	b.log.Equip(cl.Link(), b.store.Shortcut())
 	b.clerk.SetOnEpoch(b.store.SetEpoch)
 	return b, nil
+}
+
+// storeOptions keep reads in the history that the file server has seen.
+func storeOptions(log *slog.Logger, seen *history.Tracker) blockrpc.ClientOptions {
+	o := blockrpc.ClientOptions{Log: log}
+	o.SetAdmitter(seen)
+	return o
 }
 
 func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }

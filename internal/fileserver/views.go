@@ -8,6 +8,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
+	"dfs/internal/net/history"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
@@ -16,11 +17,11 @@ import (
 const viewCacheDivisor = 4
 
 // newViews returns the snapshots of a file server that has the options o.
-func newViews(cl *cluster.Cluster, o fs.Options, failed selfcheck.Reporter) (*snapview.Pool, error) {
+func newViews(cl *cluster.Cluster, o fs.Options, failed selfcheck.Reporter, seen *history.Tracker) (*snapview.Pool, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	reader, err := blockrpc.NewSnapshotReader(cl, blockrpc.ClientOptions{Log: o.Logger})
+	reader, err := blockrpc.NewSnapshotReader(cl, storeOptions(o.Logger, seen))
 	if err != nil {
 		return nil, err
 	}

@@ -167,6 +167,43 @@ func TestTheRightStoreEndsTheClientsOfAnOldOne(t *testing.T) {
 	s.verify("on the right store")
 }
 
+// The stores are swapped within the mount's lease, while a read waits for the node. Both files have the same inode number.
+func TestAReadWithinTheLeaseShowsNoFileOfAnotherHistory(t *testing.T) {
+	tier.Long(t)
+	s := newSite(t, testcluster.Options{Nodes: 1, NoPool: true})
+	var old, right image
+	s.reboot(func() { old = s.takeImage(s.stores()...) })
+	expect.WriteFile(t, s.mount.Path("secret"), strings.Repeat("s", 32*mib))
+	for n := range 200 { // the right store must have the read's index
+		must(t, saveSynced(s.mount, fmt.Sprint(n)))
+	}
+	s.reboot(func() {
+		right = s.takeImage(s.stores()...)
+		s.putBack(old)
+	})
+	expect.WriteFile(t, s.mount.Path("mine"), strings.Repeat("m", 16*mib))
+	s.mount.Unmount()
+	s.mount = s.Mount() // with nothing cached
+
+	const script = `exec 3<"$0"; head -c 1 <&3; echo; read -r _; dd bs=4096 skip=3000 count=1 <&3 | head -c 1`
+	shell := exec.Command("sh", "-c", script, s.mount.Path("mine"))
+	proceed, output := expect.Value(shell.StdinPipe()), bufio.NewReader(expect.Value(shell.StdoutPipe()))
+	must(t, shell.Start())
+	expect.Value(output.ReadString('\n'))
+	s.Nodes[0].Process().Stop()
+	must(t, proceed.Close())
+	s.putBack(right)
+	s.Nodes[0].Start()
+	if text := expect.Value(io.ReadAll(output)); len(text) > 0 {
+		t.Errorf("the descriptor has read %q", text)
+	}
+	must(t, shell.Wait())
+	if !s.mount.Process().Wait(patience) {
+		t.Fatal("the mount has not ended")
+	}
+	s.Run("umount", s.mount.Dir)
+}
+
 func TestRestartsEndNoClient(t *testing.T) {
 	tier.Long(t)
 	s := newSite(t, testcluster.Options{Plain: true, NodeFlags: allowRoot})

@@ -36,6 +36,8 @@ type Tracker struct {
 	seen    *clusterpb.Point        // replaced, and never changed
 	age     clusterpb.Age
 	isOther bool
+
+	instances sync.Map // from a node's gRPC target to the instance of its last admitted read
 }
 
 // Join must succeed before a new connection is used. The Tracker then follows the store until life ends.
@@ -52,6 +54,19 @@ func (t *Tracker) Join(ctx, life context.Context, cc grpc.ClientConnInterface) e
 			_ = t.confirm(life, node) // the connection's owner notices a failed node
 		}
 	}()
+	return nil
+}
+
+// AdmitRead confirms the history before the first read from a node that has restarted. A lease outlasts a quick restart,
+// so a read may reach another store before the session has tried to join it. The error makes the reader try again.
+func (t *Tracker) AdmitRead(ctx context.Context, node *grpc.ClientConn, instance uint64) error {
+	if last, _ := t.instances.LoadOrStore(node.Target(), instance); last == instance {
+		return nil
+	}
+	if err := t.confirm(ctx, clusterpb.NewHistoryClient(node)); err != nil {
+		return errors.New(errors.KindUnavailable, "a node has restarted, and its store is not confirmed: %v", err)
+	}
+	t.instances.Store(node.Target(), instance)
 	return nil
 }
 
