@@ -25,7 +25,6 @@ type damagedBox struct {
 }
 
 func newDamagedBox(t *testing.T) damagedBox {
-	tier.Long(t)
 	b := newStandbyBox(t, 900, 700)
 	return damagedBox{standbyBox: b, adopter: adopter{b.site, b.a}, standby: b.standbysOn(0)[0]}
 }
@@ -48,6 +47,7 @@ func (b damagedBox) rotLog(name string) {
 }
 
 func TestScrubHasAStandbyWithADamagedLogReplaced(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("first")
 	b.save("second")
@@ -63,6 +63,7 @@ func TestScrubHasAStandbyWithADamagedLogReplaced(t *testing.T) {
 }
 
 func TestAdoptCutsADamagedLog(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("kept")
 	b.save("between")
@@ -87,6 +88,7 @@ func TestAdoptCutsADamagedLog(t *testing.T) {
 
 // No entry shows what is missing here.
 func TestAdoptAsksBeforeItTakesALogWithoutItsEnd(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("lost")
 	b.mount.Unmount()
@@ -101,6 +103,7 @@ func TestAdoptAsksBeforeItTakesALogWithoutItsEnd(t *testing.T) {
 }
 
 func TestAdoptMendsTheCopyOfADamagedStandby(t *testing.T) {
+	tier.Long(t)
 	zero := func(path string) error { return os.WriteFile(path, make([]byte, 100), 0o600) }
 	grow := func(path string) error { return os.Truncate(path, 8<<30) }
 	for _, c := range []struct {
@@ -131,6 +134,7 @@ func TestAdoptMendsTheCopyOfADamagedStandby(t *testing.T) {
 }
 
 func TestAdoptReadsAStandbyOnAReadOnlyDisk(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("letter")
 	b.reboot(func() {
@@ -142,6 +146,7 @@ func TestAdoptReadsAStandbyOnAReadOnlyDisk(t *testing.T) {
 }
 
 func TestAdoptFindsAPoolDiskInItsSubdirectory(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("letter")
 	outer := t.TempDir()
@@ -173,6 +178,7 @@ func TestAdoptTakesAStandbyThatListsRemovedMembers(t *testing.T) {
 
 // The stopped process stands for a disk that spins up, and the copies' dates for the idle time before the write.
 func TestAdoptTakesAStandbyThatSleptAtTheFirstLargeWrite(t *testing.T) {
+	tier.Long(t)
 	b := newDamagedBox(t)
 	b.save("letter")
 	b.mount.Unmount()
