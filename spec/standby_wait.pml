@@ -25,7 +25,7 @@ bit isWaiting[ENTRIES + 1];     /* its proposer awaits the acknowledgement */
 byte received;
 byte synced;
 
-/* ---- the gate, which a restart clears ---- */
+/* ---- the waitlist, which a restart clears ---- */
 bit isDue = 1;                  /* the standby is not silent, and the owner wants the wait */
 bit isBehind;
 bit hasReported;
@@ -34,7 +34,7 @@ byte acknowledged;
 
 /* ---- ghosts ---- */
 byte promised;                  /* the last change that was acknowledged, in any process */
-bit wasReleased;                /* the gate has had a reason to let a change pass */
+bit wasReleased;                /* the waitlist has had a reason to let a change pass */
 bit waitsFar;                   /* the wait has resumed for a standby that is far behind */
 
 #ifdef GOAL

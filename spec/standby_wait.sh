@@ -16,15 +16,15 @@ END
 # The guards. switch | sizes | where | what it guards
 guards() {
 	cat <<'END'
-NO_WAIT           | -DENTRIES=2 | gate.pass | a change waits
+NO_WAIT           | -DENTRIES=2 | waitlist.pass | a change waits
 REPORT_RECEIVED   | -DENTRIES=2 | replica.append | the standby replies after its sync
 COVER_CHANGES     | -DENTRIES=2 | run.report | only quiet entries count without a sync
 SEND_UNSYNCED     | -DENTRIES=2 | run.readPending | the standby gets only what the store has synced
 WORKING_AT_RESUME | -DENTRIES=2 | Manager.Status | a standby works only once the gap has closed
-FORGET_PASSED     | -DENTRIES=2 | gate.pass | the gate remembers what has passed
-FORGET_AT_RESTART | -DENTRIES=2 | gate.report | the previous process may have acknowledged anything
+FORGET_PASSED     | -DENTRIES=2 | waitlist.pass | the waitlist remembers what has passed
+FORGET_AT_RESTART | -DENTRIES=2 | waitlist.report | the previous process may have acknowledged anything
 OPEN_AT_START     | -DENTRIES=2 | standby.New | changes wait from the node's start on
-RESUME_FAR        | -DENTRIES=2 | gate.report | the wait resumes at a bounded lag
+RESUME_FAR        | -DENTRIES=2 | waitlist.report | the wait resumes at a bounded lag
 END
 }
 

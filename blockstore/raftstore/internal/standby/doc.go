@@ -6,7 +6,7 @@
 // A standby gets only entries that the node has synced and applied, in order. So a whole standby is a prefix of the
 // node's log, in an ordinary data directory. It has the node's identity, and becomes a store by a copy and a recovery.
 //
-// The acknowledgement of a change waits until a whole standby's log has it (gate.go). Changes that wait together share a
+// The acknowledgement of a change waits until a whole standby's log has it (waitlist.go). Changes that wait together share a
 // sync. The node's applier, its proofs of leadership and the quiet entries never wait.
 //
 // A standby syncs entries first and applies them later, so a burst of changes costs its disk only sequential writes.

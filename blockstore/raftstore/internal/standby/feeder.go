@@ -42,7 +42,7 @@ type Feeder struct {
 	Node
 	expected atomic.Pointer[standbyfeed.Expected]
 	follower atomic.Pointer[rpc.Client] // of a whole standby that follows the log
-	gate     gate
+	waitlist waitlist
 }
 
 var _ standbyfeed.Source = (*Feeder)(nil)
@@ -50,16 +50,16 @@ var _ standbyfeed.Source = (*Feeder)(nil)
 // Expect implements standbyfeed.Source.
 func (f *Feeder) Expect(e standbyfeed.Expected) {
 	f.expected.Store(&e)
-	f.gate.expect(e.DueUntil)
+	f.waitlist.expect(e.DueUntil)
 }
 
 // Await implements standbyfeed.Source.
 func (f *Feeder) Await(ctx context.Context, index uint64) error {
-	return f.gate.await(ctx, index, f.Closing, f.Applier.Progress.Wake)
+	return f.waitlist.await(ctx, index, f.Closing, f.Applier.Progress.Wake)
 }
 
 // Owed implements standbyfeed.Source.
-func (f *Feeder) Owed() uint64 { return f.gate.owed() }
+func (f *Feeder) Owed() uint64 { return f.waitlist.owed() }
 
 // NeededLog is the standbys' part of raftlog.Options.Needed.
 func (f *Feeder) NeededLog(oldest uint64) uint64 {

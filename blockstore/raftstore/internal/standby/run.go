@@ -109,7 +109,7 @@ func (r *run) step(ctx context.Context) (hasMore bool, _ error) {
 	if !r.opt.IsDraft {
 		r.follower.CompareAndSwap(nil, r.client)
 		lackedBytes := r.Stores.Entries.BytesSince(r.progress.Covered + 1)
-		r.gate.report(r.progress.Covered, r.Applier.Applied(), lackedBytes <= min(nearBytes, r.status.RoomBytes))
+		r.waitlist.report(r.progress.Covered, r.Applier.Applied(), lackedBytes <= min(nearBytes, r.status.RoomBytes))
 	}
 	isCutShort := isFull || isDue && int64(dueBytes) >= before.RoomBytes
 	return isCutShort && r.status.RoomBytes > 0, nil
@@ -203,7 +203,7 @@ func (r *run) pause(ctx context.Context) {
 		_ = retry.Sleep(ctx, pollPause) // the caller checks ctx
 		return
 	}
-	isAwaited := func() bool { return !r.opt.IsDraft && r.gate.isAwaited(r.progress.Covered) }
+	isAwaited := func() bool { return !r.opt.IsDraft && r.waitlist.isAwaited(r.progress.Covered) }
 	r.waitFor(ctx, appendPause, isAwaited)
 	if hasChange := r.progress.Covered < r.lastRead(); !r.opt.IsDraft && !hasChange {
 		r.waitFor(ctx, pingEvery-appendPause, func() bool { return r.Applier.Applied() > r.lastRead() })

@@ -9,7 +9,7 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// gate holds back the acknowledgement of a change until a standby's log has it (spec/standby_wait.pml).
+// waitlist holds back the acknowledgement of a change until a standby's log has it (spec/standby_wait.pml).
 //
 // It holds while both of these are true:
 //
@@ -17,7 +17,7 @@ import (
 //   - It is not behind. It is behind from the first change that passes without it, until it reports that it is near.
 //
 // The zero value lets everything pass. mu is a leaf lock.
-type gate struct {
+type waitlist struct {
 	mu       sync.Mutex
 	dueUntil time.Time
 	isBehind bool
@@ -30,9 +30,9 @@ type gate struct {
 }
 
 // await returns when the change at an index may be acknowledged. It calls hurry before it waits.
-func (g *gate) await(ctx context.Context, index uint64, closing <-chan struct{}, hurry func()) error {
+func (w *waitlist) await(ctx context.Context, index uint64, closing <-chan struct{}, hurry func()) error {
 	for {
-		changed, until := g.pass(index)
+		changed, until := w.pass(index)
 		if changed == nil {
 			return nil
 		}
@@ -49,64 +49,64 @@ func (g *gate) await(ctx context.Context, index uint64, closing <-chan struct{},
 }
 
 // pass returns nil if a change passes. Otherwise it says when to ask again.
-func (g *gate) pass(index uint64) (changed <-chan struct{}, until time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	isLacking := index > g.covered
-	if isLacking && g.holds() {
-		g.awaited = max(g.awaited, index)
-		if g.changed == nil {
-			g.changed = make(chan struct{})
+func (w *waitlist) pass(index uint64) (changed <-chan struct{}, until time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	isLacking := index > w.covered
+	if isLacking && w.holds() {
+		w.awaited = max(w.awaited, index)
+		if w.changed == nil {
+			w.changed = make(chan struct{})
 		}
-		return g.changed, g.dueUntil
+		return w.changed, w.dueUntil
 	}
-	g.isBehind = g.isBehind || isLacking
-	g.acknowledged = max(g.acknowledged, index)
+	w.isBehind = w.isBehind || isLacking
+	w.acknowledged = max(w.acknowledged, index)
 	return nil, time.Time{}
 }
 
-func (g *gate) holds() bool { return !g.isBehind && time.Now().Before(g.dueUntil) }
+func (w *waitlist) holds() bool { return !w.isBehind && time.Now().Before(w.dueUntil) }
 
-func (g *gate) wake() {
-	if g.changed != nil {
-		close(g.changed)
-		g.changed = nil
+func (w *waitlist) wake() {
+	if w.changed != nil {
+		close(w.changed)
+		w.changed = nil
 	}
 }
 
-func (g *gate) expect(until time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.dueUntil = until
-	g.wake()
+func (w *waitlist) expect(until time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.dueUntil = until
+	w.wake()
 }
 
 // report follows each reply of a whole standby. applied is the node's index.
-func (g *gate) report(covered, applied uint64, isNear bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if isFirst := g.covered == 0; isFirst { // the previous process may have acknowledged anything
-		g.acknowledged = max(g.acknowledged, applied)
-		g.isBehind = true
+func (w *waitlist) report(covered, applied uint64, isNear bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if isFirst := w.covered == 0; isFirst { // the previous process may have acknowledged anything
+		w.acknowledged = max(w.acknowledged, applied)
+		w.isBehind = true
 	}
-	g.isBehind = g.isBehind && !isNear
-	g.covered = max(g.covered, covered)
-	g.wake()
+	w.isBehind = w.isBehind && !isNear
+	w.covered = max(w.covered, covered)
+	w.wake()
 }
 
 // isAwaited reports whether a change beyond an index has had to wait.
-func (g *gate) isAwaited(covered uint64) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.awaited > covered
+func (w *waitlist) isAwaited(covered uint64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.awaited > covered
 }
 
 // owed implements standbyfeed.Source.Owed.
-func (g *gate) owed() uint64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !g.holds() || g.covered == 0 {
+func (w *waitlist) owed() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.holds() || w.covered == 0 {
 		return math.MaxUint64
 	}
-	return g.acknowledged
+	return w.acknowledged
 }
