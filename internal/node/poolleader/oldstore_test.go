@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -59,6 +61,15 @@ func (s *site) awaitMark(isOld bool) {
 	s.await(fmt.Sprint("a store that is old: ", isOld), func(p report.Pool) bool {
 		return !p.Settling && report.IsStoreOld(&p) == isOld && p.Safety.Recovered == isOld
 	})
+}
+
+// checkReadOnly first lets the file server learn of the mark.
+func (s *site) checkReadOnly() {
+	s.t.Helper()
+	time.Sleep(2 * time.Second)
+	if _, err := s.files.Mkdir(s.t.Context(), &fs.Caller{}, fs.RootIno, "refused", 0o755); !errors.Is(err, errors.KindReadOnly) {
+		s.t.Errorf("a change on an old store: %v", err)
+	}
 }
 
 func (s *site) resume() {
@@ -113,16 +124,13 @@ func TestAnOldStoreErasesNothingOfNewerFiles(t *testing.T) {
 		s.start("b", disks["b"])
 		s.files = s.mount()
 		s.awaitMark(true)
-		s.remove("older0")
-		for n := range 3 {
-			s.must(s.write(fmt.Sprint("later", n), 2*mib))
-		}
+		s.checkReadOnly()
 		outlastErasures()
 		s.verify()
 
 		s.restartAll(disks, func() { s.putBack(right) })
 		s.verify()
-		s.awaitMark(true) // the disks have the old store's later files
+		s.awaitMark(true) // the disks have the old store's mark
 		s.resume()
 		outlastErasures()
 		if p := s.idle(); diskOf(p, "a").UsedBytes > 13*mib {
@@ -181,11 +189,14 @@ func TestALateDiskProvesTheStoreOld(t *testing.T) {
 		right := s.forkSegment(disks)
 		time.Sleep(20 * time.Second) // the session's entries take the log past the late disks' stamps
 		s.writeFilms("latest", 1)
-		s.holder()
+		writer := s.holder()
 		s.start("c", disks["c"])
 		s.start("d", disks["d"])
 		s.awaitMark(true)
-		s.must(s.write("last", 2*mib)) // the mark has not cost the writer its session
+		s.checkReadOnly()
+		if s.files.Clerk().Session().Writer != writer {
+			s.t.Error("the mark has cost the writer its session")
+		}
 		outlastErasures()
 		s.verify()
 
