@@ -177,7 +177,9 @@ var forbidden = map[pki.Role]func(method string) bool{
 			!hasAny(m, ".Pool/Grant", ".Pool/Space", ".Pool/Locate", ".Quotas/Grant", ".Quotas/Recall", ".Quotas/Room") &&
 			!hasAny(m, ".ChunkMap/Diff", ".History/")
 	},
-	pki.RoleClient:  func(m string) bool { return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check", ".History/") },
+	pki.RoleClient: func(m string) bool {
+		return !hasAny(m, ".Files/", ".Cluster/Info", "/Renew", ".Visitors/Check", ".History/")
+	},
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
 	pki.RoleShare: func(m string) bool {
 		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded",

@@ -117,7 +117,7 @@ func (s *Service) lastWrite() (index uint64) {
 // hasBegun reports whether the epoch of a term has begun. Until then, the store still takes records of the previous one,
 // which their writers count to the previous term.
 func (s *Service) hasBegun(number uint64) (begun bool) {
-	s.Replica.View(func(state *blockstore.State, _ uint64) { begun = uint64(state.Epoch()) >= number })
+	s.replica.View(func(state *blockstore.State, _ uint64) { begun = uint64(state.Epoch()) >= number })
 	return begun
 }
 
