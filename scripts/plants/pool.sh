@@ -89,4 +89,4 @@ edit internal/node/storage/erasures.go 'return s.index > k.limit.Index' 'if PLAN
 
 # A standby of a rolled-back store is judged by its term alone.
 plant standby-judged-by-term blockstore/raftstore TestAStandbyProvesARolledBackStoreOld
-edit blockstore/raftstore/internal/standby/run.go '!own.AppendedAt.Equal(p.Written)' '!(PLANTED) && @'
+edit blockstore/raftstore/internal/standby/begin.go '!own.AppendedAt.Equal(p.Written)' '!(PLANTED) && @'
