@@ -46,7 +46,7 @@ func (r *standbyRig) checkSaved() {
 	expect.Error(r.t, r.result(), errors.KindCorrupt, "raft/log is damaged")
 	dir := r.c.dirOf("standby")
 	dev := expect.Value(device.Options{Logger: r.c.logger()}.Peek(filepath.Join(dir, "blocks")))
-	defer dev.Close()
+	defer func() { expect.NoError(r.t, dev.Close()) }()
 	standby := Options{Dir: dir, Device: dev.Device, Logger: r.c.logger()}
 	plan := expect.Value(standby.Stopped().PlanStandbyCut("", ""))
 	defer plan.Close()

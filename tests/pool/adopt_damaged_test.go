@@ -26,7 +26,7 @@ type damagedBox struct {
 
 func newDamagedBox(t *testing.T) damagedBox {
 	b := newStandbyBox(t, 900, 700)
-	return damagedBox{standbyBox: b, adopter: adopter{b.site, b.a}, standby: b.standbysOn(0)[0]}
+	return damagedBox{standbyBox: b, adopter: adopter(b), standby: b.standbysOn(0)[0]}
 }
 
 // save writes a small file, and returns when the standby's log has it.
@@ -190,7 +190,9 @@ func TestAdoptTakesAStandbyThatSleptAtTheFirstLargeWrite(t *testing.T) {
 	must(t, unix.Kill(b.children()[0], unix.SIGKILL))
 	b.a.Kill()
 	b.mount.Kill()
-	<-written
+	if <-written == nil {
+		t.Error("the write has ended without its grant")
+	}
 	must(t, os.RemoveAll(b.a.Data))
 	b.adopter.dateCopies(time.Now().Add(time.Hour))
 	b.adopter.adopt(true, "from a standby", b.adopter.disk(0))

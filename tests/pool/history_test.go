@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -280,6 +282,34 @@ func TestAnAdoptEndsTheMounts(t *testing.T) {
 		}
 		b.Run("umount", m.Dir)
 	}
+}
+
+// That adopt recovers nothing, so the cluster keeps its id.
+func TestTheAdoptOfAnOldStandbyEndsTheMounts(t *testing.T) {
+	tier.Long(t)
+	b := newAdopter(t)
+	var old image
+	b.reboot(func() { old = b.takeImage(b.a.Data) })
+	m := b.Mount()
+	open := openInShell(t, m.Path("open"))
+	expect.Value(io.WriteString(open, "mine"))
+	b.writeSeries("newer", 2, mib)
+	b.reboot(func() {
+		must(t, os.RemoveAll(b.a.Data))
+		b.dateCopies(time.Now().Add(time.Hour))
+		b.placeImage(old, 0, "standby-1")
+		b.adopt(true, "older than its pool disks", b.disk(0), "--accept-old-store")
+		b.want = maps.Clone(old.want)
+		b.removeStandbys()
+	})
+	b.paste(b.advice(admin.FaultOldStore), "dfs pool resume")
+	b.write("other", 100)
+	if _, err := io.WriteString(open, "WRONG"); err == nil || !m.Process().Wait(patience) {
+		t.Fatalf("the mount has not ended: %v\n%s", err, harness.Tail(m.Log, 20))
+	}
+	_ = open.Close() // it fails too
+	b.Run("umount", m.Dir)
+	b.verify("on the old standby")
 }
 
 // checkReadOnly tries to create and to remove a file.
