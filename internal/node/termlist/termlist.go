@@ -121,16 +121,21 @@ func (s *Service) hasBegun(number uint64) (begun bool) {
 	return begun
 }
 
+// hasCatalog is false while members of release 0.1 may run. A command for the catalog would stop them.
+func (s *Service) hasCatalog() (isActive bool) {
+	s.replica.View(func(state *blockstore.State, _ uint64) { isActive = state.Features().Has(blockstore.FeatureCatalog) })
+	return isActive
+}
+
 // list returns the terms, to which it first adds the given one.
 func (s *Service) list(ctx context.Context, number uint64) ([]term, error) {
 	if err := s.listing.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer s.listing.Release(1)
-	if s.listed != number {
+	if s.listed != number && s.hasCatalog() {
 		err := s.add(ctx, number)
-		// A catalog that is full, or not active, must not keep clients out.
-		if err != nil && !errors.Is(err, errors.KindNoSpace) && !errors.Is(err, errors.KindNotSupported) {
+		if err != nil && !errors.Is(err, errors.KindNoSpace) { // a full catalog must not keep clients out
 			return nil, err
 		}
 		s.terms, s.listed = termsKind.Get(s.replica, "").Value, number

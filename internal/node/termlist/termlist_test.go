@@ -135,6 +135,9 @@ func TestAStoreWithoutACatalogAdmitsClients(t *testing.T) {
 	if l.confirm(t, nil).IsOther {
 		t.Error("a new client is refused")
 	}
+	if l.state.Applied() > 0 {
+		t.Error("a command has entered the log, which a member of release 0.1 cannot decode")
+	}
 	if !l.confirm(t, newLeader().confirm(t, nil).Now).IsOther {
 		t.Error("a rollback to before the catalog is confirmed")
 	}
