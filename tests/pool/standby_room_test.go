@@ -28,6 +28,7 @@ func (b standbyBox) fillWith(prefix string, fileBytes, bytesMax int) (saved int)
 		err := saveDurably(b.mount.Path(name), content)
 		if errors.Is(err, syscall.ENOSPC) {
 			must(b.t, os.RemoveAll(b.mount.Path(name)))
+			b.mount.Sync()
 			return saved
 		}
 		must(b.t, err)
@@ -35,6 +36,23 @@ func (b standbyBox) fillWith(prefix string, fileBytes, bytesMax int) (saved int)
 	}
 	b.t.Fatalf("no ENOSPC after %d MiB of %s files; the standby: %+v", saved/mib, prefix, b.PoolStatus().Standby)
 	return saved
+}
+
+// approachFull saves films in ever smaller batches, and returns their bytes. The store's limit follows the pool's free
+// space a second or two late, and a writer fills a tenth of these small disks in that time.
+func (b standbyBox) approachFull() (saved int) {
+	const filmBytes = 4 * mib
+	for {
+		b.WaitIdle()
+		films := int(b.PoolStatus().AvailableBytes) / 2 / filmBytes
+		if films == 0 {
+			return saved
+		}
+		for range films {
+			b.write(fmt.Sprint("movie", saved/filmBytes), filmBytes)
+			saved += filmBytes
+		}
+	}
 }
 
 func saveDurably(path string, content []byte) error {
@@ -86,10 +104,15 @@ func TestAFullBoxLosesNothingWithItsSSD(t *testing.T) {
 		promised = int(harness.DF(t, b.mount.Dir).Avail)
 		return promised < 500*mib
 	})
-	films := b.fillWith("movie", 4*mib, 700*mib)
+	films := b.approachFull() + b.fillWith("last", 4*mib, 700*mib)
 	if films < promised/10*9 || films > promised/10*11 {
 		t.Errorf("df has promised %d MiB, and %d MiB have fitted", promised/mib, films/mib)
 	}
+	harness.Eventually(t, patience, "room for small files, once the standby has reported the last films", func() bool {
+		var volume syscall.Statfs_t
+		must(t, syscall.Statfs(b.mount.Dir, &volume))
+		return int64(volume.Bfree)*volume.Frsize >= 6*mib
+	})
 	notes := b.fillWith("note", 60_000, 300*mib)
 	t.Logf("df has promised %d MiB; %d MiB of films and %d MiB of notes have fitted", promised/mib, films/mib, notes/mib)
 	if notes < 4*mib {
@@ -104,6 +127,14 @@ func TestAFullBoxLosesNothingWithItsSSD(t *testing.T) {
 	}
 	harness.Eventually(t, patience, "room after a removal", func() bool { return harness.DF(t, b.mount.Dir).Avail > 8*mib })
 	b.fillWith("later", 4*mib, 100*mib)
+	b.losesSSDAndPower()
+}
+
+func TestAWriterThatOutrunsTheLimitDoesNotStopTheStandby(t *testing.T) {
+	tier.Long(t)
+	b := newStandbyBox(t, 700, 500)
+	b.fillWith("movie", 4*mib, 700*mib)
+	b.fillWith("note", 60_000, 300*mib)
 	b.losesSSDAndPower()
 }
 

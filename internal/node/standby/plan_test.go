@@ -36,7 +36,7 @@ func newBox() *box {
 	for id, free := range []uint64{1: 10 * gib, 2: 30 * gib, 3: 20 * gib}[1:] {
 		at := whereabouts{Disk: slot.DiskID(id + 1), Path: fmt.Sprint("/", id+1)}
 		b.places = append(b.places, place{Site: storage.Site{ID: at.Disk, Path: at.Path, Disk: new(disk.Disk)},
-			freeBytes: free, roomBytes: gib})
+			freeBytes: free, roomBytes: gib, standbyBytes: gib})
 		b.hosts[at.Disk] = &host{whereabouts: at, isScanned: true}
 	}
 	return b

@@ -7,12 +7,17 @@ import (
 )
 
 // isMeasured reports whether a standby follows the log, and has reported its use. The first report of a run lacks that.
-func (s *situation) isMeasured(sb *standby) bool { return s.follows(sb) && sb.progress.UsedBytes > 0 }
+func (s *situation) isMeasured(sb *standby) bool { return s.follows(sb) && s.usedBytes(sb) > 0 }
+
+// usedBytes leaves out the growth since the disk's last measurement, which still counts as free there.
+func (s *situation) usedBytes(sb *standby) uint64 {
+	return min(sb.progress.UsedBytes, s.place(sb.Disk).standbyBytes)
+}
 
 // diskOf describes the disk of a standby that is measured.
 func (s *situation) diskOf(sb *standby) space.StandbyDisk {
 	at := s.place(sb.Disk)
-	return space.StandbyDisk{Own: sb.progress.UsedBytes + at.withheldBytes, PoolFree: at.freeBytes, Log: at.logBytes}
+	return space.StandbyDisk{Own: s.usedBytes(sb) + at.withheldBytes, PoolFree: at.freeBytes, Log: at.logBytes}
 }
 
 // hasOutgrown reports whether a standby's disk can no longer give it its room. It may lack a sixteenth of the store, so

@@ -12,8 +12,12 @@ func TestOnlyAWorkingStandbyLimitsTheStore(t *testing.T) {
 		change func(*box)
 		want   int64
 	}{
-		"none":                  {func(*box) {}, diskspace.NoLimit},
-		"a draft":               {func(b *box) { b.add(1, asDraft) }, diskspace.NoLimit},
+		"none":    {func(*box) {}, diskspace.NoLimit},
+		"a draft": {func(b *box) { b.add(1, asDraft) }, diskspace.NoLimit},
+		"one that has just grown": {func(b *box) {
+			b.add(1).progress.UsedBytes = 2 * gib
+			b.places[0].freeBytes, b.places[0].withheldBytes = 8*gib, gib
+		}, 9 * gib},
 		"a working one":         {func(b *box) { b.add(1); b.places[0].freeBytes, b.places[0].withheldBytes = 8*gib, gib }, 9 * gib},
 		"one that starts":       {func(b *box) { b.add(1, with(unjudged)) }, diskspace.PresentCapacity},
 		"an unmeasured one":     {func(b *box) { b.add(1, unmeasured) }, diskspace.PresentCapacity},

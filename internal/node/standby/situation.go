@@ -47,6 +47,7 @@ type place struct {
 	storage.Site
 	freeBytes     uint64 // for the pool, with the erasable bytes
 	withheldBytes uint64 // free too, but kept for a standby
+	standbyBytes  uint64 // in use before that was measured
 	roomBytes     uint64 // that a standby takes there
 	logBytes      uint64 // the part of that for its log
 	isSSD         bool
@@ -83,6 +84,7 @@ func (m *Manager) observe() *situation {
 			room := d.Room()
 			p.freeBytes = room.FreeBytes + min(site.ErasableBytes, room.UsedBytes)
 			p.withheldBytes = room.WithheldBytes
+			p.standbyBytes = room.StandbyBytes
 			p.isSSD = d.IsSSD
 			p.logBytes = standbydir.RoomBytes(0, d.SizeBytes())
 			p.roomBytes = standbydir.RoomBytes(s.storeBytes, d.SizeBytes())

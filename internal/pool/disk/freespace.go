@@ -22,6 +22,7 @@ const (
 type Room struct {
 	UsedBytes, FreeBytes uint64
 	WithheldBytes        uint64 // free too, but kept for a standby
+	StandbyBytes         uint64 // that a standby had reported before WithheldBytes was measured
 	Shortage             string // why FreeBytes is less than statfs shows, or ""
 }
 
@@ -35,6 +36,7 @@ type roomState struct {
 	otherBytes    uint64
 	standby       StandbyRoom
 	withheldBytes uint64
+	standbyBytes  uint64
 	noInodes      bool
 	limit         *limit
 }
@@ -65,7 +67,7 @@ func (d *Disk) Room() Room {
 		return *d.room.frozen
 	}
 	r := Room{UsedBytes: d.status.UsedBytes, FreeBytes: d.status.FreeBytes + d.room.allocatedBytes(),
-		WithheldBytes: d.room.withheldBytes}
+		WithheldBytes: d.room.withheldBytes, StandbyBytes: d.room.standbyBytes}
 	switch l := d.room.limit; {
 	case d.room.noInodes && r.FreeBytes > 0:
 		r.FreeBytes, r.Shortage = 0, "its file system has no free inode; remove other programs' files there"
@@ -110,6 +112,7 @@ func (d *Disk) measure() error {
 	d.room.sizeBytes = v.SizeBytes
 	d.room.otherBytes = minus(v.SizeBytes, v.FreeBytes+v.ReservedBytes+d.status.UsedBytes+d.room.standby.UsedBytes)
 	d.room.withheldBytes = min(free, minus(d.room.standby.Bytes, d.room.standby.UsedBytes))
+	d.room.standbyBytes = d.room.standby.UsedBytes
 	free -= d.room.withheldBytes
 	taken := minus(d.status.UsedBytes, usedBefore) + d.room.allocatedBytes()
 	freed := minus(usedBefore, d.status.UsedBytes)
