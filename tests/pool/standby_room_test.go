@@ -45,7 +45,7 @@ func (b standbyBox) approachFull() (saved int) {
 	for {
 		b.WaitIdle()
 		films := int(b.PoolStatus().AvailableBytes) / 2 / filmBytes
-		if films == 0 {
+		if films < 4 { // they might stay in the store, for which the standby then takes the rest
 			return saved
 		}
 		for range films {

@@ -3,6 +3,7 @@ package termlist
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"testing"
 
 	"dfs/blockstore"
@@ -20,6 +21,7 @@ type leader struct {
 	lock      chan struct{}
 	term      uint64
 	isDeposed bool
+	proposals atomic.Int64
 	service   *Service
 }
 
@@ -37,6 +39,7 @@ func (l *leader) View(f func(*blockstore.State, uint64)) {
 }
 
 func (l *leader) Propose(ctx context.Context, cmd blockstore.Command) (result blockstore.Result, _ error) {
+	l.proposals.Add(1)
 	l.View(func(s *blockstore.State, applied uint64) { result, _ = s.Apply(applied+1, cmd) })
 	if result.Err == nil {
 		<-ctx.Done()
@@ -135,7 +138,7 @@ func TestAStoreWithoutACatalogAdmitsClients(t *testing.T) {
 	if l.confirm(t, nil).IsOther {
 		t.Error("a new client is refused")
 	}
-	if l.state.Applied() > 0 {
+	if l.proposals.Load() > 0 {
 		t.Error("a command has entered the log, which a member of release 0.1 cannot decode")
 	}
 	if !l.confirm(t, newLeader().confirm(t, nil).Now).IsOther {
