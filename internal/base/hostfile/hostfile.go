@@ -33,5 +33,8 @@ func ReadSmall(path string) ([]byte, error) {
 	if len(content) > mebibytesMax<<20 {
 		return nil, errors.New(errors.KindCorrupt, "%s is damaged: it is larger than %d MiB", path, mebibytesMax)
 	}
-	return content, err
+	if err != nil {
+		return nil, errors.New(errors.KindIO, "%w", err)
+	}
+	return content, nil
 }
