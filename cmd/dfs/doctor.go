@@ -30,10 +30,11 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 	c.Args = clusterAnd(0)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		e := examined{Subject: doctor.Subject{Data: *data, Share: household.CheckHealth(c.Context())}}
-		e.Mounts = mountpoint.Inspect(mountpoint.Listed(c.Context()))
+		listed := mountpoint.Listed(c.Context())
 		e.Containers = containers.Uses("/proc")
 		e.Config, e.ConfigErr = config.Find(configDir(c))
 		if preset, _ := presetCluster(c); preset == "" && len(args) == 0 && e.Config == nil {
+			e.Mounts = mountpoint.Inspect(listed, nil)
 			return run(c, e)
 		}
 		addrs, _, err := takeCluster(c, args, 0)
@@ -41,6 +42,7 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 			return err
 		}
 		target, err := resolveTarget(c, addrs)
+		e.Mounts = mountpoint.Inspect(listed, mountSources(e.Config, target))
 		e.Plain = plainCluster(c)
 		if err == nil {
 			e.client, err = admin.Dial(c.Context(), target.Addrs, admin.Options{Dial: target.Dial, LeaderWait: 3 * time.Second})
@@ -83,4 +85,15 @@ The exit code is 4 if there is a problem, and 0 if there are at most warnings.`,
 		_, err := io.WriteString(c.OutOrStdout(), text)
 		return cmp.Or(err, problems)
 	})
+}
+
+// mountSources returns the names by which a mount may know the examined cluster. Both arguments may be nil.
+func mountSources(configured *config.Config, target *config.Target) (names []string) {
+	if configured != nil && configured.Dir == config.SystemDir {
+		names = append(names, "none")
+	}
+	if target != nil {
+		names = append(names, target.Addrs...)
+	}
+	return names
 }

@@ -72,7 +72,7 @@ func checkHost() error {
 }
 
 func look(ctx context.Context) (m *machine, err error) {
-	m = &machine{mounts: mountpoint.Inspect(mountpoint.Listed(ctx))}
+	m = &machine{mounts: mountpoint.Inspect(mountpoint.Listed(ctx), nil)}
 	if m.volumes, err = volume.List(); err != nil {
 		return nil, err
 	}

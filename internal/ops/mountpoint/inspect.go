@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,27 +48,41 @@ type State struct {
 	OnFence  OnFence
 }
 
-// Inspect describes the listed points, and those of this machine's other dfs mounts.
-func Inspect(listed []Point) []State {
-	points := slices.Clone(listed)
+// Inspect describes the listed points, and those of this machine's other dfs mounts. Of the others, it tries the files
+// only if their source names one of the given addresses, among which may be "none". Another cluster's outage is no fault of this one.
+func Inspect(listed []Point, addresses []string) []State {
+	points, tried := slices.Clone(listed), slices.Clone(listed)
 	for _, line := range dfsLines("/proc/self/mounts") {
-		if !includes(points, line.Point) {
-			points = append(points, Point{Dir: line.Point, OnDemand: true})
+		if includes(points, line.Point) {
+			continue
+		}
+		p := Point{Dir: line.Point, OnDemand: true}
+		points = append(points, p)
+		if namesAny(line.Source, addresses) {
+			tried = append(tried, p)
 		}
 	}
 	states := make([]State, len(points))
 	var probes sync.WaitGroup // each may wait for the cluster
 	for i, p := range points {
-		probes.Go(func() { states[i] = inspect(p) })
+		probes.Go(func() { states[i] = inspect(p, includes(tried, p.Dir)) })
 	}
 	probes.Wait()
 	return states
 }
 
-func inspect(p Point) State {
+// namesAny takes a mount's source, such as "a:7470,b:7470:/photos".
+func namesAny(source string, addresses []string) bool {
+	cluster, _, _ := strings.Cut(source, ":/")
+	return slices.ContainsFunc(strings.Split(cluster, ","), func(name string) bool {
+		return slices.ContainsFunc(addresses, func(a string) bool { return a == name || strings.HasPrefix(a, name+":") })
+	})
+}
+
+func inspect(p Point, triesFiles bool) State {
 	s := State{Point: p, Mounted: fuse.Mounted(p.Dir)}
 	s.OnFence, s.Dead = probe(p.Dir)
-	if s.Mounted && !s.Dead {
+	if triesFiles && s.Mounted && !s.Dead {
 		s.Failure = TryFiles(p.Dir)
 	}
 	if p.Unit == "" {

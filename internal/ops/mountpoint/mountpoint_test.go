@@ -62,7 +62,7 @@ func wantImmutable(t *testing.T, p Point) {
 
 func wantState(t *testing.T, want State) {
 	t.Helper()
-	if got := inspect(want.Point); got != want {
+	if got := inspect(want.Point, true); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
