@@ -123,6 +123,7 @@ func (s *site) killSSDUnderWriter() (synced, written uint64) {
 	replaceSome(replacedFiles)
 	s.a.run("dfs snapshot create before", "")
 	replaceSome(2 * replacedFiles)
+	s.a.run("dfs pool set --fast-commits", "") // or the writer would wait for the paused standby
 	s.awaitStandby()
 	s.a.run("dfs pool status --wait-idle && kill -STOP "+standbyProcess, "")
 	synced = next
