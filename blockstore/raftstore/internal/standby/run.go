@@ -21,7 +21,7 @@ const (
 	appendPause = 500 * time.Millisecond
 	appendBytes = 8 << 20
 	// nearBytes is the most that a standby may lack when acknowledgements begin to wait for it. A hard disk writes that
-	// much in about a second.
+	// much in a second or two.
 	nearBytes = 64 << 20
 	// entryOverhead is about what an entry takes in memory beside its data.
 	entryOverhead = 128
@@ -178,9 +178,11 @@ var quietKinds = []blockstore.CommandKind{
 	blockstore.CmdForgetRetired,
 }
 
-// IsAwaited reports whether the acknowledgement of a command waits for the standby. Of the changes of the pool's table,
-// only a grant does: dfs node adopt takes a standby that lacks one for old. The leader must go on with the others while a
-// disk hangs, and the owner's commands wait at their end.
+// IsAwaited reports whether the acknowledgement of a command waits for the standby.
+//
+// Most changes of the pool's table do not wait, because healing must go on while a disk hangs. A grant of slots waits:
+// if the disks have data of a grant that the standby lacks, dfs node adopt concludes that the standby is out of date.
+// A command such as dfs pool set waits once, after its last change.
 func IsAwaited(cmd *blockstore.Command) bool {
 	if cmd.Kind == blockstore.CmdChangePool {
 		return cmd.Writer != 0

@@ -13,8 +13,9 @@ import (
 //
 // It holds while both of these are true:
 //
-//   - The standby is due, which means that it has made progress lately, and that the owner wants the wait.
-//   - It is not behind. It is behind from the first change that passes without it, until it reports that it is near.
+//   - dueUntil has not passed. The node renews it while the standby makes progress and the owner wants the wait.
+//   - The standby is not behind. It is behind once a change has been acknowledged without it, and until it lacks at most
+//     nearBytes of the log.
 //
 // The zero value lets everything pass. mu is a leaf lock.
 type waitlist struct {
