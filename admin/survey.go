@@ -97,19 +97,15 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 		reply, _ := sessions.Rescued(ctx, &sessionpb.RescuedRequest{})
 		f.Rescued = reply.GetDirectories()
 	})
-	if f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots) {
-		asks.Go(func() { f.Snapshots, _ = snapshots.Overview(ctx, &snapshotpb.OverviewRequest{}) })
-		asks.Go(func() { askChecks(ctx, conn, f) })
-	}
-	if f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog) {
-		asks.Go(func() { f.Watch, _ = watchpb.NewWatchClient(conn).Overview(ctx, &watchpb.OverviewRequest{}) })
-		asks.Go(func() {
-			if list, err := jobpb.NewBackupJobsClient(conn).List(ctx, &jobpb.ListRequest{Local: true}); err == nil {
-				jobs, _ := backupjob.DecodeList(list)
-				f.SetBackupJobs(jobs)
-			}
-		})
-	}
+	asks.Go(func() { f.Snapshots, _ = snapshots.Overview(ctx, &snapshotpb.OverviewRequest{}) })
+	asks.Go(func() { askChecks(ctx, conn, f) })
+	asks.Go(func() { f.Watch, _ = watchpb.NewWatchClient(conn).Overview(ctx, &watchpb.OverviewRequest{}) })
+	asks.Go(func() {
+		if list, err := jobpb.NewBackupJobsClient(conn).List(ctx, &jobpb.ListRequest{Local: true}); err == nil {
+			jobs, _ := backupjob.DecodeList(list)
+			f.SetBackupJobs(jobs)
+		}
+	})
 	asks.Go(func() { // even without a pool, because the store may be from before that was enabled
 		reply, _ := poolpb.NewPoolAdminClient(conn).Status(ctx, &poolpb.StatusRequest{})
 		pool, err := poolOf(reply)

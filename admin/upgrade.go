@@ -43,25 +43,16 @@ type UpgradeStatus struct {
 
 // UpgradeStatus reports the active features, and which features each member and session supports.
 func (c *Client) UpgradeStatus(ctx context.Context) (*UpgradeStatus, error) {
-	return askUpgrade(ctx, c, upgradepb.UpgradeClient.Status, &upgradepb.StatusRequest{}, 0)
+	return askUpgrade(ctx, c, upgradepb.UpgradeClient.Status, &upgradepb.StatusRequest{})
 }
 
-// FinishUpgrade activates the features of the leader's binary. That cannot be undone: older nodes and full mounts are
-// refused from then on. If a member or session lacks a feature or does not reply, FinishUpgrade changes nothing and
-// fails with KindBusy.
+// FinishUpgrade activates the pending features now. The leader does so by itself, but waits for absent mounts, whose
+// sessions this call ends. If a member or another session lacks a feature or does not reply, FinishUpgrade changes
+// nothing and fails with KindBusy.
 func (c *Client) FinishUpgrade(ctx context.Context) (*UpgradeStatus, error) {
-	return c.FinishUpgradeWith(ctx, version.Optional{})
-}
-
-// For dfs's own packages: FinishUpgradeWith is FinishUpgrade that also activates some optional features.
-func (c *Client) FinishUpgradeWith(ctx context.Context, also version.Optional) (*UpgradeStatus, error) {
-	request := &upgradepb.FinishRequest{Revival: also.Revival}
-	var optional blockstore.Features
-	if also.Revival {
-		optional = blockstore.FeatureRevival
-	}
+	request := &upgradepb.FinishRequest{Revival: true}
 	for deadline := time.Now().Add(sessionWait); ; {
-		s, err := askUpgrade(ctx, c, upgradepb.UpgradeClient.Finish, request, optional)
+		s, err := askUpgrade(ctx, c, upgradepb.UpgradeClient.Finish, request)
 		transient := errors.Is(err, errors.KindAgain)
 		if err == nil {
 			if len(s.Pending) == 0 {
@@ -99,10 +90,9 @@ func (s *UpgradeStatus) remedies() (text string) {
 }
 
 // askUpgrade sends a request to the leader's upgrade service. The first release has no such service, so while that
-// release leads, the nodes' own reports stand in for the reply. Inactive optional features count as pending, because an
-// older leader ignores the request for them.
+// release leads, the nodes' own reports stand in for the reply.
 func askUpgrade[In any](ctx context.Context, c *Client,
-	rpc method[upgradepb.UpgradeClient, In, *upgradepb.StatusResponse], in In, optional blockstore.Features,
+	rpc method[upgradepb.UpgradeClient, In, *upgradepb.StatusResponse], in In,
 ) (*UpgradeStatus, error) {
 	reply, err := ask(ctx, service[upgradepb.UpgradeClient]{c, upgradepb.NewUpgradeClient, changeTimeout, nil}, rpc, in)
 	var unlisted int
@@ -112,7 +102,6 @@ func askUpgrade[In any](ctx context.Context, c *Client,
 	if err != nil {
 		return nil, err
 	}
-	reply.Supported |= uint64(optional)
 	s := upgradeStatusOf(reply)
 	s.UnlistedSessions, s.ThinClients = unlisted, c.ThinClients(ctx)
 	return s, nil

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/version"
 	"dfs/internal/wire/upgradepb"
 )
 
@@ -37,41 +36,22 @@ func TestFinishUpgradeWaitsForNewSessions(t *testing.T) {
 	}
 }
 
-// releasedLeader ignores the request for revival.
-type releasedLeader struct {
-	upgradepb.UnimplementedUpgradeServer
-}
-
-func (releasedLeader) Finish(context.Context, *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
-	return &upgradepb.StatusResponse{Supported: 3, Active: 3,
-		Nodes: []*upgradepb.Participant{{Name: "a", Version: "dfe29e1", Features: 127}}}, nil
-}
-
 // leaderWithABoxOff has one member that does not reply.
 type leaderWithABoxOff struct {
 	upgradepb.UnimplementedUpgradeServer
 }
 
 func (leaderWithABoxOff) Finish(context.Context, *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
-	return &upgradepb.StatusResponse{Supported: 3, Active: 3,
+	return &upgradepb.StatusResponse{Supported: 131, Active: 3,
 		Nodes: []*upgradepb.Participant{{Name: "a", Version: "0.7", Features: 511}, {Name: "attic"}}}, nil
 }
 
 func TestFinishUpgradeAdvisesToStartTheBoxThatIsOff(t *testing.T) {
 	serve := func(s *grpc.Server) { upgradepb.RegisterUpgradeServer(s, leaderWithABoxOff{}) }
 	f := &fakeCluster{reports: healthyReports("a"), services: serve}
-	_, err := f.dial(t).FinishUpgradeWith(t.Context(), version.Optional{Revival: true})
+	_, err := f.dial(t).FinishUpgrade(t.Context())
 	if !errors.Is(err, errors.KindBusy) || !strings.Contains(err.Error(), "Start node attic") ||
 		strings.Contains(err.Error(), "new binary") {
-		t.Errorf("got %v", err)
-	}
-}
-
-func TestAnOlderLeaderDoesNotSeemToActivateRevival(t *testing.T) {
-	serve := func(s *grpc.Server) { upgradepb.RegisterUpgradeServer(s, releasedLeader{}) }
-	f := &fakeCluster{reports: healthyReports("a"), services: serve}
-	_, err := f.dial(t).FinishUpgradeWith(t.Context(), version.Optional{Revival: true})
-	if !errors.Is(err, errors.KindBusy) || !strings.Contains(err.Error(), "node a runs dfs dfe29e1") {
 		t.Errorf("got %v", err)
 	}
 }

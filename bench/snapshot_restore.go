@@ -39,7 +39,7 @@ func benchUndo(c config) (_ []result, err error) {
 	if err := album.fill(photos, undoPhotoBytes); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(album.awaitPool(), album.operate("upgrade", "finish", "--revival")); err != nil {
+	if err := album.awaitPool(); err != nil {
 		return nil, err
 	}
 	if err := album.operate("snapshot", "create", "night"); err != nil {

@@ -21,15 +21,16 @@ const (
 	FeatureParity                          // shards in the pool; the first --parity activates it
 	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
 	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
-	FeatureRevival                         // dropped slots can return; one-box or dfs upgrade finish --revival activates it
+	FeatureRevival                         // dropped slots can return
 	FeatureOneBox                          // a pool across the disks of one node; the first --across disks activates it
 
 	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |
 		FeatureEncryption | FeatureRevival | FeatureOneBox
 )
 
-// SupportedFeatures is the set that founding a cluster and dfs upgrade finish activate.
-const SupportedFeatures = FeatureCatalog | FeatureSnapshots
+// SupportedFeatures is the set that every cluster gets: a new one at its start, an older one once all its nodes and
+// sessions support it.
+const SupportedFeatures = FeatureCatalog | FeatureSnapshots | FeatureRevival
 
 // AnnouncedFeatures returns all that this binary supports, including features that only their own command activates.
 // A node or session that announces nothing supports none.
@@ -68,7 +69,7 @@ func (s *State) Features() Features { return s.features }
 func (s *State) Require(want Features) error {
 	if missing := want &^ s.features; missing != 0 {
 		return errors.New(errors.KindNotSupported,
-			"this cluster has not activated %v: upgrade every node and mount, then run dfs upgrade finish", missing)
+			"this cluster has not activated %v yet: dfs upgrade status names the node or mount that it waits for", missing)
 	}
 	return nil
 }

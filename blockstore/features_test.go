@@ -50,7 +50,7 @@ func TestActivationRacesWithWriter(t *testing.T) {
 func TestInactiveFeatureNamesTheRemedy(t *testing.T) {
 	p := newScript(t)
 	p.refused(errors.KindNotSupported, CatalogCommand(put("a", "1", 0)))
-	if err := p.s.Require(FeatureSnapshots); err == nil || !strings.Contains(err.Error(), "dfs upgrade finish") {
+	if err := p.s.Require(FeatureSnapshots); err == nil || !strings.Contains(err.Error(), "dfs upgrade status") {
 		t.Fatal(err)
 	}
 }

@@ -39,7 +39,7 @@ type Options struct {
 	Bootstrap map[blockstore.NodeID]string
 	// Join lists addresses of members of the cluster that a node without one belongs to.
 	Join []string
-	// FoundingFeatures are active from the start of a cluster that this node founds, as far as all founders name them.
+	// FoundingFeatures are active from the start of a cluster that this node founds.
 	// A command that opens a writer must then announce them.
 	FoundingFeatures blockstore.Features
 

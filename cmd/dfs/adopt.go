@@ -166,9 +166,6 @@ func adoptionText(a *setup.Adoption, config string) string {
 		text += "The store is older than its pool disks, so the files are read-only. The disks keep the newer data until " +
 			"you run: dfs pool resume --accept-old-store" + config + "\n"
 	}
-	if a.NeedsUpgrade {
-		text += "The store has the formats of an older release. Before you make a token, run: dfs upgrade finish" + config + "\n"
-	}
 	if setup.IsEncrypted(a.Config) {
 		text += "The recovery key and any passphrase stay valid. " + loneMemberNote
 	}

@@ -144,9 +144,6 @@ func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots)
 	if source.Pool == nil {
 		return opt, nil
 	}
-	if !opt.Revives {
-		r.notice("pooled data is copied and takes new space; to restore it without a copy, first run: dfs upgrade finish --revival")
-	}
 	pool, err := r.settledPool(ctx)
 	if err != nil {
 		return opt, err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,17 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/blockstore"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/version"
-	"dfs/internal/vocab/feature"
 )
 
 func newUpgradeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "upgrade", Short: "show and finish an upgrade of the cluster",
-		Long: `A new binary keeps to the cluster's old formats, so you can still go back. Once every node and
-every full mount runs the new binary, dfs upgrade finish activates the features catalog and snapshots.`,
+		Long: `Upgrade one machine at a time. Once every node and every full mount supports them, the cluster activates
+the features catalog, snapshots and revival by itself.`,
 		Example: "  dfs upgrade status\n  dfs upgrade finish",
 	}
 	wait := leaderGroup(c)
@@ -37,19 +33,14 @@ every full mount runs the new binary, dfs upgrade finish activates the features 
 
 func newUpgradeFinishCommand(wait *time.Duration, asJSON *bool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "finish [CLUSTER]", Short: "activate the features catalog and snapshots; this cannot be undone",
-		Long: `Activate the features catalog and snapshots. The pool, parity, quotas and accounts are activated by their first use.
-Every member and every session must support the features; otherwise nothing changes.
-Afterwards nodes and full mounts without them are refused. Older thin clients keep working.`,
-		Example: "  dfs upgrade finish 127.0.0.1:7470\n  dfs upgrade finish --revival",
+		Use: "finish [CLUSTER]", Short: "activate the pending features without waiting for absent mounts",
+		Long: `The cluster activates the features catalog, snapshots and revival by itself, but waits for absent mounts.
+This command ends their sessions instead. Every member and every other session must support the features;
+otherwise nothing changes.`,
+		Example: "  dfs upgrade finish 127.0.0.1:7470",
 	}
-	revival := c.Flags().Bool("revival", false,
-		"also activate revival, with which dfs snapshot restore copies no pooled data; "+
-			feature.ShutOut(blockstore.FeatureRevival)+" lack it")
-	finish := func(client *admin.Client, ctx context.Context) (*admin.UpgradeStatus, error) {
-		return client.FinishUpgradeWith(ctx, version.Optional{Revival: *revival})
-	}
-	return operate(c, 0, wait, query(asJSON, finish, (*operator).printUpgrade))
+	c.Flags().Bool("revival", false, "has no effect, because revival is always included")
+	return operate(c, 0, wait, query(asJSON, (*admin.Client).FinishUpgrade, (*operator).printUpgrade))
 }
 
 func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
@@ -82,17 +73,12 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	case len(s.Pending) == 0:
 		o.printf("the upgrade is finished\n")
 	case len(s.Blockers) == 0:
-		o.printf("ready to activate %s: run dfs upgrade finish, which cannot be undone\n", featureList(s.Pending))
+		o.printf("ready to activate %s, which the cluster does by itself\n", featureList(s.Pending))
 	default:
 		o.printf("not ready to activate %s:\n", featureList(s.Pending))
 		for _, blocker := range s.Blockers {
 			o.printf("  %s\n", blocker)
 		}
-	}
-	isActive := func(f blockstore.Features) bool { return slices.Contains(s.Active, f.String()) }
-	if isActive(blockstore.FeaturePool) && !isActive(blockstore.FeatureRevival) {
-		o.printf("optional: after dfs upgrade finish --revival, which cannot be undone, " +
-			"dfs snapshot restore copies no pooled data\n")
 	}
 }
 

@@ -16,6 +16,7 @@ func (g *group) startLeaderWork(ctx context.Context) {
 			leading.Run(ctx, g.replica, func(ctx context.Context, _ uint64) { work(ctx) })
 		})
 	}
+	start(g.activator().ActivateSupported)
 	start(g.snapshots.RunSchedule)
 	start(g.autoCheck.Run)
 	start(g.quotas.RunWalks)

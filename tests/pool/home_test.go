@@ -116,54 +116,12 @@ func TestOneBoxGrowsAndTheOtherOneSurvives(t *testing.T) {
 	s.verify("on the second box alone")
 }
 
-func TestOneBoxAndTheLastReleaseWithoutIt(t *testing.T) {
-	tier.Long(t)
-	const isOld = "runs dfs dfe29e1"
-	s, _ := newLoneBox(t, 3)
-	release, current := harness.Release06.Binary(t), harness.Binary(t)
-	s.UseBinary(release)
-	old := s.Mount()
-	s.UseBinary(current)
-	s.lineFails(enableOnOneBox+" --store-is-mirrored", isOld)
-	s.lineSays("pool status", "not enabled")
-	old.Unmount()
-	s.lineSays(enableOnOneBox+" --store-is-mirrored", "the pool is enabled")
-	s.writePooled("film", 8*mib)
-
-	s.UseBinary(release)
-	s.Refuses(t, isOld, "mount", "--foreground", t.TempDir())
-	harness.SameTree(t, "on a thin mount", s.want, harness.Hashes(t, s.Mount("-o", "via").Dir))
-	s.Run("pool", "set", "--parity", "1", "--heal-after", "1h")
-	s.Run("status", "--check")
-	backup := filepath.Join(t.TempDir(), "backup")
-	s.Run("backup", backup)
-	s.UseBinary(current)
-	harness.SameTree(t, "in the backup", s.want, s.BackupHashes(t, backup))
-	s.lineSays("pool status", "across the disks of node a, healed after 1h")
-}
-
 func TestAReleasedLeaderCannotIgnoreAcross(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Release: harness.Release06, Nodes: 1, NoPool: true})
 	c.UseBinary(harness.Binary(t))
 	c.Refuses(t, "no pool across disks: upgrade every node first", strings.Fields(enableOnOneBox)...)
-}
-
-func TestAReleasedMemberKeepsThePoolFromAHomeNode(t *testing.T) {
-	tier.Long(t)
-	s, _ := newLoneBox(t, 2)
-	release, current := harness.Release06.Binary(t), harness.Binary(t)
-	s.UseBinary(release)
-	b := s.Add("b")
-	s.WaitVoter(b)
-	s.UseBinary(current)
-	s.lineFails(enableOnOneBox, "node b runs dfs dfe29e1.*upgrade it")
-	s.lineSays("pool status", "not enabled")
-	b.Kill()
-	b.Start()
-	s.WaitVoter(b)
-	s.lineSays(enableOnOneBox, "the pool is enabled")
 }
 
 func TestARunningHomeNodeIsNotReplaced(t *testing.T) {

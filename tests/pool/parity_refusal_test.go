@@ -171,7 +171,6 @@ func (s *site) upgradeForParity(backup string) {
 	s.restart(s.Storage[0])
 	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", append(parity, "--dry-run")...)
 	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", parity...)
-	s.Run("upgrade", "finish")
 	if s.parityIsActive() {
 		s.t.Fatal("parity is active, although every --parity was refused")
 	}

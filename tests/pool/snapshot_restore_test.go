@@ -31,7 +31,7 @@ func (s *site) restore(args ...string) restored {
 	return testcluster.Query[restored](s.t, s.Cluster, append([]string{"snapshot", "restore"}, args...)...)
 }
 
-// writeAlbum returns once a snapshot named night has the photos in the pool. The snapshot is older than the feature.
+// writeAlbum returns once a snapshot named night has the photos in the pool.
 func (s *site) writeAlbum(photos int, photoBytes int64) {
 	must(s.t, os.Mkdir(s.mount.Path("album"), 0o755))
 	for i := range photos {
@@ -39,7 +39,6 @@ func (s *site) writeAlbum(photos int, photoBytes int64) {
 	}
 	s.WaitPooled(photos * int(photoBytes))
 	s.Run("snapshot", "create", "night")
-	s.Run("upgrade", "finish", "--revival")
 }
 
 // removeSnapshots returns when the collector has freed what they held.
@@ -150,11 +149,9 @@ func TestSnapshotRestoreRefusesCopiesThatDoNotFit(t *testing.T) {
 	must(t, os.Rename(s.mount.Path("album"), s.mount.Path("trash")))
 	wantRefusal(`"/album/0", which live on outside the path, as in a trash: move them back`)
 	must(t, os.RemoveAll(s.mount.Path("trash")))
-	wantRefusal("dfs upgrade finish --revival")
 	if list := testcluster.Query[[]admin.Snapshot](t, s.Cluster, "snapshot", "ls"); len(list) != 1 {
 		t.Errorf("the refusals have left snapshots: %+v", list)
 	}
-	s.Run("upgrade", "finish", "--revival")
 	s.restore("night", "/album")
 	s.verify("after the remedy")
 }

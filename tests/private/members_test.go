@@ -81,8 +81,6 @@ func TestPlainToTLS(t *testing.T) {
 	startPlain(harness.ReleaseBinary(t))
 	desk.Must(t, "echo "+secret+" > f && dfs cp "+cluster+" f dfs:/diary", "")
 	startPlain("dfs")
-	desk.fails(t, "dfs secure "+cluster+" "+keys, "dfs upgrade finish")
-	desk.Must(t, "dfs upgrade finish "+cluster, "")
 	desk.Must(t, "dfs secure "+cluster+" "+keys, "keys of a, b, c")
 	desk.fails(t, "dfs secure "+cluster+" "+keys, "is not empty")
 	boxes[0].fails(t, "dfs init --from "+keys+"/a --data /var/lib/old", "still running")

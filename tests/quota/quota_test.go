@@ -40,7 +40,7 @@ func (s site) refusals() {
 	s.dfs(2, "from 1 on", "quota", "set", "/", "--files", "0")
 	s.dfs(2, "nothing to set", "quota", "set", "/")
 	s.dfs(2, "from the root", "quota", "set", ".", "--size", "1G")
-	s.dfs(0, "active features: catalog, snapshots, pool\n", "upgrade", "status")
+	s.dfs(0, "active features: catalog, snapshots, pool, revival\n", "upgrade", "status")
 }
 
 func (s site) fill(mounts []*harness.Mount) {

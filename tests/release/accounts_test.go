@@ -90,8 +90,6 @@ func TestAccountsWaitForTheUpgrade(t *testing.T) {
 	c.Run("user", "ls")
 	mustRefuse(t, c, user("add", "anna", "--adopt", "--key", keyFile(t)), "to adopt")
 	checkAccountsAreStored(t, c, false)
-	restartAs(t, c, release, last) // the way back is still open
-	restartAs(t, c, current, last)
 
 	c.Run(add...)
 	checkAccountsAreStored(t, c, true)

@@ -3,7 +3,6 @@ package release
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"dfs/internal/testing/machine"
@@ -31,15 +30,12 @@ func TestAdoptsReleasedStores(t *testing.T) {
 			must(t, os.Rename(s.path(c.store), s.path("kept")))
 			must(t, os.RemoveAll(s.path("a")))
 			s.run("node recover --yes --data kept")
-			out := s.run("node adopt --data kept --listen " + harness.FreeAddress(t))
+			s.run("node adopt --data kept --listen " + harness.FreeAddress(t))
 			s.startNodes("a")
 			s.run("node move")
-			if strings.Contains(out, "dfs upgrade finish") {
-				s.poll("the released mount's lease to end", func() bool {
-					_, err := s.try("upgrade finish")
-					return err == nil
-				})
-			}
+			s.poll("the features to activate themselves", func() bool {
+				return len(query[struct{ Pending []string }](s, "upgrade status").Pending) == 0
+			})
 			s.run("login --force --config desk " + s.run("token create --role mount"))
 			checkTree(t, tree, s.mount("desk"))
 		})

@@ -174,8 +174,8 @@ func TestReleaseOpensNewData(t *testing.T) {
 	for _, f := range fixtures {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			release := releaseBinary(t)
-			c := f.start(t, release, t.TempDir(), nil) // a cluster that this build founds has no way back
+			release := promised.Binary(t)
+			c := f.start(t, release, t.TempDir(), nil)
 			changeAll(t, c, harness.Binary(t))
 			f.write(t, c)
 			c.UseBinary(release)

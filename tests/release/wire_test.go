@@ -20,7 +20,7 @@ type builds struct {
 	version                string // of the release
 }
 
-// start starts a cluster of the first binary. The release founds it, so it uses only the release's features.
+// start starts a cluster of the first binary. The release founds it.
 func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster {
 	t.Helper()
 	c := startWith(t, b.release, nodes, args...)
@@ -44,6 +44,7 @@ func (b builds) unmount(t *testing.T, c *harness.Cluster, mounts ...*harness.Mou
 }
 
 // bothWays runs a test with each release as its first binary and this build as its second, and the other way round.
+// A cluster of this build activates revival, so only a release with that feature can come second.
 func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, b builds)) {
 	t.Parallel()
 	for _, r := range releases {
@@ -53,6 +54,9 @@ func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, 
 			for name, b := range map[string]builds{
 				"release first": {release, release, current, r.Version}, "this build first": {release, current, release, r.Version},
 			} {
+				if b.second == release && r.Version <= harness.Release06.Version {
+					continue
+				}
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
 					test(t, b)

@@ -16,7 +16,6 @@ func TestMixedReleasesFillAndEmptyAPool(t *testing.T) {
 	t.Parallel()
 	release, current := harness.Release03.Binary(t), harness.Binary(t)
 	for name, b := range map[string]struct{ nodes, mount string }{
-		"released mount": {nodes: current, mount: release},
 		"released nodes": {nodes: release, mount: current},
 	} {
 		t.Run(name, func(t *testing.T) {

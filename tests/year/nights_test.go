@@ -33,7 +33,6 @@ func newNights(f *files) *nights {
 		snapshots:  map[string]tree{},
 		backups:    map[int]tree{},
 	}
-	n.Run("upgrade", "finish", "--revival")
 	n.Run("backup", "init", n.repository)
 	n.backUp()
 	return n

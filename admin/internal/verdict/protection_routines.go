@@ -6,22 +6,15 @@ import (
 	"strings"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/vocab/protection"
 )
 
 const addAnyJob = "backup job add NAME TARGET"
 
-func lacksFeature(f *Figures) protection.Line {
-	return unprotected("an upgrade is unfinished", f.Commands.Line("upgrade finish"))
-}
-
 func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
 	s, keep := f.Snapshots, f.Snapshots.GetSchedule()
 	switch {
-	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureSnapshots):
-		return lacksFeature(f)
 	case s == nil:
 		return unreported()
 	case keep.GetHourly()+keep.GetDaily()+keep.GetWeekly() == 0:
@@ -50,8 +43,6 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 	isLocal := func(j backupjob.Job) bool { return path.IsAbs(j.Target) }
 	job, hasRemote := bestJob(slices.DeleteFunc(slices.Clone(f.BackupJobs), isLocal), now)
 	switch {
-	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog):
-		l = lacksFeature(f)
 	case f.BackupJobs == nil:
 		l = unreported()
 	case hasRemote && isCurrent(job, now):
@@ -106,8 +97,6 @@ func jobGap(f *Figures, j backupjob.Job, now time.Time) protection.Line {
 func againstUnnoticed(f *Figures) (l protection.Line) {
 	kinds := slices.Compact(slices.Sorted(slices.Values(f.Watch.GetWorking().GetKinds())))
 	switch {
-	case !f.Leader.ActiveFeatures.Has(blockstore.FeatureCatalog):
-		return lacksFeature(f)
 	case f.Watch == nil:
 		return unreported()
 	case f.Watch.GetWorking() == nil:

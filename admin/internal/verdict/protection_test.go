@@ -69,12 +69,11 @@ func noPool(f *Figures) {
 	f.Leader.ActiveFeatures &^= blockstore.FeaturePool
 }
 
-func noJob(f *Figures)      { f.BackupJobs = []backupjob.Job{} }
-func noTLS(f *Figures)      { f.Commands.TLS = false }
-func noFeatures(f *Figures) { f.Leader.ActiveFeatures = 0 }
-func settling(f *Figures)   { f.Pool.Settling = true }
-func localJob(f *Figures)   { f.BackupJobs[0].Target = "/media/usb" }
-func failedJob(f *Figures)  { f.BackupJobs[0].Error = "no route" }
+func noJob(f *Figures)     { f.BackupJobs = []backupjob.Job{} }
+func noTLS(f *Figures)     { f.Commands.TLS = false }
+func settling(f *Figures)  { f.Pool.Settling = true }
+func localJob(f *Figures)  { f.BackupJobs[0].Target = "/media/usb" }
+func failedJob(f *Figures) { f.BackupJobs[0].Error = "no route" }
 
 func standbyIs(state report.StandbyState) func(*Figures) {
 	return func(f *Figures) { f.Pool.Standby.State = state }
@@ -139,7 +138,6 @@ func TestProtectionAgainstDeletion(t *testing.T) {
 		"yes: snapshot 6 days ago | dfs snapshot undelete PATH":     aged(6 * day),
 		"yes: by a schedule | dfs snapshot undelete -c a:1 PATH":    when(takenAt(nil), noTLS),
 		"no: the schedule has made no snapshot yet":                 when(takenAt(new(int64(0)))),
-		"no: an upgrade is unfinished | dfs upgrade finish":         when(noFeatures),
 		"unknown: the leader has not reported it":                   when(func(f *Figures) { f.Snapshots = nil }),
 
 		"no:  | dfs " + protection.Schedule: when(func(f *Figures) { f.Snapshots.Schedule = nil }),
@@ -162,7 +160,6 @@ func TestProtectionAgainstTheLossOfTheSite(t *testing.T) {
 		"yes: job k sent a backup 3 days ago":                      when(olderJob, failedJob),
 		"no: there is no backup job | sudo dfs setup":              when(noJob).with("b", "c"),
 		"no: no backup leaves its box | sudo dfs setup":            when(localJob),
-		"no: an upgrade is unfinished | dfs upgrade finish":        when(noFeatures),
 		"unknown: the leader has not reported it":                  when(func(f *Figures) { f.BackupJobs = nil }),
 		"no: job j: waiting, no backup yet | dfs backup job run j": when(first),
 		"no: job j: running, no backup yet":                        when(first, job(func(j *backupjob.Job) { j.Running = true })),
@@ -191,7 +188,6 @@ func TestProtectionAgainstUnnoticedFaults(t *testing.T) {
 		"no: nobody is told | sudo dfs setup":                      when(working()),
 		"no: nobody is told | dfs notify add URL -c a:1":           when(working(), noTLS),
 		"no: every target fails | dfs notify test":                 when(working(), failing),
-		"no: an upgrade is unfinished | dfs upgrade finish":        when(noFeatures),
 		"unknown: the leader has not reported it":                  when(func(f *Figures) { f.Watch = nil }),
 		"unknown: the leader is too old to say; see dfs notify ls": when(func(f *Figures) { f.Watch.Working = nil }),
 	})

@@ -52,7 +52,6 @@ type machine struct {
 type cluster struct {
 	*admin.Status
 	pool      *admin.Pool // also if it is not enabled
-	upgrade   *admin.UpgradeStatus
 	notified  []admin.NotifyTarget
 	snapshots []admin.Snapshot
 }
@@ -125,7 +124,7 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 	}
 	defer client.Close()
 	c = new(cluster)
-	if c.upgrade, err = client.UpgradeStatus(ctx); err != nil { // it waits for a leader
+	if _, err = client.UpgradeStatus(ctx); err != nil { // it waits for a leader
 		return nil, err
 	}
 	if c.pool, err = settledPool(ctx, client, own); err != nil {
@@ -136,9 +135,6 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 	}
 	if c.Leader == nil {
 		return nil, errors.New(errors.KindUnavailable, "%s", c.Summary())
-	}
-	if len(c.upgrade.Pending) > 0 {
-		return c, nil
 	}
 	if c.snapshots, err = client.Snapshots(ctx); err != nil {
 		return nil, err

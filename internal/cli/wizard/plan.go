@@ -28,7 +28,6 @@ func (w *wizard) plan(ctx context.Context) *plan {
 		return p
 	}
 	if w.knowsCluster() {
-		w.planFeatures(p)
 		w.planPool(p)
 		w.planPassphrase(p)
 	}
@@ -57,8 +56,8 @@ func (p *plan) show(d *dialog.Dialog) {
 
 func (s step) lines() []string {
 	lines := append([]string{s.title}, s.details...)
-	if s.finality != "" {
-		lines = append(lines, "CANNOT BE UNDONE. "+s.finality)
+	if s.isFinal {
+		lines = append(lines, "CANNOT BE UNDONE. It deletes no file.")
 	}
 	return lines
 }

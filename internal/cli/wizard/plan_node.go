@@ -7,14 +7,12 @@ import (
 	"strings"
 
 	"dfs/admin"
-	"dfs/blockstore"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/client/config"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
-	"dfs/internal/vocab/feature"
 )
 
 // planMembership makes the machine part of its cluster, with its disks.
@@ -63,7 +61,7 @@ func (w *wizard) initStep() step {
 	if isYes(w.Encrypt) {
 		flags = append(flags, "--encrypt")
 		s.details = append(s.details, "Encrypt them. While the box is alone, it waits for dfs unlock after each boot.")
-		s.finality = shutsOut(blockstore.FeatureEncryption)
+		s.isFinal = true
 	}
 	s.commands = append(w.makeDiskDirs(), dfs(append([]string{"init"}, flags...)...))
 	s.act = func(ctx context.Context) error {
@@ -130,25 +128,6 @@ func (w *wizard) placeLines() (lines []string) {
 	return lines
 }
 
-func shutsOut(features blockstore.Features) string {
-	return "It deletes no file, but the cluster then shuts out dfs " + feature.ShutOut(features) + "."
-}
-
-// planFeatures leaves revival to a step that enables a pool across disks.
-func (w *wizard) planFeatures(p *plan) {
-	hasPending := w.cluster != nil && len(w.cluster.upgrade.Pending) > 0
-	hasRevival := w.cluster != nil && slices.Contains(w.cluster.upgrade.Active, blockstore.FeatureRevival.String())
-	needsRevival := !hasRevival && (w.hasPool() || w.enablesPool() && !w.isLoneBox())
-	switch {
-	case needsRevival:
-		p.add(step{title: "Let deleted files return without needing space twice.", isNeeded: hasPending,
-			finality: shutsOut(blockstore.FeatureRevival), commands: []command{dfs("upgrade", "finish", "--revival")}})
-	case hasPending:
-		p.add(step{title: "Finish the upgrade, which snapshots need.", isNeeded: true,
-			finality: shutsOut(blockstore.FeatureSnapshots), commands: []command{dfs("upgrade", "finish")}})
-	}
-}
-
 // enablesPool reports whether the cluster has the two failure domains that parity needs, and no pool yet.
 func (w *wizard) enablesPool() bool {
 	switch {
@@ -164,7 +143,7 @@ func (w *wizard) planPool(p *plan) {
 	switch {
 	case w.enablesPool() && w.isLoneBox():
 		s := step{title: "Keep large files in the pool, with parity across its disks.",
-			finality: shutsOut(blockstore.FeatureOneBox),
+			isFinal:  true,
 			commands: []command{dfs("pool", "enable", "--parity", "1", "--across", "disks")}}
 		if w.fitsStandby() {
 			s.details = []string{"One of them also keeps a standby of the store."}
@@ -172,7 +151,7 @@ func (w *wizard) planPool(p *plan) {
 		p.add(s)
 	case w.enablesPool():
 		p.add(step{title: "Keep large files in the pool, with parity across the boxes.",
-			finality: shutsOut(blockstore.FeatureParity), commands: []command{dfs("pool", "enable", "--parity", "1")}})
+			isFinal: true, commands: []command{dfs("pool", "enable", "--parity", "1")}})
 	case isYes(w.Spread) && w.hasPool() && w.cluster.pool.Home != "":
 		p.add(step{title: "Spread the data across the boxes, in the background.",
 			commands: []command{dfs("pool", "set", "--across", "boxes")}})

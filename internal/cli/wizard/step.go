@@ -23,8 +23,8 @@ const stopWait = 10 * time.Second
 type step struct {
 	title    string
 	details  []string
-	finality string // set if the step cannot be undone; it says what that shuts out
-	isNeeded bool   // by later steps
+	isFinal  bool // the step cannot be undone
+	isNeeded bool // by later steps
 
 	commands []command
 	// act, if set, does what the commands would do. It is for a step that handles a key, or must look before it acts.

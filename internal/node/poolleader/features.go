@@ -55,16 +55,14 @@ func (t *term) holdBackShards(in *poolpb.ReportRequest) {
 	}
 }
 
-// activateDue activates what no command asks for. That is parity after holdBackShards has found shards, and the features
-// that the active ones imply: release 0.7 activates one-box without revival.
-func (t *term) activateDue(ctx context.Context) {
-	var due blockstore.Features
-	t.view(func(tab *table.Table, _ uint64) {
-		if t.shardsFound.Swap(false) && enabled(tab) {
-			due = blockstore.FeatureParity
-		}
-	})
-	if err := t.Activator.Activate(ctx, upgrade.Request{Features: due}); err != nil {
+// activateForShards activates parity after holdBackShards has found shards.
+func (t *term) activateForShards(ctx context.Context) {
+	var isDue bool
+	t.view(func(tab *table.Table, _ uint64) { isDue = t.shardsFound.Swap(false) && enabled(tab) })
+	if !isDue {
+		return
+	}
+	if err := t.Activator.Activate(ctx, upgrade.Request{Features: blockstore.FeatureParity}); err != nil {
 		t.Log.Warn("the disks have shards of parity, which the cluster cannot use yet", "error", err)
 	}
 }

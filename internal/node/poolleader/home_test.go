@@ -2,7 +2,6 @@ package poolleader_test
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -232,38 +231,7 @@ func TestAHomeNodeAndOlderStorageNodesExcludeEachOther(t *testing.T) {
 		s.must(reportWith(blockstore.AnnouncedFeatures()))
 		_, err = s.arrange(toDisksOf("box"))
 		s.must(err)
-		s.fails(reportWith(older), errors.KindTooNew, "across disks: upgrade it")
-	})
-}
-
-func (s *site) hasRevival() (isActive bool) {
-	s.nodes[s.leader()].Replica().View(func(state *blockstore.State, _ uint64) {
-		isActive = state.Features().Has(blockstore.FeatureRevival)
-	})
-	return isActive
-}
-
-func TestOneBoxActivatesRevival(t *testing.T) {
-	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
-		s.idle()
-		s.must(s.reportBox(blockstore.AnnouncedFeatures(), "sda", "sdb"))
-		if s.hasRevival() {
-			s.t.Fatal("a pool across boxes has revival")
-		}
-		_, err := s.arrange(toDisksOf("box"))
-		s.must(err)
-		if !s.hasRevival() {
-			s.t.Error("revival is not active")
-		}
-	})
-}
-
-// Release 0.7 activates one-box alone.
-func TestALeaderAddsRevivalToOneBox(t *testing.T) {
-	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
-		s.idle()
-		s.must(s.nodes[s.leader()].Replica().ActivateFeatures(s.t.Context(), blockstore.FeatureOneBox, math.MaxUint64))
-		s.await("revival", func(report.Pool) bool { return s.hasRevival() })
+		s.fails(reportWith(older), errors.KindTooNew, "one-box: upgrade it")
 	})
 }
 

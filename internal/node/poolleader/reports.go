@@ -18,7 +18,6 @@ import (
 	"dfs/internal/base/parse"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
-	"dfs/internal/vocab/feature"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -100,7 +99,7 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 	}
 	needed := blockstore.FeaturePool | t.features()&(blockstore.FeatureParity|blockstore.FeatureOneBox)
 	if lacks := needed &^ blockstore.Features(in.Features); lacks != 0 {
-		return errors.New(errors.KindTooNew, "node %q does not support %s: upgrade it", in.Node, feature.Of(lacks).Purpose)
+		return errors.New(errors.KindTooNew, "node %q does not support %v: upgrade it", in.Node, lacks)
 	}
 	if in.Storage && slices.ContainsFunc(t.Replica.Members(),
 		func(m raftstore.Member) bool { return string(m.ID) == in.Node }) {

@@ -11,7 +11,6 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/version"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/ops/backup"
@@ -40,8 +39,6 @@ func runWithRevival(t *testing.T, test func(revivalSite)) {
 		operator, err := admin.Dial(ctx, []string{"a:1"}, admin.Options{Dial: s.dial})
 		s.must(err)
 		defer operator.Close()
-		_, err = operator.FinishUpgradeWith(ctx, version.Optional{Revival: true})
-		s.must(err)
 		s.must(s.write("film", slot.PieceBytes))
 		s.idle()
 		entry, err := s.files.Lookup(ctx, nil, fs.RootIno, "film")

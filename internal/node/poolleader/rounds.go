@@ -37,7 +37,7 @@ func (t *term) runHealing(ctx context.Context) {
 			return
 		}
 		t.recallFromLagging(ctx)
-		t.activateDue(ctx)
+		t.activateForShards(ctx)
 		began := time.Now()
 		plan := t.planRound(began.Sub(previous))
 		previous = began

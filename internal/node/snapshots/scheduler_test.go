@@ -333,7 +333,7 @@ func TestInactiveFeature(t *testing.T) {
 		_, scheduled := s.SetSchedule(t.Context(), nil)
 		_, viewed := s.Overview(t.Context(), nil)
 		for i, err := range []error{created, removed, listed, scheduled, viewed} {
-			if !errors.Is(err, errors.KindNotSupported) || !strings.Contains(err.Error(), "dfs upgrade finish") {
+			if !errors.Is(err, errors.KindNotSupported) || !strings.Contains(err.Error(), "dfs upgrade status") {
 				t.Errorf("call %d: %v", i, err)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	finished = blockstore.SupportedFeatures
+	finished = prerequisites
 	oneBox   = blockstore.FeatureOneBox
 	parity   = blockstore.FeatureParity
 	quotas   = blockstore.FeatureQuotas
@@ -87,12 +88,7 @@ func TestActivate(t *testing.T) {
 		gained  blockstore.Features
 		fenced  int
 	}{
-		"quotas come alone":      {request: Request{Features: quotas}, gained: quotas},
-		"one-box brings revival": {request: Request{Features: oneBox}, gained: oneBox | revival},
-		"an earlier one-box gets revival without a check": {
-			active: oneBox, faults: []func(*leader){memberIsDown, presentIsMute}, gained: revival},
-		"and also after a refusal": {active: oneBox, faults: []func(*leader){memberIsDown},
-			request: Request{Features: parity}, refusal: "node a does not reply", gained: revival},
+		"quotas come alone": {request: Request{Features: quotas}, gained: quotas},
 		"an active feature needs no check": {
 			active: quotas, faults: []func(*leader){memberIsDown, presentIsMute}, request: Request{Features: quotas}},
 		"an old member spares the absent": {faults: []func(*leader){memberIsOld, absentIsOld},
@@ -129,13 +125,49 @@ func TestActivate(t *testing.T) {
 	}
 }
 
+func TestTheSupportedFeaturesActivateOnceNobodyIsInTheWay(t *testing.T) {
+	for name, fault := range map[string]func(*leader){"a member is down": memberIsDown, "an old member": memberIsOld,
+		"an old mount": presentIsOld, "an absent mount": absentIsOld} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, healthy := newLeader(t, finished), newLeader(t, finished)
+				fault(l)
+				mended := time.Now().Add(time.Hour)
+				a := l.activator()
+				a.Replica = beforeEachCheck{l, func() {
+					if l.state.Features() != finished || len(l.list) != 3 {
+						t.Fatalf("the cluster has %v, and the sessions %v", l.state.Features(), l.list)
+					}
+					if time.Now().After(mended) {
+						l.member, l.list = healthy.member, healthy.list
+					}
+				}}
+				a.ActivateSupported(t.Context())
+				if late := time.Since(mended); l.state.Features() != finished|revival || late < 0 || late > retryPauseMax {
+					t.Errorf("the cluster has %v, %v after the fault", l.state.Features(), late)
+				}
+			})
+		})
+	}
+}
+
+type beforeEachCheck struct {
+	*leader
+	do func()
+}
+
+func (b beforeEachCheck) MemberFeatures(ctx context.Context) []raftstore.MemberFeatures {
+	b.do()
+	return b.leader.MemberFeatures(ctx)
+}
+
 func TestLaterFeaturesWaitForFinish(t *testing.T) {
 	l := newLeader(t, 0)
 	if err := l.activator().Activate(t.Context(), Request{Features: quotas}); !errors.Is(err, errors.KindNotSupported) {
 		t.Errorf("before the finish: %v", err)
 	}
 	status, err := (&service{Activator: l.activator()}).Finish(t.Context(), &upgradepb.FinishRequest{})
-	if err != nil || blockstore.Features(status.Active) != finished {
+	if err != nil || blockstore.Features(status.Active) != blockstore.SupportedFeatures {
 		t.Errorf("the finish: %v, %v", status, err)
 	}
 }
@@ -146,7 +178,7 @@ func TestFinishRepliesWithWhoIsInTheWay(t *testing.T) {
 		finish := func(fault func(*leader)) (*upgradepb.StatusResponse, error) {
 			l := newLeader(t, finished)
 			fault(l)
-			return (&service{Activator: l.activator()}).Finish(t.Context(), &upgradepb.FinishRequest{Revival: true})
+			return (&service{Activator: l.activator()}).Finish(t.Context(), &upgradepb.FinishRequest{})
 		}
 		for i, fault := range []func(*leader){memberIsDown, memberIsOld, presentIsOld, presentIsMute} {
 			if status, err := finish(fault); err != nil || blockstore.Features(status.Active) != finished {
@@ -175,7 +207,7 @@ func TestFinishReportsAnUnknownOutcome(t *testing.T) {
 	l := newLeader(t, finished)
 	s := service{Activator: l.activator()}
 	s.Replica = deposed{l}
-	if _, err := s.Finish(t.Context(), &upgradepb.FinishRequest{Revival: true}); !errors.Is(err, errors.KindUnavailable) {
+	if _, err := s.Finish(t.Context(), &upgradepb.FinishRequest{}); !errors.Is(err, errors.KindUnavailable) {
 		t.Errorf("Finish = %v, want the proposal's error", err)
 	}
 }

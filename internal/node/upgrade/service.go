@@ -43,11 +43,8 @@ func (s *service) Status(ctx context.Context, _ *upgradepb.StatusRequest) (*upgr
 
 // Finish implements upgradepb.UpgradeServer. A node or session in the way is no error, because the command names all of
 // them from the status. KindAgain means that a session began meanwhile.
-func (s *service) Finish(ctx context.Context, in *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
-	features := blockstore.SupportedFeatures
-	if in.GetRevival() {
-		features |= blockstore.FeatureRevival
-	}
+func (s *service) Finish(ctx context.Context, _ *upgradepb.FinishRequest) (*upgradepb.StatusResponse, error) {
+	const features = blockstore.SupportedFeatures
 	refusal := s.Activate(ctx, Request{Features: features})
 	isRefusal := errors.Is(refusal, errors.KindBusy) || errors.Is(refusal, errors.KindAgain)
 	if refusal != nil && !isRefusal { // the activation may still commit

@@ -17,11 +17,14 @@ type Locks interface {
 }
 
 // clearSessions is checkSessions for an activation that nothing else prevents. It first fences the absent sessions that
-// lack the feature, unless a present one lacks it too. With dryRun it only leaves them out.
-func clearSessions(ctx context.Context, locks Locks, f blockstore.Features, dryRun bool) (blockstore.WriterID, error) {
+// lack the feature, unless a present one lacks it too. In a dry run it only leaves them out.
+func clearSessions(ctx context.Context, locks Locks, f blockstore.Features, r Request) (blockstore.WriterID, error) {
 	sessions, err := locks.Sessions()
 	if err != nil {
 		return 0, err
+	}
+	if r.WaitsForAbsent {
+		return checkSessions(sessions, f)
 	}
 	choose := func(absent []uint64) (fenced []uint64) {
 		sessions = slices.DeleteFunc(sessions, func(s lockserver.SessionInfo) bool {
@@ -31,7 +34,7 @@ func clearSessions(ctx context.Context, locks Locks, f blockstore.Features, dryR
 			}
 			return isInTheWay
 		})
-		if _, refusal := checkSessions(sessions, f); refusal != nil || dryRun {
+		if _, refusal := checkSessions(sessions, f); refusal != nil || r.DryRun {
 			return nil
 		}
 		return fenced

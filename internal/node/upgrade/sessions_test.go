@@ -45,7 +45,7 @@ func TestAnActivationDoesNotWaitForAnAbsentSession(t *testing.T) {
 			{Writer: 1, Version: "old"}, {Writer: 2, Version: "new", Features: feature},
 			{Writer: 3, Version: "any", Features: c.present},
 		}}
-		_, err := clearSessions(t.Context(), locks, feature, c.dryRun)
+		_, err := clearSessions(t.Context(), locks, feature, Request{DryRun: c.dryRun})
 		if errors.Is(err, errors.KindBusy) != c.isRefused || len(locks.list) != c.left {
 			t.Errorf("%s: %v, and the sessions are %v", name, err, locks.list)
 		}

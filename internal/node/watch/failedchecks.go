@@ -36,7 +36,7 @@ func (s service) failedChecks(ctx context.Context) ([]catalog.Entry[failedCheck]
 	}
 	records := failedCheckKind.List(s.Replica)
 	slices.SortFunc(records, func(a, b catalog.Entry[failedCheck]) int { return a.Value.Time.Compare(b.Value.Time) })
-	return records, s.requireCatalog()
+	return records, nil
 }
 
 // RecordFailedCheck implements watchpb.WatchServer.

@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/node/accounts"
@@ -31,17 +30,12 @@ func (w *Watcher) Register(r grpc.ServiceRegistrar) {
 	watchpb.RegisterWatchServer(r, service{Watcher: w})
 }
 
-func (w *Watcher) requireCatalog() (err error) {
-	w.Replica.View(func(s *blockstore.State, _ uint64) { err = s.Require(blockstore.FeatureCatalog) })
-	return err
-}
-
 // targets returns the targets as of a moment after the call began.
 func (s service) targets(ctx context.Context) ([]catalog.Entry[notify.Settings], error) {
 	if err := s.Replica.ProveLeadership(ctx); err != nil {
 		return nil, err
 	}
-	return targetKind.List(s.Replica), s.requireCatalog()
+	return targetKind.List(s.Replica), nil
 }
 
 // AddTarget implements watchpb.WatchServer.

@@ -29,9 +29,6 @@ type sample struct {
 func (w *Watcher) SampleUsage(ctx context.Context) {
 	// The checks are timed from the node's start, so that short terms do not put them off for ever.
 	for retry.Sleep(ctx, sampleCheckEvery-time.Since(w.created)%sampleCheckEvery) == nil {
-		if w.requireCatalog() != nil {
-			continue
-		}
 		if err := w.addSample(ctx, time.Now().UTC()); err != nil && ctx.Err() == nil {
 			w.Log.Warn("cannot record the used space", "error", err)
 		}

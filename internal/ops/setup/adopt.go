@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
-	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
@@ -51,8 +50,6 @@ type Adoption struct {
 
 	// LostKeys are those of the other machines and of shares. They were valid under the lost CA.
 	LostKeys []roster.Entry
-	// NeedsUpgrade says that the store's formats have no place for enrolled keys yet.
-	NeedsUpgrade bool
 }
 
 // AdoptOptions are the arguments of Adopt.
@@ -176,7 +173,6 @@ func (a *Adoption) configure(ctx context.Context, s *staging, opt NodeOptions, o
 	s.Cluster, s.Server = []string{p.advertise}, p.settings()
 	a.Node = nodeOf(&s.Config)
 	a.Written = old.Written
-	a.NeedsUpgrade = !old.state.Features().Has(blockstore.FeatureCatalog)
 	for _, e := range old.roster.Entries {
 		if e.Node != p.id {
 			a.LostKeys = append(a.LostKeys, e)

@@ -20,9 +20,6 @@ func Secure(ctx context.Context, client *admin.Client, out string) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUpgraded(ctx, client); err != nil {
-		return nil, err
-	}
 	if entries, _ := os.ReadDir(out); len(entries) > 0 { // other errors return when it is written
 		return nil, errors.New(errors.KindExist, "%s is not empty, and nothing was changed: name a new directory", out)
 	}
@@ -144,14 +141,4 @@ func sameCluster(a, b *config.Config) bool {
 	}
 	second, err := pki.LoadCredentials(b.CredentialsDir())
 	return err == nil && first.Identity().Cluster == second.Identity().Cluster
-}
-
-// checkUpgraded fails unless the cluster can store enrolled keys.
-func checkUpgraded(ctx context.Context, client *admin.Client) error {
-	upgrade, err := client.UpgradeStatus(ctx)
-	if err == nil && len(upgrade.Pending) > 0 {
-		err = errors.New(errors.KindNotSupported, "the cluster still uses the formats of an older release, and nothing was changed: "+
-			"run this version on every node and mount, and then dfs upgrade finish")
-	}
-	return err
 }

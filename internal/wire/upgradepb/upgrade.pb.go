@@ -61,7 +61,7 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 
 type FinishRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revival       bool                   `protobuf:"varint,1,opt,name=revival,proto3" json:"revival,omitempty"` // activate that feature too; releases up to 0.6 ignore this
+	Revival       bool                   `protobuf:"varint,1,opt,name=revival,proto3" json:"revival,omitempty"` // asks a leader of 0.8 to activate that feature too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -25,6 +25,7 @@ type Card struct {
 	Version  string              `json:"version,omitempty"`
 	Features blockstore.Features `json:"features,omitempty"`
 	// Founding is Discovery.Founding while the node waits to found a cluster, and Record.Features afterwards.
+	// Only founders of release 0.8 read it.
 	Founding blockstore.Features `json:"founding,omitempty"`
 	// AvoidsLeading is the owner's setting avoid-leading.
 	AvoidsLeading bool `json:"avoids_leading,omitempty"`

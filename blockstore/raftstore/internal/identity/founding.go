@@ -21,7 +21,7 @@ type Discovery struct {
 	Advertise string                       // this node's host:port
 	Bootstrap map[blockstore.NodeID]string // the founders' addresses
 	Join      []string                     // addresses of members, if Bootstrap is empty
-	Founding  blockstore.Features          // what this node offers to start a new cluster with
+	Founding  blockstore.Features          // what a cluster that this node founds starts with
 	Dial      mux.Dialer
 	Log       *slog.Logger
 
@@ -94,7 +94,7 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 				"node %s: correct the list", id, addr, c.Node)
 		}
 		if slices.Contains(c.Founders, Founder{self.Node, d.Bootstrap[self.Node], self.Incarnation}) {
-			return "", d.adopt(c.Cluster, c.Founders, c.Founding&d.Founding)
+			return "", d.adopt(c.Cluster, c.Founders, d.Founding)
 		}
 		if c.List != "" && c.List != listSum(d.Bootstrap) {
 			return fmt.Sprintf("node %s at %s was started with another --bootstrap list than this node: start each "+
@@ -109,16 +109,14 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 	sortFounders(all)
 	cluster := clusterOf(all)
 	name := hex.EncodeToString(cluster[:])
-	features := d.Founding
 	for _, c := range cards {
-		features &= c.Founding
 		if c.Cluster != "" && c.Cluster != name {
 			return "", errors.New(errors.KindForeign, "node %s already belongs to cluster %s, in which this node's "+
 				"empty data directory (%s) has no part: let this node join as a new one (--join, then "+
 				"dfs node replace %s), or correct the bootstrap list", c.Node, c.Cluster, d.Self.dir, self.Node)
 		}
 	}
-	return "", d.adopt(name, all, features)
+	return "", d.adopt(name, all, d.Founding)
 }
 
 // tryJoin learns the cluster id from a member.

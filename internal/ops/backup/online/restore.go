@@ -2,10 +2,7 @@ package online
 
 import (
 	"context"
-	"slices"
 
-	"dfs/blockstore"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/client/quotarpc"
 	"dfs/internal/node/maintenance"
@@ -16,14 +13,6 @@ import (
 
 // Restore is restore.Run in a session of its own. It then records that the cluster descends from the backup.
 func (c Cluster) Restore(ctx context.Context, source restore.Source, report flow.Reporter) (restore.Result, error) {
-	upgrade, err := c.Admin.UpgradeStatus(ctx)
-	if err != nil {
-		return restore.Result{}, err
-	}
-	if !slices.Contains(upgrade.Active, blockstore.FeatureSnapshots.String()) {
-		return restore.Result{}, errors.New(errors.KindNotSupported, "this cluster has not activated snapshots, "+
-			"which a restore needs: upgrade every node, then run dfs upgrade finish")
-	}
 	cl, err := c.Dial(ctx)
 	if err != nil {
 		return restore.Result{}, err

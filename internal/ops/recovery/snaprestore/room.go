@@ -185,7 +185,7 @@ func (n *need) remedies() string {
 }
 
 var remedyFor = map[string]string{
-	reasonNoRevival: "which need no room after: dfs upgrade finish --revival",
+	reasonNoRevival: "which need no room once the upgrade is finished: see dfs upgrade status",
 	reasonOutside:   "which live on outside the path, as in a trash: move them back first",
 	reasonRenamed:   "which live on under other names: move them back first",
 	reasonNewer:     "whose newer versions have other names: move them back first",

@@ -27,7 +27,7 @@ func (w *world) checkRoom(old blockstore.View, opt Options, room Room) error {
 func TestCopiesThatDoNotFitAreRefused(t *testing.T) {
 	const albumBlocks = 6 * slot.PieceBlocks
 	for remedy, mishap := range map[string]func(*world, *Options){
-		"dfs upgrade finish --revival": func(w *world, opt *Options) {
+		"dfs upgrade status": func(w *world, opt *Options) {
 			w.removeAll("/album")
 			opt.Revives = false
 		},
