@@ -43,7 +43,10 @@
 // The format of a record stands beside its encoder, in codec.go.
 package wal
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Gen numbers running transactions, from 1, rising by one with each sealed record.
 type Gen uint64
@@ -72,6 +75,8 @@ type Log interface {
 	// Commit adds op, whole, to the running transaction and returns its
 	// generation. It copies what op refers to. It does not wait.
 	Commit(op *Op) (Gen, error)
+	// Expect announces a Commit within d. Until then the log is not idle (Options.IdleFlush).
+	Expect(d time.Duration)
 	// Flush returns when every transaction up to gen is durable (gen 0: everything
 	// committed so far), or with ctx's error (the records stay pending), or the sink's final error.
 	Flush(ctx context.Context, gen Gen) error

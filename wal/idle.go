@@ -5,8 +5,16 @@ import "time"
 // idleWatch notices that commits have stopped. The Writer's goroutine samples the count of operations, so Commit
 // reads no clock and sets no timer. Once the Writer is idle, nothing is sampled.
 type idleWatch struct {
-	ops   uint64    // the count at the last sample
-	since time.Time // the first sample that saw this count
+	ops      uint64    // the count at the last sample
+	since    time.Time // the first sample that saw this count
+	expected time.Time // until when a commit is expected
+}
+
+// Expect implements Log.
+func (w *Writer) Expect(d time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.idle.expected = time.Now().Add(d)
 }
 
 // sample returns the time until the next sample, or at most 0 if the Writer is idle.
@@ -15,5 +23,5 @@ func (w *idleWatch) sample(now time.Time, ops uint64, limit time.Duration) time.
 	if ops != w.ops {
 		w.ops, w.since = ops, now
 	}
-	return limit/2 - now.Sub(w.since)
+	return limit/2 - min(now.Sub(w.since), now.Sub(w.expected))
 }

@@ -51,3 +51,21 @@ func TestIdleWriterSleeps(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleFlushAwaitsAnExpectedCommit: the flush is only put off, also if that commit never comes.
+func TestIdleFlushAwaitsAnExpectedCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const within = 4 * testIdleFlush
+		w := newTestWriter(t, &heldSink{auto: true}, Options{IdleFlush: testIdleFlush})
+		gen := put(t, w, 1, 10)
+		w.Expect(within)
+		time.Sleep(within - time.Millisecond)
+		if w.Durable() == gen {
+			t.Fatal("the record was sealed while a commit was expected")
+		}
+		time.Sleep(testIdleFlush)
+		if w.Durable() != gen {
+			t.Error("the record still waits for the commit that was expected")
+		}
+	})
+}

@@ -7,8 +7,9 @@ import (
 	"dfs/wal"
 )
 
-// sealBytes is how much data one record points to. Such records are small, so the log would seal them too late.
-const sealBytes = 8 << 20
+// sealBytesFor returns how much data one record points to. Such records are small, so the log would seal them too late.
+// But each costs a sync, which a lone box makes on a hard disk that the stream keeps busy.
+func sealBytesFor(cacheBytes int64) int64 { return min(max(cacheBytes/8, 8<<20), 32<<20) }
 
 // pump hands the entries to the log until none is left. It is the only goroutine that removes entries. When the session
 // ends, it stops waiting for pending pieces.
@@ -17,6 +18,9 @@ func (q *Queue) pump() {
 		first, ok := q.peek()
 		if !ok {
 			return
+		}
+		if first.isUnderWay {
+			q.log.Expect(first.pause)
 		}
 		if first.pause > 0 {
 			q.sleep(first.pause)
@@ -32,6 +36,7 @@ func (q *Queue) pump() {
 type head struct {
 	recordBytes int
 	pause       time.Duration // after which to look again; 0 if the entry may go to the log
+	isUnderWay  bool          // it waits only for the pool, and its writer is not paced
 }
 
 // peek describes the first entry. If there is none, the pump must end, and the next Add starts another.
@@ -45,6 +50,7 @@ func (q *Queue) peek() (first head, ok bool) {
 	e := q.entries[0]
 	if e.delayed() {
 		first.pause = q.checkFirstPiece(e.pending, time.Now())
+		first.isUnderWay = e.pending.state >= ready && e.NextBy.IsZero()
 	}
 	first.recordBytes = e.Bytes()
 	return first, true
@@ -123,7 +129,7 @@ func (q *Queue) sealPaced(sent *entry) {
 // durable.
 func (q *Queue) seal(pooledBytes int64) {
 	q.seals.bytes += pooledBytes
-	if q.seals.bytes < sealBytes {
+	if q.seals.bytes < q.sealBytes {
 		return
 	}
 	if q.seals.flushing != 0 {

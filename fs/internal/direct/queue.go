@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/stock"
@@ -67,6 +68,7 @@ type Queue struct {
 	bytes atomic.Int64  // of the entries; changes under mu
 	seals seals         // belongs to the pump
 
+	sealBytes      int64
 	fail           func(finding error) error
 	hasFailedCheck func() bool
 
@@ -96,6 +98,7 @@ func New(ctx context.Context, opts Options) *Queue {
 		pending: pendingPieces{open: map[slot.Owner]*pendingPiece{}},
 		limit:   newSizeLimit(opts.CacheBytes, opts.Link),
 
+		sealBytes:      sealBytesFor(opts.CacheBytes),
 		fail:           opts.FailCheck,
 		hasFailedCheck: opts.HasFailedCheck,
 	}
@@ -126,6 +129,9 @@ func (q *Queue) LastSent() wal.Gen { return q.gens.lastSent().log }
 
 // newest returns the generation of the last operation. The caller holds q.mu.
 func (q *Queue) newest() wal.Gen { return q.gens.lastSent().own + wal.Gen(len(q.entries)) }
+
+// Expect implements wal.Log.
+func (q *Queue) Expect(d time.Duration) { q.log.Expect(d) }
 
 // Durable implements wal.Log.
 func (q *Queue) Durable() wal.Gen { return q.gens.durableAt(q.log.Durable()) }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -123,6 +124,7 @@ type steppedLog struct {
 }
 
 func (l *steppedLog) Admit(ctx context.Context, _ int) error { return await(ctx, l.admit) }
+func (l *steppedLog) Expect(time.Duration)                   {}
 func (l *steppedLog) Flush(context.Context, wal.Gen) error   { return nil }
 func (l *steppedLog) Durable() wal.Gen                       { return l.gen }
 func (l *steppedLog) LastIndex() uint64                      { return 0 }

@@ -45,6 +45,7 @@ type refusingLog struct{}
 
 func (refusingLog) Admit(context.Context, int) error     { return errReadOnly() }
 func (refusingLog) Commit(*wal.Op) (wal.Gen, error)      { return 0, errReadOnly() }
+func (refusingLog) Expect(time.Duration)                 {}
 func (refusingLog) Flush(context.Context, wal.Gen) error { return nil }
 func (refusingLog) Durable() wal.Gen                     { return 0 }
 func (refusingLog) LastIndex() uint64                    { return 0 }
