@@ -20,6 +20,9 @@ import (
 // followEvery is how long the changes of other clients, and the mark of an old store, may stay unnoticed.
 const followEvery = time.Second
 
+// askWait bounds the question of Writable.
+const askWait = 2 * time.Second
+
 var (
 	// ErrOther is final for a client.
 	ErrOther = errors.New(errors.KindForeign, "the cluster's store was rolled back or replaced since this client connected")
@@ -124,6 +127,8 @@ func (t *Tracker) Writable(ctx context.Context) error {
 	if age == clusterpb.Age_AGE_CURRENT {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, askWait)
+	defer cancel()
 	_ = t.confirm(ctx, node) // without a reply, the last one counts
 	_, age = t.lastReply()
 	return Refusal(age)
