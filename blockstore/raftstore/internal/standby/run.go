@@ -80,39 +80,62 @@ func (r *run) lastRead() uint64 { return r.status.Synced + uint64(len(r.pending)
 
 // step makes one append. It reports whether another one is worth making at once.
 func (r *run) step(ctx context.Context) (hasMore bool, _ error) {
-	if err := r.readPending(); err != nil {
+	if err := r.refresh(); err != nil {
 		return false, err
 	}
-	r.report()
-	isFull := r.pendingBytes >= appendBytes
-	hasChange := r.progress.Covered < r.lastRead()
-	isDue := hasChange || isFull || r.opt.IsDraft || time.Since(r.pendingSince) >= quietMax
+	isFull, before := r.pendingBytes >= appendBytes, r.status
+	isDue := isFull || r.lacksChange() || r.opt.IsDraft || time.Since(r.pendingSince) >= quietMax
 	var due []*raft.Log
 	var dueBytes int
-	for isDue && len(due) < len(r.pending) && int64(dueBytes) < r.status.RoomBytes {
-		dueBytes += bytesOf(r.pending[len(due)])
-		due = r.pending[:len(due)+1]
+	if isDue {
+		due, dueBytes = r.fitting()
 	}
-	before := r.status
 	if err := r.append(ctx, due); err != nil {
 		return false, err
 	}
 	r.pending = slices.Delete(r.pending, 0, len(due))
 	r.pendingBytes -= dueBytes
+
 	if isIdle := !isDue && r.status.IsWhole; isIdle || len(due) > 0 || r.status.Steps != before.Steps {
 		r.progress.Moved = time.Now()
 	}
-	if err := r.readPending(); err != nil { // for the age of what is left
+	if err := r.refresh(); err != nil { // for the age of what is left
 		return false, err
 	}
-	r.report()
 	if !r.opt.IsDraft {
-		r.follower.CompareAndSwap(nil, r.client)
-		lackedBytes := r.Stores.Entries.BytesSince(r.progress.Covered + 1)
-		r.waitlist.report(r.progress.Covered, r.Applier.Applied(), lackedBytes <= min(nearBytes, r.status.RoomBytes))
+		r.releaseWaiters()
 	}
 	isCutShort := isFull || isDue && int64(dueBytes) >= before.RoomBytes
 	return isCutShort && r.status.RoomBytes > 0, nil
+}
+
+// lacksChange reports whether a pending entry is not quiet.
+func (r *run) lacksChange() bool { return r.progress.Covered < r.lastRead() }
+
+// fitting returns the pending entries for which the standby's log has room. The last may exceed it.
+func (r *run) fitting() (entries []*raft.Log, bytes int) {
+	count := 0
+	for count < len(r.pending) && int64(bytes) < r.status.RoomBytes {
+		bytes += bytesOf(r.pending[count])
+		count++
+	}
+	return r.pending[:count], bytes
+}
+
+// releaseWaiters follows each reply of a whole standby.
+func (r *run) releaseWaiters() {
+	r.follower.CompareAndSwap(nil, r.client)
+	lackedBytes := r.Stores.Entries.BytesSince(r.progress.Covered + 1)
+	r.waitlist.report(r.progress.Covered, r.Applier.Applied(), lackedBytes <= min(nearBytes, r.status.RoomBytes))
+}
+
+// refresh reads the new entries, and reports what the standby lacks.
+func (r *run) refresh() error {
+	if err := r.readPending(); err != nil {
+		return err
+	}
+	r.report()
+	return nil
 }
 
 // append goes on reporting while it waits for the reply, so that the lag of a standby that hangs is known.
@@ -127,9 +150,7 @@ func (r *run) append(ctx context.Context, due []*raft.Log) error {
 	for {
 		select {
 		case <-time.After(appendPause):
-			if r.readPending() == nil { // else the end of the step has the error
-				r.report()
-			}
+			_ = r.refresh() // the end of the step has the error
 		case err := <-replied:
 			if errors.Is(err, errors.KindCorrupt) {
 				r.Stores.DropCached() // an entry may have been damaged in this node's memory
@@ -207,7 +228,7 @@ func (r *run) pause(ctx context.Context) {
 	}
 	isAwaited := func() bool { return !r.opt.IsDraft && r.waitlist.isAwaited(r.progress.Covered) }
 	r.waitFor(ctx, appendPause, isAwaited)
-	if hasChange := r.progress.Covered < r.lastRead(); !r.opt.IsDraft && !hasChange {
+	if !r.opt.IsDraft && !r.lacksChange() {
 		r.waitFor(ctx, pingEvery-appendPause, func() bool { return r.Applier.Applied() > r.lastRead() })
 	}
 }
