@@ -100,8 +100,7 @@ func (o stoppedNode) PlanStandbyCut(node, incarnation string) (*logcut.Plan, err
 	if err != nil {
 		return nil, err
 	}
-	return logcut.Open(logcut.Config{Dir: o.Dir, Record: record, Device: completeDevice(o.Device), Logger: o.Logger,
-		LostEnd: raftlog.CheckEnd(o.Dir)})
+	return logcut.Open(logcut.Config{Dir: o.Dir, Record: record, Device: completeDevice(o.Device), Logger: o.Logger})
 }
 
 func (o stoppedNode) ProbeQuorum(ctx context.Context) (cutplan.Quorum, error) {

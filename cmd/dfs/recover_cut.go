@@ -71,7 +71,7 @@ func lossLines(s cutplan.Summary) (lines []string) {
 	}
 	loss, loses := s.Loss, s.Obstacle != nil
 	add(!loses, "no entry that the given logs show.")
-	add(loses, "entries %d to %d%s, even acknowledged ones.", s.Kept.Index+1, s.Newest.Index, writtenAt(s.Newest.Time))
+	add(loses, "%s%s, even acknowledged ones.", s.LostEntries(), writtenAt(s.Newest.Time))
 	add(loses, "  cause: %v", s.Obstacle)
 	add(loss.Writes > 0, "  batches of changes to files: at least %d, by %s", loss.Writes, strings.Join(loss.Sessions, ", "))
 	add(loss.CatalogChanges > 0, "  changes to settings, accounts or keys: at least %d", loss.CatalogChanges)

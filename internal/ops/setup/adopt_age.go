@@ -147,10 +147,10 @@ func errOldStandby(s *standby, newerDisk string, skipped []error) error {
 func CutCost(cut cutplan.Summary) string {
 	const effect = " A file that they changed may be old, new, a mix of both, or gone."
 	if cut.IsEndLost {
-		return fmt.Sprintf("All changes after %s are lost (log entries from %d on).", timeText(cut.Kept.Time), cut.Kept.Index+1) + effect
+		return fmt.Sprintf("All changes after %s are lost (log %s).", timeText(cut.Kept.Time), cut.LostEntries()) + effect
 	}
-	return fmt.Sprintf("The changes from %s to %s are lost (log entries %d to %d).",
-		timeText(cut.Kept.Time), timeText(cut.Newest.Time), cut.Kept.Index+1, cut.Newest.Index) + effect
+	return fmt.Sprintf("The changes from %s to %s are lost (log %s).",
+		timeText(cut.Kept.Time), timeText(cut.Newest.Time), cut.LostEntries()) + effect
 }
 
 // isUnread reports whether a disk is missing, or has stayed locked.

@@ -2,6 +2,7 @@
 package cutplan
 
 import (
+	"fmt"
 	"time"
 
 	"dfs/internal/base/manual"
@@ -48,6 +49,14 @@ type Summary struct {
 	Obstacle   error          // why the entry after Kept cannot stay; nil if nothing is lost
 	IsEndLost  bool           // there may have been entries after Newest
 	Loss       Loss
+}
+
+// LostEntries names the entries after Kept.
+func (s Summary) LostEntries() string {
+	if s.IsEndLost {
+		return fmt.Sprintf("entries from %d on", s.Kept.Index+1)
+	}
+	return fmt.Sprintf("entries %d to %d", s.Kept.Index+1, s.Newest.Index)
 }
 
 // Loss describes the entries that a cut gives up, as far as they can be read.

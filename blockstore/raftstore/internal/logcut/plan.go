@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
+	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
@@ -24,8 +25,6 @@ type Config struct {
 	Device replsync.Device
 	Others []string // data directories of other members
 	Logger *slog.Logger
-	// LostEnd says why entries may be missing that no log shows, or is nil.
-	LostEnd error
 }
 
 // Plan is a cut that has changed nothing yet.
@@ -168,14 +167,27 @@ func (p *Plan) findLoss() error {
 	if s.Obstacle == nil && s.Newest.Index > s.Kept.Index {
 		s.Obstacle = errors.New(errors.KindCorrupt, "log entry %d is damaged or missing", s.Kept.Index+1)
 	}
-	s.IsEndLost = p.cfg.LostEnd != nil
-	s.Obstacle = cmp.Or(s.Obstacle, p.cfg.LostEnd)
+	lostEnd := p.checkEnds()
+	s.IsEndLost = lostEnd != nil
+	s.Obstacle = cmp.Or(s.Obstacle, lostEnd)
 	state := p.replay.state
 	canSnapshot := state.Features().Has(blockstore.FeatureSnapshots) && len(state.Snapshots()) < blockstore.SnapshotsMax
 	if s.Obstacle != nil && canSnapshot {
 		s.Snapshot = fmt.Sprint("after-cut-", s.Kept.Index)
 	}
 	return nil
+}
+
+// checkEnds fails if every log may have had entries after those that it shows.
+func (p *Plan) checkEnds() (first error) {
+	for _, s := range p.sources {
+		err := raftlog.CheckEnd(s.dir)
+		if err == nil {
+			return nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
 }
 
 func (p *Plan) countLost(cmd *blockstore.Command) {

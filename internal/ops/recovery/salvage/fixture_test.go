@@ -23,13 +23,14 @@ import (
 	"dfs/internal/pool/stripe"
 	"dfs/internal/testing/expect"
 	"dfs/wal"
+	"dfs/wal/seglog"
 )
 
 var must = expect.NoError
 
 const (
 	segment = slot.SegmentID(1)
-	// checkpointIndex is the log index of a fixture's store, which has no log.
+	// checkpointIndex is the log index of a fixture's store, whose log is empty.
 	checkpointIndex = 10
 	width           = 2
 )
@@ -180,6 +181,15 @@ func (f *fixture) saveStore() {
 	must(f.t, err)
 	must(f.t, finish())
 	must(f.t, d.Close())
+	f.saveLog()
+}
+
+// saveLog writes an empty log. A missing one would count as a loss.
+func (f *fixture) saveLog() {
+	dir := f.path("store", "raft", "log")
+	must(f.t, os.RemoveAll(dir))
+	log := expect.Value(seglog.Open(dir, seglog.Options{SegmentBytes: 1 << 20}))
+	must(f.t, log.Close())
 }
 
 // diskSpec describes a pool disk. The store has no node.json, so its cluster is "".

@@ -184,8 +184,8 @@ func (t *tally) describe(store *source.Store, snapshot blockstore.Snapshot) {
 		doubt("%d entries of the store's chunk map are damaged, so a file may show older data", store.DamagedChunks)
 	}
 	if log.Obstacle != nil {
-		doubt("%v, so the entries from there to %d are left out, and what was changed after %s may be old, new or a mix",
-			log.Obstacle, log.Newest.Index, timeText(log.Kept.Time))
+		doubt("%v, so the log's %s are left out, and what was changed after %s may be old, new or a mix",
+			log.Obstacle, log.LostEntries(), timeText(log.Kept.Time))
 	}
 }
 
