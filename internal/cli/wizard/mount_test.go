@@ -1,6 +1,7 @@
 package wizard
 
 import (
+	"slices"
 	"syscall"
 	"testing"
 
@@ -24,10 +25,11 @@ func TestAMountThatGivesOnlyErrorsIsMountedAgain(t *testing.T) {
 		if c.cluster != nil {
 			c.cluster.pool = &admin.Pool{}
 		}
-		w := &wizard{Options: Options{Mount: dir}, machine: &machine{mounts: []mountpoint.State{mount}, cluster: c.cluster}}
+		w := &wizard{machine: &machine{mounts: []mountpoint.State{mount}, cluster: c.cluster}}
+		w.Mount = dir
 		p := new(plan)
 		w.planMount(t.Context(), p)
-		restarts := len(p.steps) == 1 && p.steps[0].commands[0].String() == "systemctl restart "+unit
+		restarts := len(p.steps) == 1 && slices.Equal(p.steps[0].commands[0].words, []string{"systemctl", "restart", unit})
 		if restarts != c.restarts || !restarts && len(p.steps) > 0 {
 			t.Errorf("%s: the plan is %v", name, p.steps)
 		}
