@@ -71,13 +71,23 @@ func (x *extraction) createSpecial(ctx context.Context, p place, in *layout.Inod
 			err = p.dir.Symlink(target, p.name())
 		}
 	} else {
-		err = p.at("mknod", func(dir int) error { return unix.Mknodat(dir, p.name(), in.Mode&syscall.S_IFMT|0o600, int(in.Rdev)) })
+		err = p.at("mknod", func(dir int) error { return mknod(dir, p.name(), in) })
 	}
 	if err != nil {
 		return err
 	}
 	x.result.Files++
 	return x.setAttributes(ctx, p, nil, in)
+}
+
+// mknod fails with EOPNOTSUPP if the file system lacks the type. The FUSE driver of exFAT makes a regular file instead,
+// which the kernel reports as EIO.
+func mknod(dir int, name string, in *layout.Inode) error {
+	err := unix.Mknodat(dir, name, in.Mode&syscall.S_IFMT|0o600, int(in.Rdev))
+	if err == unix.EIO && unix.Unlinkat(dir, name, 0) == nil {
+		return unix.EOPNOTSUPP
+	}
+	return err
 }
 
 // at runs a system call that os.Root lacks, relative to the directory of p.

@@ -3,6 +3,7 @@ package salvage
 import (
 	"maps"
 	"strings"
+	"syscall"
 	"testing"
 
 	"dfs/internal/testing/expect"
@@ -65,4 +66,18 @@ func TestNamesThatExFATRefuses(t *testing.T) {
 			t.Errorf("the report is %+v", r)
 		}
 	}
+}
+
+func TestTypesThatExFATRefuses(t *testing.T) {
+	tier.Long(t)
+	dest := smalldisk.ExFAT(t, "16M")
+	f := newFixture(t)
+	f.link(f.root, "pipe", f.newInode(syscall.S_IFIFO|0o600))
+	f.link(f.root, "socket", f.newInode(syscall.S_IFSOCK|0o600))
+	f.link(f.root, "device", f.newInode(syscall.S_IFCHR|0o600))
+	f.stored(f.root, "later", 10)
+	opt := f.save()
+	opt.Dest = dest
+	run(t, opt, "missing /device", "missing /pipe", "missing /socket")
+	checkFiles(t, dest+"/files", f.want)
 }
