@@ -52,7 +52,7 @@ func TestFsckWithThePool(t *testing.T) {
 	if holes != rotten || !bytes.Equal(before, after) {
 		t.Errorf("%d holes for %d rotten blocks; the rest is equal: %v", holes, rotten, bytes.Equal(before, after))
 	}
-	s.Run("snapshot", "rm", regexp.MustCompile(`before-repair-\S+`).FindString(out))
+	s.Run("snapshot", "rm", regexp.MustCompile(`auto-before-repair-\S+`).FindString(out))
 	s.WaitPool("the damaged slots to be freed", func(p report.Pool) bool { return p.Safety.LostBytes == 0 })
 	s.WaitHealed()
 

@@ -28,7 +28,7 @@ const (
 
 var periods = [...]period{hourly, daily, weekly}
 
-// prefix begins the name of each snapshot of the series. Retention removes no other snapshot.
+// prefix begins the name of each snapshot of the series.
 func (p period) prefix() string { return "auto-" + string(p) + "-" }
 
 // nameAt returns the name of the snapshot that is due at t. Every leader arrives at the same name.

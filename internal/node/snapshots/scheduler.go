@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/restoring"
 )
 
 const (
@@ -109,12 +110,20 @@ func (m *Manager) takeIfDue(ctx context.Context, p period, now time.Time, h *his
 }
 
 // prune removes all but the newest keep snapshots of a period. It goes by log order, not by time, so a wrong clock
-// cannot make it remove more.
+// cannot make it remove more. An undo snapshot goes with the first weekly one that is newer, so it lasts at least a week.
 func (m *Manager) prune(ctx context.Context, p period, keep int64) error {
-	var series []blockstore.Snapshot
-	m.replica.View(func(s *blockstore.State, _ uint64) { series = s.Snapshots() })
-	series = slices.DeleteFunc(series, func(s blockstore.Snapshot) bool { return !strings.HasPrefix(s.Name, p.prefix()) })
-	for _, s := range series[:max(0, int64(len(series))-keep)] {
+	var all []blockstore.Snapshot
+	m.replica.View(func(s *blockstore.State, _ uint64) { all = s.Snapshots() })
+	series := slices.DeleteFunc(slices.Clone(all), func(s blockstore.Snapshot) bool { return !strings.HasPrefix(s.Name, p.prefix()) })
+	if int64(len(series)) <= keep {
+		return nil
+	}
+	lastExpired := series[int64(len(series))-keep-1].View
+	for _, s := range all {
+		belongs := strings.HasPrefix(s.Name, p.prefix()) || p == weekly && strings.HasPrefix(s.Name, restoring.UndoPrefix)
+		if !belongs || s.View > lastExpired {
+			continue
+		}
 		if err := m.remove(ctx, s.Name, s.View); err != nil {
 			return err
 		}

@@ -22,6 +22,9 @@ import (
 	"dfs/internal/pool/slot"
 )
 
+// UndoPrefix begins the name of a snapshot that can undo a restore or a repair. The schedule lets it expire.
+const UndoPrefix = "auto-before-"
+
 // The refusals of Files. They change nothing.
 var (
 	// ErrChanged says that a file or a name is not as the caller has seen it.

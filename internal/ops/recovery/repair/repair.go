@@ -21,6 +21,7 @@ import (
 	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
+	"dfs/internal/vocab/restoring"
 )
 
 const (
@@ -50,7 +51,7 @@ type run struct {
 //
 //  1. Take the maintenance lock.
 //  2. Check a snapshot. Stop if the check proposes no repair. Otherwise a second member must confirm it.
-//  3. Before the first change, take a snapshot that stays.
+//  3. Before the first change, take a snapshot that can undo it.
 //  4. Apply the repairs as an ordinary file server does its operations, and go to step 2. Before one of them zeroes data,
 //     put all files with lost data on the list of package zeroed.
 func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Options) (*admin.FsckReport, error) {
@@ -172,11 +173,11 @@ func (r *run) apply(ctx context.Context, report *admin.FsckReport) (changed bool
 }
 
 func (r *run) prepare(ctx context.Context) error {
-	stamp := "before-repair-" + time.Now().UTC().Format("2006-01-02T150405.000Z")
+	stamp := restoring.UndoPrefix + "repair-" + time.Now().UTC().Format("2006-01-02T150405.000Z")
 	if _, err := r.client.CreateSnapshot(ctx, stamp); err != nil {
 		return errors.New(errors.KindOf(err), "a repair needs a snapshot: %w", err)
 	}
-	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair; remove it with dfs snapshot rm", stamp))
+	r.Log(fmt.Sprintf("snapshot %s keeps the state before the repair, and expires with the weekly snapshots", stamp))
 	return r.attach(ctx)
 }
 
