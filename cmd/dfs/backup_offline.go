@@ -171,7 +171,8 @@ A name that DEST does not take, such as why?.txt on exFAT, is changed and listed
 		if err != nil {
 			return err
 		}
-		result, err := from.Extract(ctx, backupset.Choice{At: *at, Decoder: decoder}, o.operands[1], o.operands[2])
+		source := pathWithoutCluster(o.operands[1])
+		result, err := from.Extract(ctx, backupset.Choice{At: *at, Decoder: decoder}, source, o.operands[2])
 		return o.printSuccess(err, "%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
 	}))
 }

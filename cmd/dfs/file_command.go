@@ -62,6 +62,13 @@ func targetCommand(use, short, example string, want operands,
 				return err
 			}
 			defer closing(&err, client.Close)
+			for i, arg := range args {
+				if !want.local {
+					args[i] = pathFor(c, client, arg)
+				} else if inDFS, isRemote := strings.CutPrefix(arg, parse.PathPrefix); isRemote {
+					args[i] = parse.PathPrefix + pathFor(c, client, inDFS)
+				}
+			}
 			return explainDenied(target, explainAddressAsPath(run(c, target, client, args)))
 		},
 	}

@@ -75,7 +75,7 @@ func (o *operator) showLosses(report *admin.FsckReport, isSnapshot bool) {
 }
 
 func (o *operator) acceptLoss(ctx context.Context, c *cobra.Command, operand string, opt repair.Options) error {
-	path, err := rootedPath(c, operand)
+	path, err := rootedPath(c, pathInCluster(c, o.target, operand))
 	if err != nil {
 		return err
 	}

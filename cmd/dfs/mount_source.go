@@ -48,6 +48,11 @@ func (f *mountFlags) resolveSource(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if inDFS := path.Clean(pathInCluster(cmd, c.Target, c.Subdir)); inDFS != c.Subdir {
+		typed, _ = splitSource(cmp.Or(c.Source, typed))
+		c.Subdir = inDFS
+		c.Source = ""
+	}
 	if c.Source == "" {
 		if c.Source = cmp.Or(typed, strings.Join(c.Target.Addrs, ",")); c.Subdir != "/" {
 			c.Source += ":" + c.Subdir

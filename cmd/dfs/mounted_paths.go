@@ -1,23 +1,101 @@
 package main
 
 import (
+	"cmp"
 	stderrors "errors"
 	"fmt"
 	"os"
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/ops/mountpoint"
+	"dfs/posixclient"
 )
 
-// Users type /mnt/dfs/photos where a command wants /photos. No command translates that, because dfs may have such a path
-// too, and the mount may show another cluster or only one directory. They say what is wrong instead.
+// Users type /mnt/dfs/photos, as the shell completes it, for the file /photos of dfs. A command takes such a path if the
+// mount shows the command's cluster, and dfs has no /mnt/dfs of its own. Otherwise the path stays as it is, and the
+// error for a missing file explains that.
+
+// mountedPath is a path of this machine that leads into a dfs mount.
+type mountedPath struct {
+	mountpoint.Crossing
+	top   string // the directory of dfs that the mount shows
+	inDFS string
+}
+
+// parseMountedPath does not accept a path that names a symbolic link to the mount, or that may leave the mount again.
+func parseMountedPath(word string) (p mountedPath, ok bool) {
+	if p.Crossing, ok = mountpoint.Above(strings.TrimPrefix(word, parse.PathPrefix)); !ok {
+		return p, false
+	}
+	_, subdir := splitSource(p.Source)
+	p.top = path.Join("/", subdir)
+	p.inDFS = cmp.Or(strings.TrimSuffix(p.top, "/")+p.Inside+p.Rest, "/")
+	namesLink := p.Rest == "" && path.Clean(p.Entry) != p.Point
+	return p, !namesLink && filepath.IsLocal("."+p.Rest) && p.top != p.Point
+}
+
+// isMeant reports whether dfs lacks the path itself, and the mount shows the client's files. A mount does not say
+// which cluster or subtree it shows, but no other directory has the same ctime, to the nanosecond.
+func (p mountedPath) isMeant(client *posixclient.Client) bool {
+	if _, err := client.Lstat(p.Entry); !stderrors.Is(err, os.ErrNotExist) {
+		return false
+	}
+	before, beforeErr := client.Stat(p.top)
+	shown, shownErr := os.Stat(p.Point)
+	after, afterErr := client.Stat(p.top) // a program may change the directory meanwhile
+	if cmp.Or(beforeErr, shownErr, afterErr) != nil {
+		return false
+	}
+	ctime := func(info os.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Ctim.Nano() }
+	return ctime(before) <= ctime(shown) && ctime(shown) <= ctime(after)
+}
+
+// pathFor returns the path of dfs that a word of the command c stands for.
+func pathFor(c *cobra.Command, client *posixclient.Client, word string) string {
+	p, ok := parseMountedPath(word)
+	// With the mount at /data, a script's second "dfs rm -r /data" must not remove all files.
+	removesAll := c.CommandPath() == "dfs rm" && path.Join("/", p.Rest) == "/"
+	if !ok || removesAll || !p.isMeant(client) {
+		return word
+	}
+	return p.inDFS
+}
+
+// pathInCluster is pathFor without a client. The command itself reports a cluster that it cannot reach.
+func pathInCluster(c *cobra.Command, target *config.Target, word string) string {
+	const dialWait = 10 * time.Second
+	if _, ok := parseMountedPath(word); !ok {
+		return word
+	}
+	client, err := dialFiles(c.Context(), target, dialWait, false, fileconn.Unrestricted())
+	if err != nil {
+		return word
+	}
+	defer func() { _ = client.Close() }() // it has written nothing
+	return pathFor(c, client, word)
+}
+
+// pathWithoutCluster is for the commands that copy files out of a backup or a disk. The prefix keeps a path as it is.
+func pathWithoutCluster(word string) string {
+	literal, hasPrefix := strings.CutPrefix(word, parse.PathPrefix)
+	if p, ok := parseMountedPath(word); ok && !hasPrefix {
+		return p.inDFS
+	}
+	return literal
+}
 
 // pathsOfDFS returns the words of a command line that may be paths of dfs. err is the command's failure.
 func pathsOfDFS(c *cobra.Command, err error) []string {
@@ -33,12 +111,8 @@ func pathsOfDFS(c *cobra.Command, err error) []string {
 		return args // their other operands do not begin with a slash
 	case "cp":
 		return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.HasPrefix(arg, parse.PathPrefix) })
-	case "backup extract":
-		return args[1:2]
 	case "fsck":
 		return flag("accept-loss")
-	case "salvage":
-		return flag("path")
 	case "mount":
 		_, subdir := splitSource(args[0])
 		return append(flag("subdir"), subdir)

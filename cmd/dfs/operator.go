@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -65,6 +66,11 @@ func operate(c *cobra.Command, n int, leaderWait *time.Duration, run action) *co
 			return err
 		}
 		defer client.Close()
+		for i, operand := range operands {
+			if slices.Contains(pathsOfDFS(c, nil), operand) {
+				operands[i] = pathInCluster(c, target, operand)
+			}
+		}
 		o := newOperator(c)
 		o.client, o.target = client, target
 		err = o.run(c.Context(), operands, run)

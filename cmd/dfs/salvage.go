@@ -49,6 +49,7 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 				"with the next store and the same DEST"))
 		}
 		opt.Store, opt.Dest, opt.Reporter = cmp.Or(stores...), o.operands[0], o.reporter("salvaging")
+		opt.Path = pathWithoutCluster(opt.Path)
 		opt.Key = sync.OnceValues(func() (string, error) {
 			o.progress.end()
 			return readTyped(c, "Recovery key: ")

@@ -62,6 +62,7 @@ func newTokenCreateCommand(wait *time.Duration) *cobra.Command {
 	flags.BoolVar(&opt.ReadOnly, "read-only", false, "client: it cannot change anything")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return usage(c, completeTokenOptions(c, &opt)) }
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
+		opt.Subtree = pathInCluster(c, o.target, opt.Subtree)
 		warnOfMountedPath(c, opt.Subtree)
 		line, err := o.client.CreateToken(ctx, opt)
 		return o.printSuccess(err, "%s\n", line)

@@ -79,7 +79,7 @@ func TestWhereTheSpaceWent(t *testing.T) {
 	}
 	wantText(t, c.Run("snapshot", "space", "c", "a", "a"), "removing a, c would free 1.0 MiB")
 	c.Refuses(t, `there is no snapshot "d"`, "snapshot", "space", "a", "d")
-	c.Refuses(t, "without the mount point", "du", m.Dir)
+	c.Refuses(t, "without the mount point", "du", "/mnt/absent")
 	c.Refuses(t, "not a directory", "du", "/home/edited")
 
 	client, err := admin.Dial(t.Context(), []string{c.Addresses()}, admin.Options{})

@@ -208,7 +208,7 @@ func (s commandSite) testRefusals(t *testing.T) {
 	must(t, os.WriteFile(s.full.Path("file"), nil, 0o644))
 	must(t, os.Symlink(".", s.full.Path("link")))
 	for path, message := range map[string]string{
-		"/absent\n": `no directory "/absent\n"`, s.full.Dir: "without the mount point", "/file": "not a directory",
+		"/absent\n": `no directory "/absent\n"`, s.full.Path("absent"): `no directory "/absent"`, "/file": "not a directory",
 		"/file/below": "not a directory", "/link": "symbolic link", "/link/": "symbolic link",
 	} {
 		expectRefusal(t, s.Cluster, 1, message, "watch", s.Addresses(), path)

@@ -95,7 +95,7 @@ func (s *Shell) absolute(word string) (string, error) {
 	case path == "": // it would stand for the working directory
 		return "", usagef("the path is empty; write . for the working directory")
 	case path[0] == '/':
-		return path, nil
+		return s.Translate(path), nil
 	}
 	return strings.TrimRight(s.cwd, "/") + "/" + path, nil
 }

@@ -31,6 +31,9 @@ func usagef(format string, args ...any) error { return UsageError{fmt.Errorf(for
 
 // Shell is one console. It runs one script or one terminal, and is not safe for concurrent use.
 type Shell struct {
+	// Translate returns the path of dfs that an absolute path stands for. By default that is the same.
+	Translate func(path string) string
+
 	client     *posixclient.Client
 	out        io.Writer
 	onTerminal bool // output is escaped
@@ -40,7 +43,8 @@ type Shell struct {
 
 // New returns a console that starts in the root directory and prints to out.
 func New(client *posixclient.Client, out io.Writer) *Shell {
-	return &Shell{client: client, out: out, onTerminal: escape.IsTerminal(out), files: map[int]*posixclient.File{}, cwd: "/"}
+	return &Shell{client: client, out: out, onTerminal: escape.IsTerminal(out), files: map[int]*posixclient.File{}, cwd: "/",
+		Translate: func(path string) string { return path }}
 }
 
 // RunScript runs the lines of in until the first error, and closes the files that are left open.
