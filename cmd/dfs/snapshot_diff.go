@@ -7,37 +7,48 @@ import (
 	stderrors "errors"
 	"fmt"
 	"io"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/escape"
+	"dfs/internal/base/parse"
 	"dfs/internal/fsimage/diff"
+	"dfs/internal/ops/recovery/snaprestore"
 )
 
 func newSnapshotDiffCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
-		Use: "diff [CLUSTER] A [B]", Short: "list the paths that differ between two snapshots",
+		Use: "diff [CLUSTER] A [B] [PATH]", Short: "list the paths that differ between two snapshots",
 		Long: `List the paths that were added (+), removed (-) or changed (M) from snapshot A to snapshot B.
-Without B, compare with the current state. Directories end with a slash. A rename shows as a
-removal and an addition.`,
-		Example: "  dfs snapshot diff monday tuesday\n  dfs snapshot diff --json before-cleanup",
+Without B, compare with the current state. PATH begins with a slash, and limits the list.
+Directories end with a slash. A rename shows as a removal and an addition.`,
+		Example: "  dfs snapshot diff monday tuesday\n  dfs snapshot diff monday /photos\n  dfs snapshot diff --json before-cleanup",
 	}
 	asJSON := c.Flags().Bool("json", false, "print the differences as JSON")
+	top := "/"
 	withBoth := operate(c, 2, wait, func(ctx context.Context, o *operator) error {
+		top = pathInCluster(c, o.target, top)
 		out := bufio.NewWriter(o.out)
 		printer := &diffPrinter{out: out, json: *asJSON}
-		if err := o.diff(ctx, o.operands[0], o.operands[1], printer.print); err != nil {
+		if err := o.diff(ctx, o.operands[0], o.operands[1], top, printer.print); err != nil {
 			return stderrors.Join(err, out.Flush())
 		}
 		printer.end()
 		return out.Flush()
 	}).RunE
-	c.Args = rangeArgs(1, 3)
+	c.Args = rangeArgs(1, 4)
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if last := len(args) - 1; last > 0 && isRooted(args[last]) {
+			top = strings.TrimPrefix(args[last], parse.PathPrefix)
+			args = args[:last:last]
+		}
 		preset, _ := presetCluster(c)
 		switch {
+		case len(args) > 3:
+			return tooManyArguments(c)
 		case args[len(args)-1] == "":
 			return usage(c, stderrors.New("a snapshot's name is empty"))
 		case len(args) == 1, len(args) == 2 && preset == "" && !hasConfig(c) && isAddressList(args[0]):
@@ -48,7 +59,7 @@ removal and an addition.`,
 	return c
 }
 
-func (o *operator) diff(ctx context.Context, from, to string, yield func(diff.Difference) error) error {
+func (o *operator) diff(ctx context.Context, from, to, top string, yield func(diff.Difference) error) error {
 	source, err := o.cluster().OpenSnapshots(ctx)
 	if err != nil {
 		return err
@@ -67,7 +78,8 @@ func (o *operator) diff(ctx context.Context, from, to string, yield func(diff.Di
 	if err != nil {
 		return err
 	}
-	return diff.Diff(ctx, source.Reader, fromView, toView, yield)
+	opt := diff.Options{Path: top, SameContents: snaprestore.ContentsComparer(source.Logical(), fromView, toView)}
+	return diff.Diff(ctx, source.Reader, fromView, toView, opt, yield)
 }
 
 // diffRow is one element in the output of dfs snapshot diff --json.

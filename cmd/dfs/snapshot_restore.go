@@ -24,6 +24,8 @@ import (
 	"dfs/internal/ops/recovery/snaprestore"
 	poolreport "dfs/internal/pool/report"
 	"dfs/internal/space"
+	"dfs/internal/vocab/quota"
+	"dfs/internal/vocab/restoring"
 )
 
 // snapshotRestore is one run of dfs snapshot restore or dfs snapshot undelete.
@@ -31,6 +33,7 @@ type snapshotRestore struct {
 	*operator
 	name, path            string
 	delete, onlyMissing   bool
+	keepAdded             bool
 	undeletes             bool // the run finds the name, unless it is given
 	dryRun, asJSON        bool
 	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
@@ -42,8 +45,10 @@ func newSnapshotRestoreCommand(wait *time.Duration) *cobra.Command {
 		Use: "restore [CLUSTER] NAME PATH", Short: "return a file or a tree to its state in a snapshot",
 		Long: `Return PATH, which starts at the root of dfs, to its state in the snapshot NAME. Mounts keep running.
 Files that have changed since then are replaced by their old versions. To undelete only, give --only-missing.
-Files that the snapshot lacks stay, unless --delete is given. The folder of a database or an app needs --delete.
-The command first takes a snapshot, from which it can be undone. A version with lost data replaces no file.
+Old files beside newer ones can corrupt a database or an app. So if it replaces files, and PATH also has
+files that the snapshot lacks, give --delete to remove those, or --keep-added to keep them.
+The command first takes a snapshot, from which it can be undone. It expires with the weekly ones.
+A version with lost data replaces no file.
 
 Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH,
 or that a program has open. --dry-run shows what such copies take. A restore that does not fit the free space
@@ -56,6 +61,7 @@ After an interruption, run the command again. It exits with 1 if a path could no
 	}
 	var r snapshotRestore
 	c.Flags().BoolVar(&r.delete, "delete", false, "also remove what the snapshot lacks")
+	c.Flags().BoolVar(&r.keepAdded, "keep-added", false, "keep what the snapshot lacks, also beside files that are replaced")
 	c.Flags().BoolVar(&r.onlyMissing, "only-missing", false, "bring back what is missing, and change nothing that exists")
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the changes, and make none")
 	c.Flags().BoolVar(&r.asJSON, "json", false, "print the result as JSON")
@@ -64,8 +70,8 @@ After an interruption, run the command again. It exits with 1 if a path could no
 		if r.name == "" {
 			return usage(c, stderrors.New("the snapshot's name is empty"))
 		}
-		if r.delete && r.onlyMissing {
-			return usage(c, stderrors.New("--delete and --only-missing exclude each other"))
+		if r.delete && (r.onlyMissing || r.keepAdded) {
+			return usage(c, stderrors.New("--delete and a flag that keeps files exclude each other"))
 		}
 		if r.path, err = rootedPath(c, o.operands[1]); err != nil {
 			return err
@@ -88,9 +94,8 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("nothing was restored, because no snapshot of the present could be taken: %w", err)
 	}
-	mayHaveChanged := false
 	defer func() {
-		if !mayHaveChanged {
+		if r.result.Undo == "" {
 			release()
 		}
 	}()
@@ -111,21 +116,31 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := restorer.CheckRoom(ctx, room); errors.Is(err, errors.KindNoSpace) || errors.Is(err, errors.KindQuota) {
+	switch err := restorer.CheckRoom(ctx, room); {
+	case errors.Is(err, errors.KindNoSpace), errors.Is(err, errors.KindQuota), errors.Is(err, errors.KindExist):
 		return r.refuse(ctx, restorer, err)
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	report, err := r.restore(ctx, restorer, present)
-	mayHaveChanged = !r.dryRun && (err != nil || report.HasChanges())
-	if mayHaveChanged {
+	if mayHaveChanged := err != nil || report.HasChanges(); mayHaveChanged && r.needsUndo() {
 		r.result.Undo = present
 	}
 	return r.finish(report, err)
 }
 
+// needsUndo is false for an undelete, which ends no version of a file.
+func (r *snapshotRestore) needsUndo() bool { return !r.dryRun && !r.undeletes }
+
+func (r *snapshotRestore) setQuota(ctx context.Context, q snaprestore.Quota) error {
+	limits := admin.QuotaLimits{Bytes: new(uint64(q.Limit.Blocks) * quota.BlockSize), Files: new(uint64(q.Limit.Files))}
+	_, err := r.client.SetQuota(ctx, q.Path, limits)
+	return err
+}
+
 func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
 	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, OnlyMissing: r.onlyMissing,
+		RefusesMix: !r.delete && !r.keepAdded, SetQuota: r.setQuota,
 		Change:   r.noteChange,
 		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
 		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}
@@ -184,7 +199,7 @@ func (r *snapshotRestore) room(ctx context.Context, source *online.Snapshots) (r
 	return room, err
 }
 
-// refuse ends a restore that does not fit. A dry run lists its changes first, since they show what takes the room.
+// refuse ends a restore before its first change. A dry run lists its changes first, since they show the reason.
 func (r *snapshotRestore) refuse(ctx context.Context, restorer *snaprestore.Restorer, refusal error) (err error) {
 	r.result.Refusal = refusal.Error()
 	var report snaprestore.Report
@@ -197,13 +212,13 @@ func (r *snapshotRestore) refuse(ctx context.Context, restorer *snaprestore.Rest
 	return cmp.Or(err, fmt.Errorf("nothing was restored: %w", refusal))
 }
 
-// snapshotPresent takes the snapshot that can undo the restore, or a temporary one for a dry run.
+// snapshotPresent takes the snapshot that can undo the restore, or else a temporary one.
 func (r *snapshotRestore) snapshotPresent(ctx context.Context) (name string, release func(), _ error) {
 	r.progress.show("taking a snapshot of the present")
-	if r.dryRun {
+	if !r.needsUndo() {
 		return r.cluster().NamedOrTemporary(ctx, "", "restore")
 	}
-	stem := "before-restore-" + time.Now().UTC().Format("2006-01-02T150405Z")
+	stem := restoring.UndoPrefix + "restore-" + time.Now().UTC().Format("2006-01-02T150405Z")
 	name = stem
 	_, err := r.client.CreateSnapshot(ctx, name)
 	for n := 2; errors.Is(err, errors.KindExist); n++ {
@@ -232,7 +247,9 @@ func (r *snapshotRestore) restore(ctx context.Context, restorer *snaprestore.Res
 		return report, err
 	}
 	defer cl.Close()
-	r.progress.show("the snapshot %s has the present state", present)
+	if r.needsUndo() {
+		r.progress.show("the snapshot %s has the present state", present)
+	}
 	err = fileserver.RunJob(ctx, cl, "dfs snapshot restore", slog.New(slog.DiscardHandler), func(s *fs.Server) (err error) {
 		report, err = restorer.Run(ctx, s)
 		return err

@@ -19,7 +19,7 @@ const keptShownMax = 10
 type restoreResult struct {
 	Undo         string `json:"undo_snapshot,omitempty"`
 	Finished     bool   `json:"finished"`
-	Refusal      string `json:"refusal,omitempty"` // why the restore does not fit
+	Refusal      string `json:"refusal,omitempty"` // why the restore did not begin
 	Restored     int    `json:"restored"`
 	BroughtBack  int    `json:"brought_back"` // the part of Restored that has replaced nothing
 	Replaced     int    `json:"replaced"`     // the rest of it
@@ -43,6 +43,7 @@ type restoreResult struct {
 	OtherRemoved  int            `json:"other_removed,omitempty"`
 	OtherRemovals []otherRemoval `json:"other_removals,omitempty"`
 	MovedOut      int            `json:"moved_out,omitempty"` // see snaprestore.Removals
+	TakenPaths    []takenPath    `json:"taken_paths,omitempty"`
 }
 
 // missingQuota is a quota that has ended with its directory. A limit of 0 is none.
@@ -207,27 +208,23 @@ func (r *snapshotRestore) printPaths() {
 }
 
 func (r *snapshotRestore) printAdvice(report snaprestore.Report, isFinished bool) {
-	if mixesAges := report.Kept > 0 && report.Restored > 0; mixesAges && !r.delete && !r.onlyMissing {
-		r.printf("the folder of a database or an app needs --delete, because newer files can corrupt the restored ones\n")
-	}
 	if report.Replaced > 0 && r.dryRun && !r.delete {
 		r.printf("to bring back the missing paths and replace none, add --only-missing\n")
 	}
 	if isFinished {
 		r.printLeftOut()
+	} else if !r.dryRun {
+		r.printf("to go on, run the command again\n")
 	}
 	if undo := r.result.Undo; undo != "" {
 		if report.Replaced > 0 {
 			r.printf("the replaced versions are in .dfs/snapshots/%s, below the root of a mount\n", undo)
 		}
-		if !isFinished {
-			r.printf("to go on, run the command again\n")
-		}
 		r.printf("to undo it, run: dfs snapshot restore --delete %s %s\n", undo, escape.ShellWord(r.path))
-		r.printf("when all is well, run: dfs snapshot rm %s\n", undo)
+		r.printf("that snapshot expires with the weekly ones; to free its space now, run: dfs snapshot rm %s\n", undo)
 	}
 	for _, q := range report.MissingQuotas {
-		r.printf("a quota does not return with its directory; after the restore, run: dfs quota set %s%s\n",
+		r.printf("a directory lacks the quota that it had; to set that, run: dfs quota set %s%s\n",
 			escape.ShellWord(q.Path), quotaFlags(q.Limit))
 	}
 }

@@ -18,8 +18,8 @@ import (
 func newSnapshotUndeleteCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
 		Use: "undelete [CLUSTER] PATH", Short: "bring back removed files from the right snapshot",
-		Long: `Bring back the removed files at or below PATH, which starts at the root of dfs. No file that
-exists is changed, and files that were renamed or moved stay where they are.
+		Long: `Bring back the removed files at or below PATH. No file that exists is changed, and files that were
+renamed or moved stay where they are. A file returns into its folder, also if that has moved.
 
 One run brings back one removal: the files whose last version is in the same snapshot. It takes
 the largest removal in the snapshots of the last 7 days. If they have none, or if PATH itself is
@@ -59,6 +59,10 @@ func (r *snapshotRestore) findRemoval(ctx context.Context, opt *snaprestore.Opti
 	search.Progress = func(done, total int) { r.progress.show("looking for removed files: %d of %d snapshots", done, total) }
 	found, err := snaprestore.FindRemovals(ctx, search, snapshots)
 	if err != nil {
+		r.noteTaken(found.Taken)
+		if !r.asJSON {
+			r.printTaken()
+		}
 		return err
 	}
 	removal, err := r.chooseRemoval(found)
@@ -93,6 +97,7 @@ func (r *snapshotRestore) chooseRemoval(found snaprestore.Removals) (snaprestore
 	r.name = found.List[chosen].Before.Name
 	r.result.Snapshot = r.name
 	r.result.MovedOut = found.MovedOut
+	r.noteTaken(found.Taken)
 	for i, o := range found.List {
 		if i != chosen {
 			other := otherRemoval{Snapshot: o.Before.Name, Paths: len(o.Paths), example: slices.Min(slices.Collect(maps.Keys(o.Paths)))}
@@ -103,7 +108,43 @@ func (r *snapshotRestore) chooseRemoval(found snaprestore.Removals) (snaprestore
 	return found.List[chosen], nil
 }
 
+// takenPath is a removed file whose name another file has.
+type takenPath struct {
+	restoredPath
+	Snapshot string `json:"snapshot"`
+	operands string // of the dfs snapshot restore that brings it back
+}
+
+// noteTaken lists each path once: from the chosen snapshot, or else from the newest.
+func (r *snapshotRestore) noteTaken(newestFirst []snaprestore.Taken) {
+	chosen := slices.DeleteFunc(slices.Clone(newestFirst), func(t snaprestore.Taken) bool { return t.Snapshot != r.name })
+	isListed := map[string]bool{}
+	for _, t := range append(chosen, newestFirst...) {
+		if isListed[t.Path] {
+			continue
+		}
+		isListed[t.Path] = true
+		operands := escape.ShellWord(t.Snapshot) + " " + escape.ShellWord(t.OldPath)
+		if t.ByDir {
+			operands = "--delete " + operands
+		}
+		r.result.TakenPaths = append(r.result.TakenPaths, takenPath{restoredPath{}.at(t.Path), t.Snapshot, operands})
+	}
+}
+
+// printTaken cuts short those of other removals, because each file that an editor has saved may be among them.
+func (r *snapshotRestore) printTaken() {
+	for i, t := range r.result.TakenPaths {
+		if i >= keptShownMax && t.Snapshot != r.name && !r.dryRun {
+			r.printf("names taken by newer files: %d more, which --dry-run lists\n", len(r.result.TakenPaths)-i)
+			return
+		}
+		r.printf("a newer file has the name %q; for the removed one, run: dfs snapshot restore %s\n", t.Path, t.operands)
+	}
+}
+
 func (r *snapshotRestore) printLeftOut() {
+	r.printTaken()
 	for _, o := range r.result.OtherRemovals {
 		r.printf("removed paths left out: %d, such as %q; for them, run: dfs snapshot undelete --from %s %s\n",
 			o.Paths, o.example, escape.ShellWord(o.Snapshot), escape.ShellWord(r.path))

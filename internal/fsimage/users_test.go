@@ -239,7 +239,7 @@ func (c cluster) backlog() ([]string, error) {
 
 func (c cluster) diff() ([]string, error) {
 	paths := 0
-	if err := diff.Diff(c.Context(), c, full, empty, func(diff.Difference) error {
+	if err := diff.Diff(c.Context(), c, full, empty, diff.Options{}, func(diff.Difference) error {
 		paths++
 		return nil
 	}); err != nil {

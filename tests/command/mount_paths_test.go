@@ -15,10 +15,57 @@ func TestPathThroughAMount(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
 	m, local := c.Mount(), t.TempDir()
 	must(t, os.Mkdir(m.Path("photos"), 0o755))
+	must(t, os.WriteFile(m.Path("photos/a"), []byte("summer"), 0o644))
+	must(t, os.Symlink(m.Dir, local+"/link"))
+	must(t, os.Mkdir(local+"/part", 0o755))
+	words := func(line string) []string {
+		return strings.Fields(strings.NewReplacer("PATH", m.Path("photos"), "MOUNT", m.Dir, "LOCAL", local).Replace(line))
+	}
+	c.Do(t, words("mount --log LOCAL/log --subdir PATH LOCAL/part")...)
+	defer c.Do(t, "umount", local+"/part")
+	expect.Names(t, local+"/part", "a")
+	for _, step := range [][2]string{
+		{"snapshot create night", ""}, {"backup LOCAL/backups", ""},
+		{"ls PATH/", "a\n"}, {"ls dfs:PATH", "a\n"}, {"ls MOUNT", "photos"}, {"read LOCAL/link/photos/a", "summer"},
+		{"read LOCAL/part/a", "summer"}, {"mkdir -p PATH/x/y", ""}, {"mv PATH/x/y PATH/z", ""}, {"cp dfs:PATH/a PATH/z", ""},
+		{"read /photos/z/a", "summer"}, {"du PATH", " /photos\n"}, {"quota set PATH --size 1G", ""}, {"quota ls", "/photos"},
+		{"quota rm PATH", ""}, {"rm -r PATH", ""}, {"snapshot diff night PATH", "- /photos/a"},
+		{"snapshot undelete PATH/", "brought back: 2"}, {"rm PATH/a", ""}, {"snapshot restore night PATH/a", "brought back: 1"},
+		{"backup extract LOCAL/backups PATH/a LOCAL/extracted", "1 files"},
+	} {
+		c.Says(t, step[1], words(step[0])...)
+	}
+	out, err := c.TryInput("cat "+m.Path("photos/a")+"\n", "shell")
+	must(t, err)
+	expect.Contains(t, out, "summer")
+
+	// These would remove more than they say.
+	for _, line := range []string{"rm -r MOUNT", "rm -r MOUNT/", "rm -r LOCAL/link", "rm -r MOUNT/../photos"} {
+		c.Refuses(t, "no such file", words(line)...)
+	}
+	expect.Names(t, m.Dir, "photos")
+
+	// A path that dfs itself has stands for that.
+	must(t, os.MkdirAll(m.Path(m.Path("photos")), 0o755))
+	c.Do(t, words("rm -r PATH")...)
+	c.Refuses(t, "no such file", words("rm -r PATH")...)
+	expect.Names(t, m.Path("photos"), "a")
+
+	c.Nodes[0].Kill()
+	defer c.Nodes[0].Start()
+	c.Do(t, words("salvage --store "+c.Nodes[0].Data+" --path PATH LOCAL/salvaged")...)
+	expect.Content(t, local+"/salvaged/files/photos/a", "summer")
+}
+
+func TestPathThroughAMountOfAnotherCluster(t *testing.T) {
+	tier.Long(t)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
+	m, local := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true}).Mount(), t.TempDir()
+	c.Do(t, "mkdir", "/photos")
+	must(t, os.Mkdir(m.Path("photos"), 0o755))
 	must(t, os.Symlink(m.Dir, local+"/link"))
 	must(t, os.Mkdir(local+"/empty", 0o755))
 	c.Do(t, "snapshot", "create", "night")
-	c.Do(t, "backup", local+"/backups")
 	const hint = "without the mount point"
 	check := func(line string, wantCode int) {
 		t.Helper()
@@ -33,7 +80,7 @@ func TestPathThroughAMount(t *testing.T) {
 		"mkdir PATH/a", "rm -r PATH", "mv /photos PATH/a", "cp -r dfs:PATH LOCAL", "cp dfs:PATH/a dfs:PATH/b LOCAL",
 		"du PATH", "watch PATH", "quota set PATH --size 1G", "quota rm PATH", "pool keep PATH", "snapshot restore night PATH",
 		"snapshot undelete PATH",
-		"fsck --accept-loss PATH", "backup extract LOCAL/backups PATH LOCAL", "serve 9p --listen unix:LOCAL/socket PATH",
+		"fsck --accept-loss PATH", "serve 9p --listen unix:LOCAL/socket PATH",
 		"mount --log LOCAL/log --subdir PATH LOCAL/empty", "mount -f none:PATH LOCAL/empty",
 		"mount -f -o via,subdir=PATH LOCAL/empty",
 	} {
@@ -61,8 +108,4 @@ func TestPathThroughAMount(t *testing.T) {
 	_, refusal = c.Exit("quota", "set", same+"/absent", "--size", "1G")
 	c.Do(t, "umount", same)
 	expect.Contains(t, refusal, "make it with dfs mkdir -p")
-
-	c.Nodes[0].Kill()
-	check("salvage --store "+c.Nodes[0].Data+" --path "+m.Path("absent")+" LOCAL/salvaged", 1)
-	c.Nodes[0].Start()
 }

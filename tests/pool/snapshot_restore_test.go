@@ -63,10 +63,10 @@ func TestRemovedTreeReturnsOnAFullPool(t *testing.T) {
 
 	s.Says(t, `replace  /album/0\n.*restore  /album/1\n.*keep     /album/newer\n.*`+
 		fmt.Sprintf("paths to bring back: %d, to replace: 1,", photos-1),
-		"snapshot", "restore", "--dry-run", "night", "/album")
+		"snapshot", "restore", "--dry-run", "--keep-added", "night", "/album")
 	harness.SameTree(t, "after the dry run", damaged, harness.Hashes(t, s.mount.Dir))
 	used := s.PoolStatus().UsedBytes
-	result := s.restore("night", "/album")
+	result := s.restore("--keep-added", "night", "/album")
 	if result.Restored != photos || result.Kept != 1 || s.PoolStatus().UsedBytes != used {
 		t.Errorf("%+v, and the pool has gone from %d to %d bytes", result, used, s.PoolStatus().UsedBytes)
 	}
@@ -102,7 +102,7 @@ func TestSnapshotRestoreRefusals(t *testing.T) {
 	command := func(args ...string) []string { return append([]string{"snapshot", "restore"}, args...) }
 	s.Refuses(t, "no snapshot", command("nite", "/album")...)
 	s.Refuses(t, "give a path from the root", command("night", "album")...)
-	s.Refuses(t, "without the mount point", command("night", s.mount.Path("album"))...)
+	s.Refuses(t, "without the mount point", command("night", "/mnt/absent/album")...)
 	s.Refuses(t, "the snapshot lacks", command("night", "/trash")...)
 	for _, role := range []string{"mount", "client", "monitor"} {
 		s.Refuses(t, "role", command("--config", s.Login(t, role, "--role", role), "night", "/album")...)
@@ -215,8 +215,8 @@ func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
 	s.Refuses(t, "exclude each other", command("--only-missing", "--delete")...)
 	s.Says(t, "brought back: 1, replaced: 0, removed: 0, kept as newer: 2,", command("--only-missing")...)
 	s.verify("after the undelete")
-	s.Says(t, `replaced: /my home/db\nkept as newer: /my home/db-wal\n.*brought back: 0, replaced: 1,.*an app needs --delete`,
-		command()...)
+	s.Says(t, `replaced: /my home/db\nkept as newer: /my home/db-wal\n.*brought back: 0, replaced: 1,`,
+		command("--keep-added")...)
 	must(t, os.Mkdir(s.mount.Path("my home/summer"), 0o755))
 	s.write("my home/summer/photo", 100)
 	s.Run("snapshot", "create", "morning")
@@ -224,7 +224,8 @@ func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
 	s.Says(t, `brought back: /my home/summer/photo \(moved back from /my home/winter/photo\)\nremoved: /my home/winter/ `,
 		"snapshot", "restore", "morning", "/my home")
 	must(t, os.RemoveAll(s.mount.Path("my home")))
-	s.Says(t, `run: dfs quota set '/my home' --size 5M --files 100\n$`, command()...)
+	must(t, os.Mkdir(s.mount.Path("my home"), 0o755))
+	s.Says(t, `run: dfs quota set '/my home' --size 5M --files 100\n$`, command("--only-missing")...)
 }
 
 // startRestore returns once the command has brought the album's directory back. It may have finished too.

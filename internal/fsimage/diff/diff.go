@@ -1,19 +1,22 @@
 // Package diff lists the paths that differ between two snapshots.
 //
 // Every change of a file rewrites its inode, so the changed blocks of the inode table name the changed files. An inode
-// does not record its names, so finding the paths takes a walk of all directories. No file data is read.
+// does not record its names, so finding the paths takes a walk of all directories. The package reads no file data.
 package diff
 
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
+	"dfs/internal/base/errors"
 	"dfs/internal/fsimage"
 	"dfs/internal/fsimage/logical"
 )
@@ -41,55 +44,79 @@ type Difference struct {
 // Visitor gets a path in two snapshots. Inode is set for a directory, and for a file that both sides have.
 type Visitor func(path string, s [2]fsimage.File) error
 
-type differ struct {
-	trees   [2]fsimage.Image
-	touched []uint64 // ascending: the inodes whose blocks differ
-	visit   Visitor
+// ErrSkipDir is what a Visitor returns to leave out all below a path.
+var ErrSkipDir = stderrors.New("skip this directory")
+
+// Differ compares two snapshots. It is not safe for concurrent use.
+type Differ struct {
+	trees         [2]fsimage.Image
+	touched       []uint64 // ascending: the inodes whose blocks differ
+	visit         Visitor
+	loadsReplaced bool // a file that has taken another's name is read, and so is that other one
+}
+
+// Options describes a Diff.
+type Options struct {
+	Path string // limits the list; "" is the root
+	// SameContents compares a file of each snapshot. They have the same type, size and mtime.
+	SameContents func(ctx context.Context, from, to *layout.Inode) (bool, error)
 }
 
 // Diff calls yield for what leads from one snapshot to another, in either direction of time. The order is depth first,
 // with the names of a directory sorted.
 //
-// A file is changed if its ctime differs or another file has taken its name. A directory is changed only if its mode,
-// owner or extended attributes differ. A rename shows as a removal and an addition.
-func Diff(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, yield func(Difference) error) error {
-	d, err := newDiffer(ctx, r, from, to)
+// A path is changed if its mode, owner or extended attributes differ, and a file also if its mtime or contents do.
+// Another ctime or inode is no change. A rename shows as a removal and an addition.
+func Diff(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, opt Options,
+	yield func(Difference) error,
+) error {
+	d, err := New(ctx, r, from, to)
+	if err != nil {
+		return err
+	}
+	d.loadsReplaced = true
+	top := path.Join("/", opt.Path)
+	sides, err := d.resolve(ctx, top)
 	if err != nil || len(d.touched) == 0 {
 		return err
 	}
-	var roots [2]fsimage.File
-	for i, t := range d.trees {
-		root, err := t.Root(ctx, nil)
-		if err != nil {
-			return err
-		}
-		roots[i] = fsimage.Top(root)
-	}
-	d.visit = func(path string, s [2]fsimage.File) error {
-		kind, err := d.kindOf(ctx, s)
+	return d.Walk(ctx, top, sides, func(path string, s [2]fsimage.File) error {
+		kind, err := d.kindOf(ctx, s, opt)
 		if kind == "" {
 			return err
 		}
 		return yield(Difference{Kind: kind, Path: path, Type: cmp.Or(s[0].Entry.Type, s[1].Entry.Type)})
+	})
+}
+
+func (d *Differ) resolve(ctx context.Context, top string) (sides [2]fsimage.File, _ error) {
+	for i, t := range d.trees {
+		root, err := t.Root(ctx, nil)
+		if err != nil {
+			return sides, err
+		}
+		if way, err := t.Resolve(ctx, root, top); err == nil {
+			sides[i] = way.Last()
+		} else if !fsimage.IsAbsent(err) {
+			return sides, err
+		}
 	}
-	return d.compare(ctx, "", roots)
+	if sides[0].Inode == nil && sides[1].Inode == nil && top != "/" {
+		return sides, errors.New(errors.KindNotExist, "neither side has %q", top)
+	}
+	return sides, nil
 }
 
 // Walk visits a path, every directory below it, and each other file that may differ, in the order of Diff. A path whose
 // type has changed is visited twice, with one side each time.
-func Walk(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View, path string, s [2]fsimage.File,
-	visit Visitor,
-) error {
-	d, err := newDiffer(ctx, r, from, to)
-	if err != nil {
-		return err
-	}
+func (d *Differ) Walk(ctx context.Context, path string, s [2]fsimage.File, visit Visitor) error {
 	d.visit = visit
 	return d.compare(ctx, strings.TrimSuffix(path, "/"), s)
 }
 
-func newDiffer(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View) (d *differ, err error) {
-	d = &differ{trees: [2]fsimage.Image{fsimage.OfCluster(r.At(from), 0), fsimage.OfCluster(r.At(to), 0)}}
+// New finds the inodes that differ between two snapshots.
+func New(ctx context.Context, r blockstore.SnapshotReader, from, to blockstore.View) (d *Differ, err error) {
+	d = &Differ{trees: [2]fsimage.Image{fsimage.OfCluster(r.At(from), 0), fsimage.OfCluster(r.At(to), 0)}}
 	if from != to {
 		d.touched, err = touchedInodes(ctx, r, min(from, to), max(from, to))
 	}
@@ -106,13 +133,13 @@ func touchedInodes(ctx context.Context, r blockstore.SnapshotReader, older, newe
 	return inos, err
 }
 
-func (d *differ) isTouched(ino uint64) bool {
+func (d *Differ) isTouched(ino uint64) bool {
 	_, found := slices.BinarySearch(d.touched, ino)
 	return found
 }
 
 // compare visits one path and everything below it.
-func (d *differ) compare(ctx context.Context, path string, s [2]fsimage.File) error {
+func (d *Differ) compare(ctx context.Context, path string, s [2]fsimage.File) error {
 	old, now := s[0].Entry, s[1].Entry
 	if old.Ino == 0 && now.Ino == 0 {
 		return nil
@@ -123,34 +150,38 @@ func (d *differ) compare(ctx context.Context, path string, s [2]fsimage.File) er
 		}
 		return d.compare(ctx, path, [2]fsimage.File{{}, s[1]})
 	}
-	if err := d.visit(cmp.Or(path, "/"), s); err != nil || cmp.Or(old.Type, now.Type) != syscall.S_IFDIR {
+	if err := d.visit(cmp.Or(path, "/"), s); stderrors.Is(err, ErrSkipDir) {
+		return nil
+	} else if err != nil || cmp.Or(old.Type, now.Type) != syscall.S_IFDIR {
 		return err
 	}
 	return d.compareDirs(ctx, path, [2]*layout.Inode{s[0].Inode, s[1].Inode})
 }
 
 // kindOf returns "" for a path that has not changed.
-func (d *differ) kindOf(ctx context.Context, s [2]fsimage.File) (Kind, error) {
+func (d *Differ) kindOf(ctx context.Context, s [2]fsimage.File, opt Options) (Kind, error) {
 	switch {
 	case s[0].Entry.Ino == 0:
 		return Added, nil
 	case s[1].Entry.Ino == 0:
 		return Removed, nil
 	}
-	if changed, err := d.changed(ctx, s); err != nil || !changed {
+	if changed, err := d.changed(ctx, s, opt); err != nil || !changed {
 		return "", err
 	}
 	return Changed, nil
 }
 
 // changed compares two files of one type.
-func (d *differ) changed(ctx context.Context, s [2]fsimage.File) (bool, error) {
+func (d *Differ) changed(ctx context.Context, s [2]fsimage.File, opt Options) (bool, error) {
 	old, now := s[0].Inode, s[1].Inode
 	switch {
 	case old == now:
-		return s[0].Entry.Ino != s[1].Entry.Ino, nil
-	case !old.IsDir():
-		return old.Ctime != now.Ctime || old.Mtime != now.Mtime || old.Size != now.Size, nil
+		return false, nil
+	case !old.IsDir() && (old.Mtime != now.Mtime || old.Size != now.Size):
+		return true, nil
+	case !old.IsDir() && old.Ino == now.Ino && old.Ctime == now.Ctime:
+		return false, nil
 	case old.Mode != now.Mode || old.UID != now.UID || old.GID != now.GID:
 		return true, nil
 	case !slices.Equal(sortedXattrNames(old), sortedXattrNames(now)): // no value needs to be readable
@@ -165,7 +196,11 @@ func (d *differ) changed(ctx context.Context, s [2]fsimage.File) (bool, error) {
 			values[i][x.Name] = string(x.Value)
 		}
 	}
-	return !maps.Equal(values[0], values[1]), nil
+	if same := maps.Equal(values[0], values[1]); !same || old.IsDir() {
+		return !same, nil
+	}
+	same, err := opt.SameContents(ctx, old, now)
+	return !same, err
 }
 
 func sortedXattrNames(in *layout.Inode) []string {
@@ -173,7 +208,7 @@ func sortedXattrNames(in *layout.Inode) []string {
 }
 
 // compareDirs compares the names of two directories. Either may be nil.
-func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.Inode) error {
+func (d *Differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.Inode) error {
 	var lists [2][]layout.Entry
 	for i, dir := range dirs {
 		if i == 1 && dir == dirs[0] {
@@ -202,7 +237,7 @@ func (d *differ) compareDirs(ctx context.Context, path string, dirs [2]*layout.I
 }
 
 // candidates pairs sorted entries by name, and leaves out the files that cannot differ.
-func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]fsimage.File) {
+func (d *Differ) candidates(lists [2][]layout.Entry) (pairs [][2]fsimage.File) {
 	for old, now := lists[0], lists[1]; len(old)+len(now) > 0; {
 		var s [2]fsimage.File
 		takeOld := len(now) == 0 || len(old) > 0 && old[0].Name <= now[0].Name
@@ -221,16 +256,17 @@ func (d *differ) candidates(lists [2][]layout.Entry) (pairs [][2]fsimage.File) {
 }
 
 // load reads the inodes of directories, and of files that both sides have. An untouched inode is read once and shared.
-func (d *differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]fsimage.File) error {
+func (d *Differ) load(ctx context.Context, dirs [2]*layout.Inode, pairs [][2]fsimage.File) error {
 	for i, t := range d.trees {
 		var entries []layout.Entry
 		var wanting []*fsimage.File
 		for p := range pairs {
 			s := &pairs[p]
 			e, same := s[i].Entry, s[0].Entry.Ino == s[1].Entry.Ino
+			isReplaced := !same && s[0].Entry.Type == s[1].Entry.Type
 			if i == 1 && same && !d.isTouched(e.Ino) {
 				s[1].Inode = s[0].Inode
-			} else if same || e.Type == syscall.S_IFDIR {
+			} else if same || e.Type == syscall.S_IFDIR || isReplaced && d.loadsReplaced {
 				entries, wanting = append(entries, e), append(wanting, &s[i])
 			}
 		}

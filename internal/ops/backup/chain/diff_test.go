@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,13 +10,15 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/fsimage/diff"
 )
 
 // The tests of package diff are here because they share the fake cluster.
 
 func (w *world) diff(from, to blockstore.View) (lines []string) {
-	must(w.t, diff.Diff(ctx, w, from, to, func(d diff.Difference) error {
+	opt := diff.Options{SameContents: func(context.Context, *layout.Inode, *layout.Inode) (bool, error) { return false, nil }}
+	must(w.t, diff.Diff(ctx, w, from, to, opt, func(d diff.Difference) error {
 		lines = append(lines, fmt.Sprint(d.Kind, " ", d.Path))
 		return nil
 	}))

@@ -8,8 +8,11 @@ import (
 	"slices"
 	"syscall"
 
+	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage/logical"
+	"dfs/internal/pool"
 	"dfs/internal/vocab/restoring"
 )
 
@@ -84,20 +87,26 @@ func (j *fileJob) findSkippedName(ctx context.Context) (bool, error) {
 // cheapest returns the cheapest method for the file, and the present inode that it uses. That is the file's own inode,
 // or else one that has taken its name, such as the copy of an earlier restore.
 func (j *fileJob) cheapest(ctx context.Context) (method, *layout.Inode, error) {
+	survivor, _ := j.present.get(j.ino)
+	livesOn := survivor != nil && survivor.Nlink > 0
+	if livesOn && j.opt.isUndelete() { // only a name was removed
+		return relink, survivor, nil
+	}
+	hadLinksOutside := int(j.inode.Nlink) > len(j.names)
 	candidates := []uint64{j.ino}
 	if holder := j.names[0].now; j.plan.byIno[holder] == nil {
 		candidates = append(candidates, holder)
 	}
 	for _, ino := range candidates {
 		in, _ := j.present.get(ino) // a damaged one cannot serve
-		if in == nil || j.namesInside(ino) == 0 || in.Mode&syscall.S_IFMT != j.inode.Mode&syscall.S_IFMT {
+		isAtHand := j.namesInside(ino) > 0 || ino == j.ino && livesOn && hadLinksOutside
+		if in == nil || !isAtHand || in.Mode&syscall.S_IFMT != j.inode.Mode&syscall.S_IFMT {
 			continue
 		}
 		if m, err := j.reuse(ctx, in); m != copyAnew || err != nil {
 			return m, in, err
 		}
 	}
-	survivor, _ := j.present.get(j.ino)
 	if isGone := survivor == nil || survivor.Freeing(); isGone && j.canRevive(j.inode) {
 		return recreate, nil, nil
 	}
@@ -214,6 +223,19 @@ func unlessDamage(err error) error {
 		return nil
 	}
 	return err
+}
+
+// ContentsComparer returns a diff.Options.SameContents. It reads only the pieces whose pointers do not prove them equal.
+// What cannot be read counts as different.
+func ContentsComparer(store logical.Store, from, to blockstore.View) func(_ context.Context, a, b *layout.Inode) (bool, error) {
+	r := &Restorer{old: newSnapshot(store, from), now: newSnapshot(store, to)}
+	return func(ctx context.Context, a, b *layout.Inode) (bool, error) {
+		same, err := r.sameContents(pool.WithOutageLimit(ctx, outageLimit), a, b)
+		if stderrors.Is(err, errLost) {
+			return false, nil
+		}
+		return same, unlessDamage(err)
+	}
 }
 
 var errDiffers = stderrors.New("the contents differ")

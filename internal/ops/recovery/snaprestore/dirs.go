@@ -5,6 +5,7 @@ import (
 	stderrors "errors"
 	"math"
 	"path"
+	"slices"
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
@@ -35,10 +36,29 @@ func (r *Restorer) makeDirs(ctx context.Context) error {
 				return err
 			}
 		} else if d.hasLostQuota() {
-			r.report.MissingQuotas = append(r.report.MissingQuotas, Quota{Path: d.path, Limit: d.old.Quota.Limit})
+			lost := Quota{Path: d.path, Limit: d.old.Quota.Limit, returns: !r.leavesAlone(d)}
+			r.report.MissingQuotas = append(r.report.MissingQuotas, lost)
 		}
 	}
 	return nil
+}
+
+// restoreQuotas comes after the files, because no file can be linked or moved back across the border of a quota.
+func (r *Restorer) restoreQuotas(ctx context.Context) error {
+	if r.opt.SetQuota == nil {
+		return nil
+	}
+	r.report.MissingQuotas = slices.DeleteFunc(r.report.MissingQuotas, func(q Quota) bool {
+		if !q.returns || r.isDryRun() {
+			return q.returns
+		}
+		err := r.opt.SetQuota(ctx, q)
+		if err != nil {
+			r.notice(q.Path, "has not got its quota back: "+err.Error())
+		}
+		return err == nil
+	})
+	return ctx.Err()
 }
 
 func (r *Restorer) failDir(d *directory, err error) error {

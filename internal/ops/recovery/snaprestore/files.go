@@ -120,9 +120,13 @@ func (j *fileJob) run(ctx context.Context, old inodeSet) error {
 
 // keep leaves a present name alone. It reads no data, so it reports the name only if the size or the mtime differs.
 func (j *fileJob) keep(n *name, old, now *layout.Inode) {
-	if old == nil || now == nil || old.Size != now.Size || old.Mtime != now.Mtime {
+	if !looksEqual(old, now) {
 		j.note(Change{Action: Keep, Path: n.path()})
 	}
+}
+
+func looksEqual(old, now *layout.Inode) bool {
+	return old != nil && now != nil && old.Size == now.Size && old.Mtime == now.Mtime
 }
 
 func (j *fileJob) failName(n *name, err error) error {

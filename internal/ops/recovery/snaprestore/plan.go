@@ -4,13 +4,10 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 	"dfs/internal/fsimage"
-	"dfs/internal/fsimage/diff"
 	"dfs/internal/vocab/restoring"
 )
 
@@ -20,8 +17,6 @@ type plan struct {
 	files     []*file
 	additions []*name      // of files, at paths where the old snapshot has no file
 	addedDirs []*directory // at paths where the old snapshot has no directory, each after its parent
-
-	pathIsGone bool // the present lacks the restored path itself
 
 	byIno   map[uint64]*file
 	oldDirs map[uint64]bool // all below the path
@@ -70,63 +65,19 @@ type file struct {
 }
 
 func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error) {
-	p := &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}}
-	top := path.Join("/", opt.Path)
-	sides, err := p.descend(ctx, [2]snapshot{old, now}, top)
-	switch {
-	case err != nil:
-		return nil, err
-	case sides[0].Entry.Ino == 0 && sides[1].Entry.Ino == 0:
-		return nil, errors.New(errors.KindNotExist, "neither the snapshot nor the present has %q: give a path from the "+
-			"root of dfs, without the mount point or symbolic links", top)
-	case sides[0].Entry.Ino == 0 && !opt.Delete:
-		return nil, errors.New(errors.KindNotExist, "the snapshot lacks %q: choose another snapshot, or remove the "+
-			"path with --delete", top)
-	}
-	if err := diff.Walk(ctx, opt.Store.Reader, opt.Old, opt.Now, top, sides, p.visit); err != nil {
+	p, err := compare(ctx, old, now, opt)
+	if err != nil {
 		return nil, err
 	}
-	p.pathIsGone = sides[1].Entry.Ino == 0
-	p.connect()
 	if opt.OnlyMissing {
 		for _, f := range p.files {
 			f.elsewhere = nil // so that it does not move back
 		}
 	}
-	if opt.Only != nil {
+	if opt.isUndelete() {
 		p.keepOnly(opt.Only)
 	}
 	return p, nil
-}
-
-// descend returns both sides of a path, and puts the directories above it on the stack.
-func (p *plan) descend(ctx context.Context, snapshots [2]snapshot, top string) (sides [2]fsimage.File, err error) {
-	errNoFiles := errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files")
-	var ways [2]fsimage.Way
-	for i, s := range snapshots {
-		root, err := s.tree.Root(ctx, errNoFiles)
-		if err != nil {
-			return sides, err
-		}
-		if ways[i], err = s.tree.Resolve(ctx, root, top); err != nil && !fsimage.IsAbsent(err) {
-			return sides, err
-		}
-		ways[i] = append(ways[i], make(fsimage.Way, strings.Count(top, "/"))...) // the names that do not exist
-	}
-	at, depth := "/", 0
-	for part := range strings.FieldsFuncSeq(top, func(r rune) bool { return r == '/' }) {
-		old, now := ways[0][depth], ways[1][depth]
-		if old.Inode == nil && now.Inode == nil {
-			return sides, nil
-		}
-		if old.IsDir() && now.Inode != nil && !now.IsDir() {
-			return sides, errors.New(errors.KindNotDir, "%q is no directory now: restore that path, with --delete", at)
-		}
-		p.push(at, [2]fsimage.File{old, now}).isAbove = true
-		at = top[:len(path.Join(at, part))] // the paths share their memory
-		depth++
-	}
-	return [2]fsimage.File{ways[0][depth], ways[1][depth]}, nil
 }
 
 func (p *plan) push(at string, s [2]fsimage.File) *directory {

@@ -10,11 +10,12 @@
 //  2. With Delete, remove what the old snapshot lacks, which frees quotas (additions.go).
 //  3. Make the missing directories, and give each its owner and permissions (dirs.go).
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
-//  5. Remove the directories that are left over, and set the times of the others.
+//  5. Remove the directories that are left over, and set the times and the quotas of the others.
 //
 // A version that lacks data never takes the place of other contents. It returns only to a free name (losses.go).
 //
-// An undelete is a restore that finds its old snapshot, and brings back only what was removed (undelete.go).
+// An undelete is a restore that finds its old snapshot, and brings back only what was removed (undelete.go). It goes
+// by inodes: a name returns into its directory, wherever that is now (walk.go), and leads to its file, if that lives on.
 //
 // A restore keeps no state. After an interruption, the next one finds less to do.
 package snaprestore
@@ -47,6 +48,8 @@ type Options struct {
 	OnlyMissing bool
 	// Only, unless it is nil, narrows OnlyMissing to the paths of a Removal.
 	Only map[string]bool
+	// RefusesMix lets CheckRoom refuse a restore that puts old contents beside files that the old snapshot lacks.
+	RefusesMix bool
 	// Revives says that the cluster has the feature that lets a file point to a snapshot's slots again.
 	Revives bool
 
@@ -55,11 +58,16 @@ type Options struct {
 	// Losses has the present files below Path that lack data: by path, a text that says what they lack.
 	Losses map[string]string
 
+	// SetQuota gives a directory its quota again.
+	SetQuota func(context.Context, Quota) error
+
 	// The calls do not overlap.
 	Change   func(Change)          // after each change, or in a dry run in place of it
 	Progress func(done, total int) // in files
 	Notice   func(path, text string)
 }
+
+func (o Options) isUndelete() bool { return o.Only != nil }
 
 // Action is what a restore does to a path.
 type Action string
@@ -102,6 +110,8 @@ func (f Failure) IsSkipped() bool { return !f.Mixed && !f.LacksData }
 type Quota struct {
 	Path  string
 	Limit quota.Amount
+
+	returns bool // false if its directory is left alone
 }
 
 // Report counts the paths of each action. Restored includes Copied and Replaced.
@@ -110,7 +120,7 @@ type Report struct {
 	Skipped                                   int       // of Failures
 	WrittenBytes, CopiedBytes                 uint64    // in all, and for Copied
 	Failures                                  []Failure // by path
-	MissingQuotas                             []Quota   // which ended with their directories, and do not return
+	MissingQuotas                             []Quota   // which ended with their directories, and have not returned
 }
 
 // BroughtBack counts the restored paths that have replaced nothing.
@@ -158,7 +168,7 @@ func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	r.untouchedLosses = maps.Clone(r.opt.Losses)
 	var err error
 	for _, step := range []func(context.Context) error{
-		r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.noteUntouchedLosses,
+		r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.restoreQuotas, r.noteUntouchedLosses,
 	} {
 		if err = step(ctx); err != nil {
 			break

@@ -1,6 +1,7 @@
 package snaprestore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -41,6 +42,8 @@ type need struct {
 	cost
 	charges map[string]quota.Amount // by the path of each quota that is checked
 	copies  map[string]copies       // by reason
+
+	replaced, kept string // the first file that gets other contents, and the first that stays as newer
 }
 
 // copies is the pooled files that are copied for one reason.
@@ -60,6 +63,13 @@ func (n *need) add(c Change) {
 		if at == "/" {
 			break
 		}
+	}
+	switch {
+	case c.IsDir:
+	case c.Action == Keep:
+		n.kept = min(cmp.Or(n.kept, c.Path), c.Path)
+	case c.Replaces && !c.OnlyAttributes:
+		n.replaced = min(cmp.Or(n.replaced, c.Path), c.Path)
 	}
 	if c.Action == Copy {
 		sum, isKnown := n.copies[c.Reason]
@@ -119,7 +129,7 @@ func (r *Restorer) allocatedZeros(ctx context.Context, old *layout.Inode) (block
 }
 
 // CheckRoom rehearses the restore, and changes nothing. It fails with KindNoSpace or KindQuota if the restore does not
-// fit. Run then uses the rehearsal's choices, so no file is compared twice.
+// fit, and with KindExist for Options.RefusesMix. Run then uses the rehearsal's choices, so no file is compared twice.
 func (r *Restorer) CheckRoom(ctx context.Context, room Room) error {
 	rehearsal := &Restorer{opt: r.opt, old: r.old, now: r.now, plan: r.plan, zeroed: r.zeroed}
 	rehearsal.opt.Change = nil
@@ -130,6 +140,11 @@ func (r *Restorer) CheckRoom(ctx context.Context, room Room) error {
 	defer r.plan.forgetRun()
 	if _, err := rehearsal.Run(ctx, nil); err != nil {
 		return err
+	}
+	if n := rehearsal.need; r.opt.RefusesMix && n.replaced != "" && n.kept != "" {
+		return errors.New(errors.KindExist, "it would put old files, such as %q, beside newer ones, such as %q, which "+
+			"can corrupt a database or an app\nto remove the newer files, add --delete; to keep them, add --keep-added",
+			n.replaced, n.kept)
 	}
 	for _, q := range room.Quotas {
 		if err := checkQuota(q, rehearsal.need.charges[q.Path]); err != nil {

@@ -21,10 +21,13 @@ type snapshot struct {
 	store logical.Store
 	view  blockstore.View
 	tree  fsimage.Image
+
+	dirPaths map[uint64]string // what pathOf has found
 }
 
 func newSnapshot(store logical.Store, view blockstore.View) snapshot {
-	return snapshot{store: store, view: view, tree: fsimage.OfCluster(store.Reader.At(view), 0)}
+	return snapshot{store: store, view: view, tree: fsimage.OfCluster(store.Reader.At(view), 0),
+		dirPaths: map[uint64]string{layout.RootIno: "/"}}
 }
 
 // inodeSet has inodes that were read together.

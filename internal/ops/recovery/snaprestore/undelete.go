@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"path"
 	"slices"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/fsimage"
 )
 
 // Removal has the removed paths whose last version is in one snapshot.
@@ -25,7 +27,16 @@ type Removals struct {
 	List []Removal // newest first
 	// MovedOut counts the paths that were removed after a move to another place. A snapshot has them there.
 	MovedOut   int
+	Taken      []Taken // newest first
 	pathIsGone bool
+}
+
+// Taken is a removed file that cannot return, because another file has its name.
+type Taken struct {
+	Path     string
+	Snapshot string // has its last version
+	OldPath  string // in that snapshot
+	ByDir    bool
 }
 
 // Choose returns the index of the removal that the owner most likely means, or 0 if there is none.
@@ -45,9 +56,17 @@ func (r Removals) Choose(now time.Time) (best int) {
 	return best
 }
 
-// FindRemovals compares snapshots, which are listed oldest first, with opt.Now. It fails with KindNotExist if it finds none.
+// FindRemovals compares snapshots, which are listed oldest first, with opt.Now. It fails with KindNotExist if it finds
+// none, and then still returns the taken names.
 func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snapshot) (Removals, error) {
 	s := search{opt: opt, next: opt.Now, isDir: map[string]bool{}, inos: map[uint64]bool{}}
+	now := newSnapshot(opt.Store, opt.Now).tree
+	root, err := now.Root(ctx, nil)
+	if err != nil {
+		return Removals{}, err
+	}
+	_, err = now.Resolve(ctx, root, path.Join("/", opt.Path)) // the search reports any other error
+	s.found.pathIsGone = fsimage.IsAbsent(err)
 	for i, before := range slices.Backward(snapshots) {
 		if opt.Progress != nil {
 			opt.Progress(len(snapshots)-1-i, len(snapshots))
@@ -64,11 +83,14 @@ func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snaps
 	case len(s.found.List) > 0:
 		return s.found, nil
 	case s.found.MovedOut > 0:
-		return Removals{}, errors.New(errors.KindNotExist, "the files of %q were moved elsewhere before they were removed; "+
+		return s.found, errors.New(errors.KindNotExist, "the files of %q were moved elsewhere before they were removed; "+
 			"to find their last versions, run: dfs snapshot undelete --dry-run /", opt.Path)
+	case len(s.found.Taken) > 0:
+		return s.found, errors.New(errors.KindNotExist, "nothing was brought back: each removed file at or below %q has "+
+			"been replaced by another one", opt.Path)
 	}
 	return Removals{}, errors.New(errors.KindNotExist, "no snapshot has a removed file at or below %q (a file that was "+
-		"renamed or moved to a trash is not removed); PATH starts at the root of dfs, without the mount point", opt.Path)
+		"renamed or moved to a trash is not removed; of a renamed folder, give the new name); PATH starts at the root of dfs, without the mount point", opt.Path)
 }
 
 func hasExpired(err error) bool { return stderrors.Is(removedMeanwhile(err), ErrSnapshotRemoved) }
@@ -91,14 +113,16 @@ type oldPath struct {
 	ino       uint64
 	isDir     bool
 	isMissing bool
+	isRenamed bool // the file has a new name in the same directory
 }
 
 // add notes the removal that has followed a snapshot.
 func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	opt := s.opt
 	opt.Old = before.View
+	opt.Only = map[string]bool{} // makes it an undelete
 	old, now := newSnapshot(opt.Store, opt.Old), newSnapshot(opt.Store, opt.Now)
-	p, err := makePlan(ctx, old, now, opt)
+	p, err := compare(ctx, old, now, opt)
 	if err != nil {
 		return err
 	}
@@ -110,10 +134,7 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	}
 	was, oldErr := old.footprints(ctx, inos)
 	is, nowErr := now.footprints(ctx, inos)
-	next, nextErr := newSnapshot(opt.Store, s.next).footprints(ctx, inos)
-	if hasExpired(nextErr) {
-		nextErr = nil
-	}
+	next, nextErr := s.inNext(ctx, inos)
 	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
 		return err
 	}
@@ -121,8 +142,8 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	for _, o := range missing {
 		exists := is[o.ino].links > 0
 		switch {
-		case exists && (o.isDir || is[o.ino].links >= was[o.ino].links):
-			// It was renamed. It would return as a copy, for which a full pool has no room.
+		case exists && (was[o.ino].links == 1 || o.isRenamed):
+			// It was moved. One of several names that has left its directory may have been, but it returns at no cost.
 		case !exists && s.inos[o.ino]:
 			// A newer snapshot has it under another name.
 		case !exists && next[o.ino].links > 0:
@@ -135,8 +156,49 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	if len(removal.Paths) > 0 {
 		s.found.List = append(s.found.List, removal)
 	}
-	s.found.pathIsGone = p.pathIsGone
 	s.remember(paths)
+	return s.addTaken(ctx, p, old, before.Name)
+}
+
+// inNext finds no inode in a snapshot that has expired.
+func (s *search) inNext(ctx context.Context, inos []uint64) (map[uint64]footprint, error) {
+	found, err := newSnapshot(s.opt.Store, s.next).footprints(ctx, inos)
+	if hasExpired(err) {
+		return nil, nil
+	}
+	return found, err
+}
+
+// addTaken notes the files that the next snapshot lacks, and whose names now lead to other contents.
+func (s *search) addTaken(ctx context.Context, p *plan, old snapshot, snapshotName string) error {
+	var names []*name
+	var oldInos, nowInos []uint64
+	for _, f := range p.files {
+		for _, n := range f.names {
+			if n.isTaken || n.now != 0 && n.now != f.ino {
+				names = append(names, n)
+				oldInos = append(oldInos, f.ino)
+				nowInos = append(nowInos, n.now)
+			}
+		}
+	}
+	was, oldErr := old.inodes(ctx, oldInos)
+	is, nowErr := newSnapshot(s.opt.Store, s.opt.Now).inodes(ctx, nowInos)
+	next, nextErr := s.inNext(ctx, oldInos)
+	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
+		return err
+	}
+	for _, n := range names {
+		if next[n.old].links > 0 || looksEqual(was.found[n.old], is.found[n.now]) {
+			continue
+		}
+		dir, err := old.pathOf(ctx, n.dir.old.Ino)
+		if err != nil {
+			return err
+		}
+		taken := Taken{Path: n.path(), Snapshot: snapshotName, OldPath: path.Join(dir, n.base), ByDir: n.isTaken}
+		s.found.Taken = append(s.found.Taken, taken)
+	}
 	return nil
 }
 
@@ -167,7 +229,9 @@ func (p *plan) oldPaths() (paths []oldPath) {
 	}
 	for _, f := range p.files {
 		for _, n := range f.names {
-			paths = append(paths, oldPath{path: n.path(), dir: n.dir, ino: f.ino, isMissing: n.now == 0 && !n.isTaken})
+			isRenamed := slices.ContainsFunc(f.elsewhere, func(other *name) bool { return other.dir == n.dir })
+			paths = append(paths, oldPath{path: n.path(), dir: n.dir, ino: f.ino, isMissing: n.now == 0 && !n.isTaken,
+				isRenamed: isRenamed})
 		}
 	}
 	return paths
