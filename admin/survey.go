@@ -113,6 +113,7 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 			return
 		}
 		f.NewerDisk = pool.Safety.NewerDisk
+		f.ZeroedFiles, f.ZeroedProblem = pool.ZeroedFiles, pool.ZeroedProblem
 		if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) || withEncryption {
 			f.PoolNodes, f.HasPoolReport = pool.Nodes, true
 		}

@@ -13,7 +13,7 @@ import (
 
 // The kinds that only a Loss has. They are no inconsistencies of the file system.
 const (
-	ZeroedData Kind = "zeroed data"  // a repair has turned lost blocks into holes, and the file was not restored since
+	ZeroedData Kind = "zeroed data"  // a repair or a restore has turned lost blocks into holes, which are still there
 	LastShards Kind = "last shards"  // the file is readable, but uses the remains of lost pieces
 	BadList    Kind = "unknown loss" // the file is the list of zeroed files, and is unreadable
 )
@@ -62,7 +62,7 @@ func (c *checker) zeroedFiles() error {
 		return nil
 	}
 	for _, ino := range slices.Sorted(maps.Keys(list)) {
-		c.addLoss(ZeroedData, ino, "a repair has put zeros in place of its lost data")
+		c.addLoss(ZeroedData, ino, "it has zeros in place of lost data")
 	}
 	return err
 }

@@ -228,9 +228,9 @@ func (p pool) countNodes(match func(report.Node) bool) (count int) {
 
 func (p pool) warnings() []Warning {
 	if !p.isKnown() {
-		return p.zeroedWarnings()
+		return nil
 	}
-	return slices.Concat(p.zeroedWarnings(), slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.unguarded(), p.narrowing())
+	return slices.Concat(slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.unguarded(), p.narrowing())
 }
 
 // narrowing names the cheap remedy first. A returning or new disk writes a small part of what narrowing does.

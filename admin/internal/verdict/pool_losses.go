@@ -38,17 +38,18 @@ func (p pool) snapshotLossRemedy() string {
 		"; the damage is in " + list + "; begin with: " + p.dfs.removeSnapshots(names[:1])[0]
 }
 
-func (p pool) zeroedWarnings() []Warning {
+// zeroedWarnings needs no pool, because a restore may zero files too.
+func zeroedWarnings(f *Figures) []Warning {
 	switch {
-	case p.Pool == nil:
-	case p.ZeroedProblem != "":
+	case f.ZeroedProblem != "":
 		return []Warning{{Kind: WarnZeroed, Cause: "some files may have zeros in place of lost data",
-			Next: escape.FirstLine(p.ZeroedProblem)}}
-	case p.ZeroedFiles > 0:
+			Next: escape.FirstLine(f.ZeroedProblem)}}
+	case f.ZeroedFiles > 0:
 		return []Warning{{Kind: WarnZeroed,
-			Cause: fmt.Sprintf("a repair has put zeros in place of the lost data of some files, %d in all", p.ZeroedFiles),
-			Next: p.dfs.Line("pool status --lost") + " names the files; restore them from a backup with " +
-				p.dfs.Line("restore --lost TARGET") + ", or remove them; to keep them as they are, run " + p.dfs.Line("fsck --accept-loss PATH")}}
+			Cause: fmt.Sprintf("some files have zeros in place of lost data, %d in all", f.ZeroedFiles),
+			Next: f.Commands.Line("pool status --lost") + " names the files; restore them from a backup with " +
+				f.Commands.Line("restore --lost TARGET") + ", or remove them; to keep them as they are, run " +
+				f.Commands.Line("fsck --accept-loss PATH")}}
 	}
 	return nil
 }

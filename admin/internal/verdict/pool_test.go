@@ -38,6 +38,7 @@ func (p *pooledCluster) figures() *Figures {
 	f.Watch = &p.overview
 	if f.Leader.ActiveFeatures.Has(blockstore.FeaturePool) && !p.leaderIsMute {
 		f.Pool = &p.Pool
+		f.ZeroedFiles, f.ZeroedProblem = p.ZeroedFiles, p.ZeroedProblem
 	}
 	return f
 }

@@ -55,7 +55,11 @@ type Figures struct {
 	MemberStates  []*encryptionpb.MemberState // of the members that were asked, and have replied
 	PoolNodes     []report.Node               // from the leader, also before the pool is enabled
 	NewerDisk     string                      // likewise; see report.Safety
+	ZeroedFiles   int                         // likewise
+	ZeroedProblem string                      // likewise
 	HasPoolReport bool                        // if not, an empty PoolNodes proves nothing
+
+	KeysOnBox map[string]bool // by the job's name: its key file is still on its node, as far as this machine can see
 }
 
 // Judgement is the result of Judge. admin.Status documents its fields.
@@ -92,7 +96,8 @@ func Judge(f *Figures, now time.Time) Judgement {
 		j.conclude(f, space)
 		spaceWarnings = space.warnings(j.Shortages, j.Survives)
 	}
-	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), pool.warnings(), spaceWarnings, quotaWarnings(f),
+	j.Warnings = slices.Concat(memberWarnings(f, j.Shortages, now), zeroedWarnings(f), pool.warnings(),
+		spaceWarnings, quotaWarnings(f),
 		snapshotWarnings(f, now), jobWarnings(f, now), notifyWarnings(f), accountWarnings(f), autoCheckWarnings(f),
 		encryptionWarnings(f, j.Encryption), refusedWarnings(f),
 		unrescuedWarnings(f), rescuedWarnings(f), failedCheckWarnings(f), linkWarnings,

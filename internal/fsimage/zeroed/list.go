@@ -1,5 +1,5 @@
-// Package zeroed keeps the list of the files in which dfs fsck --repair turns lost data into holes. Without that list,
-// nothing would tell such a file from a sparse one.
+// Package zeroed keeps the list of the files in which dfs fsck --repair or dfs restore turns lost data into holes.
+// Without that list, nothing would tell such a file from a sparse one.
 //
 // # Contract
 //

@@ -101,14 +101,14 @@ func (t *term) lostDropped() (slots map[slot.SegmentID]slot.Set, index uint64) {
 	return slots, index
 }
 
-// watchZeroed counts the files that a repair has zeroed. An idle cluster reads nothing for that.
+// watchZeroed counts the files that have zeros in place of lost data, also without a pool. An idle cluster reads nothing for that.
 func (t *term) watchZeroed(ctx context.Context) {
-	var counted uint64        // a log index; 0 until the pool is enabled
+	var counted uint64        // a log index
 	var resting *layout.Inode // a list that is not read before restEnds
 	var restEnds time.Time
 	t.repeatSearch(ctx, func() error {
 		var index uint64
-		t.view(func(_ *table.Table, applied uint64) { index = applied })
+		t.Replica.View(func(_ *blockstore.State, applied uint64) { index = applied })
 		if index == counted {
 			return nil
 		}

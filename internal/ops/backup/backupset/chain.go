@@ -15,7 +15,9 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/chain"
 	"dfs/internal/ops/backup/online"
+	"dfs/internal/ops/backup/restore"
 	"dfs/internal/ops/recovery/extract"
+	"dfs/wal"
 )
 
 // Pipe is the path that stands for standard input or output.
@@ -171,7 +173,8 @@ func (c Chain) Restore(ctx context.Context, from Choice, into online.Cluster) (R
 		if err != nil {
 			return Restored{}, err
 		}
-		return restoreInto(ctx, into, chain.Decoded(chain.FromEntries(links), from.Decoder), c.Observer)
+		source := chain.Decoded(chain.FromEntries(links), from.Decoder)
+		return restoreInto(ctx, into, suspectZeros(source, links[len(links)-1]), c.Observer)
 	}
 	archives, done, err := c.openStream()
 	if err != nil {
@@ -179,6 +182,18 @@ func (c Chain) Restore(ctx context.Context, from Choice, into online.Cluster) (R
 	}
 	defer done()
 	return restoreInto(ctx, into, chain.Decoded(archives, from.Decoder), c.Observer)
+}
+
+// suspectZeros takes all zeros of an incomplete backup for lost data, because a chain does not say which ones are.
+func suspectZeros(source restore.Source, last *chain.Entry) restore.Source {
+	return func(apply func(restore.Backup) error) error {
+		return source(func(b restore.Backup) error {
+			if last.Incomplete && b.Header == last.Header {
+				b.IsLost = func(wal.Span) bool { return true }
+			}
+			return apply(b)
+		})
+	}
 }
 
 // find returns the files that restore a backup, the full one first. An incomplete backup must be named.

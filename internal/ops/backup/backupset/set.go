@@ -148,6 +148,13 @@ type Restored struct {
 func restoreInto(ctx context.Context, into online.Cluster, source restore.Source, o Observer) (Restored, error) {
 	start := time.Now()
 	result, err := into.Restore(ctx, source, o.Begin("restoring"))
+	if err == nil && len(result.Lost) > 0 {
+		if failure := into.ListZeroed(ctx, result, o.Begin("listing")); failure != nil {
+			o.Notice("warning: dfs status will not report the files that have zeros in place of data: " + failure.Error())
+		} else {
+			o.Notice("dfs pool status --lost names the files that have zeros in place of data")
+		}
+	}
 	noLosses := func(context.Context) error { return nil }
 	return Restored{Result: result, Took: time.Since(start), ReportLosses: noLosses}, err
 }

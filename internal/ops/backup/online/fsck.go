@@ -35,7 +35,7 @@ func firstCopiedProblem(report *admin.FsckReport) (string, error) {
 	}
 	for _, l := range report.Losses { // only earlier backups have the data of a zeroed file
 		if l.Kind == fsck.ZeroedData || l.Kind == fsck.BadList {
-			return "a repair has put zeros in place of lost data", nil
+			return "a file has zeros in place of lost data", nil
 		}
 	}
 	if report.Omitted > 0 {

@@ -20,6 +20,12 @@ type Source func(apply func(Backup) error) error
 type Backup struct {
 	Header archive.Header
 	Frames func(ctx context.Context, emit func(Frame) error) error
+	// IsLost reports whether an extent of zeros stands for lost data. Only the last backup may have it.
+	IsLost func(wal.Span) bool
+}
+
+func (b Backup) hasLost(e archive.Extent) bool {
+	return b.IsLost != nil && e.Kind == archive.Zero && logical.IsContent(e.Span) && b.IsLost(e.Span)
 }
 
 // Frame returns some ascending extents. Several frames run at once.
@@ -29,7 +35,9 @@ type Frame func(context.Context) ([]archive.Extent, error)
 type Result struct {
 	Header  archive.Header // of the last backup
 	Backups int
-	Written uint64 // bytes of blocks
+	Written uint64                // bytes of blocks
+	Lost    map[uint64][]wal.Span // by inode: the zeros that stand for lost data
+	Index   uint64                // in the cluster's log; it covers the whole restore
 }
 
 // restore is one call of Run.
@@ -62,13 +70,14 @@ func Run(ctx context.Context, target Target, source Source, report flow.Reporter
 	if err := maintenance.Lock(ctx, target.Clerk, waiting); err != nil {
 		return Result{}, err
 	}
-	r := &restore{target: &loader{Target: target}, report: report}
+	r := &restore{target: &loader{Target: target}, report: report, result: Result{Lost: map[uint64][]wal.Span{}}}
 	if err := r.findPool(ctx); err != nil {
 		return Result{}, err
 	}
 	err := source(func(in Backup) error { return r.apply(ctx, in) })
 	if err == nil {
 		err = r.finish(ctx)
+		r.result.Index = target.Store.LastIndex()
 	}
 	if err != nil && r.target.marked {
 		err = errors.New(errors.KindOf(err),
@@ -135,6 +144,9 @@ func (r *restore) eachStep(ctx context.Context, in Backup, write func(context.Co
 			return err
 		}
 		for _, s := range steps {
+			if in.hasLost(s.Extent) {
+				r.result.Lost[s.VDisk] = append(r.result.Lost[s.VDisk], s.Span)
+			}
 			if err := r.route(ctx, h, s, write); err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/fsimage"
+	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/ops/recovery/destname"
 )
 
@@ -33,6 +34,7 @@ type extraction struct {
 	report  flow.Reporter
 	result  Result
 	linked  map[uint64]string // the first path below top of each file with several names
+	zeroed  zeroed.List       // the files that lacked data before the backup
 	damaged int               // paths that could not be read
 	refused int               // paths that could not be written
 	refusal error             // the first of these failures
@@ -52,6 +54,10 @@ func Run(ctx context.Context, im fsimage.Extents, source, dest string, report fl
 	in, err := x.resolve(ctx, source)
 	if err != nil {
 		return Result{}, err
+	}
+	x.tree.Presence = im.Presence
+	if x.zeroed, err = zeroed.In(ctx, x.tree).List(); err != nil {
+		report.Noticef("warning: cannot tell which files have zeros in place of lost data: %v", err)
 	}
 	info, err := os.Stat(dest)
 	keepsName := err == nil && info.IsDir() && source != "/"
@@ -119,6 +125,9 @@ func (p place) name() string { return filepath.Base(p.path) }
 
 func (x *extraction) create(ctx context.Context, p place, in *layout.Inode) error {
 	err := x.createInode(ctx, p, in)
+	if _, isZeroed := x.zeroed[in.Ino]; isZeroed && err == nil {
+		x.report.Noticef("warning: %q has zeros in place of lost data; an older backup may have it whole", p.original)
+	}
 	if err == nil && p.name() != path.Base(p.original) {
 		x.report.Noticef("%q is saved as %q, because the destination does not take its name", p.original, p.name())
 	}

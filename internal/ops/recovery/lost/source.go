@@ -90,7 +90,7 @@ func (s *source) checkNotZeroed(ctx context.Context, in *layout.Inode) error {
 		s.zeroed = list
 	}
 	if _, isListed := s.zeroed[in.Ino]; isListed {
-		return flaw("it has zeros from a repair there")
+		return flaw("it has zeros in place of lost data there")
 	}
 	hasHoles := !fsimage.IsInline(in) && fsimage.DataBlocks(in) < fsimage.BlocksFor(in.Size)
 	if hasHoles && s.hasLostZeroed {

@@ -118,7 +118,7 @@ func AcceptLoss(ctx context.Context, client *admin.Client, cl *cluster.Cluster, 
 		}
 	}
 	if len(accepted) == 0 {
-		return errors.New(errors.KindNotExist, "no file at or below %q has zeros from a repair (see: dfs pool status --lost)", top)
+		return errors.New(errors.KindNotExist, "no file at or below %q has zeros in place of lost data (see: dfs pool status --lost)", top)
 	}
 	if err := r.attach(ctx); err != nil {
 		return err

@@ -23,7 +23,14 @@ func (r *Restoration) lose(cause error, entries []format.Entry) {
 	}
 	for _, e := range entries {
 		r.lostFiles[e.VDisk] = true
+		r.lostSpans[e.Span] = true
 	}
+}
+
+func (r *Restoration) isLost(zeros wal.Span) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lostSpans[zeros] || r.root.Skips(zeros)
 }
 
 // ReportLosses follows a finished restore. It names each damaged path in a notice, and then gives KindCorrupt.
@@ -43,7 +50,7 @@ func (r *Restoration) ReportLosses(ctx context.Context, report flow.Reporter) er
 			"all else is restored. Run dfs fsck --repair before you mount", r.lostMetadata)
 	}
 	return errors.New(errors.KindCorrupt, "the backup has lost data of %d of its files, which have zeros in its place; "+
-		"all else is restored. Another backup may have them: see dfs backup extract --help", len(r.lostFiles))
+		"all else is restored. Another backup may have them: run dfs restore --lost TARGET", len(r.lostFiles))
 }
 
 // checkFile fails with KindCorrupt if the backup has lost a part of a file.

@@ -11,6 +11,7 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/restore"
+	"dfs/wal"
 )
 
 const (
@@ -29,7 +30,8 @@ type Restoration struct {
 
 	mu           sync.Mutex
 	lostFiles    map[uint64]bool
-	lostMetadata error // the first such loss
+	lostSpans    map[wal.Span]bool // of the entries of lost frames
+	lostMetadata error             // the first such loss
 }
 
 // Restoration checks the key and the superblock, so that an unusable backup changes nothing.
@@ -38,12 +40,12 @@ func (r *Reader) Restoration(ctx context.Context, root *format.Root) (*Restorati
 	for _, s := range root.Skipped {
 		lost[s.VDisk] = true
 	}
-	return &Restoration{reader: r, root: root, lostFiles: lost}, r.CheckKey(ctx, root)
+	return &Restoration{reader: r, root: root, lostFiles: lost, lostSpans: map[wal.Span]bool{}}, r.CheckKey(ctx, root)
 }
 
 // Source is a restore.Source.
 func (r *Restoration) Source(apply func(restore.Backup) error) error {
-	return apply(restore.Backup{Header: r.root.Header, Frames: r.frames})
+	return apply(restore.Backup{Header: r.root.Header, Frames: r.frames, IsLost: r.isLost})
 }
 
 // request is the entries whose frames one range holds, by offset. Entries of zeros form requests without a range.
