@@ -7,7 +7,9 @@ import (
 
 	"dfs/admin/internal/verdict"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/net/cluster"
 	"dfs/internal/wire/jobpb"
 )
 
@@ -95,4 +97,15 @@ func (c *Client) atJobNode(ctx context.Context, id string, call func(jobpb.Backu
 		return BackupJob{}, explainJobs(err)
 	}
 	return backupjob.Decode(reply.GetDocument())
+}
+
+// keysOnBox looks for the key files of this machine's jobs. A node cannot, because its service sees no home directory.
+func keysOnBox(f *verdict.Figures) map[string]bool {
+	found := map[string]bool{}
+	for _, j := range f.BackupJobs {
+		if n := f.Members.WithID(j.Node); j.KeyFile != "" && n != nil && cluster.SameHost(n.Address) {
+			found[j.Name] = hostfile.Exists(j.KeyFile)
+		}
+	}
+	return found
 }

@@ -137,6 +137,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 	}
 	c.askLeader(ctx, f, withEncryption)
 	asks.Wait()
+	f.KeysOnBox = keysOnBox(f)
 	f.HostsErr = c.checkHosts(ctx)
 	links.finish(ctx, f)
 	j := verdict.Judge(f, time.Now())

@@ -1,11 +1,11 @@
 package verdict
 
 import (
-	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/vocab/protection"
 )
@@ -38,10 +38,11 @@ func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
 	return l
 }
 
-// againstSiteLoss counts only the jobs that send their backups over the network. dfs cannot tell how far they go.
+// againstSiteLoss counts only the jobs that send their backups to another machine. dfs cannot tell how far they go.
 func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
-	isLocal := func(j backupjob.Job) bool { return path.IsAbs(j.Target) }
-	job, hasRemote := bestJob(slices.DeleteFunc(slices.Clone(f.BackupJobs), isLocal), now)
+	remote := slices.DeleteFunc(slices.Clone(f.BackupJobs), func(j backupjob.Job) bool { return !j.LeavesBox() })
+	usable := slices.DeleteFunc(slices.Clone(remote), func(j backupjob.Job) bool { return f.KeysOnBox[j.Name] })
+	job, hasRemote := bestJob(usable, now)
 	switch {
 	case f.BackupJobs == nil:
 		l = unreported()
@@ -49,6 +50,8 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 		l = protected("job " + job.Name + " sent a backup " + ago(job.LastGood, now))
 	case hasRemote:
 		l = jobGap(f, job, now)
+	case len(remote) > 0:
+		l = unprotected("the key of job "+remote[0].Name+" is still in "+escape.Name(remote[0].KeyFile), "")
 	case f.Snapshots.GetStalestBackup() != nil:
 		l = protection.Line{State: protection.Unknown, Fact: "dfs does not know where your own backups are kept"}
 	case len(f.BackupJobs) > 0:

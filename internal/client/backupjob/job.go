@@ -2,6 +2,7 @@
 package backupjob
 
 import (
+	"path"
 	"regexp"
 	"strings"
 	"sync"
@@ -35,6 +36,15 @@ type Retention struct {
 	Yearly  int `json:"yearly,omitempty"`
 }
 
+// KeepsLessThan reports whether r may expire a backup that old keeps.
+func (r Retention) KeepsLessThan(old Retention) bool {
+	if r == (Retention{}) {
+		return false
+	}
+	return old == (Retention{}) || r.Last < old.Last || r.Daily < old.Daily || r.Weekly < old.Weekly ||
+		r.Monthly < old.Monthly || r.Yearly < old.Yearly
+}
+
 // ReadBack says how much of its repository a job downloads to verify it.
 type ReadBack string
 
@@ -62,6 +72,8 @@ type Settings struct {
 	BytesPerSecond int64     `json:"bytes_per_second,omitempty"`
 	ReadBack       ReadBack  `json:"read_back,omitempty"`
 	AllowForeign   bool      `json:"allow_foreign,omitempty"` // back up beside another file system's backups
+	NoEncryption   bool      `json:"no_encryption,omitempty"` // an encrypted cluster may get a job without recipients
+	KeyFile        string    `json:"key_file,omitempty"`      // on the job's node; the backup key was there at first
 }
 
 // Job is an entry of the catalog. Its times are on the clock of its node.
@@ -87,7 +99,12 @@ type Job struct {
 	// SharesDriveWith is TheStore, or the path of a pool disk of the job's node, if the target lay on a drive of that
 	// when it was last opened. It is empty if dfs cannot tell.
 	SharesDriveWith string `json:"shares_drive_with,omitempty"`
+	// ServerIsLocal says that the target's server was the job's own machine when it was last opened.
+	ServerIsLocal bool `json:"server_is_local,omitempty"`
 }
+
+// LeavesBox reports whether the job sends its backups to another machine.
+func (j Job) LeavesBox() bool { return !path.IsAbs(j.Target) && !j.ServerIsLocal }
 
 // TheStore is a value of Job.SharesDriveWith.
 const TheStore = "store"

@@ -33,6 +33,7 @@ type Replica interface {
 // Outcome is what a Worker has learned, also after an error.
 type Outcome struct {
 	Repository, Recipients string // the id and the digest; empty if the repository was not accepted
+	ServerIsLocal          bool   // as in the job
 	Verified               bool   // the next two fields are known
 	Whole                  bool   // the new backup can be restored
 	Damage                 string
