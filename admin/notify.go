@@ -21,13 +21,13 @@ type NotifyTarget struct {
 
 // NotifyOptions are the settings of a target.
 type NotifyOptions struct {
-	// After is how long a problem must last before it is reported. Zero means a minute.
+	// After is how long a problem must last before it is reported. Zero means a minute, or no change.
 	After time.Duration
 	// Heartbeat makes the leader fetch the URL once in After while the cluster is healthy, and send no messages.
 	Heartbeat bool
 }
 
-// AddNotifyTarget makes the nodes report problems to url. If url is a target already, its settings are replaced.
+// AddNotifyTarget makes the nodes report problems to url. If url is a target already, a zero option keeps its value.
 func (c *Client) AddNotifyTarget(ctx context.Context, url string, opt NotifyOptions) (NotifyTarget, error) {
 	reply, err := ask(ctx, c.watchService(), watchpb.WatchClient.AddTarget,
 		&watchpb.AddTargetRequest{Url: url, Heartbeat: opt.Heartbeat, AfterNanos: int64(opt.After)})

@@ -50,7 +50,7 @@ func newNotifyAddCommand(wait *time.Duration) *cobra.Command {
   ntfy://HOST/TOPIC                       ntfy; ntfy://:TOKEN@HOST/TOPIC with a token; ntfy+http:// without TLS
   https://HOST/PATH                       a POST of JSON; also http://
 
-Every node must be able to reach the target.`,
+Every node must be able to reach the target. If URL is a target already, a flag that is left out keeps its value.`,
 		Example: `  dfs notify add 'smtp://me%40example.org:PASSWORD@mail.example.org?to=me@example.org'
   dfs notify add - < url.txt
   dfs notify add --heartbeat https://watchdog.example.org/ping/KEY`,
@@ -68,8 +68,15 @@ Every node must be able to reach the target.`,
 		if _, err := notify.Parse(notify.Settings{URL: url, Heartbeat: opt.Heartbeat, After: opt.After}); err != nil {
 			return usage(c, err)
 		}
+		if !c.Flags().Changed("after") {
+			opt.After = 0
+		}
 		t, err := o.client.AddNotifyTarget(ctx, url, opt)
-		if err == nil && !opt.Heartbeat {
+		isHeartbeat := t.Kind == string(notify.Heartbeat)
+		if isHeartbeat && !opt.Heartbeat && c.Flags().Changed("heartbeat") {
+			return fmt.Errorf("the target stays a heartbeat: run dfs notify rm %s, and add it again", t.ID)
+		}
+		if err == nil && !isHeartbeat {
 			o.warnOfAlarmCopy(ctx)
 		}
 		return o.printSuccess(err, "%s target %s: %s\ntry it with: dfs notify test\n", t.Kind, t.ID, t.Destination)

@@ -59,6 +59,8 @@ func (s service) AddTarget(ctx context.Context, in *watchpb.AddTargetRequest) (*
 	for _, t := range targets {
 		if t.Value.URL == settings.URL {
 			id, version = t.ID, t.Version
+			settings.Heartbeat = settings.Heartbeat || t.Value.Heartbeat
+			settings.After = cmp.Or(time.Duration(in.GetAfterNanos()), t.Value.After)
 		}
 	}
 	if version == 0 && len(targets) >= targetsMax {
