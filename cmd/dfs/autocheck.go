@@ -3,14 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
-	stderrors "errors"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
 	"dfs/internal/client/checkrecord"
+	"dfs/internal/fsimage"
 )
 
 func newAutoCheckCommand() *cobra.Command {
@@ -20,33 +19,35 @@ func newAutoCheckCommand() *cobra.Command {
 runs once the cluster is on again. It repairs a member that the majority outvotes, and nothing else.
 dfs status and dfs notify report what it finds.
 
-Without flags, the command shows the schedule and the last results.`,
+A flag that is left out keeps its value. Without flags, the command shows the schedule and the last results.`,
 		Example: "  dfs autocheck\n  dfs autocheck --every 30d --at 12:00\n  dfs autocheck --off",
 	}
-	var every time.Duration
-	var schedule admin.CheckSchedule
-	durationVar(c.Flags(), &every, "every", checkrecord.JobOf(checkrecord.Weekly()).Every(), "the time between two checks, such as 30d")
-	c.Flags().StringVar(&schedule.At, "at", "", "the time of day on the leader, as `HH:MM` (default: start now)")
+	times := addTimeFlags(c, checkrecord.JobOf(checkrecord.Weekly()).Every(), "the time between two checks, such as 30d")
 	off := c.Flags().Bool("off", false, "stop the checks")
 	asJSON := c.Flags().Bool("json", false, "print JSON")
+	apply := func(s *admin.CheckSchedule) error {
+		err := times.applyTo(&s.EverySeconds, &s.At)
+		return usage(c, cmp.Or(err, checkrecord.JobOf(*s).Validate()))
+	}
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if *off {
 			return cmp.Or(exclusiveFlags(c, "off", "every"), exclusiveFlags(c, "off", "at"))
 		}
-		if c.Flags().Changed("at") && schedule.At == "" {
-			return usage(c, stderrors.New("--at must be a time from 00:00 to 23:59"))
-		}
-		schedule.EverySeconds = int64(every / time.Second)
-		if err := checkrecord.JobOf(schedule).Validate(); err != nil {
-			return usage(c, err)
-		}
-		return nil
+		return apply(&admin.CheckSchedule{})
 	}
 	call := func(client *admin.Client, ctx context.Context) (admin.CheckRecord, error) {
-		if *off || c.Flags().Changed("every") || c.Flags().Changed("at") {
-			return client.SetCheckSchedule(ctx, schedule)
+		if *off {
+			return client.SetCheckSchedule(ctx, admin.CheckSchedule{})
 		}
-		return client.CheckRecord(ctx)
+		r, err := client.CheckRecord(ctx)
+		isChange := c.Flags().Changed("every") || c.Flags().Changed("at")
+		if !isChange || err != nil && !fsimage.IsUnreadable(err) {
+			return r, err
+		}
+		if err := apply(&r.Schedule); err != nil {
+			return r, err
+		}
+		return client.SetCheckSchedule(ctx, r.Schedule) // also replaces an unreadable record
 	}
 	return operate(c, 0, nil, query(asJSON, call, (*operator).printCheckRecord))
 }
