@@ -41,8 +41,8 @@ type backupReport struct {
 func newBackupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup [CLUSTER] TARGET", Short: "back up the file system, and list, verify or prune backups",
-		Long: `Back up a snapshot of the whole file system into TARGET, a repository that dfs backup init has made.
-Any other directory gets a chain of backup files, and - is standard output.
+		Long: `Back up a snapshot of the whole file system into the repository TARGET. A new or empty directory
+becomes one, a server needs dfs backup init first, and - is standard output.
 
 The first run reads everything, and later runs only what has changed. For that, dfs keeps one
 snapshot named backup-… for each target. After an interruption, the same command continues where it
@@ -57,8 +57,9 @@ stopped.`,
 	flags.StringVar(&f.options.Snapshot, "snapshot", "", "back up this snapshot (default: take one)")
 	flags.BoolVar(&f.options.Full, "full", false, "read and write everything, not only the changes")
 	flags.StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
-	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, "with --full: stop encrypting a chain")
-	flags.BoolVar(&f.options.Moved, "moved", false, "accept that a chain is on another mount point than last time")
+	flags.BoolVar(&f.options.NoEncryption, "no-encryption", false, noEncryptionUsage)
+	flags.BoolVar(&f.options.Moved, "moved", false, "accept that TARGET is on another mount point than last time")
+	flags.BoolVar(&f.options.Moved, "no-mount-check", false, noMountCheckUsage)
 	flags.BoolVar(&f.options.AllowForeign, "allow-foreign", false, allowForeignUsage)
 	flags.StringVar(&f.options.Since, "since", "", "with -: write only the changes since this snapshot")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON (with -: to standard error)")
@@ -68,7 +69,7 @@ stopped.`,
 	for _, sub := range c.Commands() {
 		refuseNonPaths(sub)
 	}
-	refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).open(f.run)))
+	refuseNonPaths(operate(c, 1, nil, f.start(addTargetFlags(c))))
 	c.Args = cobra.MatchAll(checkClusterWord, c.Args)
 	addBesideDirectory(c, refuseNonPaths(newBackupInitCommand(&f)))
 	addBesideDirectory(c, refuseNonPaths(newBackupMountCommand()))
@@ -96,6 +97,11 @@ func (f *backupFlags) check(c *cobra.Command, dir string) (err error) {
 }
 
 func (f *backupFlags) run(ctx context.Context, o *operator, to backups) error {
+	if !to.isEncrypted {
+		if err := f.checkEncryption(ctx, o); err != nil {
+			return err
+		}
+	}
 	if o.operands[0] == backupset.Pipe {
 		o.out = o.progress.out // standard output carries the backup
 	}

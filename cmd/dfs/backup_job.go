@@ -3,11 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	stderrors "errors"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,9 +13,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/ops/backup/repo/prune"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/ops/setup"
 )
 
 func newBackupJobCommand() *cobra.Command {
@@ -37,90 +30,6 @@ func newBackupJobCommand() *cobra.Command {
 	c.AddCommand(newJobAddCommand(), operate(run, 1, nil, runJob), operate(remove, 1, nil, removeJob),
 		operate(list, 0, nil, query(list.Flags().Bool("json", false, "print JSON"), (*admin.Client).BackupJobs, showJobs)))
 	return c
-}
-
-// jobFlags are the flags of dfs backup job add.
-type jobFlags struct {
-	*targetFlags
-	job      admin.BackupJob
-	every    time.Duration
-	keep     *prune.Retention
-	readBack string
-}
-
-func newJobAddCommand() *cobra.Command {
-	c := &cobra.Command{Use: "add [CLUSTER] NAME TARGET", Short: "add a job, or change one",
-		Long: `Let this machine's node back up into the repository TARGET on a schedule. The job also verifies and prunes.
-The node tries TARGET first, and keeps a copy of your credentials for it. A directory is given to the node's
-service, which may restart once.
-
-Repeat the command with the same NAME and TARGET to change the settings, the credentials or the node.`,
-		Example: "  dfs backup job add nightly sftp://me@vault/srv/dfs --every 1d --at 03:00 --keep-daily 7"}
-	f := &jobFlags{targetFlags: addTargetFlags(c), keep: addRetentionFlags(c)}
-	durationVar(c.Flags(), &f.every, "every", 24*time.Hour, "the time between two backups, such as 6h or 1d")
-	c.Flags().StringVar(&f.job.At, "at", "", "the time of day on the node, as `HH:MM` (default: start now)")
-	c.Flags().StringVar(&f.readBack, "read-back", "all", "the `PACKS` to download and verify: all (in turn), new or none")
-	c.Flags().BoolVar(&f.job.AllowForeign, "allow-foreign", false, allowForeignUsage)
-	c.Flags().StringVar(&f.job.Node, "node", "", "the member that runs the job (default: the one on this machine)")
-	return refuseNonPaths(operate(c, 2, nil, f.add))
-}
-
-// complete fills in the job's settings.
-func (f *jobFlags) complete(name, text string) (target.Address, error) {
-	a, err := target.Parse(text)
-	if err == nil && !a.Remote() {
-		text, err = filepath.Abs(text)
-	}
-	j, changed := &f.job, f.command.Flags().Changed
-	j.Name, j.Target, j.EverySeconds, j.Keep = name, text, int64(f.every/time.Second), backupjob.Retention(*f.keep)
-	if slices.ContainsFunc([]string{"keep", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"}, changed) {
-		err = cmp.Or(err, f.keep.Validate())
-	}
-	if f.readBack == "" {
-		err = stderrors.New("the word after --read-back is empty")
-	} else if f.readBack != "all" {
-		j.ReadBack = backupjob.ReadBack(f.readBack)
-	}
-	if changed("at") && j.At == "" {
-		err = stderrors.New("the time after --at is empty")
-	}
-	return a, usage(f.command, cmp.Or(err, j.Validate()))
-}
-
-func (f *jobFlags) add(ctx context.Context, o *operator) error {
-	a, err := f.complete(o.operands[0], o.operands[1])
-	if err != nil {
-		return err
-	}
-	options, err := f.options(a)
-	if err != nil {
-		return err
-	}
-	o.printEndpoint(options.Credentials)
-	f.job.BytesPerSecond = options.BytesPerSecond
-	credentials, err := json.Marshal(options.Credentials)
-	if err != nil {
-		return err
-	}
-	j, err := setup.AddBackupJob(ctx, o.client, o.target.Config, f.job, credentials)
-	if err != nil {
-		return explainChain(o.operands[1], err)
-	}
-	o.printf("node %s runs job %s %s, next at %s; to try it now: dfs backup job run %[2]s%[5]s\n",
-		j.Node, j.Name, jobSchedule(j), jobTime(j.Due), configArgument(f.command))
-	if !j.Guarded {
-		o.notice("warning: node " + j.Node + " is older than this command. It ignores --read-back, and prunes the " +
-			"backups of any file system in the target. Upgrade it, and repeat this command")
-	}
-	if j.Keep == (backupjob.Retention{}) {
-		o.notice("the job keeps every backup; to bound the repository, repeat this command with --keep-daily 30")
-	}
-	if options.Credentials.SessionToken != "" {
-		o.notice("warning: the job fails once its AWS session token expires; repeat this command with a lasting key")
-	}
-	o.warnOfUnencryptedJob(ctx, j)
-	o.warnOfSharedDrive(ctx, j)
-	return nil
 }
 
 func runJob(ctx context.Context, o *operator) error {

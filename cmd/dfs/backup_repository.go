@@ -8,10 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/fuse"
+	"dfs/internal/client/config"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/setup"
 )
 
 // The subcommands of dfs backup that only a repository has.
@@ -27,42 +29,38 @@ $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_ENDPOINT_URL, or the files i
 		Example: "  dfs backup init /backup/dfs\n  dfs backup init --recipient age1… sftp://me@vault/srv/dfs",
 	}
 	c.Flags().StringArrayVarP(&f.recipients, "recipient", "r", nil, "encrypt to this age public `KEY`; may be repeated")
-	c.Flags().BoolVar(&f.options.NoEncryption, "no-encryption", false, "allow a remote TARGET without a recipient")
+	c.Flags().BoolVar(&f.options.NoEncryption, "no-encryption", false, noEncryptionUsage)
+	c.Flags().BoolVar(&f.options.Moved, "no-mount-check", false, noMountCheckUsage)
 	return offline(c, 1, func(ctx context.Context, o *operator) error {
-		a, recipients, err := f.checkInit(c, o.operands[0])
+		a, err := f.checkInit(c, o.operands[0])
 		if err := cmp.Or(usage(c, err), exclusiveFlags(c, "recipient", "no-encryption")); err != nil {
 			return err
 		}
-		options, err := (&targetFlags{command: c}).options(a)
+		found, _ := config.Find(configDir(c)) // without a configuration, the first backup or job refuses
+		if setup.IsEncrypted(found) && !f.choosesEncryption() {
+			return errUnencrypted()
+		}
+		r, err := f.create(ctx, o, &targetFlags{command: c}, a)
 		if err != nil {
 			return err
 		}
-		o.printEndpoint(options.Credentials)
-		r, err := backupset.CreateRepository(ctx, a, options, recipients, o.observer())
-		if err != nil {
-			return explainChain(o.operands[0], err)
-		}
 		defer r.Close()
-		kind := "an encrypted"
-		if len(f.recipients) == 0 {
-			kind = "an unencrypted"
-		}
-		o.printf("created %s repository; make the first backup with: %s\n", kind, r.Command("backup"))
+		o.printf("created %s repository; make the first backup with: %s\n", f.repositoryKind(), r.Command("backup"))
 		return nil
 	})
 }
 
-func (f *backupFlags) checkInit(c *cobra.Command, text string) (a target.Address, to archive.Recipients, err error) {
+func (f *backupFlags) checkInit(c *cobra.Command, text string) (a target.Address, err error) {
 	switch a, err = target.Parse(text); {
 	case err != nil:
 	case text == backupset.Pipe:
 		err = stderrors.New("a repository cannot be a pipe")
-	case a.Remote() && len(f.recipients) == 0 && !f.options.NoEncryption:
+	case a.Remote() && !f.choosesEncryption():
 		err = stderrors.New("a remote target needs --recipient or --no-encryption; dfs backup keygen makes a key")
 	default:
-		to, err = archive.ParseRecipients(f.recipients)
+		f.options.Recipients, err = archive.ParseRecipients(f.recipients)
 	}
-	return a, to, cmp.Or(err, checkNewDirectory(c.Parent(), text))
+	return a, cmp.Or(err, checkNewDirectory(c.Parent(), text))
 }
 
 func newBackupMountCommand() *cobra.Command {

@@ -26,6 +26,8 @@ type targetFlags struct {
 // repositoryFlags have no meaning for a chain or a pipe.
 var repositoryFlags = []string{"limit-rate", "percent", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"}
 
+var retentionFlags = []string{"keep", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"}
+
 func addTargetFlags(c *cobra.Command) *targetFlags {
 	f := &targetFlags{command: c}
 	c.Flags().StringVar(&f.rate, "limit-rate", "", "transfer at most `SIZE` bytes per second, such as 2M")
@@ -34,7 +36,7 @@ func addTargetFlags(c *cobra.Command) *targetFlags {
 
 // options returns the rate limit and the user's credentials.
 func (f *targetFlags) options(a target.Address) (o target.Options, err error) {
-	if f.command.Flags().Changed("limit-rate") {
+	if f.command.Flags().Changed("limit-rate") && f.rate != "none" {
 		if o.BytesPerSecond, err = parse.Size(f.rate); err != nil {
 			return o, usage(f.command, fmt.Errorf("--limit-rate must be a size such as 2M: %w", err))
 		}
@@ -81,6 +83,7 @@ func explainChain(path string, err error) error {
 type backups struct {
 	backupset.Set
 	inRepository bool // some flags and some wording depend on the format
+	isEncrypted  bool // a repository that has recipients
 }
 
 // open returns an action that opens the first operand, and passes it to run.
@@ -93,7 +96,7 @@ func (f *targetFlags) open(run func(context.Context, *operator, backups) error) 
 				return err
 			}
 			defer r.Close()
-			return run(ctx, o, backups{Set: r, inRepository: true})
+			return run(ctx, o, backups{Set: r, inRepository: true, isEncrypted: r.IsEncrypted()})
 		}
 		for _, name := range repositoryFlags {
 			if f.command.Flags().Changed(name) {

@@ -65,7 +65,7 @@ func TestMishaps(t *testing.T) {
 		run  func(desk)
 	}{
 		{"prune after damage", pruneAfterDamage},
-		{"forgotten init", forgottenInit},
+		{"a chain is no repository", chainIsNoRepository},
 		{"no local path", noLocalPath},
 		{"forgotten recipient", forgottenRecipient},
 		{"disk not mounted", diskNotMounted},
@@ -78,18 +78,17 @@ func TestMishaps(t *testing.T) {
 	}
 }
 
-func forgottenInit(d desk) {
-	const notice = "starts a chain"
-	d.dfs(0, notice, "backup", "usb")
-	d.wantAbsent(d.dfs(0, "incremental", "backup", "usb"), notice)
+func chainIsNoRepository(d desk) {
+	testcluster.BeginChain(d.T, d.dir+"/usb")
+	d.dfs(0, "000001.dfsb: full", "backup", "usb")
+	d.dfs(0, "000002.dfsb: incremental", "backup", "usb")
 	for words, code := range map[string]int{"job add nightly usb": 1, "init usb": 1, "mount usb .": 1, "prune --keep-daily 7 usb": 2} {
 		d.dfs(code, "usb holds a chain of backups", strings.Fields("backup "+words)...)
 	}
-	d.dfs(0, "", "backup", "init", "repository")
-	d.wantAbsent(d.dfs(0, "", "backup", "repository"), notice)
 }
 
 func pruneAfterDamage(d desk) {
+	testcluster.BeginChain(d.T, d.dir)
 	d.dfs(0, "", "backup", ".")
 	d.dfs(0, "", "backup", "--full", ".")
 	f, err := os.OpenFile(d.dir+"/000002.dfsb", os.O_WRONLY, 0)
@@ -115,15 +114,16 @@ func noLocalPath(d desk) {
 	}
 	d.wantNames(d.dir, "")
 	for _, dir := range []string{"./status", "status", "./host:path", "host:path", "./s3://bucket/x", "usb"} {
-		d.dfs(0, ".dfsb", "backup", dir)
+		d.dfs(0, "/roots/", "backup", dir)
 	}
-	d.dfs(0, ".dfsb", "backup", "dfs://"+d.cluster.Addresses(), "backups")
+	d.dfs(0, "/roots/", "backup", "dfs://"+d.cluster.Addresses(), "backups")
 	for _, words := range []string{"backup", "backup verify", "restore"} {
 		d.dfs(2, "URL", append(strings.Fields(words), "ftp://host/x")...)
 	}
 }
 
 func forgottenRecipient(d desk) {
+	testcluster.BeginChain(d.T, d.dir)
 	recipient := strings.TrimSpace(d.dfs(0, "age1", "backup", "keygen", "key"))
 	d.dfs(0, "", "backup", "-r", recipient, ".")
 	for _, flag := range []string{"--full", "--json", "--no-encryption"} {
@@ -138,6 +138,7 @@ func forgottenRecipient(d desk) {
 func diskNotMounted(d desk) {
 	usb := smalldisk.New(d.T, "8m")
 	must(d.T, os.Symlink(usb, d.dir+"/usb"))
+	testcluster.BeginChain(d.T, usb+"/dfs")
 	d.dfs(0, "full", "backup", "usb/dfs")
 	must(d.T, unix.Unmount(usb, unix.MNT_DETACH))
 	snapshots := func() int { return strings.Count(d.dfs(0, "", "snapshot", "ls"), "\n") }
@@ -149,6 +150,7 @@ func diskNotMounted(d desk) {
 		d.Error("a refused run left a snapshot")
 	}
 	must(d.T, unix.Mount("none", usb, "tmpfs", 0, "size=8m")) // disks may take turns
+	testcluster.BeginChain(d.T, usb+"/dfs")
 	d.dfs(0, "full", "backup", "usb/dfs")
 	must(d.T, unix.Unmount(usb, unix.MNT_DETACH))
 	d.dfs(0, "full", "backup", "--moved", "usb/dfs")
@@ -157,6 +159,7 @@ func diskNotMounted(d desk) {
 
 func fullBackupFillsTheDisk(d desk) {
 	disk := smalldisk.New(d.T, "3m")
+	testcluster.BeginChain(d.T, disk)
 	d.dfs(0, "", "backup", disk)
 	for range 2 {
 		d.dfs(1, "is full", "backup", "--full", disk)
@@ -171,6 +174,7 @@ func fullBackupFillsTheDisk(d desk) {
 func firstBackupFails(d desk) {
 	const warning = "has not finished"
 	disk := smalldisk.New(d.T, "1m")
+	testcluster.BeginChain(d.T, disk)
 	d.wantAbsent(d.dfs(0, "", "status"), warning)
 	d.dfs(1, "is full", "backup", disk)
 	d.dfs(4, warning, "status", "--strict")
@@ -197,14 +201,14 @@ func destinationRefusesFiles(d desk) {
 		must(d.T, os.WriteFile(folder+"/"+name, []byte(name), 0o640))
 	}
 	must(d.T, os.Truncate(folder+"/huge", 1<<50))
-	d.dfs(0, "", "backup", ".")
+	d.dfs(0, "", "backup", "r")
 
 	ext4 := d.newDisk("mkfs.ext4", "ext4")
-	d.dfs(1, `"folder/huge" is left out`, "backup", "extract", ".", "/folder", ext4)
+	d.dfs(1, `"folder/huge" is left out`, "backup", "extract", "r", "/folder", ext4)
 	d.wantNames(ext4+"/folder", "at 12:30.txt last link")
 
 	exfat := d.newDisk("mkfs.exfat", "exfat-fuse")
-	out := d.dfs(1, "refused 2 of the paths", "backup", "extract", ".", "/folder", exfat)
+	out := d.dfs(1, "refused 2 of the paths", "backup", "extract", "r", "/folder", exfat)
 	for _, name := range []string{"huge", "link"} {
 		wantText(d.T, out, `"folder/`+name+`" is left out`)
 	}
@@ -219,6 +223,7 @@ func directoryInsideTheCluster(d desk) {
 	const warning = "inside a mount of the cluster that it backs up"
 	other := harness.Start(d.T, harness.Options{Nodes: 1})
 	d.wantAbsent(d.dfs(0, "", "backup", other.Mount().Path("backups")), warning)
+	testcluster.BeginChain(d.T, d.mount.Path("backups"))
 	d.dfs(0, warning, "backup", d.mount.Path("backups"))
 	must(d.T, os.Chmod(d.mount.Dir, 0o777)) // a thin client's root is squashed
 	d.dfs(0, warning, "backup", d.cluster.Mount("--via").Path("more"))

@@ -36,6 +36,7 @@ func TestBackupsWithAPool(t *testing.T) {
 	c.Check()
 
 	dir = filepath.Join(t.TempDir(), "new")
+	testcluster.BeginChain(t, dir) // release 0.2 reads no repository
 	c.WaitIdle()
 	first := backUp(t, c, dir)
 	c.UseBinary(harness.Release02.Binary(t))

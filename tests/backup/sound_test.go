@@ -25,6 +25,7 @@ func TestBackupsOfADamagedFileSystem(t *testing.T) {
 	want := harness.Hashes(t, m.Dir)
 	targets := []string{d.dir + "/repository", d.dir + "/chain"}
 	d.dfs(0, "", "backup", "init", targets[0])
+	testcluster.BeginChain(t, targets[1])
 	for _, target := range targets {
 		d.wantAbsent(d.dfs(0, "", "backup", target), "fsck")
 	}

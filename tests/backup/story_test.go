@@ -91,6 +91,7 @@ func TestStory(t *testing.T) {
 
 	dir, key := filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key")
 	recipient := strings.TrimSpace(old.Run("backup", "keygen", key))
+	testcluster.BeginChain(t, dir)
 	full := backUp(t, old, "-r", recipient, dir)
 	first := harness.Hashes(t, mounts[0].Dir)
 	f, err := os.OpenFile(mounts[1].Path("user0/data"), os.O_WRONLY, 0)

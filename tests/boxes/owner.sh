@@ -127,8 +127,9 @@ back_up_elsewhere() {
 	check_photos from-usb
 	follow $guides/backup.md 'To a server' box4 'dfs setup'
 	at_root_terminal $guides/backup.md 'dfs setup --backup'
-	printed '^fire or theft +yes: '
-	on box4 'cat backup.key' >"$out/run/backup.key"
+	printed '^fire or theft +no: '
+	on box4 'cat backup.key && rm backup.key' >"$out/run/backup.key"
+	on box4 'dfs status | grep -E "^fire or theft +yes: "'
 }
 
 restore_after_fire() {

@@ -92,8 +92,9 @@ func testLockedCluster(b chromium.Browser) {
 	})
 	unlocked := watchUnlocks(t, c)
 	repository := filepath.Join(t.TempDir(), "repository")
-	c.Run("backup", "init", repository)
-	expectWords(t, onNode(t, a, "backup", "job", "add", "night", repository, "--at", "03:00"), "warning:", "--recipient")
+	c.Run("backup", "init", "--no-encryption", repository)
+	expectWords(t, onNode(t, a, "backup", "job", "add", "night", repository, "--at", "03:00", "--no-encryption"),
+		"warning:", "--recipient")
 	expectWords(t, c.Run("status"), "encrypted at rest; the members unlock each other", "note: the repository")
 	expectWords(t, c.Run("encryption", "status"), "b, c, the recovery key", "the leader, the recovery key", "age1")
 

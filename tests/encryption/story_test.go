@@ -101,7 +101,7 @@ func (s *site) addBackupJob() {
 	s.a.run("mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 && dfs mkdir /backups && "+
 		"{ dfs serve sftp --listen 127.0.0.1:2022 --authorized-keys .ssh/id_ed25519.pub /backups >share.log 2>&1 & }", "")
 	s.a.Await(s.t, "ssh-keyscan -t ed25519 -p 2022 127.0.0.1 | tee .ssh/known_hosts", "ssh-ed25519")
-	s.a.run("dfs backup init --no-encryption"+target+" && dfs backup job add nightly --every 300d --at 03:00"+target, "")
+	s.a.run("dfs backup init --no-encryption"+target+" && dfs backup job add nightly --no-encryption --every 300d --at 03:00"+target, "")
 }
 
 // storedAfter returns the beginning of the JSON string that follows a pattern in the files of the running member a.

@@ -60,6 +60,7 @@ func TestQuotasSurvive(t *testing.T) {
 	s := newSite(t, single)
 	chain, repository := filepath.Join(s.Dir, "chain"), filepath.Join(s.Dir, "repository")
 	s.Run("backup", "init", repository)
+	testcluster.BeginChain(t, chain)
 	for _, dir := range []string{"/q/in", "/q"} {
 		s.want(nil, write(s.m, dir+"/file", mib))
 		s.want(nil, os.Chmod(s.m.Path(dir), 0o777))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"dfs/internal/testing/machine"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -167,6 +168,8 @@ func (s *site) fill() {
 	s.run("login --config guest --name guest " + s.run("token create --role client --uid 0 --subtree /dir --read-only"))
 	s.run("login --config stolen --name stolen " + s.run("token create --role admin"))
 	s.run("cert revoke admin@stolen")
+	testcluster.BeginChain(s.t, s.path("plain"))
+	testcluster.BeginChain(s.t, s.path("encrypted"))
 	must(s.t, os.WriteFile(s.path("backup.pub"), []byte(s.run("backup keygen backup.key")), 0o644))
 	dir := s.mount("desk")
 	writeLargeFiles(s.t, dir)

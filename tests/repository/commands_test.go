@@ -17,6 +17,7 @@ import (
 	"dfs/fuse"
 	"dfs/internal/testing/machine"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -196,7 +197,7 @@ func badArguments(d desk) {
 	d.dfs(1, "no snapshot", "backup", "--snapshot", "absent", "r")
 	for args, text := range map[string]string{
 		"init -": "pipe", "init host:path": "sftp://", "init -r x new": "age public key", "init": "usage",
-		"--limit-rate 1 r": "at least", "--limit-rate fast r": "such as 2M", "--limit-rate 2M new": "needs a repository",
+		"--limit-rate 1 r": "at least", "--limit-rate fast r": "such as 2M", "--limit-rate 1 new": "at least",
 		"prune r": "--keep", "prune --keep 1 --keep-daily -1 r": "negative", "prune --keep-daily 1 .": "needs a repository",
 		"verify --percent 101 r": "0 to 100",
 	} {
@@ -210,6 +211,7 @@ func badArguments(d desk) {
 func releasedNames(d desk) {
 	recipient := d.dfs(0, "age1", "backup", "keygen", "key")
 	for _, name := range []string{"init", "mount", "job"} {
+		testcluster.BeginChain(d.T, filepath.Join(d.dir, name))
 		d.dfs(0, "000001.dfsb", "backup", "-r", recipient, "./"+name)
 		must(d.T, os.WriteFile(filepath.Join(d.dir, name, "config"), []byte("a note"), 0o600))
 		d.dfs(0, `000002.dfsb",`, "backup", "--json", "-r", recipient, name)
@@ -217,7 +219,7 @@ func releasedNames(d desk) {
 	d.dfs(2, "unknown flag", "backup", "init", "--full", "r")
 	d.dfs(0, "created", "backup", "init", "r")
 	d.dfs(0, "LAST GOOD", "backup", "job", "ls")
-	d.dfs(0, ".dfsb", "backup", "month")
+	d.dfs(0, "month/roots/", "backup", "month")
 }
 
 func badDisks(d desk) {

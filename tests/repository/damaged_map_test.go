@@ -14,6 +14,7 @@ import (
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/smalldisk"
+	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -90,6 +91,7 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	d := newDesk(t, harness.Options{Pool: &harness.Pool{}, Args: []string{"--checkpoint", "1M"}})
 	targets := []string{"repository", "chain"}
 	d.dfs(0, "", "backup", "init", "repository")
+	testcluster.BeginChain(t, d.dir+"/chain")
 	for _, target := range targets {
 		d.dfs(0, "full", "backup", target)
 	}
@@ -118,6 +120,7 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	fresh.cluster.WaitReady()
 	fresh.dfs(1, `"/repaired" is damaged`, "restore", "repository")
 	fresh.dfs(0, " 0 problems", "fsck")
+	fresh.dfs(1, `"/repaired" (inode`, "pool", "status", "--lost")
 
 	must(t, os.Remove(d.mount.Path("dir/removed")))
 	repair := d.dfs(0, "(/repaired)", "fsck", "--repair")

@@ -14,8 +14,8 @@ func unmountedEarly(d desk) {
 	if made := d.glob(d.dir + "/usb/*"); len(made) > 0 {
 		d.Errorf("a run without its disk has made %v", made)
 	}
-	d.dfs(0, "000001.dfsb", "backup", "--moved", "usb/r")
-	d.dfs(0, "000002.dfsb", "backup", "usb/r")
+	d.dfs(0, "/roots/000001", "backup", "--moved", "usb/r")
+	d.dfs(0, "/roots/000002", "backup", "usb/r")
 }
 
 // anotherUsers has root work on a repository that belongs to a node's service.

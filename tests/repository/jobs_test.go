@@ -128,7 +128,7 @@ func jobOnFullDisk(d desk) {
 	harness.WriteRandom(d.T, d.mount.Path("other"), "other", 2, 3<<20)
 	d.job(0, "", "add j "+r+" --keep 2 --at "+laterToday())
 	d.job(1, "is full", "run j")
-	d.job(0, "", "add j "+r+" --keep 1 --at "+laterToday())
+	d.job(0, "", "add j "+r+" --keep 1 --yes")
 	d.job(0, "good backup", "run j")
 }
 

@@ -146,9 +146,11 @@ func TestUnreachableBackupTarget(t *testing.T) {
 		"echo 'ann:*:1::::::' >>/etc/shadow && /usr/sbin/sshd -f /dev/null -h $PWD/.ssh/id_ed25519 -o ListenAddress=127.0.0.1:2222 "+
 		"-o AuthorizedKeysFile=/run/authorized -o 'Subsystem=sftp internal-sftp'", "")
 	b.run("dfs setup --yes"+target+" --notify "+b.newWebhook().url, "Move "+keys+"/backup away")
-	b.wantProtection()
+	b.wantProtection(protection.SiteLoss) // the server is the box itself
+	b.run("dfs backup job ls --json", `"key_file": "`+keys+`/backup"`)
 	b.run("dfs backup verify --identity "+keys+"/backup /var/lib/far/dfs", "")
 	s = b.onTerminal(sudo + "dfs setup")
+	s.answers("No backup leaves its box yet", "")
 	s.shows(nothingToAdd)
 	s.ends(0)
 }

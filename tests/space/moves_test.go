@@ -46,6 +46,7 @@ type bothBackups struct {
 func newBothBackups(t *testing.T, c *testcluster.Cluster) bothBackups {
 	b := bothBackups{t, c, t.TempDir()}
 	c.Run("backup", "init", filepath.Join(b.dir, "repository"))
+	testcluster.BeginChain(t, filepath.Join(b.dir, "chain"))
 	return b
 }
 

@@ -54,7 +54,7 @@ func (f *Figures) SetBackupJobs(jobs []backupjob.Job) {
 
 // JobNodeRemedy is the next step for a backup job whose node does not reply.
 func JobNodeRemedy(id string) string {
-	return "start node " + id + ", or repeat dfs backup job add on another node"
+	return "start node " + id + ", or repeat dfs backup job add with --node on another node"
 }
 
 func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {

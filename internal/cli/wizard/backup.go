@@ -53,8 +53,7 @@ func (w *wizard) chooseBackup(ctx context.Context) error {
 	if w.Backup != "" {
 		return w.takeBackup(w.Backup)
 	}
-	leavesBox := func(j admin.BackupJob) bool { return !filepath.IsAbs(j.Target) }
-	if !w.knowsCluster() || slices.ContainsFunc(w.jobs(), leavesBox) || w.Yes {
+	if !w.knowsCluster() || slices.ContainsFunc(w.jobs(), admin.BackupJob.LeavesBox) || w.Yes {
 		return nil
 	}
 	w.showVolumes()
@@ -175,6 +174,7 @@ func (w *wizard) planBackup(p *plan) {
 	}
 	job := nightly
 	job.Target = w.Backup
+	job.KeyFile = w.BackupKeyFile
 	for n := 2; slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Name == job.Name }); n++ {
 		job.Name = nightly.Name + "-" + strconv.Itoa(n)
 	}
@@ -231,7 +231,7 @@ func (w *wizard) jobStep(title string, j backupjob.Settings) step {
 	for _, f := range [][]string{{"--at", j.At}, {"--keep", strconv.Itoa(j.Keep.Last)}, {"--keep-daily", strconv.Itoa(j.Keep.Daily)},
 		{"--keep-weekly", strconv.Itoa(j.Keep.Weekly)}, {"--keep-monthly", strconv.Itoa(j.Keep.Monthly)},
 		{"--keep-yearly", strconv.Itoa(j.Keep.Yearly)}, {"--limit-rate", strconv.FormatInt(j.BytesPerSecond, 10)},
-		{"--read-back", string(j.ReadBack)}} {
+		{"--read-back", string(j.ReadBack)}, {"--key-file", j.KeyFile}} {
 		if f[1] != "" && f[1] != "0" {
 			args = append(args, f...)
 		}

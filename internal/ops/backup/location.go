@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -43,8 +44,40 @@ func Locate(dir string) (Location, error) {
 	}, nil
 }
 
-// Check refuses the location of a chain in dir if it held a repository, or if it was on another mount point in its last
-// run. Both happen when a disk is not mounted. moved says that the change is intended.
+// removableDirs hold the mount points of disks that fstab need not list.
+var removableDirs = []string{"/mnt", "/media", "/run/media"}
+
+// CheckMounted refuses a place for a new repository whose disk seems not to be mounted.
+func CheckMounted(dir string) error {
+	const remedy = "To back up there anyway, add --no-mount-check"
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	for _, path := range []string{dir, nearestExisting(dir)} {
+		if u := fstab.Review(fstab.SystemFile, path); u != nil {
+			return errors.New(errors.KindNoDevice, "%s; run: %s. %s", u.Cause, u.Command, remedy)
+		}
+	}
+	for _, top := range removableDirs {
+		if strings.HasPrefix(dir, top+"/") && fstab.MountPointOf(dir) == fstab.MountPointOf(filepath.Dir(top)) {
+			return errors.New(errors.KindNoDevice, "%s is on the system's disk: mount its own disk first. %s", dir, remedy)
+		}
+	}
+	return nil
+}
+
+// nearestExisting returns an absolute path, or its nearest parent that exists, without symbolic links.
+func nearestExisting(path string) string {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil && path != "/" {
+		return nearestExisting(filepath.Dir(path))
+	}
+	return resolved
+}
+
+// Check refuses a dir without a repository if it held one, or if it was on another mount point in its last run.
+// Both happen when a disk is not mounted. moved says that the change is intended.
 func (l Location) Check(ctx context.Context, runs Runs, dir string, moved bool) error {
 	if err := l.checkMark(dir, moved); err != nil || moved {
 		return err

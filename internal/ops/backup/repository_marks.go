@@ -24,7 +24,7 @@ func (l Location) markPath() (string, error) {
 	return filepath.Join(state, "dfs", "repositories", l.place), nil
 }
 
-// MarkRepository makes Location.Check refuse dir. Otherwise a run starts a chain there if the disk is not mounted.
+// MarkRepository makes Location.Check refuse dir. Otherwise a run starts anew there if the disk is not mounted.
 func MarkRepository(dir string) error {
 	l, err := Locate(dir)
 	if err != nil {
@@ -49,5 +49,5 @@ func (l Location) checkMark(dir string, moved bool) error {
 		return os.Remove(path)
 	}
 	return errors.New(errors.KindForeign, "%s held a repository, and has none now; mount its disk, run dfs backup init, "+
-		"or add --moved to start a chain there", dir)
+		"or add --moved to start anew there", dir)
 }

@@ -12,7 +12,7 @@ import (
 // yet to finish, or "". A failure gives only a notice.
 //
 // The recorded mount point equals no real one. So Location.Check refuses the path once the repository's disk is
-// unmounted or emptied. A run would otherwise start a chain there, without encryption.
+// unmounted or emptied. A run would otherwise create a repository there, without encryption.
 func RecordRepositoryRun(ctx context.Context, c Cluster, id, address string, remote bool, unfinished string,
 	to flow.Reporter,
 ) {

@@ -69,6 +69,9 @@ func CreateRepository(ctx context.Context, a target.Address, o target.Options, t
 // Close closes the connections to the target.
 func (r *Repository) Close() { r.repo.Target.Close() }
 
+// IsEncrypted reports whether the repository has recipients.
+func (r *Repository) IsEncrypted() bool { return len(r.repo.Recipients.Texts()) > 0 }
+
 // Command returns a dfs command on this repository, ready to be pasted.
 func (r *Repository) Command(words string) string { return r.repo.Command(words) }
 

@@ -88,10 +88,6 @@ func (r *run) steps(ctx context.Context) (err error) {
 	if err := r.checkRequest(); err != nil {
 		return err
 	}
-	if len(r.listing.Entries) == 0 {
-		r.options.Reporter.Noticef("%q is no repository, so this starts a chain: one full backup, and a file of changes "+
-			"for each later run. Jobs need a repository, which dfs backup init creates in a new directory", r.dir)
-	}
 	if r.id, err = idOf(r.dir); err != nil {
 		return err
 	}
