@@ -11,7 +11,7 @@ import (
 )
 
 // loneMemberNote is for a cluster whose only member has an encrypted store.
-const loneMemberNote = "While the cluster has one member, run dfs unlock after each boot. Two members unlock each other.\n"
+const loneMemberNote = "While the cluster has one member, run dfs unlock after each boot. A running member unlocks the others.\n"
 
 func newEncryptionCommand() *cobra.Command {
 	c := &cobra.Command{Use: "encryption", Short: "encrypt the stores and pool disks, and manage their keys",

@@ -22,7 +22,7 @@ func newEncryptionSetCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{
 		Use: "set [CLUSTER]", Short: "change how the cluster is unlocked, its passphrase or its recovery key",
 		Long: `Change how members are unlocked after a boot. With peers, any two members unlock each other. With manual, they
-wait until someone runs dfs unlock on one of them.
+wait until someone runs dfs unlock on one of them. A passphrase implies manual, unless you have given --unlock peers.
 
 A new passphrase is asked for, or read from standard input. It needs at least 12 characters.
 

@@ -10,6 +10,8 @@ type Encryption struct {
 	RecoveryMade int64 `json:"recovery_made,omitempty"`
 	// Manual keeps the secrets with which members unlock each other inside the encryption.
 	Manual bool `json:"manual,omitempty"`
+	// PeersChosen says that the owner has asked for the other mode, so that a passphrase does not imply Manual.
+	PeersChosen bool `json:"peers_chosen,omitempty"`
 	// Passphrase and PassphraseIdentity are the fields of a vault.Recipient, or empty.
 	Passphrase         string `json:"passphrase,omitempty"`
 	PassphraseIdentity []byte `json:"passphrase_identity,omitempty"`

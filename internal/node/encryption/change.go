@@ -45,8 +45,12 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	mayBeManual := s.CheckMembers(ctx) == nil
 	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
 		r.Encryption, err = s.apply(r.Encryption, in, date)
+		if mayBeManual && impliesManual(r.Encryption) {
+			r.Encryption.Manual = true
+		}
 		return err
 	})
 	if err != nil {
@@ -134,6 +138,7 @@ func (s *Service) apply(old *roster.Encryption, in *encryptionpb.ChangeRequest, 
 	}
 	if in.Mode != encryptionpb.Mode_MODE_UNCHANGED {
 		next.Manual = in.Mode == encryptionpb.Mode_MODE_MANUAL
+		next.PeersChosen = !next.Manual
 	}
 	if next.Manual && next.Passphrase == "" {
 		return nil, errors.New(errors.KindNotExist, "the manual mode needs a passphrase: add --passphrase")

@@ -221,3 +221,44 @@ func TestRosterIsUnconfirmedUntilItIsAsNewAsTheLeaders(t *testing.T) {
 	m.roster.Sequence++
 	wantRoster(nil, "at the end")
 }
+
+func TestPassphraseImpliesManual(t *testing.T) {
+	m := newMember(t)
+	m.roster.Encryption = &roster.Encryption{Recovery: m.recovery}
+	passphrase := &encryptionpb.ChangeRequest{Passphrase: m.recovery, PassphraseIdentity: []byte("x")}
+	for i, step := range []struct {
+		in       *encryptionpb.ChangeRequest
+		isManual bool
+	}{
+		{in: &encryptionpb.ChangeRequest{Recovery: m.recovery}},
+		{in: passphrase, isManual: true},
+		{in: &encryptionpb.ChangeRequest{Mode: encryptionpb.Mode_MODE_PEERS}},
+		{in: passphrase},
+		{in: &encryptionpb.ChangeRequest{Mode: encryptionpb.Mode_MODE_MANUAL}, isManual: true},
+	} {
+		m.change(t, step.in, "")
+		if got := m.roster.Encryption; got.Manual != step.isManual {
+			t.Errorf("after step %d, the settings are %+v", i, got)
+		}
+	}
+}
+
+func TestLeaderImpliesManualLater(t *testing.T) {
+	for name, test := range map[string]struct {
+		settings roster.Encryption
+		isManual bool
+	}{
+		"an earlier release": {settings: roster.Encryption{Passphrase: "p"}, isManual: true},
+		"converted stores":   {settings: roster.Encryption{Passphrase: "p", Plain: []string{"gone"}}, isManual: true},
+		"a plain store":      {settings: roster.Encryption{Passphrase: "p", Plain: []string{"1"}}},
+		"the owner's choice": {settings: roster.Encryption{Passphrase: "p", PeersChosen: true}},
+		"no passphrase":      {},
+	} {
+		m := newMember(t)
+		m.roster.Encryption = &test.settings
+		m.implyMode(t.Context())
+		if m.roster.Encryption.Manual != test.isManual {
+			t.Errorf("%s: the settings are %+v", name, m.roster.Encryption)
+		}
+	}
+}
