@@ -53,7 +53,7 @@ func (ss *session) redoRestrictions(ctx context.Context) error {
 			case err == nil, errors.Is(err, errors.KindStale):
 			case isDamage(err), errors.Is(err, errors.KindNoSpace), errors.Is(err, errors.KindQuota):
 				ss.s.log.Error("a change of permissions is lost: make it again",
-					"file", rescue.Path(lost.Ino, ss.lastEntry), "cause", err)
+					"file", rescue.Path(lost.Ino, ss.lastEntry), "cause", err, "ino", lost.Ino)
 			default:
 				return err
 			}
@@ -95,7 +95,8 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 		if path := rescue.Path(n.ino, ss.lastEntry); access.Equals(lost.Wanted) {
 			ss.s.log.Info("a lost change of permissions was made again", "file", path)
 		} else {
-			ss.s.log.Warn("only a part of a lost change of permissions was made again: check it, and repeat it", "file", path)
+			ss.s.log.Warn("only a part of a lost change of permissions was made again: check it, and repeat it",
+				"file", path, "ino", n.ino)
 		}
 		return nil
 	})

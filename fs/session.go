@@ -35,6 +35,7 @@ type session struct {
 	// superIndex is the least index of every read. A restore writes all blocks under the superblock's lock alone.
 	superIndex atomic.Uint64
 	fileSystem [16]byte // the superblock's UUID; format sets it
+	secret     []byte   // of encrypted bundles; readSecret sets it
 
 	cache  *blockcache.Cache
 	nodes  nodeTable

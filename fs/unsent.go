@@ -2,9 +2,11 @@ package fs
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/hex"
 	"time"
 
+	"dfs/fs/layout"
 	"dfs/internal/vocab/away"
 )
 
@@ -14,9 +16,29 @@ const unsentPoll = 10 * time.Second
 
 func (s serverRescue) UpdateCopy() away.CopyState { return s.spool.UpdateCopy() }
 
+// readSecret joins two random numbers that every store and backup of the file system has. The UUID alone would not do,
+// because a plain bundle shows it, and may have survived in free blocks. A damaged root must not prevent a mount.
+func (ss *session) readSecret(ctx context.Context) error {
+	if ss.s.spool == nil {
+		return nil
+	}
+	ctx, cancel := ss.bound(ctx)
+	defer cancel()
+	var seed uint64
+	err := ss.withInode(ctx, shared(layout.RootIno), func(_ *node, root *layout.Inode) error {
+		seed = root.Dir.Seed
+		return nil
+	})
+	ss.secret = binary.LittleEndian.AppendUint64(ss.fileSystem[:], seed)
+	if isDamage(err) {
+		return nil
+	}
+	return err
+}
+
 func (ss *session) loadUnsent() {
 	if ss.s.spool != nil {
-		ss.s.spool.Load(hex.EncodeToString(ss.fileSystem[:]))
+		ss.s.spool.Load(hex.EncodeToString(ss.fileSystem[:]), ss.secret)
 	}
 }
 

@@ -18,13 +18,14 @@ import (
 
 // laptopDisk is the state directory of a laptop, which outlasts its mounts.
 type laptopDisk struct {
-	w   *world
-	dir string
+	w        *world
+	dir      string
+	encrypts bool
 }
 
 func withLaptopDisk(t *testing.T, test func(*testing.T, laptopDisk)) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) { test(t, laptopDisk{newWorld(t, roomy), dir}) })
+	synctest.Test(t, func(t *testing.T) { test(t, laptopDisk{w: newWorld(t, roomy), dir: dir}) })
 }
 
 // boot starts a mount whose link is cut after some records. A negative number leaves it whole.
@@ -32,7 +33,8 @@ func (d laptopDisk) boot(cluster string, records int) *laptop {
 	l := &laptop{w: d.w, logs: &lockedBuffer{}}
 	s := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(l.logs, nil)), Pool: d.w.disk.PoolClient,
 		PageBytes: blockSize, ReserveBatch: 64}))
-	unsent := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return cluster }}
+	unsent := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return cluster },
+		Encrypts: func() bool { return d.encrypts }}
 	l.Rescue = s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop", Unsent: unsent}})
 	l.mount = &mount{Server: s, t: d.w.t}
 	l.resume(records, 0)
@@ -89,6 +91,27 @@ func TestUnsentChangesReachTheNextMount(t *testing.T) {
 		}
 		wantFiles(t, l.rescued(), map[string]string{"docs/old": blocks("aXc"), "docs/new": "text"})
 		d.wantBundles(0)
+	})
+}
+
+func TestOnlyTheirStoreOpensEncryptedFiles(t *testing.T) {
+	withLaptopDisk(t, func(t *testing.T, d laptopDisk) {
+		d.leaveFiles(map[string]string{"earlier": "of a plain bundle"})
+		d.encrypts = true
+		wantFiles(t, d.boot("home", -1).rescued(), map[string]string{"earlier": "of a plain bundle"})
+	})
+	withLaptopDisk(t, func(t *testing.T, d laptopDisk) {
+		d.encrypts = true
+		saved := expect.ReadFile(t, d.leaveFiles(unsentFiles).Bundle)
+		if strings.Contains(saved, "text") || strings.Contains(saved, "small") {
+			t.Errorf("the bundle shows a name or contents: %q", saved)
+		}
+		stranger := laptopDisk{w: newWorld(t, roomy), dir: d.dir}
+		stranger.boot("home", -1)
+		time.Sleep(time.Minute)
+		d.wantBundles(1)
+
+		wantFiles(t, d.boot("restored", -1).rescued(), unsentFiles)
 	})
 }
 

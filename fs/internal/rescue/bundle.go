@@ -78,12 +78,12 @@ type storedPart struct {
 }
 
 // writeBundle returns how many of the files it has written whole.
-func writeBundle(to io.Writer, origin unsent.Origin, changes storedChanges, files []*file) (whole int, err error) {
+func writeBundle(to io.Writer, origin unsent.Origin, secret []byte, changes storedChanges, files []*file) (whole int, err error) {
 	header := unsent.Header{Origin: origin}
 	for _, f := range files {
 		header.Paths = append(header.Paths, f.path.String())
 	}
-	w := unsent.NewWriter(to, header)
+	w := unsent.NewWriter(to, header, secret)
 	w.JSON(changes)
 	for i, f := range files {
 		var data [][]byte

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"dfs/fs/layout"
@@ -21,6 +22,7 @@ import (
 
 var (
 	sampleOrigin  = unsent.Origin{Cluster: "c1", FileSystem: "f1"}
+	sampleSecret  = []byte("of the store")
 	sampleChanges = storedChanges{[]Restriction{{Ino: 7, Wider: []Access{{Mode: 0o755}},
 		Wanted: Access{Mode: 0o700, DefaultACL: layout.ACL{{Tag: layout.ACLOther}}}}}}
 )
@@ -44,13 +46,13 @@ func sampleFiles() []*file {
 
 func sampleBundle() []byte {
 	var b bytes.Buffer
-	expect.Value(writeBundle(&b, sampleOrigin, sampleChanges, sampleFiles()))
+	expect.Value(writeBundle(&b, sampleOrigin, nil, sampleChanges, sampleFiles()))
 	return b.Bytes()
 }
 
 // readSample returns the number of files that can be read, each of which must be right, and the last error.
 func readSample(t *testing.T, b []byte) (whole int, failure error) {
-	r, err := unsent.NewReader(bytes.NewReader(b), int64(len(b)))
+	r, err := unsent.NewReader(bytes.NewReader(b), int64(len(b)), sampleSecret)
 	if err != nil {
 		return 0, err
 	}
@@ -76,6 +78,31 @@ func TestBundleGolden(t *testing.T) {
 	golden.Check(t, "bundle-v1.hex", b)
 	_, err := readSample(t, b)
 	expect.NoError(t, err)
+}
+
+func TestEncryptedBundleGolden(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 1)
+	var out bytes.Buffer
+	expect.Value(writeBundle(&out, sampleOrigin, sampleSecret, sampleChanges, sampleFiles()))
+	b := out.Bytes()
+	golden.Check(t, "bundle-v2.hex", b)
+	if whole, err := readSample(t, b); whole != 2 || err != nil || bytes.Contains(b, []byte("text")) {
+		t.Fatalf("%d files, %v: %q", whole, err, b)
+	}
+	r := expect.Value(unsent.NewReader(bytes.NewReader(b), int64(len(b)), []byte("of another store")))
+	if !r.IsLocked || r.Files != 2 || r.Cluster != sampleOrigin.Cluster || r.Paths != nil {
+		t.Errorf("another secret gives %+v", r)
+	}
+	if whole, _ := readSample(t, b[:len(b)-1]); whole != 1 {
+		t.Errorf("a bundle that is cut short gives %d files", whole)
+	}
+	for at := range b {
+		b[at] ^= 0x10
+		if _, err := readSample(t, b); err == nil {
+			t.Fatalf("a flip at %d is not noticed", at)
+		}
+		b[at] ^= 0x10
+	}
 }
 
 func TestBundleShowsEachFlip(t *testing.T) {
@@ -112,7 +139,7 @@ func (d *smallDisk) Write(b []byte) (int, error) {
 func TestBundleOnAFullDiskHasWhatItsWriterCounts(t *testing.T) {
 	for room := range len(sampleBundle()) {
 		disk := make(smallDisk, 0, room)
-		written, err := writeBundle(&disk, sampleOrigin, sampleChanges, sampleFiles())
+		written, err := writeBundle(&disk, sampleOrigin, nil, sampleChanges, sampleFiles())
 		if whole, cut := readSample(t, disk); whole != written || err == nil || cut == nil {
 			t.Fatalf("with %d bytes: %d files written (%v), %d read (%v)", room, written, err, whole, cut)
 		}
@@ -122,7 +149,7 @@ func TestBundleOnAFullDiskHasWhatItsWriterCounts(t *testing.T) {
 func loadedSpool(dir string) *Spool {
 	s := NewSpool(New(away.RescueOptions{HeldBytesMax: 1}, slog.New(slog.DiscardHandler)),
 		away.UnsentOptions{SaveTo: dir, LoadFrom: []string{dir}, Cluster: func() string { return sampleOrigin.Cluster }})
-	s.Load(sampleOrigin.FileSystem)
+	s.Load(sampleOrigin.FileSystem, sampleSecret)
 	return s
 }
 
@@ -181,8 +208,8 @@ func TestBundleKeepsAFileSuspect(t *testing.T) {
 	f := sampleFiles()[0]
 	f.isSuspect = true
 	var b bytes.Buffer
-	expect.Value(writeBundle(&b, sampleOrigin, sampleChanges, []*file{f}))
-	r := expect.Value(unsent.NewReader(bytes.NewReader(b.Bytes()), int64(b.Len())))
+	expect.Value(writeBundle(&b, sampleOrigin, nil, sampleChanges, []*file{f}))
+	r := expect.Value(unsent.NewReader(bytes.NewReader(b.Bytes()), int64(b.Len()), nil))
 	expect.Value(r.Frame())
 	if got := expect.Value(readFile(r, map[string]*loss{})); !got.isSuspect {
 		t.Errorf("got %+v", got)

@@ -113,7 +113,7 @@ func (k *Interlock) checkMove(ctx context.Context, s Source, moved, victim uint6
 		k.forgetMoves(func(other *protectedMove) bool { return other == m })
 		return nil
 	}
-	return errors.New(errors.KindPermission, "the move of %q to %s was undone: move it again, or delete %s",
+	return errors.New(errors.KindPermission, "the move of %q to %q was undone: move it again, or delete %s",
 		at.Name, m.To, cmp.Or(n.saved.path, "the list that will appear in the rescue folder"))
 }
 

@@ -22,6 +22,7 @@ type Spool struct {
 
 	mu       sync.Mutex
 	origin   unsent.Origin
+	secret   []byte // only the store has it
 	loaded   []*loadedBundle
 	passed   map[string]bool // the paths of the bundles that need no second look
 	reported map[string]bool // those of unreadable ones
@@ -46,10 +47,11 @@ func NewSpool(r *Rescuer, opts away.UnsentOptions) *Spool {
 }
 
 // Load gives the Rescuer the bundles of a file system that no other mount has taken. Once they take as much memory as
-// the Rescuer's own files may, it leaves the others for a later call.
-func (s *Spool) Load(fileSystem string) {
+// the Rescuer's own files may, it leaves the others for a later call. secret is the file system's, for encrypted bundles.
+func (s *Spool) Load(fileSystem string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.secret = secret
 	if origin := (unsent.Origin{Cluster: s.opts.Cluster(), FileSystem: fileSystem}); origin != s.origin {
 		s.origin = origin
 		clear(s.passed)
@@ -78,7 +80,7 @@ func (s *Spool) loadedBytes() (sum int64) {
 
 // take opens and locks a bundle, or returns nil.
 func (s *Spool) take(e unsent.Entry) *unsent.Bundle {
-	b, err := e.Open()
+	b, err := e.Open(s.secret)
 	if err != nil {
 		if !s.reported[e.Path] && !os.IsNotExist(err) {
 			s.r.log.Warn("cannot read a bundle of unsent files: see dfs doctor", "bundle", e.Path, "cause", err)
@@ -86,7 +88,7 @@ func (s *Spool) take(e unsent.Entry) *unsent.Bundle {
 		s.reported[e.Path] = true
 		return nil
 	}
-	if isForeign := !s.owns(b) && b.FileSystem != s.origin.FileSystem; isForeign {
+	if isForeign := !s.owns(b) && b.FileSystem != s.origin.FileSystem; isForeign || b.IsLocked {
 		s.passed[e.Path] = true
 	} else if b.Lock() == nil {
 		return b
@@ -264,7 +266,11 @@ func (s *Spool) write(create func(dir string) (unsent.Output, error), changes st
 	if err != nil {
 		return written{}, err
 	}
-	whole, err := writeBundle(to, s.origin, changes, files)
+	var secret []byte
+	if s.opts.Encrypts != nil && s.opts.Encrypts() {
+		secret = s.secret
+	}
+	whole, err := writeBundle(to, s.origin, secret, changes, files)
 	if err := to.Sync(); err != nil {
 		return written{Output: to}, err
 	}

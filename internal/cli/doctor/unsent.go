@@ -17,7 +17,7 @@ const unsentNamesMax = 100
 func checkUnsent(c check, dirs []string) {
 	for _, e := range unsent.List(dirs) {
 		aside := advice.MoveAside(e.Path)
-		b, err := e.Open()
+		b, err := e.Open(nil)
 		if err != nil {
 			next := "look for lost files in the mount's log, then run: " + aside
 			if errors.Is(err, errors.KindTooNew) {
@@ -30,8 +30,8 @@ func checkUnsent(c check, dirs []string) {
 		}
 		b.Close()
 		changed := "permissions"
-		if n := len(b.Paths); n > 0 {
-			changed = mounting.ListFiles(away.Files{Count: n, First: b.Paths[:min(n, unsentNamesMax)]})
+		if n := max(len(b.Paths), b.Files); n > 0 {
+			changed = mounting.ListFiles(away.Files{Count: n, First: b.Paths[:min(len(b.Paths), unsentNamesMax)]})
 		}
 		text := fmt.Sprintf("%s has unsent changes to %s of cluster %s", e.Path, changed, b.Cluster)
 		switch {

@@ -44,12 +44,19 @@ type localServer struct {
 	*fileserver.FileServer
 	cluster     *cluster.Cluster
 	endsOnFence bool
+	secrecy     *secrecy
 }
 
 func (s localServer) Close(ctx context.Context) error {
 	err := s.FileServer.Close(ctx)
 	s.cluster.Close()
 	return err
+}
+
+func (s localServer) SaveUnsent() away.Unsent {
+	left := s.FileServer.SaveUnsent()
+	s.secrecy.hide(&left.Saved, &left.Lost)
+	return left
 }
 
 func (s localServer) connected() bool { return s.LeaseLeft() > 0 }

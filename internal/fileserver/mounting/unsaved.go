@@ -29,9 +29,11 @@ const (
 )
 
 func (s localServer) unsaved() away.Unsaved {
-	return away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending(),
+	u := away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending(),
 		InContact: s.Clerk().ForFileServer().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true,
 		EndsOnFence: s.endsOnFence}
+	s.secrecy.hide(&u.Dirty, &u.Rescue.Waiting)
+	return u
 }
 
 func (thinClient) unsaved() away.Unsaved { return away.Unsaved{} }
@@ -117,14 +119,18 @@ func ListFiles(files away.Files) string {
 	for _, path := range files.First {
 		quoted = append(quoted, `"`+escape.Name(path)+`"`)
 	}
+	count := fmt.Sprintf("%d files", files.Count)
+	if files.Count == 1 {
+		count = "1 file"
+	}
+	if len(quoted) == 0 {
+		return count
+	}
 	list := strings.Join(quoted, ", ")
 	if more := files.Count - len(files.First); more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
-	if files.Count == 1 {
-		return fmt.Sprintf("1 file (%s)", list)
-	}
-	return fmt.Sprintf("%d files (%s)", files.Count, list)
+	return fmt.Sprintf("%s (%s)", count, list)
 }
 
 // settle flushes the mount at dir, and lets a running rescue finish. Both together take at most wait, unless data is

@@ -8,6 +8,8 @@ type UnsentOptions struct {
 	LoadFrom []string
 	// Cluster returns the cluster's id, once a session is open.
 	Cluster func() string
+	// Encrypts, if set, reports whether the files are saved under a key that only the store has.
+	Encrypts func() bool
 }
 
 // CopyState describes the provisional copy, which keeps a running mount's unsent files on the local disk.

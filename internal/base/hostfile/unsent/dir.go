@@ -57,17 +57,18 @@ func List(dirs []string) (list []Entry) {
 type Bundle struct {
 	Entry
 	*Reader
-	file *os.File
+	file   *os.File
+	secret []byte
 }
 
 // Open reads the header of a bundle. It refuses one that another user could have written, because a rescue believes the
-// owners in it.
-func (e Entry) Open() (*Bundle, error) {
+// owners in it. secret may be nil; see Reader.IsLocked.
+func (e Entry) Open(secret []byte) (*Bundle, error) {
 	f, err := os.OpenFile(e.Path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
-	b := &Bundle{Entry: e, file: f}
+	b := &Bundle{Entry: e, file: f, secret: secret}
 	if err := b.readHeader(); err != nil {
 		b.Close()
 		return nil, err
@@ -86,7 +87,7 @@ func (b *Bundle) readHeader() error {
 	if _, err := b.file.Seek(0, 0); err != nil {
 		return err
 	}
-	b.Reader, err = NewReader(b.file, info.Size())
+	b.Reader, err = NewReader(b.file, info.Size(), b.secret)
 	return err
 }
 

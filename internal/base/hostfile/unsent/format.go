@@ -8,6 +8,8 @@
 //
 // The first frame is a Header in JSON. So a bundle that is cut short still names the files that it lacks.
 //
+// Version 2 is encrypted. It has one more frame at the beginning, an envelope in JSON, and AES-CTR covers all after that.
+//
 // # Contract
 //
 // A bundle is written once, in place, so that a full disk or a power cut leaves its first frames. Its writer, and later
@@ -19,6 +21,9 @@ package unsent
 
 import (
 	"bufio"
+	"bytes"
+	"crypto/cipher"
+	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -30,6 +35,8 @@ import (
 const (
 	magic   = "dfsUNSNT"
 	version = 1
+
+	encryptedVersion = 2
 
 	lengthBytes, frameHeadBytes = 8, 12
 	bufferBytes                 = 256 << 10
@@ -55,10 +62,19 @@ type Writer struct {
 	err error
 }
 
-// NewWriter begins a bundle.
-func NewWriter(to io.Writer, h Header) *Writer {
+// NewWriter begins a bundle, which is encrypted unless secret is nil.
+func NewWriter(to io.Writer, h Header, secret []byte) *Writer {
 	w := &Writer{out: bufio.NewWriterSize(to, bufferBytes)}
-	w.write(le.AppendUint32([]byte(magic), version))
+	if secret == nil {
+		w.write(le.AppendUint32([]byte(magic), version))
+	} else {
+		e := envelope{Cluster: h.Cluster, Files: len(h.Paths), Salt: rand.Text()}
+		e.Check = e.check(secret)
+		w.write(le.AppendUint32([]byte(magic), encryptedVersion))
+		w.JSON(e)
+		_ = w.Flush() // w keeps the error
+		w.out.Reset(cipher.StreamWriter{S: e.stream(secret), W: to})
+	}
 	w.JSON(h)
 	return w
 }
@@ -106,12 +122,17 @@ func (w *Writer) Flush() error {
 // Reader reads frames. After a frame with a wrong checksum it goes on with the next one.
 type Reader struct {
 	Header
-	in   *bufio.Reader
+	// IsLocked says that the bundle needs another secret. The Header then has only the cluster.
+	IsLocked bool
+	// Files counts the files of an encrypted bundle, even of a locked one.
+	Files int
+
+	in   io.Reader
 	left uint64
 }
 
 // NewReader reads the header of a bundle of size bytes. KindForeign, KindTooNew, KindCorrupt.
-func NewReader(from io.Reader, size int64) (*Reader, error) {
+func NewReader(from io.Reader, size int64, secret []byte) (*Reader, error) {
 	r := &Reader{in: bufio.NewReader(from), left: uint64(size)}
 	head, err := r.read(uint64(len(magic)) + 4)
 	switch {
@@ -119,10 +140,27 @@ func NewReader(from io.Reader, size int64) (*Reader, error) {
 		return nil, err
 	case string(head[:len(magic)]) != magic:
 		return nil, errors.New(errors.KindForeign, "it is not a bundle of unsent files")
+	case le.Uint32(head[len(magic):]) == encryptedVersion:
+		return r, r.decrypt(secret)
 	case le.Uint32(head[len(magic):]) != version:
 		return nil, errors.New(errors.KindTooNew, "a newer dfs has written it")
 	}
 	return r, r.JSON(&r.Header)
+}
+
+func (r *Reader) decrypt(secret []byte) error {
+	var e envelope
+	if err := r.JSON(&e); err != nil {
+		return err
+	}
+	r.Cluster = e.Cluster
+	r.Files = e.Files
+	r.IsLocked = !bytes.Equal(e.Check, e.check(secret))
+	if r.IsLocked {
+		return nil
+	}
+	r.in = cipher.StreamReader{S: e.stream(secret), R: r.in}
+	return r.JSON(&r.Header)
 }
 
 func (r *Reader) read(length uint64) ([]byte, error) {
