@@ -15,7 +15,7 @@ import (
 )
 
 func (f *shareFarm) serve(protocol string, flags ...string) (addr string, pid int, err error) {
-	args := []string{"serve", protocol, "--listen", "ADDRESS", "--config", f.configOf("desk")}
+	args := []string{"serve", protocol, "/", "--as-root", "--listen", "ADDRESS", "--config", f.configOf("desk")}
 	return f.listen(protocol, f.c.dfs, append(args, flags...)...)
 }
 

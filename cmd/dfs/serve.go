@@ -39,6 +39,7 @@ func newServeCommand() *cobra.Command {
 type share struct {
 	listen             string
 	readOnly, insecure bool
+	asRoot             bool
 	allow              fileconn.Privileges
 	wait               time.Duration
 	withAccounts       bool
@@ -57,7 +58,7 @@ type share struct {
 // command makes a subcommand. check runs before anything is opened, and run serves until its context ends.
 func (s *share) command(name, short, example string, check func() error, run func(context.Context) error) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: name + " [PATH]", Short: short, Example: "  dfs serve " + name + " " + example, Args: rangeArgs(0, 1),
+		Use: name + " PATH", Short: short, Example: "  dfs serve " + name + " " + example, Args: rangeArgs(0, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := s.parse(args); err != nil {
 				return usage(c, err)
@@ -69,6 +70,7 @@ func (s *share) command(name, short, example string, check func() error, run fun
 	s.addClusterFlags(flags)
 	flags.StringVar(&s.listen, "listen", "", "the `ADDRESS` to listen on: HOST:PORT, :PORT or unix:PATH (required)")
 	flags.BoolVar(&s.readOnly, "read-only", false, "refuse all changes")
+	flags.BoolVar(&s.asRoot, "as-root", false, "let everybody who logs in act as root, whom no permission stops")
 	flags.BoolVar(&s.allow.SetID, "allow-suid", false, "let users make set-user-id and set-group-id programs")
 	flags.BoolVar(&s.allow.Devices, "allow-dev", false, "let users make device nodes, and change who may use them")
 	return cmd
@@ -90,6 +92,10 @@ func (s *share) start(c *cobra.Command, check func() error, run func(context.Con
 	if s.target, _, err = takeTarget(c, nil, 0); err != nil {
 		return err
 	}
+	if err := s.checkReach(); err != nil {
+		return usageError{err}
+	}
+	s.dir = path.Clean("/" + s.dir)
 	return s.open(c.Context(), run)
 }
 
@@ -108,7 +114,6 @@ func (s *share) parse(args []string) (err error) {
 			return err
 		}
 	}
-	s.dir = path.Clean("/" + s.dir)
 	s.listen, err = parseListen("--listen", s.listen)
 	return err
 }

@@ -14,6 +14,25 @@ import (
 	"dfs/posixclient"
 )
 
+// checkReach refuses a share that would give all files, or root's rights, to guests without being asked to.
+func (s *share) checkReach() error {
+	id, isClient := s.clientIdentity()
+	uid := uint32(os.Geteuid())
+	if isClient {
+		uid = id.UID
+	}
+	switch {
+	case s.withAccounts:
+		return nil
+	case s.dir == "" && id.Subtree == "":
+		return stderrors.New("name the directory to share, such as /photos; write / to share all files")
+	case uid == 0 && !s.asRoot:
+		return stderrors.New("everybody who logs in would act as root, and could read and delete private files: " +
+			"give the share a user with dfs token create --role client --uid UID and dfs login, or add --as-root")
+	}
+	return nil
+}
+
 // enterRoot confines the share to its directory.
 func (s *share) enterRoot(client *posixclient.Client) (err error) {
 	s.files, err = client.WithRoot(s.dir)

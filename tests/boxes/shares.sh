@@ -30,9 +30,11 @@ run_shares_by_hand() {
 	type_line docs/guides/other-servers.md 'htpasswd -cB' box1
 	stands_for=()
 	on box1 'dfs mkdir /vm && openssl req -x509 -noenc -subj /CN=box -keyout key.pem -out cert.pem 2>/dev/null'
+	stands_for=([--listen]='--as-root --listen')
 	start_line docs/guides/other-servers.md 'dfs serve sftp' box1 sftp
 	start_line docs/guides/other-servers.md 'dfs serve webdav --listen :8443' box1 webdav
 	start_line docs/guides/other-servers.md 'dfs serve 9p' box1 9p
+	stands_for=()
 	eventually type_line docs/guides/other-servers.md 'sftp -P' desk 'get by-sftp'
 	on box1 'cat cert.pem' | on desk 'cat >cert.pem'
 	eventually on desk "curl --fail --cacert cert.pem --user me:$password --upload-file by-sftp https://box:8443/by-webdav"
@@ -46,7 +48,9 @@ run_share_behind_nginx() {
 	local location curl="curl --fail --silent --show-error --user me:$password"
 	location=$(command_lines docs/guides/other-servers.md 'Behind nginx' | sed -n '/^location/,/^}/p' | tee -a "$out/run/covered")
 	on box1 'cat >/etc/nginx/sites-available/default && systemctl start nginx' <<<"server { listen 80; $location }"
+	stands_for=([--listen]='--as-root --listen')
 	start_line docs/guides/other-servers.md '--trusted-proxy' box1 proxied
+	stands_for=()
 	eventually on desk "$curl --upload-file large http://box/dav/new"
 	on desk "$curl --request MOVE --header 'Destination: http://box/dav/moved' http://box/dav/new"
 	on desk 'cmp large /mnt/dfs/photos/moved'

@@ -42,7 +42,7 @@ func (s *site) connectClients() *clients {
 	users := filepath.Join(s.t.TempDir(), "users")
 	hash := expect.Value(bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost))
 	expect.WriteFile(s.t, users, "anna:"+string(hash)+"\n")
-	c.share = s.Serve(s.t, "webdav", "--htpasswd", users, "--cluster", s.Addresses())
+	c.share = s.Serve(s.t, "webdav", "/", "--as-root", "--htpasswd", users, "--cluster", s.Addresses())
 	library := expect.Value(posixclient.Dial(s.t.Context(), strings.Split(s.Addresses(), ","), posixclient.Options{}))
 	s.t.Cleanup(func() { _ = library.Close() })
 	for i, m := range c.mounts {

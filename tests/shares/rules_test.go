@@ -73,7 +73,7 @@ func (s *site) testRenamedRoot(t *testing.T) {
 	for _, config := range []string{s.config, s.Config} {
 		byProtocol := map[string]*share{}
 		for _, protocol := range []string{"sftp", "webdav", "9p"} {
-			byProtocol[protocol] = s.serve(t, protocol, "/photos", "--config", config)
+			byProtocol[protocol] = s.serve(t, protocol, "/photos", "--as-root", "--config", config)
 		}
 		shares = append(shares, byProtocol)
 	}
@@ -169,7 +169,7 @@ func (s *site) testMovedOut(t *testing.T) {
 func (s *site) testPrivileges(t *testing.T) {
 	mkdir(t, s.mount.Path("root"))
 	serve := func(protocol string, flags ...string) *share {
-		return s.serve(t, protocol, "/root", append(flags, "--config", s.Config)...)
+		return s.serve(t, protocol, "/root", append(flags, "--as-root", "--config", s.Config)...)
 	}
 	sftp := serve("sftp")
 	webdav := serve("webdav")

@@ -15,7 +15,7 @@ func (s *site) testPathsAsOpenSSH(t *testing.T) {
 	local := t.TempDir()
 	mkdir(t, s.mount.Path("paths"))
 	mkdir(t, s.mount.Path("paths/top"))
-	sh := s.serve(t, "sftp", "/paths", "--config", s.Config)
+	sh := s.serve(t, "sftp", "/paths", "--as-root", "--config", s.Config)
 	for _, dir := range []string{local, sh.path("top")} {
 		run(t, "sh", "-ec", `cd "$0"; mkdir -p a/b a/empty empty; ln -s a/b link; ln -s loop loop; ln -s gone broken
 			for f in x y z a/x a/y a/z; do echo $f >$f; done`, dir)
