@@ -53,6 +53,7 @@ kept for the next start.`,
 	c.Flags().BoolVar(&inBackground, "background", false, "return once the mount is ready, and keep running in the background")
 	c.Flags().BoolVar(&opt.Pool, "pool", false, "give each node a pool disk, and enable the pool with 2 copies")
 	c.Flags().BoolVar(&opt.Shares, "shares", false, "serve a demo account to browsers and over SFTP, on loopback")
+	c.Flags().BoolVar(&opt.Insecure, "insecure-listen", false, "let every user of this machine connect to the nodes, with all access")
 	c.Flags().IntVar(&opt.Nodes, "nodes", 3, "number of nodes (at the first start)")
 	c.Flags().StringVar(&opt.LogLevel, "log-level", "info", "what the processes log: debug, info, warn or error")
 	c.Flags().StringArrayVar(&opt.MountArgs, "mount-option", nil, "flag for the mount, such as --mount-option=--cache=512MiB (repeatable)")
@@ -99,6 +100,9 @@ func runDev(ctx context.Context, opt devcluster.Options, inBackground bool) (err
 		}
 		if opt.Shares {
 			args = append(args, "--shares")
+		}
+		if opt.Insecure {
+			args = append(args, "--insecure-listen")
 		}
 		for _, a := range opt.MountArgs {
 			args = append(args, "--mount-option="+a)

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
 	"dfs/internal/fileserver/mounting"
 	"dfs/internal/observe/metrics"
@@ -26,16 +25,15 @@ func addHTTPFlag(flags *pflag.FlagSet, addr *string, content string) {
 	flags.Var(value, "http", "serve "+content+" on this host:port; beyond loopback only with TLS (default: off)")
 }
 
-// listenHTTP opens the port of --http. It returns nil if addr is empty. names are further names of this machine.
-func listenHTTP(addr string, creds *pki.Credentials, log *slog.Logger, names ...string) (*web.Server, error) {
-	if addr == "" {
+// listenHTTP opens the port of --http. It returns nil if the address is empty.
+func listenHTTP(opt web.Options) (_ *web.Server, err error) {
+	if opt.Addr == "" {
 		return nil, nil
 	}
-	addr, err := web.CheckAddress(addr, creds != nil)
-	if err != nil {
+	if opt.Addr, err = web.CheckAddress(opt.Addr, opt.Credentials != nil); err != nil {
 		return nil, usageError{err}
 	}
-	return web.Listen(web.Options{Addr: addr, Credentials: creds, Names: names, Log: log})
+	return web.Listen(opt)
 }
 
 // startHTTP adds the routes of the metrics to server, and starts it.

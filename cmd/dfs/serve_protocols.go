@@ -5,6 +5,7 @@ import (
 	"context"
 	stderrors "errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 
@@ -12,6 +13,7 @@ import (
 
 	"dfs/fs/filerpc"
 	"dfs/internal/fileserver/mounting"
+	"dfs/internal/net/localuser"
 	"dfs/internal/ops/household"
 	"dfs/internal/serve/p9d"
 	"dfs/internal/serve/sftpd"
@@ -92,9 +94,13 @@ func newServe9PCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return (&p9d.Server{Files: tree, Caller: caller, ReadOnly: s.readOnly}).Serve(ctx, s.ready())
+		listener := s.ready()
+		if !s.insecure && listener.Addr().Network() == "tcp" { // a Unix socket has its mode
+			listener = localuser.Guard(listener, s.log, func(net.Conn) {})
+		}
+		return (&p9d.Server{Files: tree, Caller: caller, ReadOnly: s.readOnly}).Serve(ctx, listener)
 	}
 	cmd := s.command("9p", "share a directory with virtual machines and containers", "--listen unix:/run/dfs.sock /vm", check, run)
-	cmd.Flags().BoolVar(&s.insecure, "insecure-listen", false, "listen beyond loopback, where anyone who connects has access")
+	cmd.Flags().BoolVar(&s.insecure, "insecure-listen", false, "admit other users, and allow --listen beyond loopback: anyone who connects has access")
 	return cmd
 }

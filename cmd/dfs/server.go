@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"os"
 	"time"
 
@@ -17,6 +19,8 @@ import (
 	"dfs/internal/cli/devcluster"
 	"dfs/internal/cli/gcpace"
 	"dfs/internal/client/config"
+	"dfs/internal/net/localuser"
+	"dfs/internal/net/mux"
 	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/node/shutdown"
@@ -104,7 +108,7 @@ func (f *serverFlags) register(c *cobra.Command) {
 		"how long the leader may be silent before an election; raise it on every node if disks or network are slow")
 	addAvoidLeadingFlag(c, &f.avoidLeading)
 	c.Flags().StringVar(&f.allowIDs, "allow-ids", "", "user and group ids that thin clients may claim: all, or a list such as 0,1000-2000 (default: none, they act as nobody)")
-	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow --listen on an address beyond loopback: traffic is neither encrypted nor authenticated")
+	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "open a plain node to other users, and allow --listen beyond loopback: anyone who connects has all access")
 	addDebugFlag(c, &f.debug)
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	c.Flags().StringVar(&f.logFormat, "log-format", "text", "text or json")
@@ -126,11 +130,12 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	if err := checkDataMounted(opt.Data); err != nil {
 		return err
 	}
+	isPrivate := configured == nil && !f.insecure
 	if configured != nil {
 		if err := setup.Configure(&opt, configured); err != nil {
 			return err
 		}
-	} else if !f.insecure && !parse.IsLoopback(parse.Host(opt.Listen)) {
+	} else if isPrivate && !parse.IsLoopback(parse.Host(opt.Listen)) {
 		return usageError{fmt.Errorf("--listen %s is not localhost or a loopback IP address: traffic is not encrypted or "+
 			"authenticated, so listening there needs --insecure-listen, on a network you trust; dfs init makes a cluster with TLS", opt.Listen)}
 	}
@@ -138,12 +143,16 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	if err := checkReachable(ctx, opt, log); err != nil {
 		return usageError{err}
 	}
+	if isPrivate {
+		opt.Host.Listen = listenPrivately(log)
+	}
 	opt.Logger = log
 	opt.Machine = shutdown.NewMachine(systemd.NodeMachineShutsDown)
 	if err := serveDebug(f.debug); err != nil {
 		return err
 	}
-	server, err := listenHTTP(f.http, opt.Credentials, log, opt.Listen, opt.Advertise)
+	server, err := listenHTTP(web.Options{Addr: f.http, Credentials: opt.Credentials, Names: []string{opt.Listen, opt.Advertise},
+		IsPrivate: isPrivate, Log: log})
 	if err != nil {
 		return err
 	}
@@ -153,6 +162,17 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	gcpace.ForNode()
 	opt.StartStandby = standby.InChild("dfs", standbyCommand, f.logLevel, f.logFormat)
 	return serveNode(ctx, opt, configured, server)
+}
+
+// listenPrivately opens a plain node's port for its own user only.
+func listenPrivately(log *slog.Logger) func(string) (net.Listener, error) {
+	return func(addr string) (net.Listener, error) {
+		l, err := transport.Listen(addr)
+		if err != nil {
+			return nil, err
+		}
+		return localuser.Guard(l, log, func(conn net.Conn) { mux.RefuseCalls(conn, localuser.Refusal) }), nil
+	}
 }
 
 // serveNode runs a node until ctx ends or the node fails. server is nil without --http.

@@ -21,7 +21,7 @@ type copying struct {
 }
 
 func newCopying(t *testing.T) *copying {
-	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all"}})
+	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--allow-ids", "all", "--insecure-listen"}})
 	return &copying{t, c, c.Mount().Dir, t.TempDir()}
 }
 

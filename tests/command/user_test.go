@@ -75,7 +75,7 @@ func (r *room) as(uid int, env, script string) result {
 func TestMountAsUser(t *testing.T) {
 	machine.Need(t, machine.UserMounts)
 	const uid, other = 65534, 12345
-	c := harness.Start(t, harness.Options{Nodes: 1})
+	c := harness.Start(t, harness.Options{Nodes: 1, Args: []string{"--insecure-listen"}})
 	r := newRoom(t)
 	mnt, dead := filepath.Join(r.dir, "mnt"), filepath.Join(r.dir, "of-root")
 	for _, d := range []string{mnt, dead, r.dir + "/home", r.dir + "/no-programs"} {

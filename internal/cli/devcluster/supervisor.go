@@ -21,6 +21,7 @@ type Options struct {
 	Nodes     int    // counts only at the first start
 	Pool      bool   // a cluster keeps its pool at later starts
 	Shares    bool   // run dfs serve accounts, with DemoAccount
+	Insecure  bool   // the nodes admit every user of the machine
 	LogLevel  string
 	MountArgs []string  // further flags of dfs mount
 	Out       io.Writer // receives notes on what is waited for and what has ended
@@ -173,7 +174,10 @@ func (s *Supervisor) start(state *State, children *children) (err error) {
 			return err
 		}
 		args := []string{"server", "--id", n.ID, "--listen", n.Address, "--data", n.Data, "--http", n.HTTP,
-			"--bootstrap", state.bootstrap(), "--log-level", s.opt.LogLevel, "--allow-ids", "all"} // they listen on loopback
+			"--bootstrap", state.bootstrap(), "--log-level", s.opt.LogLevel, "--allow-ids", "all"}
+		if s.opt.Insecure {
+			args = append(args, "--insecure-listen")
+		}
 		if n.PID, err = children.start(n.Log, append(args, disk...)...); err != nil {
 			return err
 		}

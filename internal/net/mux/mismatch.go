@@ -15,7 +15,7 @@ import (
 // This file replies to a peer that uses TLS while this node does not, and the reverse.
 
 // needsTLS is sent as a grpc-message, so it has only printable ASCII and no percent sign.
-const needsTLS = "this node accepts only TLS, and the connection is plain: enrol with \"dfs login TOKEN\", " +
+const needsTLS = "this node accepts only TLS, and the connection is plain: enrol with \"dfs login\", " +
 	"or name the cluster's configuration with --config DIR"
 
 func errNeedsTLS(addr string) error {
@@ -40,7 +40,12 @@ func refuseTLS(conn net.Conn, first []byte) {
 
 // RefusePlain tells a plain peer that this node accepts only TLS, in the peer's own protocol. The caller bounds what
 // is read from conn, in bytes and in time, and closes it.
-func RefusePlain(conn net.Conn) {
+func RefusePlain(conn net.Conn) { refuse(conn, needsTLS, encodeAnswer(reasonTLSOnly)) }
+
+// RefuseCalls is RefusePlain with another message, which only a gRPC client gets.
+func RefuseCalls(conn net.Conn, message string) { refuse(conn, message, nil) }
+
+func refuse(conn net.Conn, message string, toNode []byte) {
 	var magic [4]byte
 	if _, err := io.ReadFull(conn, magic[:]); err != nil {
 		return
@@ -51,19 +56,19 @@ func RefusePlain(conn net.Conn) {
 	}
 	switch {
 	case magic == helloMagic && skip(helloSize), magic == probeMagic && skip(len(probeMagic)+1):
-		_, _ = conn.Write(encodeAnswer(reasonTLSOnly)) // the connection ends either way
+		_, _ = conn.Write(toNode) // the connection ends either way
 	case bytes.HasPrefix(http2Preface, magic[:]) && skip(len(http2.ClientPreface)):
-		_ = refuseCalls(conn) // it ends only with an error of the connection
+		_ = failCalls(conn, message) // it ends only with an error of the connection
 	}
 }
 
-// refuseCalls fails every gRPC call on conn as unauthenticated. It decodes no request, so a stranger never reaches
+// failCalls fails every gRPC call on conn as unauthenticated. It decodes no request, so a stranger never reaches
 // a gRPC server.
-func refuseCalls(conn net.Conn) error {
+func failCalls(conn net.Conn, message string) error {
 	var status bytes.Buffer
 	encoder := hpack.NewEncoder(&status)
 	for _, field := range [][2]string{
-		{":status", "200"}, {"content-type", "application/grpc"}, {"grpc-status", "16"}, {"grpc-message", needsTLS},
+		{":status", "200"}, {"content-type", "application/grpc"}, {"grpc-status", "16"}, {"grpc-message", message},
 	} {
 		// A sensitive field is never indexed, so the same bytes serve every call.
 		if err := encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1], Sensitive: true}); err != nil {

@@ -9,8 +9,10 @@
 package web
 
 import (
+	"bufio"
 	"context"
 	"crypto/x509"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -21,6 +23,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
+	"dfs/internal/net/localuser"
 )
 
 // The limits of a server.
@@ -40,6 +43,7 @@ type Options struct {
 	Addr        string           // host:port to listen on
 	Credentials *pki.Credentials // nil on a plain cluster
 	Names       []string         // host names that a TLS request may use, beside the machine's and Addr's
+	IsPrivate   bool             // other users of the machine are refused; see localuser.Guard
 	Log         *slog.Logger
 }
 
@@ -78,7 +82,16 @@ func Listen(opt Options) (*Server, error) {
 	if err != nil {
 		return nil, errors.New(errors.KindOf(err), "--http %s: %w", opt.Addr, err)
 	}
+	if opt.IsPrivate {
+		listener = localuser.Guard(listener, opt.Log, refuseUser)
+	}
 	return &Server{opt: opt, listener: listener, routes: http.NewServeMux(), http: newHTTPServer(opt.Log)}, nil
+}
+
+func refuseUser(conn net.Conn) {
+	if _, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, HeaderBytesMax))); err == nil {
+		_, _ = io.WriteString(conn, "HTTP/1.0 403 Forbidden\r\n\r\n"+localuser.Refusal+"\n") // the connection ends either way
+	}
 }
 
 func newHTTPServer(log *slog.Logger) *http.Server {
