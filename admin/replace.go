@@ -153,7 +153,7 @@ func checkRemoval(s *Status, id string) error {
 	}
 	comeback := "for a new disk in the same machine, see: dfs node replace --help"
 	if s.commands.TLS {
-		comeback = "a machine that was reinstalled or has a new disk comes back with dfs join --replace TOKEN"
+		comeback = "a machine that was reinstalled or has a new disk comes back with: dfs join --replace -"
 	}
 	return refused(errors.KindInvalid, fmt.Sprintf("removing node %s would leave %d of the 3 voters that it takes to survive a failure", id, remaining),
 		"add a node first, or use --force; "+comeback)

@@ -103,7 +103,7 @@ func (f *farm) command(name string, args ...string) ([]byte, error) {
 }
 
 var (
-	joinLine  = regexp.MustCompile(`dfs join (\S+)`)
+	tokenForm = regexp.MustCompile(`dfs1\w+`)
 	voterLine = regexp.MustCompile(`"voter": *true`)
 )
 
@@ -112,17 +112,19 @@ func (f *farm) startTLSNodes() error {
 	if err := f.chooseAddresses(); err != nil {
 		return err
 	}
-	enrol := []string{"init"}
+	var tokens []string
 	for i, addr := range f.addrs {
+		enrol := []string{"init"}
+		if i > 0 {
+			enrol = []string{"join", tokens[i-1]}
+		}
 		id := fmt.Sprintf("n%d", i)
 		flags := []string{"--no-start", "--id", id, "--listen", addr}
 		out, err := f.command(id, slices.Concat(enrol, flags, f.enrolFlags[i])...)
 		if err != nil {
 			return err
 		}
-		if match := joinLine.FindSubmatch(out); match != nil {
-			enrol = []string{"join", string(match[1])}
-		}
+		tokens = append(tokens, tokenForm.FindAllString(string(out), -1)...)
 		if err := f.startNode(id, "--config", f.configOf(id)); err != nil {
 			return err
 		}

@@ -194,10 +194,10 @@ Set up again what was only on the old system disk:
   dfs.yaml        settings of your own, such as http
   shares          dfs share enable; the accounts are kept
   backup jobs     dfs backup job add, for ` + jobs + `
-  other machines  dfs login --force TOKEN (from dfs token create --role mount), and mount again
+  other machines  dfs login --force (with a token from dfs token create --role mount), and mount again
 `
 	if slices.ContainsFunc(a.LostKeys, func(e roster.Entry) bool { return e.Role == pki.RoleStorage }) {
-		text += "  storage nodes   stop each, and run dfs join --force --id ID --data DIR TOKEN (role storage)\n"
+		text += "  storage nodes   stop each, and run dfs join --force --id ID --data DIR (with a token of the role storage)\n"
 	}
 	if len(a.LostKeys) > 0 {
 		text += "The certificate authority is new, so these have lost their access:\n"

@@ -73,7 +73,7 @@ func runConsoleProxy(c *cobra.Command, listen, node string) error {
 		return usage(c, fmt.Errorf("%q is not the --http address of a node, such as 10.0.0.1:7480: leave it out", node))
 	}
 	if !hasConfig(c) {
-		return usageError{errors.New("this machine has no credentials: run dfs login TOKEN; " +
+		return usageError{errors.New("this machine has no credentials: run dfs login; " +
 			"for a plain cluster, run dfs console -c CLUSTER")}
 	}
 	target, err := config.Resolve(configDir(c), nil)

@@ -151,7 +151,7 @@ func resemblesAddress(arg string) bool {
 // clusterAddrs parses a list of node addresses from the command line.
 func clusterAddrs(text string) ([]string, error) {
 	if text == "" {
-		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s, or run dfs login TOKEN", clusterVariable)}
+		return nil, usageError{fmt.Errorf("no cluster given: use --cluster host:port,… or set %s, or run dfs login", clusterVariable)}
 	}
 	addrs, err := parse.Addresses(text)
 	if err != nil {

@@ -19,7 +19,7 @@ undoes a deletion. It grows to several boxes, and any number of machines can
 mount it. What one mount writes, every other mount reads at once.
 
   Set up this box:               sudo dfs setup
-  Add a box or a desktop:        sudo dfs setup TOKEN
+  Add a box or a desktop:        sudo dfs setup -
   Get files or a box back:       dfs help recover
   Try it, without spare disks:   dfs dev ./mnt`
 

@@ -50,6 +50,7 @@ func main() {
 		runStandby(os.Args[2], os.Args[3], os.Args[4])
 		return
 	}
+	hideSecretArguments()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if c, err := commandFor(filepath.Base(os.Args[0])).ExecuteContextC(ctx); err != nil {

@@ -146,7 +146,7 @@ func TestRestoreOfASnapshotNamesTheCommandsForFiles(t *testing.T) {
 }
 
 func TestALoneBoxGetsANextStepThatWorks(t *testing.T) {
-	expect.Match(t, `(?s)One box is enough.*\n  dfs status\n.*\n  dfs join `, withConfiguration(t))
+	expect.Match(t, `(?s)One box is enough.*\n  dfs status\n.*\n  dfs join\n`, withConfiguration(t))
 	expect.Contains(t, loneBoxText(newRoot(), config.SystemDir), "\n  dfs setup\n")
 
 	withoutCluster(t)

@@ -134,7 +134,7 @@ Node %s is the one member of the new cluster %s.
   1. start it as before; what the mounts of before had open is free when their lease is over (10 s);
      if its configuration is lost, dfs node adopt --data DIR starts it
   2. dfs fsck; mount again (the mounts of before belong to the old cluster)
-  3. add two nodes, with empty data directories: dfs join TOKEN (from dfs token create --role node);
+  3. add two nodes, with empty data directories: dfs join (with a token from dfs token create --role node);
      in a plain cluster, dfs server --id NEW --join …, then dfs node add NEW HOST:PORT;
      on a former member, first move its configuration (/etc/dfs) aside too, because its keys are revoked
 With a pool, restart each storage node, and give the new nodes the surviving pool disks (--disk DIR) before

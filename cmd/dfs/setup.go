@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -98,13 +97,13 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 				opt.ShowRecoveryKey = func(key string) error { return showRecoveryKey(c, key) }
 			}
 			warning := usedDisksWarning(opt.Disks)
-			node, line, err := setup.Init(c.Context(), opt)
+			node, tokens, err := setup.Init(c.Context(), opt)
 			if err != nil {
 				return err
 			}
-			next := "For more nodes, make a token: dfs token create --role node --uses 2\n"
-			if line != "" {
-				next = joinText(line, node, opt)
+			next := "For more nodes, make a token for each: dfs token create --role node\n"
+			if len(tokens) > 0 {
+				next = joinText(tokens, node, opt)
 			}
 			if encrypt {
 				next = loneMemberNote + next
@@ -130,15 +129,16 @@ func loneBoxText(c *cobra.Command, dir string) string {
 }
 
 // joinText has the line for the next two nodes. It repeats --data, but not --disk, because machines differ in their disks.
-func joinText(firstToken string, first *setup.Node, opt setup.NodeOptions) string {
-	line := "dfs join " + firstToken
+func joinText(tokens []string, first *setup.Node, opt setup.NodeOptions) string {
+	line := "dfs join"
 	place := "To choose that directory, add --data DIR to this line."
 	if opt.Data != "" {
 		line += " --data " + escape.ShellWord(first.Data)
 		place = "Change --data in this line where a machine needs another directory."
 	}
 	return "Each node's data directory holds all names and small files, and large files too until you enable the pool.\n" +
-		place + "\nTo grow to three boxes, run this on each of the other two within an hour:\n\n  " + line + "\n\n"
+		place + "\nTo grow to three boxes, run this on each of the other two within an hour:\n\n  " + line + "\n\n" +
+		"It asks for a token. Each of these admits one box:\n\n  " + strings.Join(tokens, "\n\n  ") + "\n\n"
 }
 
 func runInstall(c *cobra.Command, from string, opt setup.NodeOptions) error {
@@ -160,7 +160,7 @@ func newJoinCommand() *cobra.Command {
 	var opt setup.NodeOptions
 	var force bool
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "add this machine to a cluster as a node",
+		Use: "join [TOKEN]", Short: "add this machine to a cluster as a node",
 		Long: `Enrol this machine with a token from dfs init or dfs token create --role node, write its configuration, and start
 the service. The node copies the data and then votes. If this command is interrupted, repeat it.
 
@@ -170,9 +170,9 @@ With --replace, the node takes the place of the lost member that has its id or i
 needs a token for that. A machine that has a new data disk and its old configuration needs none. The node takes back
 the pool disks that are mounted at their old paths. For a cluster's only member, see dfs node adopt.
 
-With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
-		Example: "  dfs join TOKEN\n  dfs join --data /srv/dfs TOKEN\n  dfs join --disk /srv/disk1 TOKEN\n  dfs join --replace TOKEN\n" +
-			"  ssh box1 dfs token create --role node | dfs join -",
+The token is asked for, or read from standard input. Other users of the machine may see one that is an argument.`,
+		Example: "  dfs join\n  dfs join --data /srv/dfs\n  dfs join --disk /srv/disk1\n  dfs join --replace\n" +
+			"  ssh box1 dfs token create --role node | dfs join",
 		RunE: func(c *cobra.Command, args []string) error {
 			node, err := join(c, args, opt, force)
 			if err != nil {
@@ -273,12 +273,12 @@ func newLoginCommand() *cobra.Command {
 	var name string
 	var force bool
 	c := &cobra.Command{
-		Use: "login TOKEN", Short: "let this machine use a cluster",
+		Use: "login [TOKEN]", Short: "let this machine use a cluster",
 		Long: `Trade a token from dfs token create for a certificate, and write the configuration. From then on, no command
 needs the cluster's addresses. The token's role decides what this machine may do.
 
-With - as TOKEN, the token is read from standard input, where other users of the machine cannot see it.`,
-		Example: "  dfs login TOKEN && mkdir -p /mnt/dfs && dfs mount /mnt/dfs\n  ssh box1 dfs token create --role mount | dfs login -",
+The token is asked for, or read from standard input. Other users of the machine may see one that is an argument.`,
+		Example: "  dfs login && mkdir -p /mnt/dfs && dfs mount /mnt/dfs\n  ssh box1 dfs token create --role mount | dfs login",
 		RunE: func(c *cobra.Command, args []string) error {
 			t, err := takeToken(c, args)
 			if err != nil {
@@ -334,36 +334,21 @@ nothing in the cluster. The output lists the remaining steps, which need a short
   1. copy each directory to its node, privately:  scp -rp %[2]s/%[3]s HOST:
   2. unmount everywhere, and stop every node
   3. on each node:                                dfs init --from %[3]s --data DATA
-  4. on each machine that mounts:                 dfs login TOKEN    (from dfs token create --role mount)
+  4. on each machine that mounts:                 dfs login    (with a token from dfs token create --role mount)
   5. once the cluster is healthy, delete %[2]s and its copies
-A storage node then enrols by itself: dfs join --id ID --data DATA TOKEN    (from dfs token create --role storage)
+A storage node then enrols by itself: dfs join --id ID --data DATA    (with a token from dfs token create --role storage)
 `, strings.Join(ids, ", "), escape.ShellWord(dir), ids[0])
 		return nil
 	})
 }
 
-// tokenBytesMax bounds what is read from standard input.
-const tokenBytesMax = 64 << 10
-
 // takeToken reads the token from the arguments, which a pasted space may have split, or from standard input.
-func takeToken(c *cobra.Command, args []string) (token.Token, error) {
+func takeToken(c *cobra.Command, args []string) (_ token.Token, err error) {
 	text := strings.Join(args, " ")
-	_, typed := terminalOf(c)
-	if text == "-" || text == "" && !typed {
-		in := bufio.NewReader(io.LimitReader(c.InOrStdin(), tokenBytesMax))
-		var read []byte
-		err := untilStopped(c.Context(), func() (err error) {
-			if !typed {
-				read, err = io.ReadAll(in)
-			} else if _, err = fmt.Fprint(c.ErrOrStderr(), "token: "); err == nil {
-				read, err = in.ReadBytes('\n')
-			}
-			return err
-		})
-		if err != nil && err != io.EOF {
+	if text == "-" || text == "" {
+		if text, err = readPasted(c, "Paste the token: "); err != nil {
 			return token.Token{}, err
 		}
-		text = string(read)
 	}
 	if strings.TrimSpace(text) == "" {
 		return token.Token{}, usage(c, fmt.Errorf("no token given: dfs token create prints one on a node"))

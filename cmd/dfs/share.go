@@ -39,7 +39,7 @@ func newShareEnableCommand() *cobra.Command {
 The output has the addresses, and the fingerprints by which people recognise the share.
 
 Run this as root on a node, or with an admin login. Any other machine needs a TOKEN from dfs token create --role share.
-With - as TOKEN, the token is read from standard input.
+Give - as TOKEN to be asked for it, because other users of the machine may see an argument.
 
 The command may be repeated. It applies the flags that are given, keeps the other settings and the keys, and replaces a
 login that was revoked or has expired. An empty value undoes --tls-cert, --prefix or --trusted-proxy.

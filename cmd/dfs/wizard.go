@@ -22,16 +22,16 @@ has the node, parity across the disks, scheduled snapshots and a mount at boot.
 Setup also asks about encryption, backups and messages. It never formats,
 partitions or deletes.
 
-With a TOKEN from dfs token create, this machine becomes a further box (role
-node) or a desktop that mounts (role mount). With -, the token is read from
-standard input.
+With a token from dfs token create, this machine becomes a further box (role
+node) or a desktop that mounts (role mount). Give - to be asked for the token,
+because other users of the machine may see an argument.
 
 On a machine that runs dfs already, setup proposes only what is missing. So
 repeat it after an interruption, after dfs node adopt, or with a new disk.
 
 Each answer has a flag. With --yes, setup asks nothing, and takes only the disks
 that the flags name.`,
-		Example: "  sudo dfs setup\n  sudo dfs setup TOKEN\n  sudo dfs setup --dry-run\n" +
+		Example: "  sudo dfs setup\n  sudo dfs setup -\n  sudo dfs setup --dry-run\n" +
 			"  sudo dfs setup --yes --data /srv/dfs --disk /srv/disk1 --disk /srv/disk2",
 	}
 	complete := addSetupFlags(c, &opt)

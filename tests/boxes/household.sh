@@ -158,7 +158,7 @@ upgrade_household() {
 household_on_desk() {
 	say "a box that is no node serves the same people"
 	type_line $household 'token create' box1
-	type_line $household 'enable TOKEN' desk
+	type_line $household '# asks for the token' desk
 	[ "$(curl_as anna https://desk:8443/anna/by-https | cksum)" = "$(on desk 'cksum <large')" ]
 	enter desk 'dfs share disable'
 	on box1 "$(grep -o 'dfs cert revoke .*' "$out/run/output")"

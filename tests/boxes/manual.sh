@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # Types the command lines of the manual, as the pages have them. The caller sets $out.
 
-# stands_for maps a placeholder to its value. TOKEN is the last token that a line has printed. A machine's name as a
-# placeholder also applies to prompts.
+# stands_for maps a placeholder to its value. A machine's name as a placeholder also applies to prompts.
 declare -A stands_for=()
+tokens=() # the unused ones of the last line that has printed any
+enrols='dfs (join|login|setup -( |$)|share enable -( |$))'
 password=open-sesame # the reply to every prompt for one
 
 # command_lines PAGE [HEADING] prints the commands of a page, or of one section without its subsections. Those are the
@@ -41,19 +42,28 @@ fill_in() {
 # enter MACHINE LINE [INPUT] runs a line, on the machine of its prompt if it has one. The output is kept for printed.
 # The prompt NAME$ is that of the owner, who has a terminal.
 enter() {
-	local machine=$1 line=$2 prompt='#' token
+	local machine=$1 line=$2 prompt='#' token='' printed_tokens
 	if [[ $line =~ ^([a-z0-9]+)([#$])\ (.*) ]]; then
 		machine=${stands_for[${BASH_REMATCH[1]}]:-${BASH_REMATCH[1]}}
 		prompt=${BASH_REMATCH[2]}
 		line=${BASH_REMATCH[3]}
 	fi
 	echo "$machine$prompt $line"
+	if [[ $line =~ $enrols ]]; then
+		token=${tokens[0]:-}
+		tokens=("${tokens[@]:1}")
+	fi
 	if [ "$prompt" = '$' ]; then
+		answers['Paste the token']=$token
 		as_owner "$machine" "$(fill_in "$line")" || return
 	else
-		on "$machine" "$(fill_in "$line")" <<<"${3:-$password$'\n'$password}" 2>&1 | tee "$out/run/output" || return
+		line=$(fill_in "$line")
+		[ -z "$token" ] || line=$(sed -E "s/(sudo )?dfs (join|login|setup|share enable)/echo $token | &/" <<<"$line")
+		on "$machine" "$line" <<<"${3:-$password$'\n'$password}" 2>&1 | tee "$out/run/output" || return
 	fi
-	if token=$(grep -oE -m 1 'dfs1[a-z0-9]{40,}' "$out/run/output"); then stands_for[TOKEN]=$token; fi
+	if [ -z "$token" ] && printed_tokens=$(grep -oE 'dfs1[a-z0-9]{40,}' "$out/run/output"); then
+		mapfile -t tokens <<<"$printed_tokens"
+	fi
 }
 
 printed() { grep -qE -- "$1" "$out/run/output"; }

@@ -55,8 +55,11 @@ start_docker_boxes() {
 	install_boxes
 	for name in box1:/srv/disk{1,2,3} box{2,3}:/srv/disk1; do disk_in_fstab "${name%:*}" "${name#*:}"; done
 	enter box1 'apt install ./dfs_*.deb && dfs init --data /srv/dfs --disk /srv/disk1 --disk /srv/disk2 --disk /srv/disk3'
-	enter box1 'dfs pool enable --parity 1 --across disks && mkdir /mnt/dfs && dfs token create --role node --uses 2'
-	for name in box2 box3; do enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs --disk /srv/disk1 TOKEN'; done
+	enter box1 'dfs pool enable --parity 1 --across disks && mkdir /mnt/dfs'
+	for name in box2 box3; do
+		enter box1 'dfs token create --role node'
+		enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs --disk /srv/disk1'
+	done
 	enter box1 'dfs pool set --across boxes'
 	mount_and_back_up
 	on box1 'dfs pool status --wait-idle --wait 2m'

@@ -49,14 +49,16 @@ join_boxes() {
 	local name
 	install_boxes
 	enter box1 'apt install ./dfs_*.deb && dfs init --data /srv/dfs'
-	enter box1 'dfs token create --role node --uses 2'
-	for name in box2 box3; do enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs TOKEN'; done
+	for name in box2 box3; do
+		enter box1 'dfs token create --role node'
+		enter $name 'apt install ./dfs_*.deb && dfs join --data /srv/dfs'
+	done
 }
 
 mount_and_back_up() {
 	on box1 'mount --mkdir -t tmpfs usb /media/usb'
 	enter box1 'dfs token create --role mount'
-	enter desk 'apt install ./dfs_*.deb && dfs login TOKEN && mkdir -p /mnt/dfs && dfs mount /mnt/dfs'
+	enter desk 'apt install ./dfs_*.deb && dfs login && mkdir -p /mnt/dfs && dfs mount /mnt/dfs'
 	enter desk 'echo hello >/mnt/dfs/notes'
 	enter box1 'dfs snapshot create monday'
 	enter desk 'rm /mnt/dfs/notes'

@@ -47,7 +47,7 @@ func TestAdviceToLogInAgainWorks(t *testing.T) {
 	want(t, "revoke", s.on("a", "cert", "revoke", "mount@desk"), 0, "")
 	follow("is revoked")
 	must(t, s.credentials("mount").Replace(s.issuedAt("mount", time.Now().AddDate(-2, 0, 0))))
-	if r := s.on("mount", "doctor"); !strings.Contains(r.out, "login --force") || strings.Contains(r.out, "login TOKEN") {
+	if r := s.on("mount", "doctor"); !strings.Contains(r.out, "login --force") || strings.Count(r.out, "dfs login") > strings.Count(r.out, "dfs login --force") {
 		t.Errorf("doctor: %+v", r)
 	}
 	follow("expired")

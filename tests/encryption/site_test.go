@@ -56,16 +56,16 @@ func (s *site) newBox(name string) *box {
 	return b
 }
 
-// found runs dfs init with initFlags, and the dfs join that it prints. Both also get flags.
+// found runs dfs init with initFlags, and dfs join with each token that it prints. All also get flags.
 func (s *site) found(initFlags, flags string) {
 	s.t.Helper()
 	out := s.a.run("dfs init "+initFlags+flags, "")
 	if strings.Contains(initFlags, "--encrypt") {
 		s.key = keyIn(s.t, out)
 	}
-	join := regexp.MustCompile(`dfs join dfs1\w+`).FindString(out)
-	s.b.run(join+flags, "node b votes")
-	s.c.run(join+flags, "node c votes")
+	tokens := tokenForm.FindAllString(out, -1)
+	s.b.run(typed(tokens[0])+"dfs join"+flags, "node b votes")
+	s.c.run(typed(tokens[1])+"dfs join"+flags, "node c votes")
 }
 
 // newEncryptedSite makes an encrypted cluster with files in its store and in its pool.

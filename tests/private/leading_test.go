@@ -13,9 +13,9 @@ func TestSmallBoxAvoidsLeading(t *testing.T) {
 	t.Parallel()
 	network := harness.NewNetwork(t, 1)
 	pi, big := newMachine(t, network, "pi"), newMachine(t, network, "big")
-	join := joinLine(t, pi.Must(t, "dfs init --avoid-leading", ""))
+	join := joinLines(t, pi.Must(t, "dfs init --avoid-leading", ""))
 	pi.Must(t, "dfs status --wait-healthy", `pi +\S+ +leader .*avoids leading`)
-	big.Must(t, join, "votes")
+	big.Must(t, join[0], "votes")
 	pi.Await(t, "dfs status", `big +\S+ +leader `)
 	big.fails(t, "dfs node stepdown --to pi", "avoids leading.*remove avoid-leading")
 

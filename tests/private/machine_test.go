@@ -36,14 +36,14 @@ func (m *machine) token(t *testing.T, flags string) string {
 // secret is the content of the file that strangers must not get.
 const secret = "words-of-the-owner"
 
-// joinLine returns the line that dfs init prints for the next machines.
-func joinLine(t *testing.T, output string) string {
+// joinLines returns a command for each token that dfs init prints for the next machines.
+func joinLines(t *testing.T, output string) []string {
 	t.Helper()
-	line := regexp.MustCompile(`dfs join dfs1\w+`).FindString(output)
-	if line == "" {
-		t.Fatal("dfs init printed no line to join with")
+	tokens := regexp.MustCompile(`dfs1\w+`).FindAllString(output, -1)
+	if len(tokens) != 2 {
+		t.Fatalf("dfs init printed %d tokens", len(tokens))
 	}
-	return line
+	return []string{"dfs join " + tokens[0], "dfs join " + tokens[1]}
 }
 
 // waitVoters waits until the cluster is n voters that are all up.

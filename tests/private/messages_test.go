@@ -59,19 +59,19 @@ func TestMessagesAreTrue(t *testing.T) {
 	network := harness.NewNetwork(t, 1)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
 	const makeDisk, withDisk = "mkdir /var/lib/disk && ", " --disk /var/lib/disk"
-	join := joinLine(t, a.Must(t, makeDisk+"dfs init"+withDisk, ""))
+	join := joinLines(t, a.Must(t, makeDisk+"dfs init"+withDisk, ""))
 	t.Run("a join that replays the log", func(t *testing.T) {
-		b.Must(t, makeDisk+join+withDisk, `node b has caught up: entry \d+ applied`)
+		b.Must(t, makeDisk+join[0]+withDisk, `node b has caught up: entry \d+ applied`)
 	})
 	t.Run("advice with TLS", func(t *testing.T) {
-		a.Must(t, "dfs status", "Next: add a third node with dfs join TOKEN, after dfs token create --role node\n")
+		a.Must(t, "dfs status", "Next: add a third node with dfs join, after dfs token create --role node\n")
 	})
 	t.Run("a role is refused before any wait", func(t *testing.T) {
 		c.Must(t, "dfs login --config monitor "+a.token(t, "--role monitor"), "")
 		c.fails(t, "dfs pool keep --config monitor /", "^dfs: the certificate .* does not allow dfs pool keep")
 		c.paste(t, "dfs status --config monitor", "(export DFS_CONFIG=.*)", "")
 	})
-	c.Must(t, join, "node c votes")
+	c.Must(t, join[1], "node c votes")
 	s := newMachine(t, network, "s")
 	s.Must(t, "dfs join "+a.token(t, "--role storage"), "")
 	a.Must(t, "dfs pool enable --copies 2", "")

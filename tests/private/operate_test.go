@@ -28,7 +28,7 @@ func TestEverydayOperation(t *testing.T) {
 	network := harness.NewNetwork(t, 7)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
 	const disk = "mount -t tmpfs -o mode=755,size=%s disk /var/lib && %s"
-	join := joinLine(t, a.Must(t, fmt.Sprintf(disk, "6g", "dfs init"), ""))
+	join := joinLines(t, a.Must(t, fmt.Sprintf(disk, "6g", "dfs init"), ""))
 	a.Await(t, "dfs status", `of 4\.\d GiB used`)
 
 	t.Run("bare console", func(t *testing.T) {
@@ -49,8 +49,8 @@ func TestEverydayOperation(t *testing.T) {
 		a.Must(t, "timeout 20 sh -c 'while [ -e /var/lib/dfs/mount-mnt-dfs.json ]; do sleep 0.1; done'", "")
 	})
 	t.Run("small box", func(t *testing.T) {
-		b.Must(t, fmt.Sprintf(disk, "6g", join+" 2>&1"), "^This machine is enrolled")
-		c.Must(t, fmt.Sprintf(disk, "2g", join+" 2>&1"), `^warning: .* capacity from 4\.\d GiB to about 1\.\d GiB`)
+		b.Must(t, fmt.Sprintf(disk, "6g", join[0]+" 2>&1"), "^This machine is enrolled")
+		c.Must(t, fmt.Sprintf(disk, "2g", join[1]+" 2>&1"), `^warning: .* capacity from 4\.\d GiB to about 1\.\d GiB`)
 		a.Must(t, "dfs status", `\nnode c has the least disk space and limits the capacity`)
 	})
 	t.Run("new address", func(t *testing.T) {

@@ -27,9 +27,10 @@ func TestThreeBoxes(t *testing.T) {
 	s.box1, s.box2, s.box3 = newMachine(t, network, "box1"), newMachine(t, network, "box2"), newMachine(t, network, "box3")
 	s.desk, s.stranger = newMachine(t, network, "desk"), newMachine(t, network, "stranger")
 
-	s.joinLine = joinLine(t, s.box1.Must(t, "dfs init", "address +"+s.box1.Address+":7470"))
+	join := joinLines(t, s.box1.Must(t, "dfs init", "address +"+s.box1.Address+":7470"))
+	s.joinLine = join[0]
 	s.box2.Must(t, s.joinLine, "node box2 votes")
-	s.box3.Must(t, s.joinLine, "node box3 votes")
+	s.box3.Must(t, join[1], "node box3 votes")
 	s.desk.Must(t, "dfs login "+s.box1.token(t, "--role mount")+" && dfs mount /mnt/dfs", "mounted at /mnt/dfs")
 
 	s.desk.Must(t, "echo "+secret+" > /mnt/dfs/diary", "")
@@ -98,8 +99,8 @@ func (s *site) addresses(t *testing.T) {
 func (s *site) tokens(t *testing.T) {
 	expiring := s.box1.token(t, "--role monitor --ttl 1s")
 	token := s.box1.token(t, "--role monitor")
-	foreign := strings.TrimPrefix(joinLine(t, s.stranger.Must(t,
-		"dfs init --config twin --no-start --advertise "+s.box1.Address, "")), "dfs join ")
+	foreign := strings.TrimPrefix(joinLines(t, s.stranger.Must(t,
+		"dfs init --config twin --no-start --advertise "+s.box1.Address, ""))[0], "dfs join ")
 	s.stranger.fails(t, "dfs join --config t "+foreign, "another cluster")
 	s.box2.fails(t, "dfs join "+foreign, "another cluster")
 	s.stranger.fails(t, "dfs login --config t "+token[:len(token)-9], "cut short")

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -172,6 +173,9 @@ func checkStoredKeys(t *testing.T) {
 	s.startNodes(encryptedMembers...)
 	s.checkEncryptedData()
 	checkLongLived(t, s)
+	s.poll("the passphrase to imply the mode manual", func() bool {
+		return strings.Contains(s.run("encryption status --json"), `"manual"`)
+	})
 	s.waitKeysSettled()
 	s.runWithInput("unlock --check", string(s.read(recoveryKeyFile)))
 }

@@ -221,7 +221,7 @@ func TestTokenAsOperand(t *testing.T) {
 	m.enable()
 	shareCertificates(t, c, 1)
 	c.Run(strings.Fields(strings.ReplaceAll(advice, "'", ""))...)
-	m.refuses("(?s)revoked.*dfs share enable TOKEN")
+	m.refuses("(?s)revoked.*dfs share enable -")
 	m.enable(other)
 	m.wantServing(defaultURL)
 }

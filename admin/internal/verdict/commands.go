@@ -10,7 +10,7 @@ import (
 	"dfs/internal/client/backupjob"
 )
 
-const joinWithToken = "dfs join TOKEN, after dfs token create --role node"
+const joinWithToken = "dfs join, after dfs token create --role node"
 
 // Commands builds the commands that advice suggests for one cluster.
 type Commands struct {

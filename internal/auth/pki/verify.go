@@ -71,12 +71,12 @@ func isCross(cert *x509.Certificate) bool {
 var ErrClock = stderrors.New("a clock is wrong")
 
 // LoginAgain is the advice for a client whose certificate is of no use any more.
-const LoginAgain = "get a new token from an admin, and run dfs login --force TOKEN"
+const LoginAgain = "get a new token from an admin, and run dfs login --force"
 
 // EnrolAgain is the advice for a holder other than a member whose certificate has expired.
 func (r Role) EnrolAgain() string {
 	if r == RoleStorage {
-		return "stop that node, and run dfs join --force --replace TOKEN there, with a new token of the role storage"
+		return "stop that node, and run dfs join --force --replace there, with a new token of the role storage"
 	}
 	return LoginAgain
 }

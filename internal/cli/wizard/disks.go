@@ -267,7 +267,7 @@ func (w *wizard) checkUnused(dir string) error {
 	case w.config != nil:
 		return errors.New(errors.KindExist, "%s has been a pool disk; if it is one of this cluster, run: dfs disk add %[1]s", name)
 	case w.Token != nil:
-		return errors.New(errors.KindExist, "%s has data of dfs; to put a reinstalled box back, run: dfs join --replace TOKEN\n"+
+		return errors.New(errors.KindExist, "%s has data of dfs; to put a reinstalled box back, run: dfs join --replace -\n"+
 			"to join as a new box, name other disks with --data and --disk", name)
 	}
 	return errors.New(errors.KindExist, "%s has data of dfs. To get its files back, run:\n%s\nand then dfs setup again. "+

@@ -43,7 +43,7 @@ func resolve(c *Config, addrs []string) (*Target, error) {
 	switch {
 	case c == nil && len(addrs) == 0:
 		return nil, errors.New(errors.KindInvalid, "no node addresses given, and this machine has no configuration: "+
-			"write the addresses as host:port,host:port, or run dfs login TOKEN")
+			"write the addresses as host:port,host:port, or run dfs login")
 	case c == nil || len(addrs) > 0 && !c.Explicit && !c.Owns(addrs):
 		return &Target{Addrs: addrs}, nil
 	}
@@ -60,7 +60,7 @@ func (c *Config) Target(addrs []string) (*Target, error) {
 	}
 	creds, err := enrol.Open(c.CredentialsDir())
 	if errors.Is(err, errors.KindAccess) {
-		return nil, errors.New(errors.KindAccess, "%w; run the command with sudo, or get credentials of your own with dfs login TOKEN", err)
+		return nil, errors.New(errors.KindAccess, "%w; run the command with sudo, or get credentials of your own with dfs login", err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -10,22 +10,22 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// FirstToken describes the node token that Found makes.
-type FirstToken struct {
+// FirstTokens describes the node tokens that Found makes. Each admits one node, so a used one is no secret.
+type FirstTokens struct {
 	Addrs []string // of the founders
 	TTL   time.Duration
-	Uses  int
+	Count int
 }
 
 // Found makes a CA, and fills a credentials directory for each node in dirs, which maps node ids to directories. It
-// replaces credentials that are there. It returns a token for further nodes, or "" if first is nil.
+// replaces credentials that are there. It returns the tokens for further nodes, or none if first is nil.
 //
 // Found needs no running node. The first leader that runs with these credentials writes the keys and the token into
 // the catalog, in place of those of any earlier CA. That also moves a plain cluster to TLS.
-func Found(dirs map[string]string, first *FirstToken) (string, error) {
+func Found(dirs map[string]string, first *FirstTokens) (lines []string, _ error) {
 	ca, err := pki.NewCA()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	r := &roster.Roster{Head: roster.Head{
 		Cluster: ca.Cluster(), Sequence: 1, Trust: roster.Trust{CAs: [][]byte{ca.Certificate().Raw}},
@@ -33,27 +33,26 @@ func Found(dirs map[string]string, first *FirstToken) (string, error) {
 	contents := make(map[string]*content)
 	for _, node := range slices.Sorted(maps.Keys(dirs)) {
 		if contents[node], err = addFounder(r, ca, node); err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	line := ""
-	if first != nil {
+	for first != nil && len(lines) < first.Count {
 		if len(first.Addrs) == 0 {
-			return "", errors.New(errors.KindInvalid, "the first token needs the address of a node")
+			return nil, errors.New(errors.KindInvalid, "the first token needs the address of a node")
 		}
-		t, err := r.AddToken(roster.Grant{Role: pki.RoleNode}, first.Uses, first.TTL, roster.Founding, time.Now())
+		t, err := r.AddToken(roster.Grant{Role: pki.RoleNode}, 1, first.TTL, roster.Founding, time.Now())
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		t.Addrs = first.Addrs
-		line = t.Encode()
+		lines = append(lines, t.Encode())
 	}
 	for node, c := range contents {
 		if err := c.save(dirs[node]); err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	return line, nil
+	return lines, nil
 }
 
 // addFounder enrols a node and its admin identity in r.

@@ -23,15 +23,16 @@ func wantEnded(t *testing.T, ended token.Token) {
 
 func TestTokensEndWithTheirNode(t *testing.T) {
 	s := newSite(t, "a")
-	first := expect.Value(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
+	lines := s.found(&enrol.FirstTokens{Addrs: []string{s.addr("a")}, TTL: time.Hour, Count: 2})
+	first, second := expect.Value(token.Parse(lines[0])), expect.Value(token.Parse(lines[1]))
 	s.start("a")
 	s.join("b", first)
 	ended, kept := newToken(t, s.admin("a"), pki.RoleAdmin), newToken(t, s.admin("b"), pki.RoleAdmin)
 	noError(t, s.admin("b").RemoveNode(t.Context(), "a", true))
 	s.stop("a")
-	first.Addrs = s.addrs()
+	second.Addrs = s.addrs()
 	wantEnded(t, ended)
-	wantEnded(t, first)
+	wantEnded(t, second)
 	expect.Value(login(t, kept, "desk"))
 }
 

@@ -27,12 +27,13 @@ import (
 // One node founds a cluster, and two join with its first token.
 func TestEnrolment(t *testing.T) {
 	s := newSite(t, "a")
-	first := expect.Value(token.Parse(s.found(&enrol.FirstToken{Addrs: []string{s.addr("a")}, TTL: time.Hour, Uses: 2})))
+	lines := s.found(&enrol.FirstTokens{Addrs: []string{s.addr("a")}, TTL: time.Hour, Count: 2})
+	first, second := expect.Value(token.Parse(lines[0])), expect.Value(token.Parse(lines[1]))
 	s.start("a")
 	s.join("b", first)
-	s.join("c", first)
+	s.join("c", second)
 	_, err := login(t, first, "d")
-	wantError(t, err, errors.KindPermission, "used up (2 of 2 uses)")
+	wantError(t, err, errors.KindPermission, "used up (1 of 1 uses)")
 	operator := s.admin("b")
 	for name, test := range map[string]func(*testing.T, *site, *admin.Client){
 		"the token decides the identity": testIdentity,

@@ -122,7 +122,7 @@ func (s *site) add(id string) *machine {
 	return m
 }
 
-func (s *site) found(first *enrol.FirstToken) string {
+func (s *site) found(first *enrol.FirstTokens) []string {
 	dirs := map[string]string{}
 	for id, m := range s.nodes {
 		dirs[id] = m.dir

@@ -98,7 +98,7 @@ func (a Authority) stageLogin(ctx context.Context, problem error) (*login, error
 }
 
 func explainMissingLogin(problem error) error {
-	const advice = "run dfs token create --role share on a node, and then here: dfs share enable TOKEN"
+	const advice = "run dfs token create --role share on a node, and then here: dfs share enable -"
 	switch kind := errors.KindOf(problem); kind {
 	case errors.KindNotExist:
 		return errors.New(kind, "%w\n%s\na plain cluster needs TLS first (see: dfs secure --help)", problem, advice)

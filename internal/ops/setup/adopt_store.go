@@ -36,7 +36,7 @@ func openStore(data string, unlock func(vault.Dir) error) (string, error) {
 			"and the store with --data", name)
 	case node.IsStorageDir(data):
 		return "", errors.New(errors.KindInvalid, "%s belongs to a storage node, and nothing was changed: run "+
-			"dfs token create --role storage on a member, and here: dfs join --id OLD_ID --data %[1]s TOKEN", name)
+			"dfs token create --role storage on a member, and here: dfs join --id OLD_ID --data %[1]s", name)
 	case state == vault.Locked:
 		if err := unlock(dir); err != nil {
 			return "", err
@@ -93,7 +93,7 @@ func newLoneStore(state *blockstore.State, stored membership.Stored, data string
 
 func errNotAlone(data string, stored membership.Stored) error {
 	return errors.New(errors.KindInvalid, `the cluster of node %s has other members (%s), and nothing was changed. Start them, and run dfs status there.
-  If one of them leads, run dfs token create --role node there, and here: dfs join --replace --id %[1]s --data %[3]s TOKEN
+  If one of them leads, run dfs token create --role node there, and here: dfs join --replace --id %[1]s --data %[3]s -
   If too few are left for a leader, as in a cluster of two, run dfs node recover on one, and then join without --replace.
   Only if all of them are lost or reinstalled, run dfs node recover --data %[3]s here, and repeat this command.`,
 		stored.Node, strings.Join(stored.OtherVoters, ", "), data)

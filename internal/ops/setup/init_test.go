@@ -26,9 +26,9 @@ func newOptions(t *testing.T) NodeOptions {
 
 func mustInit(t *testing.T, opt NodeOptions) *Node {
 	t.Helper()
-	node, token, err := Init(t.Context(), opt)
-	if err != nil || token == "" {
-		t.Fatalf("token %q, %v", token, err)
+	node, tokens, err := Init(t.Context(), opt)
+	if err != nil || len(tokens) != FirstTokenCount {
+		t.Fatalf("tokens %q, %v", tokens, err)
 	}
 	return node
 }

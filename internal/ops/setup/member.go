@@ -159,7 +159,7 @@ func (n *Node) becomeVoter(ctx context.Context, progress func(Progress)) error {
 	}
 	if slices.ContainsFunc(status.Others, func(n admin.Node) bool { return n.ID == id && n.Applied > 0 }) {
 		return errors.New(errors.KindPermission, "node %s was removed from the cluster: to use the machine again, stop the node, "+
-			"and run dfs join --force TOKEN, which says how to move the old data aside", id)
+			"and run dfs join --force, which says how to move the old data aside", id)
 	}
 	var stored uint64
 	if status.Leader != nil {
