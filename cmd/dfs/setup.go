@@ -346,7 +346,7 @@ A storage node then enrols by itself: dfs join --id ID --data DATA    (with a to
 func takeToken(c *cobra.Command, args []string) (_ token.Token, err error) {
 	text := strings.Join(args, " ")
 	if text == "-" || text == "" {
-		if text, err = readPasted(c, "Paste the token: "); err != nil {
+		if text, err = readSecret(c, "Paste the token (it stays hidden): "); err != nil {
 			return token.Token{}, err
 		}
 	}

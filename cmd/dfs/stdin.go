@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"os"
@@ -19,29 +18,6 @@ func terminalOf(c *cobra.Command) (descriptor int, isTerminal bool) {
 		return 0, false
 	}
 	return int(in.Fd()), term.IsTerminal(int(in.Fd()))
-}
-
-// pastedBytesMax bounds a token or a URL on standard input.
-const pastedBytesMax = 64 << 10
-
-// readPasted asks a terminal for one line, or reads all of a pipe. Unlike an argument, no other user can see that.
-func readPasted(c *cobra.Command, prompt string) (string, error) {
-	_, isTerminal := terminalOf(c)
-	in := bufio.NewReader(io.LimitReader(c.InOrStdin(), pastedBytesMax))
-	var read []byte
-	err := untilStopped(c.Context(), func() (err error) {
-		if isTerminal {
-			c.PrintErr(prompt)
-			read, err = in.ReadBytes('\n')
-		} else {
-			read, err = io.ReadAll(in)
-		}
-		return err
-	})
-	if err != nil && err != io.EOF {
-		return "", err
-	}
-	return string(read), nil
 }
 
 // readPipedText reads at most bytesMax bytes of standard input. A byte order mark chooses the encoding, and is dropped.

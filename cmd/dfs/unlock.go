@@ -151,15 +151,18 @@ func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *ro
 		"recovery key, which may be newer, and whose public half is %s; keep both (see: %s)", settings.Recovery, status)
 }
 
+// readSecret asks a terminal, without an echo, or reads all of a pipe.
+func readSecret(c *cobra.Command, prompt string) (string, error) {
+	if terminal, isTerminal := terminalOf(c); isTerminal {
+		return askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
+	}
+	piped, err := readPipedText(c.Context(), c, typedBytesMax)
+	return string(piped), err
+}
+
 // readTyped reads a passphrase, or a recovery key, which may have several lines.
 func readTyped(c *cobra.Command, prompt string) (typed string, err error) {
-	if terminal, isTerminal := terminalOf(c); isTerminal {
-		typed, err = askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
-	} else {
-		var piped []byte
-		piped, err = readPipedText(c.Context(), c, typedBytesMax)
-		typed = string(piped)
-	}
+	typed, err = readSecret(c, prompt)
 	if err == nil && strings.TrimSpace(typed) == "" {
 		err = usageError{errors.New(errors.KindInvalid, "nothing was typed, and nothing was changed")}
 	}
