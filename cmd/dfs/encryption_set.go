@@ -140,6 +140,8 @@ func (s *settingsChange) printResult() {
 		o.printf("The passphrase is set.\n")
 	}
 	switch {
+	case s.request.Manual == nil && s.request.Passphrase.Public != "":
+		o.printf("After a power cut, the cluster waits for it, unless you have chosen --unlock peers.\n")
 	case s.request.Manual == nil:
 	case *s.request.Manual:
 		o.printf("After a power cut, the cluster now waits until you run dfs unlock on a member.\n")

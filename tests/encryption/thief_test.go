@@ -21,6 +21,8 @@ func TestPassphraseGuardsTwoBoxes(t *testing.T) {
 	t.Parallel()
 	s := newLoneBox(t)
 	a, b := s.a, s.newBox("b")
+	a.Unplug(t, poolDisk)
+	b.Unplug(t, poolDisk)
 	a.run(typed(passphrase)+"dfs encryption set --passphrase", "")
 	b.run(typed(a.token("node"))+"dfs join"+withStore, "node b votes")
 
