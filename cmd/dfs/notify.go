@@ -19,7 +19,7 @@ func newNotifyCommand() *cobra.Command {
 		Use: "notify", Short: "get a message by e-mail, ntfy or webhook when something breaks",
 		Long: `The nodes send one message when dfs status has shown a problem or a warning for a minute, a reminder
 each day, and one message when all is well again.`,
-		Example: "  dfs notify add ntfy://ntfy.example.org/TOPIC\n  dfs notify test",
+		Example: "  dfs notify add -\n  dfs notify test",
 	}
 	wait := leaderGroup(c)
 	c.AddCommand(newNotifyAddCommand(wait), newNotifyListCommand(wait), newNotifyRemoveCommand(wait),
@@ -44,16 +44,17 @@ func newNotifyAddCommand(wait *time.Duration) *cobra.Command {
 	var opt admin.NotifyOptions
 	c := &cobra.Command{
 		Use: "add [CLUSTER] URL", Short: "add a target, or change its settings",
-		Long: `Add a target for notifications. URL is one of these, or - to read it from standard input:
+		Long: `Add a target for notifications. With - as URL, it is asked for or read from standard input, where other users
+cannot see it. It is one of these:
 
   smtp://USER:PASSWORD@HOST?to=ADDRESS    e-mail with STARTTLS; smtps:// for port 465; optional: &from=ADDRESS
   ntfy://HOST/TOPIC                       ntfy; ntfy://:TOKEN@HOST/TOPIC with a token; ntfy+http:// without TLS
   https://HOST/PATH                       a POST of JSON; also http://
 
 Every node must be able to reach the target. If URL is a target already, a flag that is left out keeps its value.`,
-		Example: `  dfs notify add 'smtp://me%40example.org:PASSWORD@mail.example.org?to=me@example.org'
+		Example: `  dfs notify add -
   dfs notify add - < url.txt
-  dfs notify add --heartbeat https://watchdog.example.org/ping/KEY`,
+  dfs notify add --heartbeat -`,
 	}
 	c.Flags().BoolVar(&opt.Heartbeat, "heartbeat", false, "send no messages, but fetch the URL while the cluster is healthy")
 	durationVar(c.Flags(), &opt.After, "after", notify.DefaultAfter,
@@ -61,7 +62,10 @@ Every node must be able to reach the target. If URL is a target already, a flag 
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) (err error) {
 		url := o.operands[0]
 		if url == "-" {
-			if url, err = notify.ReadURL(c.InOrStdin()); err != nil {
+			if url, err = readSecret(c, "Paste the URL (it stays hidden): "); err != nil {
+				return err
+			}
+			if url, err = notify.ReadURL(strings.NewReader(url)); err != nil {
 				return err
 			}
 		}

@@ -80,7 +80,7 @@ func TestPathThroughAMountOfAnotherCluster(t *testing.T) {
 		"mkdir PATH/a", "rm -r PATH", "mv /photos PATH/a", "cp -r dfs:PATH LOCAL", "cp dfs:PATH/a dfs:PATH/b LOCAL",
 		"du PATH", "watch PATH", "quota set PATH --size 1G", "quota rm PATH", "pool keep PATH", "snapshot restore night PATH",
 		"snapshot undelete PATH",
-		"fsck --accept-loss PATH", "serve 9p --listen unix:LOCAL/socket PATH",
+		"fsck --accept-loss PATH", "serve 9p --as-root --listen unix:LOCAL/socket PATH",
 		"mount --log LOCAL/log --subdir PATH LOCAL/empty", "mount -f none:PATH LOCAL/empty",
 		"mount -f -o via,subdir=PATH LOCAL/empty",
 	} {

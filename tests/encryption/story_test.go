@@ -99,7 +99,7 @@ func (s *site) addBackupJob() {
 	s.t.Helper()
 	const target = " sftp://me@127.0.0.1:2022/dfs"
 	s.a.run("mkdir .ssh && ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 && dfs mkdir /backups && "+
-		"{ dfs serve sftp --listen 127.0.0.1:2022 --authorized-keys .ssh/id_ed25519.pub /backups >share.log 2>&1 & }", "")
+		"{ dfs serve sftp --as-root --listen 127.0.0.1:2022 --authorized-keys .ssh/id_ed25519.pub /backups >share.log 2>&1 & }", "")
 	s.a.Await(s.t, "ssh-keyscan -t ed25519 -p 2022 127.0.0.1 | tee .ssh/known_hosts", "ssh-ed25519")
 	s.a.run("dfs backup init --no-encryption"+target+" && dfs backup job add nightly --no-encryption --every 300d --at 03:00"+target, "")
 }
