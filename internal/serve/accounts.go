@@ -60,6 +60,8 @@ type Accounts struct {
 
 	mu     sync.Mutex
 	logins map[string]*login // by account.ID
+	// lastChores has the start of each chore's last run, by account and name.
+	lastChores map[string]time.Time
 }
 
 // login is an account's current ticket with its connection.
@@ -87,7 +89,8 @@ func OpenAccounts(ctx context.Context, target *config.Target, wait time.Duration
 		return nil, err
 	}
 	a := &Accounts{target: target, allow: allow, leader: leader, log: log, logins: map[string]*login{},
-		guesses: throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax), copies: semaphore.NewWeighted(copiesMax)}
+		lastChores: map[string]time.Time{},
+		guesses:    throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax), copies: semaphore.NewWeighted(copiesMax)}
 	a.ctx, a.cancel = context.WithCancel(context.WithoutCancel(ctx)) // gathered writes are still sent after a signal
 	a.running.Go(a.watch)
 	return a, nil

@@ -126,6 +126,18 @@ func (u *User) hiddenName(top string, kind HiddenKind) string {
 	return fmt.Sprint(kind, u.uid)
 }
 
+// IsInHiddenDir reports whether a path without symbolic links is one of the account's hidden directories, or lies in one.
+func (u *User) IsInHiddenDir(name string) bool {
+	for _, top := range u.Tops() {
+		for _, kind := range []HiddenKind{Trash, Uploads} {
+			if strings.HasPrefix(name+"/", path.Join(top, u.hiddenName(top, kind))+"/") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // OpenHidden opens a hidden directory of one of Tops. In a home, it closes a directory that a chmod -R has opened to others.
 func (u *User) OpenHidden(top string, kind HiddenKind) (d HiddenDir, err error) {
 	d = HiddenDir{Top: top, user: u, name: u.hiddenName(top, kind)}

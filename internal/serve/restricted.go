@@ -37,6 +37,16 @@ func (d HiddenDir) MoveWithoutOpening(ctx context.Context, from, to string) erro
 	return d.Move(ctx, from, to, posixclient.RenameNoReplace)
 }
 
+// TopForCopy is TopFor for a copy of a file, which the nodes would open to the household in the shared folder.
+func (u *User) TopForCopy(name string) (string, error) {
+	if err := checkUnrestricted(u.Files, name); errors.Is(err, ErrWouldOpen) {
+		return u.Home(), nil
+	} else if err != nil {
+		return "", err
+	}
+	return u.TopFor(path.Dir(name))
+}
+
 // othersMayEnter reports whether dir lies in the shared folder, and below no directory that admits only its owner.
 func (u *User) othersMayEnter(dir string) (bool, error) {
 	dir, err := RealPath(u.Files, dir)

@@ -20,7 +20,7 @@ const onePixel = "GIF89a\x01\x00\x01\x00\x80\x00\x00\x00\x00\x00\xff\xff\xff,\x0
 
 // randomName matches the names in a trash, and those of unfinished uploads. No request picks them: they would make a
 // seed's run differ from the last, and no account can learn the name of an unfinished upload.
-var randomName = regexp.MustCompile(`/[A-Z2-7]{26}|/\.dfs-unfinished-`)
+var randomName = regexp.MustCompile(`/(dfs-app-\d+-)?[A-Z2-7]{26}|/\.dfs-unfinished-`)
 
 func (tr tree) knowablePaths() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(tr.paths)), randomName.MatchString)

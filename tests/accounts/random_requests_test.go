@@ -129,7 +129,11 @@ var protocolVerbs = []verb{
 		return a.change(t, "PUT "+a.encode(name), a.mark("text"))
 	}},
 	{"MKCOL", 1, func(t *testing.T, a *actor, _, name string) attempt { return a.change(t, "MKCOL "+a.encode(name), "") }},
-	{"DELETE", 2, func(t *testing.T, a *actor, name, _ string) attempt { return a.change(t, "DELETE "+a.encode(name), "") }},
+	{"DELETE", 2, func(t *testing.T, a *actor, name, _ string) attempt {
+		outcome := a.change(t, "DELETE "+a.encode(name), "")
+		a.wantNoNewReaders(t, outcome.request)
+		return outcome
+	}},
 	{"COPY", 5, transferring("COPY")},
 	{"MOVE", 4, transferring("MOVE")},
 	{"PROPPATCH", 2, func(t *testing.T, a *actor, name, _ string) attempt {

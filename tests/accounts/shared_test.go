@@ -131,8 +131,11 @@ func (s *site) testFailedMove(t *testing.T) {
 	s.write(t, u, "/small/stuck/free", "free")
 	s.write(t, u, "/small/stuck/unreadable", "unreadable")
 	must(t, os.Chmod(s.homes.Path("small/stuck/unreadable"), 0))
-	before := s.contents(t, "small", "shared")
 	dav, files := s.dav(t, u), s.sftp(t, u)
+	dav.want(t, 201, "PUT /small/deleted", "") // so that the trash exists, which a replacement makes before it fails
+	dav.want(t, 204, "DELETE /small/deleted", "")
+	dav.want(t, 204, "POST /small/?empty", "")
+	before := s.contents(t, "small", "shared")
 	dav.want(t, 507, "MOVE /shared/large", "", "Destination: /small/new")
 	dav.want(t, 507, "MOVE /shared/large", "", "Destination: /small/old")
 	dav.want(t, 507, "MOVE /shared/large/b", "", "Destination: /small/old/kept")

@@ -173,7 +173,7 @@ func checkTrashListing(t *testing.T, entries, released []trashEntry) {
 func checkTrashRestores(t *testing.T, sh *share, entries []trashEntry) {
 	t.Helper()
 	sh.checkContents(replacedFile, []byte("newer"))
-	sh.request("DELETE", replacedFile, nil, http.StatusNoContent)
+	sh.request("DELETE", replacedFile+"?forever", nil, http.StatusNoContent)
 	for _, entry := range entries {
 		sh.request("POST", entry.Top+"?restore="+entry.ID, nil, http.StatusOK)
 	}

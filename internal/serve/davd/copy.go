@@ -81,7 +81,7 @@ func (r *replacement) copyDir(from, to string, source os.FileInfo) error {
 	if r.isStaged(from) { // a symbolic link has put the copy inside its source
 		return nil
 	}
-	if err := r.Files.Mkdir(to, source.Mode().Perm()|0o700); err != nil {
+	if err := r.withRoom(to, func() error { return r.Files.Mkdir(to, source.Mode().Perm()|0o700) }); err != nil {
 		return err
 	}
 	err := r.copyProperties(from, to)

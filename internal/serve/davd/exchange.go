@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
 
@@ -28,6 +29,14 @@ type exchange struct {
 	path     string // in the share, as storedPath spells it
 	sentPath string // as the client spells it
 	log      *slog.Logger
+}
+
+// keeper makes the changes that need room, or that lose a file.
+func (x *exchange) keeper() trash.Keeper { return trash.Keeper{User: x.user, Log: x.log} }
+
+// withRoom is Keeper.WithRoom.
+func (x *exchange) withRoom(name string, change func() error) error {
+	return x.keeper().WithRoom(name, change)
 }
 
 // readContent reads the whole body. tooLarge explains the limit to the client.

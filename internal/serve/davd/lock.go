@@ -46,7 +46,7 @@ func (q *request) lock() error {
 	}
 	status := http.StatusOK
 	if old == nil {
-		if err := q.createEmpty(); err != nil {
+		if err := q.withRoom(q.path, q.createEmpty); err != nil {
 			q.locks.unlock(l.token)
 			return err
 		}

@@ -1,13 +1,27 @@
 package davd
 
 import (
+	"context"
 	"net"
 	"sync"
 	"testing"
 	"time"
 
+	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 	"dfs/internal/testing/accounttest"
 )
+
+// expire runs each chore once.
+func (s *Server) expire(ctx context.Context, account *serve.User, now time.Time) {
+	for _, chore := range s.chores() {
+		chore.Run(ctx, account, now, s.Log)
+	}
+}
+
+func expireTrash(ctx context.Context, user *serve.User, now time.Time) error {
+	return trash.Chores()[0].Do(ctx, user, now)
+}
 
 func (h *household) testARunningShareExpires(t *testing.T) {
 	h.Add(t, "tina")

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"dfs/internal/base/parse"
 	"dfs/internal/serve"
@@ -102,11 +101,11 @@ func explainTrash(err error) error {
 	return err
 }
 
-// replaceFile calls rename, which gives an upload a name. It first keeps the old file in the trash, if the request asks
-// for that.
-func (t pageTrash) replaceFile(name string, rename func(flags uint32) error) error {
+// replaceFile calls rename, which gives an upload a name. It first keeps the old file in the trash: as a person's entry
+// with its Undo if the request asks for that, and else as an app's.
+func (t pageTrash) replaceFile(upload, name string, rename func(flags uint32) error) error {
 	if !t.user.IsAccount() || !t.http.URL.Query().Has("trash") {
-		return rename(0)
+		return explainTrash(t.keeper().Replace(t.http.Context(), upload, name, func() error { return rename(0) }))
 	}
 	old, err := ifExists(t.Files.Lstat(name))
 	switch {
@@ -210,13 +209,9 @@ func (t pageTrash) empty() error {
 	return t.sendStatus(http.StatusNoContent, unless(os.ErrNotExist, err))
 }
 
-func lacksRoom(err error) bool {
-	return errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOSPC)
-}
-
 // explainFull adds to a lack of space how much the trash holds, which the account can free.
 func (t pageTrash) explainFull(changedPath string, err error) error {
-	if !lacksRoom(err) || !t.user.IsAccount() {
+	if !trash.LacksRoom(err) || !t.user.IsAccount() {
 		return err
 	}
 	top, _, _ := strings.Cut(strings.TrimPrefix(changedPath, "/"), "/")
@@ -236,15 +231,4 @@ func (t pageTrash) explainFull(changedPath string, err error) error {
 	}
 	_, cause := explain(err)
 	return refusal{http.StatusInsufficientStorage, fmt.Sprintf("%s; the trash of %s holds %s", cause, top, size)}
-}
-
-func expireTrash(ctx context.Context, user *serve.User, now time.Time) (failures error) {
-	for _, top := range user.Tops() {
-		bin, err := trash.Open(user, top)
-		if err == nil {
-			err = bin.Expire(ctx, now)
-		}
-		failures = errors.Join(failures, unless(os.ErrNotExist, err))
-	}
-	return failures
 }

@@ -16,6 +16,7 @@ import (
 )
 
 func (h *household) testTrash(t *testing.T) {
+	must(t, h.Homes.RemoveAll(h.visit(t, "ben").trashDir("/shared"))) // it has what earlier tests have replaced
 	for name, test := range map[string]func(*testing.T, visitor){
 		"undo": h.testUndo, "restores": h.testRestoresNeverOverwrite, "replaced": h.testReplacedFiles,
 		"hidden": h.testTrashIsHidden, "shared": h.testSharedTrash, "expiry": h.testTrashExpires,
@@ -133,7 +134,7 @@ func (h *household) testReplacedFiles(t *testing.T, v visitor) {
 	v.send(http.StatusCreated, "PUT /replaced1/fresh?trash", "")
 	v.send(http.StatusCreated, "PUT /replaced1/a", "from an app")
 	v.send(http.StatusNoContent, "DELETE /replaced1/a", "")
-	v.wantTrash("/replaced1")
+	v.wantTrash("/replaced1", "/replaced1/a", "/replaced1/a")
 }
 
 func (h *household) testTrashIsHidden(t *testing.T, v visitor) {

@@ -114,7 +114,7 @@ func (p pageUpload) makeUnfinished(name string, size int64) (_ unfinished, err e
 	} else if err != nil {
 		return unfinished{}, err
 	}
-	return unfinished{dir: dir, name: name}, dir.Files.CreateFile(name, nil, 0o600)
+	return unfinished{dir: dir, name: name}, p.withRoom(top+"/", func() error { return dir.Files.CreateFile(name, nil, 0o600) })
 }
 
 func (p pageUpload) digestOfUnfinished() error {
@@ -181,7 +181,7 @@ func (p pageUpload) appendPart() error {
 		return cmp.Or[error](err, errUploadLength)
 	}
 	if _, err = io.CopyN(io.Discard, p.content, stat.Size()-at); err == nil {
-		err = receive(p.buffers, f, stat.Size(), p.content)
+		err = receive(p.buffers, p.keeper().Target(f, u.path()), stat.Size(), p.content)
 	}
 	if err != nil && err != io.EOF {
 		return err
@@ -278,7 +278,7 @@ func (p pageUpload) nameUnfinished(u unfinished, replaces bool) error {
 	if !replaces {
 		return rename(posixclient.RenameNoReplace)
 	}
-	return pageTrash{p.exchange}.replaceFile(name, rename)
+	return pageTrash{p.exchange}.replaceFile(u.path(), name, rename)
 }
 
 func (p pageUpload) discard() error {

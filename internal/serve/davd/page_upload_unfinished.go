@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
 
@@ -209,7 +210,7 @@ func isPageUpload(x *exchange) bool {
 // freeRoomAfter removes the account's idle uploads if another of its uploads has failed for lack of room. It returns
 // the error for the client.
 func freeRoomAfter(x *exchange, failure error, idle time.Duration) error {
-	if !lacksRoom(failure) || !isPageUpload(x) {
+	if !trash.LacksRoom(failure) || !isPageUpload(x) {
 		return failure
 	}
 	top, err := topOf(x.user, x.sentPath)

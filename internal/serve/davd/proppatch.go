@@ -135,7 +135,7 @@ func (q *request) store(p patch, stat os.FileInfo, old []byte) (err error) {
 	if bytes.Equal(value, old) {
 		return q.storeAttrs(p, stat)
 	}
-	if err := writeProperties(q.Files, q.path, value); err != nil {
+	if err := q.withRoom(q.path, func() error { return writeProperties(q.Files, q.path, value) }); err != nil {
 		return err
 	}
 	if err := q.storeAttrs(p, stat); err != nil { // only the owner may

@@ -50,7 +50,7 @@ func (t *transfer) run() error {
 
 // move outlives its client, which may give up on a long copy into a quota.
 func (t *transfer) move(from, to string, flags uint32) error {
-	return t.user.Move(context.WithoutCancel(t.http.Context()), from, to, flags)
+	return t.keeper().Move(context.WithoutCancel(t.http.Context()), from, to, flags)
 }
 
 func (r *replacement) run() error {
@@ -160,7 +160,7 @@ func (r *replacement) setAside(name string) error {
 		return err
 	}
 	r.undo = append(r.undo, func() error { return r.Files.Rename2(aside, name, posixclient.RenameNoReplace) })
-	r.commit = append(r.commit, func() error { return r.Files.RemoveAll(aside) })
+	r.commit = append(r.commit, func() error { return r.keeper().RemoveAll(context.WithoutCancel(r.http.Context()), aside, name) })
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package davd
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"os"
@@ -109,7 +110,7 @@ func (q *request) mkcol() error {
 	if err := q.begin(change{path: q.path, name: true, concurrent: true}); err != nil {
 		return err
 	}
-	err := q.Files.Mkdir(q.path, 0o777)
+	err := q.withRoom(q.path, func() error { return q.Files.Mkdir(q.path, 0o777) })
 	return q.sendStatus(http.StatusCreated, inDirectory(err))
 }
 
@@ -121,8 +122,10 @@ func (q *request) delete() error {
 		return err
 	}
 	_, err := q.Files.Stat(q.path)
-	if err == nil {
+	if isConfirmed := q.http.URL.Query().Has("forever"); err == nil && isConfirmed {
 		err = q.Files.RemoveAll(q.path)
+	} else if err == nil {
+		err = explainTrash(q.keeper().RemoveAll(context.WithoutCancel(q.http.Context()), q.path, q.path))
 	}
 	if err == nil || isMissing(err) { // a mount may have removed a locked file
 		q.locks.unlockTree(q.path)

@@ -28,6 +28,7 @@ import (
 	"dfs/internal/auth/account"
 	"dfs/internal/serve"
 	"dfs/internal/serve/thumbnail"
+	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
 
@@ -65,12 +66,15 @@ type Server struct {
 	expiry     expiryTimes
 }
 
+// expiryTimes are the constants that a test shortens.
+type expiryTimes struct{ poll, unfinishedLife time.Duration }
+
 // New returns a share that does not listen yet.
 func New(opt Options) *Server {
 	return &Server{Options: opt, passwords: newPasswords(opt.Htpasswd), locks: newLockTable(), buffers: serve.NewBuffers(),
 		only: serve.OneIdentity(opt.Files), cookies: loadCookies(opt),
 		sorting: semaphore.NewWeighted(sortBytesMax), thumbnails: thumbnail.NewMaker(),
-		expiry: expiryTimes{poll: expiryPoll, unfinishedLife: unfinishedLife}}
+		expiry: expiryTimes{poll: serve.ChorePoll, unfinishedLife: unfinishedLife}}
 }
 
 // Serve runs until ctx ends. It speaks only HTTP/1, so the limit on connections also bounds the requests.
@@ -85,7 +89,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		l = tls.NewListener(l, &tls.Config{GetCertificate: s.Certificate})
 	}
 	if s.Accounts != nil && !s.ReadOnly {
-		defer s.startExpiry(ctx)()
+		defer s.Accounts.StartChores(ctx, s.expiry.poll, s.chores())()
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }()
@@ -98,6 +102,13 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer cancel()
 	_ = server.Shutdown(grace) // Close aborts what is left
 	return server.Close()
+}
+
+func (s *Server) chores() []serve.Chore {
+	expire := func(ctx context.Context, user *serve.User, _ time.Time) error {
+		return expireUnfinished(ctx, user, s.expiry.unfinishedLife)
+	}
+	return append(trash.Chores(), serve.Chore{Name: "expiring unfinished uploads", Every: time.Hour, Do: expire})
 }
 
 type connKey struct{}

@@ -56,7 +56,7 @@ func (q *request) transfer() error {
 	case errors.Is(err, os.ErrExist) && !t.overwrite:
 		return errChanged
 	case err != nil:
-		return err
+		return explainTrash(err)
 	}
 	if t.isMove {
 		q.locks.unlockTree(q.path)

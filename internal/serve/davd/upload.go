@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs/layout"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/serve"
 	"dfs/internal/vocab/feed"
 	"dfs/posixclient"
@@ -108,13 +109,15 @@ func (u *upload) open() (err error) {
 			return err
 		}
 	}
-	u.file, err = u.x.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode)
-	return inDirectory(err)
+	return inDirectory(u.x.withRoom(u.path, func() error {
+		u.file, err = u.x.Files.Open(path.Dir(u.path), os.O_RDWR|posixclient.OpenTmpfile, u.mode)
+		return err
+	}))
 }
 
 // receive writes content into a file, from an offset on. After an error, the file has gained a prefix of the content.
-func receive(buffers *serve.Buffers, file *posixclient.File, at int64, content io.Reader) error {
-	w := buffers.NewWriter(file.StreamTarget())
+func receive(buffers *serve.Buffers, file fileconn.StreamTarget, at int64, content io.Reader) error {
+	w := buffers.NewWriter(file)
 	_, err := io.CopyBuffer(io.NewOffsetWriter(w, at), struct{ io.Reader }{content}, make([]byte, copyBytes))
 	return cmp.Or(err, w.Flush())
 }
@@ -128,7 +131,7 @@ func (u *upload) run(buffers *serve.Buffers, content io.Reader) (os.FileInfo, er
 	if err := u.checkRoom(); err != nil {
 		return nil, err
 	}
-	if err := receive(buffers, u.file, 0, content); err != nil {
+	if err := receive(buffers, u.x.keeper().Target(u.file, u.path), 0, content); err != nil {
 		return nil, err
 	}
 	if u.mtime != nil {
@@ -163,7 +166,12 @@ func (u *upload) checkRoom() error {
 	if mayFit := err != nil || uint64(u.announcedBytes) <= usage.Available; mayFit {
 		return nil
 	}
-	err = u.file.Allocate(fallocateKeepSize, 0, u.announcedBytes)
+	allocate := func() error { return u.file.Allocate(fallocateKeepSize, 0, u.announcedBytes) }
+	if isHopeless := uint64(u.announcedBytes) > usage.Total; isHopeless { // no entry of the trash yields in vain
+		err = allocate()
+	} else {
+		err = u.x.withRoom(u.path, allocate)
+	}
 	if errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EFBIG) {
 		return err
 	}
@@ -190,7 +198,7 @@ func (u *upload) publish() error {
 			return err
 		}
 	}
-	switch err := u.file.Link(u.path); {
+	switch err := u.link(u.path); {
 	case !errors.Is(err, os.ErrExist):
 		return err
 	case !u.replace:
@@ -200,14 +208,18 @@ func (u *upload) publish() error {
 		return err
 	}
 	temporary := nameBeside(u.path)
-	if err := u.file.Link(temporary); err != nil {
+	if err := u.link(temporary); err != nil {
 		return err
 	}
-	err := pageTrash{u.x}.replaceFile(u.path, func(flags uint32) error { return u.x.Files.Rename2(temporary, u.path, flags) })
+	err := pageTrash{u.x}.replaceFile(temporary, u.path, func(flags uint32) error { return u.x.Files.Rename2(temporary, u.path, flags) })
 	if err != nil {
 		_ = u.x.Files.Unlink(temporary) // the failure of the upload matters more
 	}
 	return changedIfTaken(err)
+}
+
+func (u *upload) link(name string) error {
+	return u.x.withRoom(name, func() error { return u.file.Link(name) })
 }
 
 // inherit copies the old file's permissions and user attributes, and its owner and group where that is allowed.

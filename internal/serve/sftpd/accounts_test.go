@@ -44,7 +44,7 @@ func TestHousehold(t *testing.T) {
 	t.Run("keyboard-interactive", h.testKeyboardInteractive)
 	t.Run("dates outside the range", h.testDatesOutsideTheRange)
 	t.Run("old devices", h.testOldDevices)
-	t.Run("the trash is hidden and unused", h.testTheTrashIsHiddenAndUnused)
+	t.Run("the trash is hidden", h.testTheTrashIsHidden)
 }
 
 func (h *household) makeKey(t *testing.T) {
@@ -201,7 +201,7 @@ func (h *household) testOldDevices(t *testing.T) {
 	}
 }
 
-func (h *household) testTheTrashIsHiddenAndUnused(t *testing.T) {
+func (h *household) testTheTrashIsHidden(t *testing.T) {
 	anna, err := h.accounts.ByPassword(t.Context(), serve.Peer(""), "anna", accounttest.Password)
 	must(t, err)
 	client, err := h.share(t, false).logIn(t, ssh.ClientConfig{})
@@ -212,8 +212,8 @@ func (h *household) testTheTrashIsHiddenAndUnused(t *testing.T) {
 		must(t, err)
 		added, err := bin.Put(t.Context(), top+"/trashed")
 		must(t, err)
-		must(t, client.RemoveAll(top+"/deleted"))
 		h.WantNames(t, bin.Path()+"/files", added.Key)
+		must(t, client.RemoveAll(top+"/deleted"))
 		entries, err := client.ReadDir(top)
 		must(t, err)
 		for _, entry := range entries {

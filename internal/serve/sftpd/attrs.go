@@ -1,6 +1,7 @@
 package sftpd
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math/bits"
 	"os"
@@ -42,7 +43,10 @@ func (s *session) setstat(r *sftp.Request) (err error) {
 	}
 	var target attrSetter = namedFile{s.Files, s.paths.first}
 	if s.subject != nil { // after a lost write, the final size and time would make the file look complete
-		target, err = s.subject, s.subject.writer.Flush()
+		target, err = s.subject, cmp.Or(s.subject.old.err, s.subject.writer.Flush())
+	}
+	if has.Size && attrs.Size == 0 && err == nil {
+		err = s.beforeEmptying()
 	}
 	if has.Size && err == nil {
 		err = target.Truncate(int64(attrs.Size))

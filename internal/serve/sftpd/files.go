@@ -32,9 +32,15 @@ type file struct {
 	writer             *serve.Writer
 	readable, writable bool
 	log                *slog.Logger
+	old                oldVersion
 }
 
-func (f *file) WriteAt(p []byte, off int64) (int, error) { return f.writer.WriteAt(p, off) }
+func (f *file) WriteAt(p []byte, off int64) (int, error) {
+	if err := f.old.beforeWrite(off); err != nil {
+		return 0, err
+	}
+	return f.writer.WriteAt(p, off)
+}
 
 // ReadAt returns no data with a failure, and io.EOF only at the end of the file.
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
@@ -46,9 +52,11 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *file) Close() error {
-	err := f.writer.Flush()
+	err := cmp.Or(f.old.err, f.writer.Flush())
 	if err != nil { // OpenSSH's clients show only "Failure"
 		f.log.Warn("upload failed", "error", err)
+	} else if f.old.isClosedByClient {
+		f.old.kept.Release()
 	}
 	return cmp.Or(err, f.File.Close())
 }
@@ -87,14 +95,14 @@ func (s *session) open(path string, flags int, mode os.FileMode) (*file, error) 
 	if len(s.handles) >= handlesMax {
 		return nil, syscall.EMFILE
 	}
-	f, err := s.Files.Open(path, flags, mode)
+	f, old, err := s.openKeeping(path, flags, mode)
 	switch {
 	case err != nil && flags&os.O_CREATE != 0:
 		return nil, s.changeRefusal(path, err)
 	case err != nil:
 		return nil, refusal(err)
 	}
-	s.opened = &file{File: f, user: s.user, writer: s.buffers.NewWriter(f.StreamTarget()), log: s.Log,
+	s.opened = &file{File: f, user: s.user, writer: s.buffers.NewWriter(s.keeper.Target(f, path)), log: s.Log, old: old,
 		readable: flags&os.O_WRONLY == 0, writable: flags&(os.O_WRONLY|os.O_RDWR) != 0}
 	return s.opened, nil
 }
@@ -139,15 +147,15 @@ func (s *session) Filecmd(r *sftp.Request) error {
 	case "PosixRename":
 		err = s.move(0)
 	case "Mkdir":
-		err = s.Files.Mkdir(s.paths.first, dirMode(s.dirAttrs))
+		err = s.keeper.WithRoom(s.paths.first, func() error { return s.Files.Mkdir(s.paths.first, dirMode(s.dirAttrs)) })
 	case "Rmdir":
 		err = s.Files.Rmdir(s.paths.first)
 	case "Remove":
-		err = s.Files.Unlink(s.paths.first)
+		err = s.keeper.Unlink(s.ctx, s.paths.first)
 	case "Link":
-		err = s.user.Link(s.paths.first, s.paths.second)
-	case "Symlink":
-		err = s.Files.Symlink(r.Filepath, s.paths.second) // the library leaves the target as it is
+		err = s.keeper.WithRoom(s.paths.second, func() error { return s.user.Link(s.paths.first, s.paths.second) })
+	case "Symlink": // the library leaves the target as it is
+		err = s.keeper.WithRoom(s.paths.second, func() error { return s.Files.Symlink(r.Filepath, s.paths.second) })
 	default:
 		err = sftp.ErrSSHFxOpUnsupported
 	}
@@ -160,7 +168,7 @@ func (s *session) Filecmd(r *sftp.Request) error {
 func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
 
 func (s *session) move(flags uint32) error {
-	err := s.user.Move(s.ctx, s.paths.first, s.paths.second, flags)
+	err := s.keeper.Move(s.ctx, s.paths.first, s.paths.second, flags)
 	if err != nil && !s.user.IsRefusedAtTop(s.paths.second, err) { // OpenSSH's clients show only "Failure"
 		s.Log.Warn("rename failed", "error", err)
 	}

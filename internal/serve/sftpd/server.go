@@ -3,6 +3,7 @@
 // A session's requests take effect in their order; only reads overlap. A write is acknowledged when it is gathered.
 // Several may then be in flight to the node, and a failure leaves a prefix of them (fileconn.Stream).
 // The reply to a close or an fsync means that the file's writes are durable and visible everywhere.
+// With accounts, what is removed or replaced goes to the trash (overwrite.go).
 package sftpd
 
 import (
@@ -17,6 +18,7 @@ import (
 
 	"dfs/internal/base/retry"
 	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
 
@@ -59,6 +61,9 @@ func New(opt Options) (*Server, error) {
 
 // Serve runs until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	if s.opt.Accounts != nil && !s.opt.ReadOnly {
+		defer s.opt.Accounts.StartChores(ctx, serve.ChorePoll, trash.Chores())()
+	}
 	return serve.Accept(ctx, l, func(conn net.Conn) { s.serveConn(ctx, conn) })
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
 )
 
 // Packet types.
@@ -62,6 +63,7 @@ type session struct {
 	ctx     context.Context
 	buffers *serve.Buffers
 	user    *serve.User
+	keeper  trash.Keeper
 	start   string // the directory where relative paths begin
 
 	handles  map[string]*file
@@ -77,6 +79,7 @@ type session struct {
 func (s *Server) serveSession(ctx context.Context, user *serve.User, channel io.ReadWriteCloser) {
 	h := &session{Options: s.opt, buffers: s.buffers, user: user, start: user.StartDir(), handles: map[string]*file{}}
 	h.Files = user.Files
+	h.keeper = trash.Keeper{User: user, Log: s.opt.Log}
 	var gate *serve.Gate
 	gate, h.ctx = serve.NewGate(ctx, channel, h)
 	handlers := sftp.Handlers{FileGet: h, FilePut: h, FileCmd: h, FileList: h}
@@ -113,6 +116,9 @@ func (s *session) Request(g *serve.Gate, head []byte) ([]byte, error) {
 			s.beginWrite(f)
 		}
 	case typeClose:
+		if f != nil {
+			f.old.isClosedByClient = true
+		}
 		delete(s.handles, operand)
 	case typeFstat, typeFsetstat:
 		s.subject = f

@@ -19,12 +19,15 @@ const (
 	// infoBytesMax has room for the longest path in percent-encoding.
 	infoBytesMax = 16 << 10
 	dateLayout   = "2006-01-02T15:04:05" // in local time, as the specification demands
+	// sparedLine ends the info file of a spared entry.
+	sparedLine = "X-Dfs-Spared=true\n"
 )
 
 // info is the content of an info file. An entry that a desktop has made, or whose info file is damaged, never expires.
 type info struct {
 	origin           string // a path in the share
 	deleted, expires time.Time
+	isSpared         bool
 }
 
 func infoPath(key string) string { return path.Join(infoDir, key+infoSuffix) }
@@ -41,6 +44,7 @@ func (i info) encode(top string) []byte {
 
 // decodeInfo leaves out what it cannot understand.
 func decodeInfo(text, top string) (i info) {
+	i.isSpared = strings.HasSuffix(text, sparedLine)
 	for line := range strings.Lines(text) {
 		switch field, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "="); field {
 		case "Path":

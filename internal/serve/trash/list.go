@@ -47,8 +47,9 @@ type Listing struct {
 // Count returns a Listing whose entries have only their keys, kinds and sizes.
 func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 	var newest []os.FileInfo
+	newestFirst := func(a, b os.FileInfo) int { return ctime(b).Compare(ctime(a)) } // a rename sets the ctime
 	keepNewest := func() {
-		slices.SortFunc(newest, func(a, b os.FileInfo) int { return ctime(b).Compare(ctime(a)) }) // a rename sets the ctime
+		slices.SortFunc(newest, func(a, b os.FileInfo) int { return cmp.Or(listRank(a)-listRank(b), newestFirst(a, b)) })
 		l.IsIncomplete = l.IsIncomplete || len(newest) > ListedMax
 		newest = newest[:min(len(newest), ListedMax)]
 	}
@@ -65,6 +66,7 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 		return l, err
 	}
 	keepNewest()
+	slices.SortFunc(newest, newestFirst)
 	counting, cancel := context.WithTimeout(ctx, countWait)
 	defer cancel()
 	for _, top := range newest {
@@ -77,6 +79,14 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 		l.Entries = append(l.Entries, entry)
 	}
 	return l, nil
+}
+
+// listRank keeps an app's churn from pushing a person's entries out of a listing.
+func listRank(entry os.FileInfo) int {
+	if isAppKey(entry.Name()) {
+		return 1
+	}
+	return 0
 }
 
 func ctime(info os.FileInfo) time.Time {

@@ -1,17 +1,18 @@
-// Package trash keeps what the page deletes or replaces, in the layout of freedesktop.org's Trash specification:
+// Package trash keeps what an account deletes or replaces, in the layout of freedesktop.org's Trash specification:
 //
 //	.Trash-UID/files/KEY             the file or folder
 //	.Trash-UID/info/KEY.trashinfo    where it was, and when it was deleted
 //
 // The info file is made first and removed last. So a crash can leave an info file without an entry, which expires, but
 // no entry without its origin. Each step is one rename or link, so several shares can use a trash at once.
-// Nothing expires within Life of its last change, wherever it lies in an entry.
+// Nothing expires within Life of its last change, wherever it lies in an entry. But what apps have deleted through a
+// Keeper yields earlier, oldest first, when its room is needed. What a person has deleted on the page never yields.
 // All calls run as the account, and the nodes check its permissions.
 package trash
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"os"
 	"path"
@@ -36,6 +37,10 @@ const (
 type Trash struct {
 	serve.HiddenDir
 	user *serve.User
+
+	// These describe the entries that it adds.
+	isApp, isSpared bool
+	origin          string // if that is not the entry's present name
 }
 
 // Open returns os.ErrNotExist if the top folder has no trash yet.
@@ -71,6 +76,15 @@ func (t Trash) OpenEntry(key string) (*posixclient.File, error) {
 type Added struct {
 	In  Trash
 	Key string
+
+	infoBytes int // without sparedLine
+}
+
+// Release lets a spared entry yield. If that fails, it yields after spareLife.
+func (a Added) Release() {
+	if a.In.isSpared {
+		_ = a.In.Files.Truncate(infoPath(a.Key), int64(a.infoBytes))
+	}
 }
 
 // Put moves a file or a folder into the trash. If a copy in the shared folder's trash would have new readers, the home's
@@ -89,7 +103,8 @@ func (t Trash) Put(ctx context.Context, name string) (Added, error) {
 	if err != nil {
 		return Added{}, err
 	}
-	return Trash{HiddenDir: own, user: t.user}.Put(ctx, name)
+	t.HiddenDir = own
+	return t.Put(ctx, name)
 }
 
 // checkPurgeable refuses a folder that the account could rename, but not empty. The shared folder's trash expires as any
@@ -154,10 +169,23 @@ func inode(info os.FileInfo) uint64 {
 	return stat.Ino
 }
 
+// add lets apps' entries yield once. That is room for an info file; a tree that must be copied is not worth more.
 func (t Trash) add(name string, place func(to string) error) (Added, error) {
-	key := rand.Text()
+	added, err := t.tryAdd(name, place)
+	if LacksRoom(err) && t.yieldStep(0) {
+		return t.tryAdd(name, place)
+	}
+	return added, err
+}
+
+func (t Trash) tryAdd(name string, place func(to string) error) (Added, error) {
 	now := time.Now()
-	record := info{origin: name, deleted: now, expires: now.Add(Life)}.encode(t.Top)
+	key := t.newKey(now)
+	record := info{origin: cmp.Or(t.origin, name), deleted: now, expires: now.Add(Life)}.encode(t.Top)
+	added := Added{In: t, Key: key, infoBytes: len(record)}
+	if t.isSpared {
+		record = append(record, sparedLine...)
+	}
 	err := t.inSubdir(infoDir, func() error { return t.Files.CreateFile(infoPath(key), record, 0o600) })
 	if err == nil {
 		err = t.inSubdir(filesDir, func() error { return place(t.sharePath(key)) })
@@ -165,7 +193,7 @@ func (t Trash) add(name string, place func(to string) error) (Added, error) {
 	if err != nil {
 		_ = t.forgetIfGone(key) // the info file expires otherwise
 	}
-	return Added{In: t, Key: key}, err
+	return added, err
 }
 
 // inSubdir runs create, and makes a missing subdirectory for it.

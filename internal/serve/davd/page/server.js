@@ -147,7 +147,7 @@ export const announceRemoval = (path) => dispatchEvent(new CustomEvent("removed"
 
 /** @param {Entry} entry */
 export async function remove(entry) {
-  await request("DELETE", urlOf(entry));
+  await request("DELETE", `${urlOf(entry)}?forever`);
   announceRemoval(entryPath(entry));
 }
 
