@@ -146,7 +146,7 @@ func enabledText(c *cobra.Command, e *household.Enabled, by household.Authority)
 
 // scheduleOffer is empty if the cluster has a schedule of snapshots. schedule is nil if that is unknown.
 func scheduleOffer(schedule *admin.SnapshotSchedule, dfs, config string) string {
-	const risk = "\nOnly the browser has a trash. What an app or a mount deletes can come back only from a snapshot.\n"
+	const risk = "\nA mount has no trash. What it deletes can come back only from a snapshot.\n"
 	command := dfs + " snapshot schedule --hourly 24 --daily 7 --weekly 4" + config + "\n"
 	switch {
 	case schedule == nil:
