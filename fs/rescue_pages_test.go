@@ -300,7 +300,7 @@ func TestProvisionalCopyHasPages(t *testing.T) {
 				s.UpdateCopy()
 				lose(s)
 				s.UpdateCopy()
-				survivor := laptopDisk{s.w, t.TempDir()} // what a kill would leave
+				survivor := laptopDisk{w: s.w, dir: t.TempDir()} // what a kill would leave
 				s.must(os.CopyFS(survivor.dir, os.DirFS(s.disk.dir)))
 				s.switchOff()
 				s.disk = survivor

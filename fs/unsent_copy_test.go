@@ -28,7 +28,7 @@ func (l *laptop) wantCopy(want away.CopyState) {
 
 // kill ends a mount, and returns its disk as SIGKILL would have left it.
 func (d laptopDisk) kill(l *laptop) laptopDisk {
-	after := laptopDisk{d.w, d.w.t.TempDir()}
+	after := laptopDisk{w: d.w, dir: d.w.t.TempDir()}
 	for _, file := range expect.Value(os.ReadDir(d.dir)) {
 		content := expect.Value(os.ReadFile(d.dir + "/" + file.Name()))
 		l.must(os.WriteFile(after.dir+"/"+file.Name(), content, 0o600))
@@ -164,7 +164,7 @@ func TestCopyOnANearlyFullDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := smalldisk.New(t, "256k")
 			synctest.Test(t, func(t *testing.T) {
-				d := laptopDisk{newWorld(t, roomy), dir}
+				d := laptopDisk{w: newWorld(t, roomy), dir: dir}
 				files := map[string]string{
 					"first": blocks(strings.Repeat("a", c.first)), "second": blocks(strings.Repeat("b", c.second)),
 				}
@@ -194,7 +194,7 @@ func TestCopyOnANearlyFullDisk(t *testing.T) {
 func TestACopyThatWasCutShortIsMadeAgainAsFilesAreSent(t *testing.T) {
 	dir := smalldisk.New(t, "256k")
 	synctest.Test(t, func(t *testing.T) {
-		d := laptopDisk{newWorld(t, roomy), dir}
+		d := laptopDisk{w: newWorld(t, roomy), dir: dir}
 		l := d.boot("home", -1)
 		l.leave()
 		l.saveAs(alice, RootIno, "first", blocks(strings.Repeat("a", 30)))

@@ -142,7 +142,7 @@ func TestUnsentFilesGoToOneOfTwoRunningMounts(t *testing.T) {
 func TestUnsentFilesStayForTheirOwnCluster(t *testing.T) {
 	withLaptopDisk(t, func(t *testing.T, d laptopDisk) {
 		d.leaveFiles(unsentFiles)
-		elsewhere := laptopDisk{newWorld(t, roomy), d.dir}
+		elsewhere := laptopDisk{w: newWorld(t, roomy), dir: d.dir}
 		wantFiles(t, elsewhere.boot("work", -1).rescued(), nil)
 		for range 2 {
 			l := d.boot("restored", -1)
