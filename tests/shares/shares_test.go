@@ -169,7 +169,7 @@ func (s *site) testRefusals(t *testing.T) {
 		"9p --listen 127.0.0.1:0 /9p/up":   "no symbolic link",
 		"webdav --listen 127.0.0.1:0 --prefix https://box/dav":   "such as /dav",
 		"webdav --listen 127.0.0.1:0 --trusted-proxy nginx":      "not an IP address",
-		"9p --listen unix:" + limited:                            "in use",
+		"9p /9p --listen unix:" + limited:                        "in use",
 		"webdav --listen :0 --htpasswd " + limited:               "--tls-cert",
 		"webdav --listen 127.0.0.1:0 --htpasswd " + limited:      "htpasswd -nB",
 		"sftp --listen 127.0.0.1:0 --authorized-keys " + limited: `line 1: dfs cannot enforce the option "from"`,
