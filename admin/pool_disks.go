@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/pool/slot"
@@ -91,13 +92,51 @@ func (c *Client) DrainDisk(ctx context.Context, name string, undo bool) (notes [
 }
 
 // ForgetDisk takes a disk out of the pool; see DrainDisk for name. Without acceptLoss, it refuses a disk that may hold
-// the last copy of some data.
+// the last copy of some data, and first drains one that works. That may take hours.
 func (c *Client) ForgetDisk(ctx context.Context, name string, acceptLoss bool) (notes []string, err error) {
+	return c.ForgetDiskWithProgress(ctx, name, acceptLoss, nil)
+}
+
+// ForgetDiskWithProgress is ForgetDisk that reports the drain as StepDraining. progress may be nil.
+func (c *Client) ForgetDiskWithProgress(ctx context.Context, name string, acceptLoss bool,
+	progress func(Event)) (notes []string, err error) {
 	ids, err := c.resolveDisk(ctx, name)
 	if err != nil {
 		return nil, err
 	}
+	if !acceptLoss {
+		check := &poolpb.ForgetRequest{Disks: ids, CheckOnly: true}
+		if _, err := changePool(ctx, c, poolpb.PoolAdminClient.Forget, check); err != nil {
+			return nil, err
+		}
+		if err := c.vacateDisk(ctx, name, progress); err != nil {
+			return nil, err
+		}
+	}
 	return changePool(ctx, c, poolpb.PoolAdminClient.Forget, &poolpb.ForgetRequest{Disks: ids, AcceptLoss: acceptLoss})
+}
+
+// vacateDisk drains a disk until it has no copies, or stops working.
+func (c *Client) vacateDisk(ctx context.Context, name string, progress func(Event)) error {
+	for hasBegun := false; ; hasBegun = true {
+		pool, err := c.settledPool(ctx)
+		if err != nil {
+			return err
+		}
+		disk, err := findDisk(pool, name)
+		switch {
+		case err != nil || disk.Segments == 0 || !disk.State.Readable():
+			return err
+		case !hasBegun:
+			if _, err := c.DrainDisk(ctx, disk.ID, false); err != nil {
+				return err
+			}
+		}
+		report(progress, drainEvent(pool, "", disk.UsedBytes))
+		if err := retry.Sleep(ctx, 5*pollInterval); err != nil {
+			return unfinished(err, "the disk is draining", "dfs disk forget "+disk.ID)
+		}
+	}
 }
 
 func (c *Client) resolveDisk(ctx context.Context, name string) ([]uint64, error) {

@@ -172,15 +172,20 @@ func (c *Client) awaitDrained(ctx context.Context, id string, progress func(Even
 		if !hasCopies {
 			return nil
 		}
-		event := Event{Step: StepDraining, Node: id, LeftBytes: left}
-		if pool.Work.Blocked != "" {
-			event.Err = errors.New(errors.KindNoSpace, "%s", pool.Work.Blocked)
-		}
-		report(progress, event)
+		report(progress, drainEvent(pool, id, left))
 		if err := retry.Sleep(ctx, 5*pollInterval); err != nil {
 			return err
 		}
 	}
+}
+
+// drainEvent has no node if a single disk is drained.
+func drainEvent(pool *Pool, node string, leftBytes uint64) Event {
+	event := Event{Step: StepDraining, Node: node, LeftBytes: leftBytes}
+	if pool.Work.Blocked != "" {
+		event.Err = errors.New(errors.KindNoSpace, "%s", pool.Work.Blocked)
+	}
+	return event
 }
 
 // copyBytes returns the use of those disks of n on which the table has copies. n may be nil.

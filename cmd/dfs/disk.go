@@ -124,13 +124,16 @@ func newDiskDrainCommand(wait *time.Duration) *cobra.Command {
 }
 
 func newDiskForgetCommand(wait *time.Duration) *cobra.Command {
-	c := &cobra.Command{Use: "forget [CLUSTER] DISK", Short: "take a drained or dead disk out of the pool",
-		Long: "Take a disk out of the pool for good. What the disk still holds is copied again from the other disks.\n" +
+	c := &cobra.Command{Use: "forget [CLUSTER] DISK", Short: "take a disk out of the pool",
+		Long: "Take a disk out of the pool for good. A disk that works is drained first, and the command waits for that.\n" +
+			"The data of a dead disk is copied again from the others.\n" +
 			"The command is refused if the disk may hold the last copy of something.\n\n" + diskOperand,
 		Example: "  dfs disk forget 3f9a1c07\n  dfs disk forget box2:/srv/disk1"}
-	accept := c.Flags().Bool("accept-loss", false, "forget the disk even if data is lost with it")
+	accept := c.Flags().Bool("accept-loss", false, "forget the disk without draining it, even if data is lost with it")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		return o.changed("disk " + o.operands[0] + " is forgotten")(o.client.ForgetDisk(ctx, o.operands[0], *accept))
+		notes, err := o.client.ForgetDiskWithProgress(ctx, o.operands[0], *accept, o.showEvent)
+		o.progress.end()
+		return o.changed("disk "+o.operands[0]+" is forgotten")(notes, err)
 	})
 }
 

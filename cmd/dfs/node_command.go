@@ -147,11 +147,14 @@ func (o *operator) showEvent(e admin.Event) {
 				"or wipe the disk once the cluster is healthy\n")
 		}
 	case admin.StepDraining:
-		if left := parse.SizeText(e.LeftBytes); e.Err == nil {
-			o.progress.show("draining the disks of node %s: %s left", e.Node, left)
-		} else {
-			o.progress.show("draining the disks of node %s: %s left, but %v", e.Node, left, e.Err)
+		what, obstacle := "the disk", ""
+		if e.Node != "" {
+			what = "the disks of node " + e.Node
 		}
+		if e.Err != nil {
+			obstacle = ", but " + e.Err.Error()
+		}
+		o.progress.show("draining %s: %s left%s", what, parse.SizeText(e.LeftBytes), obstacle)
 	case admin.StepLeftPool:
 		o.printf("node %s is removed from the pool: stop it if it still runs\n", e.Node)
 	case admin.StepDisksKept:
