@@ -72,8 +72,8 @@ func (d siteDFS) startServers(s *site) error {
 			return err
 		}
 	}
-	if !d.pool {
-		return nil
+	if err := s.administer(noSchedule...); err != nil || !d.pool {
+		return err
 	}
 	if d.encrypt {
 		if err := s.awaitEncryption(); err != nil {

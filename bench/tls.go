@@ -107,6 +107,9 @@ var (
 	voterLine = regexp.MustCompile(`"voter": *true`)
 )
 
+// noSchedule keeps the snapshots of a new cluster out of the figures.
+var noSchedule = []string{"snapshot", "schedule", "--hourly", "0", "--daily", "0", "--weekly", "0"}
+
 // startTLSNodes builds a cluster as a user does, and logs in as "desk" with the role mount.
 func (f *farm) startTLSNodes() error {
 	if err := f.chooseAddresses(); err != nil {
@@ -131,6 +134,9 @@ func (f *farm) startTLSNodes() error {
 		if err := f.awaitVoters(i + 1); err != nil {
 			return err
 		}
+	}
+	if _, err := f.command("n0", noSchedule...); err != nil {
+		return err
 	}
 	token, err := f.command("n0", "token", "create", "--role", "mount")
 	if err != nil {

@@ -60,6 +60,7 @@ func addPlaceFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
 	addDiskFlag(c, &opt.Disks)
+	c.Flags().BoolVar(&opt.AllowTmpfs, "allow-tmpfs", false, "accept a data directory in memory, which a reboot erases")
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {
@@ -78,6 +79,9 @@ func newInitCommand() *cobra.Command {
 		Use: "init", Short: "make this machine the first node of a new, private cluster", Args: noArgs,
 		Long: `Make a new cluster with a certificate authority of its own, write this machine's configuration, and start the
 service. One box is enough; the output also has the line that adds two more. dfs setup runs this command for you.
+
+The cluster takes a snapshot each hour. With --disk, it keeps large files in a pool with parity, as soon as this box
+has two disks or a second box has one. dfs pool enable chooses other settings.
 
 With --encrypt, the stores and pool disks of all nodes are encrypted. That needs ext4. The command prints the recovery key.
 
@@ -122,7 +126,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 // loneBoxText has the next step for a box that stays alone. dfs setup knows only the system's configuration.
 func loneBoxText(c *cobra.Command, dir string) string {
 	if dir == config.SystemDir {
-		return "One box is enough. For its pool, snapshots, backups and a mount at boot, run:\n\n  dfs setup\n\n"
+		return "One box is enough. For its pool, backups and a mount at boot, run:\n\n  dfs setup\n\n"
 	}
 	return "One box is enough. To see what its files are not yet protected against, run:\n\n" +
 		"  dfs status" + configArgument(c) + "\n\n"
@@ -136,7 +140,7 @@ func joinText(tokens []string, first *setup.Node, opt setup.NodeOptions) string 
 		line += " --data " + escape.ShellWord(first.Data)
 		place = "Change --data in this line where a machine needs another directory."
 	}
-	return "Each node's data directory holds all names and small files, and large files too until you enable the pool.\n" +
+	return "Each node's data directory holds all names and small files, and large files too until the cluster has a pool.\n" +
 		place + "\nTo grow to three boxes, run this on each of the other two within an hour:\n\n  " + line + "\n\n" +
 		"It asks for a token. Each of these admits one box:\n\n  " + strings.Join(tokens, "\n\n  ") + "\n\n"
 }

@@ -17,7 +17,7 @@ func (g *group) startLeaderWork(ctx context.Context) {
 		})
 	}
 	start(g.activator().ActivateSupported)
-	start(g.snapshots.RunSchedule)
+	start(g.runSnapshots)
 	start(g.autoCheck.Run)
 	start(g.quotas.RunWalks)
 	start(g.watcher.SampleUsage)
@@ -31,6 +31,7 @@ func (g *group) startLeaderWork(ctx context.Context) {
 	}
 	if g.encryption != nil {
 		start(g.encryption.ActivateIfFounded)
+		start(g.encryption.KeepImpliedMode)
 	}
 	g.wg.Go(func() {
 		defer g.pool.client.Close()

@@ -17,11 +17,14 @@ type groupPool struct {
 	client   *poolrpc.Client
 	mover    *fileserver.Mover
 	standbys *standby.Manager // may be nil
+
+	hasListedDisks bool // the node's settings name a pool disk
 }
 
 func (g *group) openPool(opt *Options, h *host) {
 	g.pool.client = poolrpc.Dial(g.peers, poolrpc.Options{Log: g.log, LocalNode: string(opt.ID)})
 	g.pool.mover = fileserver.NewMover(g.replica, g.device, g.peers, string(opt.ID), g.log)
+	g.pool.hasListedDisks = len(opt.Disks) > 0
 	g.pool.standbys = g.newStandbys(opt)
 	g.pool.leader = poolleader.New(poolleader.Options{
 		Replica: g.replica, Sessions: g.locks, Orphans: g.locks.KeptOrphans(), Log: g.log,

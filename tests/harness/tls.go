@@ -13,7 +13,8 @@ import (
 const copyWait = 5 * time.Minute
 
 // foundTLS builds the cluster as a user does: dfs init on the first node, and dfs join on the others. The test's
-// commands get a login of their own, so they outlive every node.
+// commands get a login of their own, so they outlive every node. The schedule is turned off, so that a test has only
+// the snapshots that it asks for.
 func (c *Cluster) foundTLS(args []string) {
 	c.t.Helper()
 	nodes, first := c.Nodes, c.Nodes[0]
@@ -27,6 +28,7 @@ func (c *Cluster) foundTLS(args []string) {
 	c.Config = first.Config
 	c.WaitLeader()
 	c.Config = c.login(c.admin, "admin", "operator")
+	c.Run("snapshot", "schedule", "--hourly", "0", "--daily", "0", "--weekly", "0")
 	for _, n := range nodes[1:] {
 		n.Join()
 		c.Nodes = append(c.Nodes, n)
@@ -53,6 +55,9 @@ func (n *Node) enrol(command ...string) {
 	}
 	n.Config = filepath.Join(c.Dir, "config-"+n.ID)
 	flags := []string{"--no-start", "--id", n.ID, "--listen", n.Address, "--data", n.Data}
+	if c.bin == Binary(c.t) { // small disks are tmpfs; the releases lack the flag
+		flags = append(flags, "--allow-tmpfs")
+	}
 	c.configure(n.Host, n.Config, slices.Concat(command, flags)...)
 }
 

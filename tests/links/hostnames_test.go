@@ -97,7 +97,7 @@ func TestUnknownNamesAreNotAdvertised(t *testing.T) {
 			a.Must(t, "find . -type f -size +0", "^$")
 		}
 	}
-	a.Must(t, "echo "+a.Address+" a.local >>/etc/hosts; dfs "+join+" --id b --advertise a.local:7471", "")
+	a.Must(t, "echo "+a.Address+" a.local >>/etc/hosts; dfs "+join+" --id b --allow-tmpfs --advertise a.local:7471", "")
 }
 
 // The founder stays off, so two locked members must find each other. The file's other copy is on a storage node.

@@ -18,18 +18,25 @@ func TestDiskAddOnOneBox(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, harness.NewNetwork(t, 41), "a")
 	m.mountDisk(t, "data")
-	m.mountDisk(t, "disk1")
-	m.mountDisk(t, "disk2")
 	const systemDisk = "warning: /var/lib/bare[12] is on the system disk.*: run dfs disk forget"
 	m.Must(t, "mount -o remount,size=2g /run/data && mkdir /var/lib/bare1 /var/lib/bare2", "")
-	m.Must(t, "dfs init --data /mnt/data --disk /var/lib/bare1 | tee out", systemDisk)
+	m.Must(t, "dfs init --allow-tmpfs --data /mnt/data --disk /var/lib/bare1 | tee out", systemDisk)
 	m.Await(t, "dfs disk ls", " ok ")
 
 	const paste = "grep -m 1 -o 'dfs disk forget.*' out | sh"
 	m.Must(t, paste, "is forgotten")
 	m.Await(t, "dfs disk add /var/lib/bare2 | tee out", systemDisk)
 	m.Must(t, paste, "is forgotten")
+}
 
+// Only a cluster that was founded with --disk enables its pool by itself.
+func TestDiskAddAdvisesAPool(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := newMachine(t, harness.NewNetwork(t, 41), "a")
+	m.mountDisk(t, "disk1")
+	m.mountDisk(t, "disk2")
+	m.Must(t, "dfs init && dfs status --wait-healthy", "")
 	m.Must(t, "dfs disk add /mnt/disk1 >out && ! grep warning out && cat out", "needs a second disk")
 	m.fails(t, "dfs pool enable", "works without a pool")
 	m.Must(t, "echo text >f && dfs cp f dfs:/f", "")

@@ -27,7 +27,7 @@ func TestEverydayOperation(t *testing.T) {
 	t.Parallel()
 	network := harness.NewNetwork(t, 7)
 	a, b, c := newMachine(t, network, "a"), newMachine(t, network, "b"), newMachine(t, network, "c")
-	const disk = "mount -t tmpfs -o mode=755,size=%s disk /var/lib && %s"
+	const disk = "mount -t tmpfs -o mode=755,size=%s disk /var/lib && %s --allow-tmpfs"
 	join := joinLines(t, a.Must(t, fmt.Sprintf(disk, "6g", "dfs init"), ""))
 	a.Await(t, "dfs status", `of 4\.\d GiB used`)
 

@@ -36,7 +36,7 @@ func TestJoinReplace(t *testing.T) {
 	spare.fails(t, "dfs join --replace --id b "+token, "member b still runs")
 	spare.fails(t, join[1]+" --replace --id c", "used up")
 	c.Must(t, "mkdir /var/lib/small && mount -t tmpfs -o mode=755,size=1m disk /var/lib/small", "")
-	c.fails(t, "dfs join --replace --no-start --data /var/lib/small "+token, "room for 1 MiB.* nothing was changed")
+	c.fails(t, "dfs join --replace --no-start --allow-tmpfs --data /var/lib/small "+token, "room for 1 MiB.* nothing was changed")
 	c.Must(t, "dfs read --config old /diary", secret)
 
 	c.Must(t, "dfs join --replace "+token, "(?s)lost node c is removed.*node c votes")

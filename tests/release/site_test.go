@@ -121,6 +121,7 @@ func (s *site) found(addresses ...string) {
 		s.startNodes(name)
 		s.waitVoters(i + 1)
 	}
+	s.run("snapshot schedule --hourly 0 --daily 0 --weekly 0") // as in a cluster that a release has founded
 	s.waitHealthy()
 }
 

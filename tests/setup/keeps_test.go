@@ -61,7 +61,8 @@ func TestSetupKeepsWhatTheOwnerHas(t *testing.T) {
 	b := newLoneBox(t)
 	b.plugThree()
 	b.plugNew("/mnt/spare")
-	b.run("dfs init"+withDisks+" && dfs mount /mnt/dfs && echo old >/mnt/dfs/file && sync /mnt/dfs/file", "")
+	b.run("dfs init --data /mnt/ssd && dfs disk add /mnt/disk1 && dfs disk add /mnt/disk2", "")
+	b.run("dfs mount /mnt/dfs && echo old >/mnt/dfs/file && sync /mnt/dfs/file", "")
 	const yes = "dfs setup --yes"
 
 	b.each("a listed disk is absent", func(b *box) {

@@ -58,7 +58,12 @@ func (s adminService) Arrange(ctx context.Context, in *poolpb.ArrangeRequest) (*
 		return nil, err
 	}
 	out := &poolpb.ArrangeResponse{}
-	_, err := s.change(ctx, func(t *term) ([]string, error) { return nil, t.configure(ctx, in, out) })
+	_, err := s.change(ctx, func(t *term) ([]string, error) {
+		if err := t.configure(ctx, in, out); err != nil || in.DryRun {
+			return nil, err
+		}
+		return nil, t.endImplied(ctx)
+	})
 	return out, err
 }
 
@@ -126,7 +131,12 @@ func needs(s table.Settings) string {
 
 // chooseSettings returns the settings that a request asks for, if they suit the cluster's members.
 func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (table.Settings, error) {
-	next, enabling := nextSettings(tab.Settings, in), in.Settings.GetEnable()
+	old, enabling := tab.Settings, in.Settings.GetEnable()
+	replaces := enabling && t.isImplied()
+	if replaces {
+		old = table.Settings{}
+	}
+	next := nextSettings(old, in)
 	if !enabled(tab) && !enabling {
 		return next, errNotEnabled()
 	}
@@ -134,7 +144,7 @@ func (t *term) chooseSettings(tab *table.Table, in *poolpb.ArrangeRequest) (tabl
 	switch {
 	case err != nil:
 		return next, err
-	case enabled(tab) && enabling && next != tab.Settings:
+	case enabled(tab) && enabling && !replaces && next != tab.Settings:
 		return next, errors.New(errors.KindExist, "the pool is enabled already, with other settings: "+
 			"run dfs pool set %s --heal-after %ds%s", flagFor(next), next.HealAfterSeconds, homeFlags(tab.Settings, next))
 	}

@@ -94,7 +94,7 @@ func (t *term) checkLoneMember(tab *table.Table, next table.Settings, in *poolpb
 	lone := t.loneMember()
 	switch {
 	case lone == "", enabled(tab) && next.Home == tab.Home:
-	case next.Home == "" && enabled(tab):
+	case next.Home == "" && !in.Settings.GetEnable():
 		return errors.New(errors.KindInvalid, "a cluster of one node cannot have a pool across boxes, because all files "+
 			"depend on that node's store: first add a member with disks (see %s)",
 			manual.Place{Guide: "disks.md", Section: "Grow from one box"})

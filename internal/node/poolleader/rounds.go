@@ -38,6 +38,7 @@ func (t *term) runHealing(ctx context.Context) {
 		}
 		t.recallFromLagging(ctx)
 		t.activateForShards(ctx)
+		t.enableImplied(ctx)
 		began := time.Now()
 		plan := t.planRound(began.Sub(previous))
 		previous = began

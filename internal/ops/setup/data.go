@@ -90,6 +90,23 @@ func reuseAdvice(data string) string {
 		"space: " + advice.MoveContentsAside(data)
 }
 
+// TmpfsFlag is the flag of NodeOptions.AllowTmpfs.
+const TmpfsFlag = "--allow-tmpfs"
+
+// checkNotInMemory refuses a new data directory on tmpfs or ramfs. The directory need not exist yet.
+func checkNotInMemory(data string) error {
+	var stat unix.Statfs_t
+	for dir := data; unix.Statfs(dir, &stat) != nil && dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+	}
+	isInMemory := uint32(stat.Type) == unix.TMPFS_MAGIC || uint32(stat.Type) == unix.RAMFS_MAGIC
+	if !isInMemory || hasRun(data) {
+		return nil
+	}
+	return errors.New(errors.KindInvalid, "the data directory %s is in memory, so its files would not survive a reboot: "+
+		"give one on a disk with --data; for a trial, dfs init and dfs join take %s", data, TmpfsFlag)
+}
+
 // makeDataDir creates the data directory, so that a path that cannot be written is found before a token is used.
 func makeDataDir(data string) error {
 	err := os.MkdirAll(filepath.Dir(data), 0o755)

@@ -37,6 +37,8 @@ type NodeOptions struct {
 	ShowRecoveryKey func(key string) error
 	// AllowUnencrypted admits the directories that dfs cannot encrypt to an encrypted cluster.
 	AllowUnencrypted bool
+	// AllowTmpfs admits a new data directory that lies in memory.
+	AllowTmpfs bool
 }
 
 // Node is a node whose configuration is in place.
@@ -97,11 +99,13 @@ type plan struct {
 	extra []config.Setting
 	// isConfigured is set for a node that keeps its configuration, and so takes no --data.
 	isConfigured bool
+	allowsTmpfs  bool
 }
 
 // makePlan fills in the defaults of opt, and checks what it can without the data directory's content.
 func makePlan(ctx context.Context, opt NodeOptions, configDir string, members []string) (p plan, err error) {
 	p.id, p.disks = cmp.Or(opt.ID, enrol.HostName()), opt.Disks
+	p.allowsTmpfs = opt.AllowTmpfs
 	if opt.AvoidLeading {
 		p.extra = append(p.extra, config.Setting{Key: "avoid-leading", Value: "true"})
 	}
@@ -136,6 +140,9 @@ func (p plan) prepare(configDir string) error {
 		return err
 	}
 	if err := p.checkFree(); err != nil {
+		return err
+	}
+	if err := checkNotInMemory(p.data); err != nil && !p.allowsTmpfs {
 		return err
 	}
 	return makeDataDir(p.data)

@@ -1,4 +1,4 @@
-// Package protection has the five lines in which dfs says what the owner's files are protected against. They are no
+// Package protection has the lines in which dfs says what the owner's files are protected against. They are no
 // warnings: they change no verdict and no exit code, and cause no notification.
 package protection
 
@@ -9,6 +9,7 @@ type Risk string
 const (
 	PoolDisk  Risk = "pool_disk"
 	StoreDisk Risk = "store_disk"
+	Box       Risk = "box" // only in a cluster of several boxes
 	Deletion  Risk = "deletion"
 	SiteLoss  Risk = "site_loss" // of all boxes at once
 	Unnoticed Risk = "unnoticed"
@@ -25,7 +26,14 @@ const (
 	Unused  State = "unused" // the cluster has no such part
 )
 
-// Schedule is the arguments of dfs that set the suggested schedule of snapshots.
+// The numbers of snapshots that the usual schedule keeps.
+const (
+	Hourly = 24
+	Daily  = 7
+	Weekly = 4
+)
+
+// Schedule is the arguments of dfs that set the usual schedule of snapshots.
 const Schedule = "snapshot schedule --hourly 24 --daily 7 --weekly 4"
 
 // Line describes one risk. It has a Fact, a Command or both.
