@@ -42,8 +42,8 @@ a disk that is left to encrypt, rescued files, a machine that has failed a check
 dfs notify sends the verdict and the warnings to you.
 An absent mount, such as a sleeping laptop, is listed but is no warning.
 
-Five lines say what the files are protected against: a dead pool disk, a dead SSD, deletion, fire or theft,
-and unnoticed faults. Each has a fact, or the command that closes the gap. They change no exit code.
+A few lines say what the files are protected against: a dead pool disk, a dead SSD, a lost box, deletion, fire or
+theft, and unnoticed faults. Each has a fact, or the command that closes the gap. They change no exit code.
 
 LAG is the number of log entries that the leader has applied and the node has not.`,
 		Example: `  dfs status 127.0.0.1:7470

@@ -80,7 +80,7 @@ func addSetupFlags(c *cobra.Command, opt *wizard.Options) (complete func() error
 	f.StringVar(&opt.Backup, "backup", "", "the `TARGET` of nightly backups, or none")
 	f.StringVar(&opt.BackupKeyFile, "backup-key-file", "", "the backup key's `FILE`; a missing one is made")
 	f.StringVar(&opt.Notify, "notify", "", "a `URL` as for dfs notify add, or none")
-	across := f.String("across", "", "on a third box, `WHAT` may fail: boxes, disks")
+	across := f.String("across", "", "on a further box, `WHAT` may fail: boxes, disks")
 	f.StringVar(&opt.Node.ID, "id", "", "the node's `NAME` (the host name)")
 	f.StringVar(&opt.Node.Listen, "listen", "", "the `HOST:PORT` to listen on (port 7470)")
 	f.StringVar(&opt.Node.Advertise, "advertise", "", "the `HOST:PORT` at which others reach the node")

@@ -44,6 +44,7 @@ func TestABoxOfSingleCommandsCatchesUp(t *testing.T) {
 	b := newLoneBox(t)
 	b.plugThree()
 	b.run("dfs init"+withDisks+" && dfs pool enable --parity 1 --across disks && dfs mount /mnt/dfs && echo old >/mnt/dfs/file", "")
+	b.run("dfs snapshot schedule --hourly 0 --daily 0 --weekly 0", "")
 	b.plugNew("/mnt/disk3")
 
 	s := b.onTerminal(sudo + "dfs setup")
@@ -76,7 +77,7 @@ func TestThreeBoxesAndADesktop(t *testing.T) {
 	sum := first.run("cksum /mnt/dfs/film", "")
 
 	second.plugNew("/mnt/ssd", "/mnt/disk1")
-	join := sudo + "dfs setup --yes --data /mnt/ssd --disk /mnt/disk1 " + token("node")
+	join := sudo + "dfs setup --yes --data /mnt/ssd --disk /mnt/disk1 --across disks " + token("node")
 	second.run(join, `both\s+must\s+run`)
 	second.run(join, nothingToAdd)
 

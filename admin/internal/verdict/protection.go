@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"dfs/internal/base/parse"
 	"dfs/internal/pool/report"
 	"dfs/internal/vocab/protection"
 )
@@ -17,13 +18,17 @@ func Protection(f *Figures, now time.Time) []protection.Line {
 		l.Risk, l.Title = risk, title
 		return l
 	}
-	return []protection.Line{
+	lines := []protection.Line{
 		titled(protection.PoolDisk, "a dead pool disk", againstPoolDisk(poolOf(f))),
 		titled(protection.StoreDisk, "a dead SSD", againstStoreDisk(f, now)),
+	}
+	if len(f.Members) > 1 {
+		lines = append(lines, titled(protection.Box, "a lost box", againstLostBox(f)))
+	}
+	return append(lines,
 		titled(protection.Deletion, "deleted files", againstDeletion(f, now)),
 		titled(protection.SiteLoss, "fire or theft", againstSiteLoss(f, now)),
-		titled(protection.Unnoticed, "unnoticed faults", againstUnnoticed(f)),
-	}
+		titled(protection.Unnoticed, "unnoticed faults", againstUnnoticed(f)))
 }
 
 func protected(fact string) protection.Line {
@@ -70,6 +75,27 @@ func againstStoreDisk(f *Figures, now time.Time) protection.Line {
 	default:
 		return protected(fmt.Sprintf("%d nodes have a copy; %d may fail", copies, spare))
 	}
+}
+
+// againstLostBox is for a cluster of several boxes. It says whether files would be lost, not whether dfs would stop.
+func againstLostBox(f *Figures) protection.Line {
+	p := poolOf(f)
+	hasPool := p.Pool != nil
+	switch {
+	case p.isActive && !p.isKnown():
+		return unreported()
+	case hasPool && p.Home != "":
+		command := f.Commands.setUp("disk add DIR")
+		if len(report.WaitingNodes(p.Pool)) > 0 {
+			command = f.Commands.Line(report.GrowCommand(p.Pool))
+		}
+		return unprotected(fmt.Sprintf("all large files (%s) would be lost with %s", parse.SizeText(p.UsedBytes), p.Home), command)
+	case hasPool && p.Switching:
+		return unprotected("the large files are still being spread", "")
+	case len(f.Members.In(StateUp)) < 2, hasPool && p.Safety.Survives <= 0:
+		return unprotected("some data is on one box only", "")
+	}
+	return protected("the other boxes have all files")
 }
 
 // againstLoneStoreDisk names the copy that would lose the least.

@@ -59,7 +59,7 @@ func (w *wizard) checkSituation(ctx context.Context) error {
 	case !w.isBox():
 		return nil
 	case w.isFirstBox() && isYes(w.Spread):
-		return refusal("--across boxes is for a third box, and this is the first: leave it out")
+		return refusal("--across boxes is for a further box, and this is the first: leave it out")
 	case w.BackupKeyFile != "" && !isGiven(w.Backup) && !w.asks():
 		return refusal("--backup-key-file needs --backup")
 	}
@@ -76,7 +76,7 @@ func (w *wizard) checkToken() error {
 	case !setup.IsOfCluster(w.config, t.CA):
 		return errors.New(errors.KindForeign, "the token is of another cluster than this machine (see: dfs config)")
 	case t.Role == pki.RoleNode && !w.isBox():
-		return refusal("this machine has a login already; to make it a box, run: dfs join --force TOKEN")
+		return refusal("this machine has a login already; to make it a box, run: dfs join --force")
 	}
 	return nil
 }
@@ -120,26 +120,6 @@ func (w *wizard) chooseNotify(ctx context.Context) error {
 
 func parseTarget(url string) (*notify.Target, error) {
 	return notify.Parse(notify.Settings{URL: url, After: notify.DefaultAfter})
-}
-
-// maySpread reports whether a pool on one box could now survive the loss of any box.
-func (w *wizard) maySpread() bool {
-	if !w.hasPool() || w.cluster.pool.Home == "" || len(w.cluster.Nodes) < 3 {
-		return false
-	}
-	boxes := w.cluster.otherBoxesWithDisks(w.config.ServerValue("id")) + min(len(w.poolDirs()), 1)
-	return boxes > 1
-}
-
-func (w *wizard) chooseSpread(ctx context.Context) error {
-	if w.Spread != nil || !w.maySpread() || !w.asks() {
-		return nil
-	}
-	w.dialog.Say(escape.Sprintf("The large files are all on %s, and are lost with that box. Spread across the boxes, "+
-		"they survive the loss of any one. The pool then holds about as much as all boxes but the largest.", w.cluster.pool.Home))
-	spreads, err := w.dialog.Confirm(ctx, "Spread the data across the boxes?", "yes")
-	w.Spread = &spreads
-	return err
 }
 
 // chooseTies asks only with a new mount, so that a later run does not repeat the questions.

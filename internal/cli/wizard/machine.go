@@ -51,7 +51,8 @@ type machine struct {
 // cluster is what the leader says.
 type cluster struct {
 	*admin.Status
-	pool      *admin.Pool // also if it is not enabled
+	pool      *admin.Pool     // also if it is not enabled
+	spread    *spreadForecast // nil unless the pool could be spread
 	notified  []admin.NotifyTarget
 	snapshots []admin.Snapshot
 }
@@ -135,6 +136,9 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 	}
 	if c.Leader == nil {
 		return nil, errors.New(errors.KindUnavailable, "%s", c.Summary())
+	}
+	if c.spread, err = forecastSpread(ctx, client, c.pool); err != nil {
+		return nil, err
 	}
 	if c.snapshots, err = client.Snapshots(ctx); err != nil {
 		return nil, err

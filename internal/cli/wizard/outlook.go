@@ -163,14 +163,12 @@ func (w *wizard) listChores(p *plan) {
 		p.chores = append(p.chores, "The pool's disks are not in use yet. Parity needs two working drives in a lone box, "+
 			"or disks in two boxes. Add those, and run dfs setup again.")
 	}
-	switch {
-	case w.cluster == nil:
-	case len(w.cluster.Nodes) == 2:
+	if w.cluster != nil && len(w.cluster.Nodes) == 2 {
 		p.chores = append(p.chores, "The cluster has two boxes, and both must run: if one is off, the files are out of reach. "+
 			"With a third box, any one may fail. A small one without disks will do.")
-	case w.maySpread() && !isYes(w.Spread):
-		p.chores = append(p.chores, escape.Sprintf("The large files are all on %s. To let them survive its loss, run:",
-			w.cluster.pool.Home)+"\n  dfs pool set --across boxes")
+	}
+	if w.hasHome() && !isYes(w.Spread) && !p.hasSequel {
+		p.chores = append(p.chores, w.spreadChore())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
+	"dfs/internal/vocab/protection"
 )
 
 // planMembership makes the machine part of its cluster, with its disks.
@@ -52,6 +53,7 @@ func (w *wizard) planRunningNode(p *plan) {
 		s.commands = append(s.commands, dfs(slices.Concat([]string{"disk", "add"}, w.admitFlag(), []string{dir})...))
 	}
 	p.add(s)
+	p.hasSequel = w.hasHome() && w.Spread == nil // only then can the leader tell what a spread costs
 }
 
 func (w *wizard) initStep() step {
@@ -175,8 +177,8 @@ func (w *wizard) planSnapshots(p *plan) {
 	if w.hasSchedule() {
 		return
 	}
-	schedule := admin.SnapshotSchedule{Hourly: w.keptCount("hourly", 24), Daily: w.keptCount("daily", 7),
-		Weekly: w.keptCount("weekly", 4)}
+	schedule := admin.SnapshotSchedule{Hourly: w.keptCount("hourly", protection.Hourly),
+		Daily: w.keptCount("daily", protection.Daily), Weekly: w.keptCount("weekly", protection.Weekly)}
 	p.add(step{title: "Take a snapshot each hour.",
 		details: []string{escape.Sprintf("Keep %d hourly, %d daily and %d weekly ones. A deleted file takes its space until "+
 			"they have expired.", schedule.Hourly, schedule.Daily, schedule.Weekly)},

@@ -9,7 +9,7 @@
 // A new key is confirmed or stored before anything is encrypted to it.
 //
 // A machine that is not in its cluster yet, or whose node is stopped, cannot know what the cluster lacks. Its first
-// round ends when the node runs, and a second round has the rest.
+// round ends when the node runs, and a second round has the rest. So it is with new disks beside a pool on another box.
 package wizard
 
 import (
@@ -69,6 +69,8 @@ type wizard struct {
 	passphrase string   // from PassphraseFile
 	recipient  string   // of the backup key that the owner has confirmed
 	keyChores  []string // for the key files that this run has written
+
+	hasAddedDisks bool // in the first round
 }
 
 func (o *Options) asks() bool { return o.IsTerminal && !o.Yes }
@@ -86,6 +88,7 @@ func Run(ctx context.Context, opt Options) (*admin.Status, error) {
 	p, err := w.round(ctx)
 	if err == nil && p.isDone && p.hasSequel {
 		w.isSequel = true
+		w.hasAddedDisks = len(w.newDisks()) > 0
 		p, err = w.round(ctx)
 	}
 	if p.isDone || err == nil && len(p.steps) == 0 && !opt.DryRun {
