@@ -8,6 +8,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
 )
 
 // household is the file system below the confinement of an account, for one request. A share's clients send the modes
@@ -66,6 +67,18 @@ func (h household) Tmpfile(ctx context.Context, who *fs.Caller, dir fs.Ino, mode
 ) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
 	who, mode = h.widen(ctx, who, dir, syscall.S_IFREG, mode)
 	return h.FileSystem.Tmpfile(ctx, who, dir, mode, flags)
+}
+
+// Link refuses the file of another owner, who could then not take it back by moving it out of the shared folder.
+func (h household) Link(ctx context.Context, who *fs.Caller, ino, dir fs.Ino, name string) (fs.Entry, error) {
+	e, err := h.GetAttr(ctx, who, ino)
+	if err != nil {
+		return fs.Entry{}, err
+	}
+	if e.Attr.UID != who.UID {
+		return fs.Entry{}, errors.New(errors.KindPermission, "an account can make hard links only to its own files")
+	}
+	return h.FileSystem.Link(ctx, who, ino, dir, name)
 }
 
 func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open fs.Handle, a fs.SetAttr,
