@@ -41,6 +41,8 @@ type Caller struct {
 	Reopens bool
 	// UsesSize: a GetAttr is for a read or a seek, which continues with the size that the kernel has afterwards.
 	UsesSize bool
+	// Subtree is the path to which a certificate confines the caller, or "". The file service enforces it.
+	Subtree string
 }
 
 // Task tells more of a kernel's caller, which waits for its answer meanwhile. It is asked only where the ids do not decide, and does not wait.

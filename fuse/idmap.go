@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"slices"
+
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
@@ -37,8 +39,16 @@ func checkIDMap(opt Options) error {
 	return nil
 }
 
+// snapshotChecks are the requests in which a snapshot checks rights that the kernel does not know. They get unmapped ids.
+var snapshotChecks = []string{opLookup, "open", "opendir", "getxattr", "listxattr"}
+
 // trustKernel lets the caller of r do what the kernel has allowed.
 func (c *conn) trustKernel(r *inflight, h *gofuse.InHeader) {
+	if !isLive(h.NodeId) && slices.Contains(snapshotChecks, r.op) {
+		r.caller.UID, r.caller.GID = idsOf(h)
+		r.task.UID = r.caller.UID
+		return
+	}
 	r.checked = &checkedTask{Task: r.task}
 	r.caller.Task = r.checked
 	switch r.op {
@@ -46,7 +56,7 @@ func (c *conn) trustKernel(r *inflight, h *gofuse.InHeader) {
 		if owner, isKnown := c.owners.Load(h.NodeId); isKnown {
 			r.checked.owner = new(owner.(gofuse.Owner))
 		}
-	case "open", "listxattr": // the access log, set-id bits and trusted.* depend on root, not on an owner
+	case "open", "listxattr": // set-id bits and trusted.* depend on root, not on an owner
 		if isRoot(r.task) {
 			r.caller.UID = 0
 		}

@@ -60,6 +60,7 @@ func (s *Server) caller(ctx context.Context, c *filepb.Caller) *fs.Caller {
 	out := &fs.Caller{UID: c.GetUid(), GID: c.GetGid(), Groups: c.GetGroups(), Umask: c.GetUmask() & 0o777, Check: true}
 	if id, ok := clientOf(ctx); ok {
 		out.UID, out.GID, out.Groups = id.UID, id.GID, id.Groups
+		out.Subtree = id.Subtree
 	} else if _, trusted := access.Caller(ctx); !trusted {
 		s.squash(out)
 	}

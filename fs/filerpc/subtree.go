@@ -84,6 +84,10 @@ func (t *subtree) findRoot(ctx context.Context) error {
 	return nil
 }
 
+func (t *subtree) user() *fs.Caller {
+	return &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Subtree: t.id.Subtree, Check: true}
+}
+
 // admitDir returns the inode number of a directory that the client names. The client's number of its root is RootIno.
 func (t *subtree) admitDir(ctx context.Context, dir fs.Ino) (fs.Ino, error) {
 	if err := t.findRoot(ctx); err != nil {
@@ -92,7 +96,7 @@ func (t *subtree) admitDir(ctx context.Context, dir fs.Ino) (fs.Ino, error) {
 	if dir == fs.RootIno {
 		return t.root, nil
 	}
-	user := &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Check: true}
+	user := t.user()
 	var denied error // reported only for a directory inside the subtree
 	for at, depth := dir, 0; at != t.root; depth++ {
 		if at == fs.RootIno || depth == depthMax {
@@ -133,7 +137,7 @@ func (t *subtree) checkName(ctx context.Context, ino fs.Ino) error {
 	if err != nil {
 		return err
 	}
-	e, err := t.files.Lookup(ctx, &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Check: true}, dir, name)
+	e, err := t.files.Lookup(ctx, t.user(), dir, name)
 	if errors.Is(err, errors.KindNotExist) || err == nil && e.Attr.Ino != ino {
 		return errOutside(ino)
 	}

@@ -194,7 +194,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 		equipment.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
 	}
 	f.Rescue = f.Equip(equipment)
-	if f.views, err = newViews(cl, o, f.checks.Report, &f.history); err != nil {
+	if f.views, err = newViews(cl, f.Server, o, f.checks.Report, &f.history); err != nil {
 		return nil, err
 	}
 	if opt.SessionFile != "" {

@@ -17,7 +17,8 @@ import (
 const viewCacheDivisor = 4
 
 // newViews returns the snapshots of a file server that has the options o.
-func newViews(cl *cluster.Cluster, o fs.Options, failed selfcheck.Reporter, seen *history.Tracker) (*snapview.Pool, error) {
+func newViews(cl *cluster.Cluster, live *fs.Server, o fs.Options, failed selfcheck.Reporter, seen *history.Tracker,
+) (*snapview.Pool, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -26,7 +27,8 @@ func newViews(cl *cluster.Cluster, o fs.Options, failed selfcheck.Reporter, seen
 		return nil, err
 	}
 	budget := int64(o.CacheBlocks) * wal.BlockSize / viewCacheDivisor
-	options := snapview.Options{CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Failed: failed, Logger: o.Logger}
+	options := snapview.Options{Live: live, CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Failed: failed,
+		Logger: o.Logger}
 	return snapview.NewPool(reader, options), nil
 }
 

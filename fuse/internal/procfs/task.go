@@ -13,7 +13,7 @@ import (
 // Task is a thread that has sent a request. It implements fs.Task.
 type Task struct {
 	PID uint32
-	UID uint32 // from the request; only Capable uses it
+	UID uint32 // from the request; only the checks of capabilities use it
 }
 
 // file returns the content of one of the task's files in /proc, or "" if it cannot be read.
@@ -30,10 +30,21 @@ func (t Task) file(name string) string {
 // If /proc cannot say, the result is true, because the kernel has let the request through. That includes a task that acts
 // with borrowed credentials, as it does below an overlay file system: /proc shows only its own.
 func (t Task) Capable(capability int, uid, gid uint32) bool {
+	has, isKnown := t.hasAny(1<<capability, uid, gid)
+	return has || !isKnown
+}
+
+// ReadsAll is Capable for the capabilities that allow any read. It is false if /proc cannot say.
+func (t Task) ReadsAll(uid, gid uint32) bool {
+	has, isKnown := t.hasAny(1<<unix.CAP_DAC_READ_SEARCH|1<<unix.CAP_DAC_OVERRIDE, uid, gid)
+	return has && isKnown
+}
+
+func (t Task) hasAny(capabilities uint64, uid, gid uint32) (has, isKnown bool) {
 	status := t.file("status")
 	own := strings.HasSuffix(statusField(status, "Uid"), fmt.Sprintf("\t%d", t.UID)) // the last id is the fsuid
 	set, err := statusMask(status, "CapEff")
-	return err != nil || !own || set&(1<<capability) != 0 && t.maps("uid_map", uid) && t.maps("gid_map", gid)
+	return set&capabilities != 0 && t.maps("uid_map", uid) && t.maps("gid_map", gid), err == nil && own
 }
 
 // maps reports whether the task's uid_map or gid_map contains id.

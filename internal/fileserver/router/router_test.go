@@ -53,10 +53,10 @@ func newWorld(t testing.TB) *world {
 	disk := fstest.NewDisk(1 << 20)
 	w := &world{t: t, snapshots: fstest.NewSnapshots(disk), store: disk.Open()}
 	w.snapshots.Create("unformatted")
-	w.views = snapview.NewPool(w.snapshots, snapview.Options{CacheBytes: 1 << 20})
 	var err error
 	w.Server, err = fs.New(fs.Options{OrphanInterval: -1})
 	must(t, err)
+	w.views = snapview.NewPool(w.snapshots, snapview.Options{Live: w.Server, CacheBytes: 1 << 20})
 	w.log, err = wal.NewWriter(w.store, wal.Options{})
 	must(t, err)
 	must(t, w.Attach(ctx, fs.Backend{Store: w.store, Clerk: fstest.NewLocks().NewClerk(w.store, w.Server), Log: w.log}))

@@ -12,3 +12,9 @@ func Creates(c *fs.Caller, name string) bool {
 	task, ok := c.Task.(Task)
 	return ok && task.Creates(name)
 }
+
+// ReadsAll is Task.ReadsAll. It is false for a caller that does not come from a kernel.
+func ReadsAll(c *fs.Caller, uid, gid uint32) bool {
+	task, ok := c.Task.(Task)
+	return ok && task.ReadsAll(uid, gid)
+}

@@ -74,4 +74,6 @@ type Task interface {
 	fs.Task
 	// Creates reports whether the task waits in a call that would make a directory entry with this name.
 	Creates(name string) bool
+	// ReadsAll reports whether the task certainly has a capability to read what is uid's and gid's.
+	ReadsAll(uid, gid uint32) bool
 }

@@ -7,6 +7,19 @@
 // The least recently used idle server makes room for a new one, and open files survive that.
 //
 // Once a snapshot is removed, calls on its view fail with KindStale. Cached data may be served for up to recheckAfter.
+//
+// # Rights
+//
+// The permissions that the snapshot has stored apply. A user other than root must also pass in the live file system, so
+// that a right that is taken away there is gone here too:
+//
+//   - A file's owner passes, unless the name still leads to that inode, and it has another owner by now.
+//   - Others pass if the file's directory, under any path, still has the name, and they may read that file now. It must be
+//     the same inode, or else have the old owner and lie where they cannot have put it.
+//   - A listing leaves out the files that do not pass. It also leaves out the directories that the user cannot reach now,
+//     unless they hold something of the user's.
+//
+// Lookups and opens are checked, so an open file stays readable.
 package snapview
 
 import (
@@ -42,6 +55,7 @@ type Source interface {
 
 // Options configures a Pool.
 type Options struct {
+	Live       *fs.Server                           // has the present rights; nil for backups, which have no present
 	CacheBytes int64                                // for the blocks of all views together
 	QuorumWait time.Duration                        // as in fs.Options
 	Slots      func(blockstore.Session) pool.Client // fs.Options.Pool; only reads are made
@@ -52,9 +66,12 @@ type Options struct {
 // Pool holds the file servers of the snapshots that are being read. It is safe for concurrent use.
 type Pool struct {
 	source  Source
+	live    *fs.Server
 	options fs.Options // of each server
 	failed  selfcheck.Reporter
 	list    listing
+
+	removedDirs removedDirs
 
 	mu      sync.Mutex
 	servers []*server     // the most recently used is last
@@ -80,7 +97,7 @@ func NewPool(source Source, o Options) *Pool {
 	cacheBytes := max(o.CacheBytes/serversMax, 1)
 	wait := cmp.Or(o.QuorumWait, time.Minute)
 	return &Pool{
-		source: source, failed: o.Failed, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
+		source: source, live: o.Live, failed: o.Failed, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
 		list: listing{source: source, wait: wait, turn: make(chan struct{}, 1)},
 		options: fs.Options{
 			CacheBytes: cacheBytes, CacheInodes: inodesCached, ReadAheadBytes: int(min(cacheBytes/2+1, readAheadBytesMax)),

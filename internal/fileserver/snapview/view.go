@@ -1,8 +1,10 @@
 package snapview
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"syscall"
 
 	"dfs/blockstore"
@@ -13,8 +15,9 @@ import (
 
 // view is the file system of one snapshot.
 //
-// Nobody invalidates a kernel's cache when the snapshot is removed. So the kernel may keep no attributes, and no pages
-// from one open to the next. It then asks before each use, and gets KindStale.
+// Nobody invalidates a kernel's cache when the snapshot is removed. So the kernel may keep no attributes of a file, and no
+// pages from one open to the next. It then asks before each use, and gets KindStale. Nor may it keep a file's name, whose
+// lookup checks the caller's rights.
 type view struct {
 	ReadOnly
 	pool *Pool
@@ -27,6 +30,7 @@ var _ fs.FileSystem = view{}
 type openFile struct {
 	ino fs.Ino
 	dir bool
+	by  *fs.Caller // who has opened a directory; nil if the listing is not filtered
 }
 
 // ask calls f with the snapshot's file server.
@@ -40,13 +44,23 @@ func ask[T any](ctx context.Context, v view, f func(*fs.Server) (T, error)) (res
 
 // shown returns an entry as a view shows it.
 func shown(e fs.Entry, err error) (fs.Entry, error) {
-	e.AttrCacheable = false
+	e.AttrCacheable = e.AttrCacheable && isDir(&e.Attr)
+	e.NameCacheable = e.NameCacheable && (err != nil || isDir(&e.Attr))
 	removePrivilege(&e.Attr)
 	return e, err
 }
 
 func (v view) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
-	return shown(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) { return s.Lookup(ctx, c, dir, name) }))
+	return shown(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) {
+		e, err := s.Lookup(ctx, c, dir, name)
+		if err != nil {
+			return e, err
+		}
+		if err := v.readerOf(c, s).checkEntry(ctx, dir, name, &e.Attr); err != nil {
+			return fs.Entry{}, err
+		}
+		return e, nil
+	}))
 }
 
 func (v view) GetAttr(ctx context.Context, _ *fs.Caller, ino fs.Ino) (fs.Entry, error) {
@@ -68,12 +82,31 @@ func (v view) GetXattr(ctx context.Context, c *fs.Caller, ino fs.Ino, name strin
 	if name == capabilityXattr {
 		return nil, errors.Of(errors.KindNoAttr)
 	}
-	return ask(ctx, v, func(s *fs.Server) ([]byte, error) { return s.GetXattr(ctx, c, ino, name) })
+	return ask(ctx, v, func(s *fs.Server) ([]byte, error) {
+		if strings.HasPrefix(name, "user.") {
+			if err := v.readerOf(c, s).checkXattrs(ctx, ino); err != nil {
+				return nil, cmp.Or(unlessRefused(err), errors.Of(errors.KindNoAttr))
+			}
+		}
+		return s.GetXattr(ctx, c, ino, name)
+	})
 }
 
 func (v view) ListXattr(ctx context.Context, c *fs.Caller, ino fs.Ino) ([]string, error) {
-	names, err := ask(ctx, v, func(s *fs.Server) ([]string, error) { return s.ListXattr(ctx, c, ino) })
+	names, err := ask(ctx, v, func(s *fs.Server) ([]string, error) {
+		if err := v.readerOf(c, s).checkXattrs(ctx, ino); err != nil {
+			return nil, unlessRefused(err)
+		}
+		return s.ListXattr(ctx, c, ino)
+	})
 	return slices.DeleteFunc(names, func(name string) bool { return name == capabilityXattr }), err
+}
+
+func unlessRefused(err error) error {
+	if errors.Is(err, errors.KindAccess) {
+		return nil
+	}
+	return err
 }
 
 func (v view) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint32) (fs.Handle, fs.OpenInfo, error) {
@@ -91,9 +124,20 @@ func (v view) OpenDir(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.Handle,
 func (v view) open(ctx context.Context, c *fs.Caller, file openFile, flags uint32) (h fs.Handle, err error) {
 	p := v.pool
 	err = p.use(ctx, v.id, func(s *server) error {
-		// The last close of an orphan would make the server try to free it.
-		if e, err := s.files.GetAttr(ctx, nil, file.ino); err == nil && e.Attr.Nlink == 0 {
+		e, err := s.files.GetAttr(ctx, nil, file.ino)
+		if err != nil {
+			return err
+		}
+		if e.Attr.Nlink == 0 { // the last close of an orphan would make the server try to free it
 			return errors.Of(errors.KindStale)
+		}
+		r := v.readerOf(c, s.files)
+		if err := r.checkOpen(ctx, &e.Attr); err != nil {
+			return err
+		}
+		if r != nil && file.dir {
+			r.LoadGroups() // the task may end before the listing does
+			file.by = new(r.Caller)
 		}
 		inner, err := s.open(ctx, c, file, flags)
 		if err != nil {
@@ -172,13 +216,25 @@ func (v view) Seek(ctx context.Context, h fs.Handle, off uint64, whence int) (at
 }
 
 func (v view) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, plus bool, yield func(fs.DirEntry) bool) error {
+	v.pool.mu.Lock()
+	dir := v.pool.opens[h]
+	v.pool.mu.Unlock()
 	return v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
-		return s.ReadDir(ctx, h, cookie, plus, func(d fs.DirEntry) bool {
-			if d.Entry != nil {
+		r := v.readerOf(dir.by, s)
+		var failure error
+		err := s.ReadDir(ctx, h, cookie, plus || r != nil, func(d fs.DirEntry) bool {
+			if err := r.checkListed(ctx, dir.ino, d); err != nil {
+				failure = unlessRefused(err)
+				return failure == nil
+			}
+			if !plus {
+				d.Entry = nil
+			} else if d.Entry != nil {
 				*d.Entry, _ = shown(*d.Entry, nil)
 			}
 			return yield(d)
 		})
+		return cmp.Or(failure, err)
 	})
 }
 

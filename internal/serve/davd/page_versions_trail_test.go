@@ -9,6 +9,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/testing/accounttest"
+	"dfs/posixclient"
 )
 
 func (h *household) snapshot(t *testing.T, name string) {
@@ -52,10 +53,16 @@ func (h *household) testRenamedFolders(t *testing.T) {
 func (h *household) testAFoldersPrivatePast(t *testing.T) {
 	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
 	must(t, h.Admin.RemoveQuota(t.Context(), account.Root+"/anna")) // or a move would copy
-	plant := func(name string) {
+	home, err := h.Homes.Stat("/ben")
+	must(t, err)
+	bens, _ := posixclient.StatOf(home)
+	plant := func(name string) { // only its owner finds a deleted file, so each account gets one
 		must(t, anna.Files.WriteFile(name, []byte("text"), 0o644))
+		must(t, anna.Files.WriteFile(name+"-ben", []byte("text"), 0o644))
+		must(t, h.Homes.Chown(name+"-ben", int(bens.UID), -1))
 		h.snapshot(t, path.Base(name))
 		must(t, anna.Files.Remove(name))
+		must(t, anna.Files.Remove(name+"-ben"))
 	}
 	must(t, anna.Files.Mkdir("/anna/gifts", 0o755))
 	plant("/anna/gifts/secret")
@@ -65,7 +72,8 @@ func (h *household) testAFoldersPrivatePast(t *testing.T) {
 	must(t, h.Homes.Chmod("/shared/box", 0o700))
 	plant("/shared/box/gifts/boxed")
 	must(t, anna.Files.Rename("/shared/box/gifts", "/shared/presents"))
+	must(t, h.Homes.Chmod("/shared/box", 0o770))
 	anna.wantHistory("/shared/presents/?deleted", "[boxed=text public=text secret=text]")
-	ben.wantHistory("/shared/presents/?deleted", "[public=text]")
-	ben.wantHistory("/shared/presents/secret?versions", "[]")
+	ben.wantHistory("/shared/presents/?deleted", "[public-ben=text]")
+	ben.wantHistory("/shared/presents/secret-ben?versions", "[]")
 }
