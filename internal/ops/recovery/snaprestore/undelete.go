@@ -134,7 +134,10 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	}
 	was, oldErr := old.footprints(ctx, inos)
 	is, nowErr := now.footprints(ctx, inos)
-	next, nextErr := s.inNext(ctx, inos)
+	next, nextErr := is, nowErr
+	if s.next != opt.Now {
+		next, nextErr = s.inNext(ctx, inos)
+	}
 	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
 		return err
 	}
