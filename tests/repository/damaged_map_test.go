@@ -124,7 +124,7 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 
 	must(t, os.Remove(d.mount.Path("dir/removed")))
 	repair := d.dfs(0, "(/repaired)", "fsck", "--repair")
-	d.dfs(0, "", "snapshot", "rm", regexp.MustCompile(`before-repair-\S+`).FindString(repair))
+	d.dfs(0, "", "snapshot", "rm", regexp.MustCompile(`auto-before-repair-\S+`).FindString(repair))
 	for _, target := range targets {
 		d.dfs(0, "incremental", "backup", target)
 		d.dfs(0, "", "backup", "extract", target, "/", target+".last")
