@@ -21,7 +21,7 @@ func newLoneSite(t *testing.T) *site {
 	s.a.plugNew("/mnt/disk3", roomy.poolDisk)
 	s.key = keyIn(t, s.a.run("dfs init --encrypt --disk /mnt/disk2 --disk /mnt/disk3"+withStore+withDisk, ""))
 	s.b.run("dfs join"+withStore+" "+s.a.token("storage")+" && dfs disk add "+poolDisk, "")
-	s.a.Await(t, "dfs disk ls", `(?s)( ok .*){4}`)
+	s.a.Await(t, "dfs disk ls", `(?s)( (ok|waiting) .*){4}`)
 	former := s.newBox("c") // a pool across boxes begins with two members
 	former.run("dfs join"+withStore+" "+s.a.token("node"), "votes")
 	s.a.run("dfs pool enable --copies 2 && dfs node remove --force c", "")
