@@ -95,6 +95,9 @@ func (s *share) start(c *cobra.Command, check func() error, run func(context.Con
 	if err := s.checkReach(); err != nil {
 		return usageError{err}
 	}
+	if !s.withAccounts {
+		s.dir = pathInCluster(c, s.target, s.dir)
+	}
 	s.dir = path.Clean("/" + s.dir)
 	return s.open(c.Context(), run)
 }

@@ -38,6 +38,7 @@ func TestPathThroughAMount(t *testing.T) {
 	out, err := c.TryInput("cat "+m.Path("photos/a")+"\n", "shell")
 	must(t, err)
 	expect.Contains(t, out, "summer")
+	c.Serve(t, words("9p --as-root --config "+c.Config+" --listen unix:LOCAL/socket PATH")...).Stop()
 
 	// These would remove more than they say.
 	for _, line := range []string{"rm -r MOUNT", "rm -r MOUNT/", "rm -r LOCAL/link", "rm -r MOUNT/../photos"} {
