@@ -31,6 +31,7 @@ import (
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
+	"dfs/wal/seglog"
 )
 
 var must = expect.NoError
@@ -135,6 +136,8 @@ func (c cluster) saveStore(unreadable []byte) {
 	must(c, err)
 	must(c, finish())
 	must(c, d.Close())
+	log := expect.Value(seglog.Open(filepath.Join(c.store, "raft", "log"), seglog.Options{SegmentBytes: 1 << 20}))
+	must(c, log.Close())
 	head := make([]byte, 4<<20) // the block files are sparse, and far longer
 	must(c, filepath.WalkDir(c.store, func(path string, e os.DirEntry, err error) error {
 		if err != nil || unreadable == nil || !e.Type().IsRegular() {

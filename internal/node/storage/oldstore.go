@@ -1,10 +1,11 @@
 package storage
 
 import (
+	"slices"
+
 	"dfs/internal/base/chans"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
-	"slices"
 )
 
 // reportedFrontier is what the leader compares with its table, before it accepts the disk.
