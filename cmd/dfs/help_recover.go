@@ -61,12 +61,12 @@ One box of three has lost its SSD or its system
     dfs join --replace                             # if /etc/dfs has survived
   If it was reinstalled, give it its old host name or address, and:
     dfs token create --role node                   # on another box
-    dfs join --replace --data DIR TOKEN
+    dfs join --replace --data DIR -
 
 One box of three is lost
   The other two keep working.
     dfs token create --role node                   # on one of them
-    dfs setup TOKEN                                # on the new box
+    dfs setup -                                    # on the new box
     dfs node remove NAME                           # the lost one
 
 One box of two is lost, or two of three
