@@ -30,6 +30,7 @@ func TestABoxSurvivesItsSSD(t *testing.T) {
 	s := &site{t: t, network: harness.NewNetwork(t, 1), sizes: sizes{store: "1G", poolDisk: "1G"}, files: t.TempDir()}
 	s.a = s.newBox("a")
 	s.nodes = []*box{s.a}
+	const disks = withDisk + " --disk /mnt/disk2 --disk /mnt/disk3"
 	note := bytes.Repeat([]byte("a note in the store. "), 1000)
 
 	s.step("one box gets a standby", func() {
@@ -49,7 +50,7 @@ func TestABoxSurvivesItsSSD(t *testing.T) {
 	var synced, written uint64
 	s.step("the SSD dies under a writer", func() { synced, written = s.killSSDUnderWriter() })
 	s.step("the disks alone give a prefix", func() {
-		s.a.run(typed(passphrase)+"dfs node adopt"+withStore, "(?s)standby.*node a runs")
+		s.a.run(typed(passphrase)+"dfs node adopt"+withStore+disks, "(?s)standby.*node a runs")
 		s.a.run("mkdir -p "+mountPoint+" && dfs mount "+mountPoint, "")
 		s.checkVersions(mountPoint, synced, written)
 		s.checkVersions(mountPoint+"/.dfs/snapshots/before", replacedFiles, synced)
