@@ -420,11 +420,13 @@ func syscallError(op string, err error) error {
 }
 
 // Usage is the space of the file system, in bytes.
-type Usage struct{ Total, Free, Available uint64 }
+type Usage struct {
+	Total, Free, Available uint64
+	FilesFree              uint64 // how many more files and directories there can be
+}
 
 // StatFS tells the space of the file system.
-func (c *Client) StatFS() (u Usage, err error) {
+func (c *Client) StatFS() (Usage, error) {
 	r, err := query(c, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{})
-	u = Usage{Total: r.GetBlocks() * 4096, Free: r.GetFree() * 4096, Available: r.GetAvail() * 4096}
-	return u, syscallError("statfs", err)
+	return usageOf(r), syscallError("statfs", err)
 }

@@ -22,5 +22,5 @@ func (c *Client) StatFSAt(path string) (Usage, error) {
 }
 
 func usageOf(r *filepb.StatFSResponse) Usage {
-	return Usage{Total: r.GetBlocks() * 4096, Free: r.GetFree() * 4096, Available: r.GetAvail() * 4096}
+	return Usage{Total: r.GetBlocks() * 4096, Free: r.GetFree() * 4096, Available: r.GetAvail() * 4096, FilesFree: r.GetFilesFree()}
 }

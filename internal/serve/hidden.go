@@ -31,6 +31,10 @@ const (
 // open the hidden directories of the shared folder.
 const UnfinishedPrefix = feed.UnfinishedPrefix
 
+// ViewerMark and a uid end the key of an entry of the shared folder's trash that only this account may find. ReadDir
+// shows such a name nowhere, and the rest of the key is random.
+const ViewerMark = ".dfs-for-"
+
 // SharedTop is the path of the shared folder.
 const SharedTop = "/" + account.Shared
 
@@ -58,6 +62,27 @@ func (u *User) Home() string { return "/" + u.Account }
 
 // Tops returns the top folders in which the account keeps hidden directories.
 func (u *User) Tops() []string { return []string{u.Home(), SharedTop} }
+
+// MarkFor returns the ViewerMark of a file's owner. If no home is that owner's, it returns the account's own.
+func (u *User) MarkFor(file os.FileInfo) (string, error) {
+	if u.Owns(file) {
+		return u.OwnMark(), nil
+	}
+	owner, _ := posixclient.StatOf(file)
+	mark := u.OwnMark()
+	err := OneIdentity(u.Files).ReadPages(u.Files, "/", sharedPage, func(tops []os.FileInfo) error {
+		for _, top := range tops {
+			if home, _ := posixclient.StatOf(top); home.UID == owner.UID && home.UID != 0 {
+				mark = fmt.Sprint(ViewerMark, home.UID)
+			}
+		}
+		return nil
+	})
+	return mark, err
+}
+
+// OwnMark returns the account's ViewerMark.
+func (u *User) OwnMark() string { return fmt.Sprint(ViewerMark, u.uid) }
 
 // NodeTime reads the clock that stamps the account's files. A chown that keeps the owner sets the home's ctime, and needs
 // no room.
@@ -201,6 +226,15 @@ func (d HiddenDir) Link(from, to string) error {
 	return files.Link(paths[0], paths[1])
 }
 
+// Exchange is Move for an exchange of two files, which never copies.
+func (d HiddenDir) Exchange(a, b string) error {
+	files, paths, err := d.confine(a, b)
+	if err != nil {
+		return err
+	}
+	return files.Rename2(paths[0], paths[1], posixclient.RenameExchange)
+}
+
 // MkdirAll makes the directories of a destination for Move. A missing one may have kept others out, so it becomes
 // private. The nodes open it in the shared folder, so a home's hidden directory makes none where others could enter it.
 func (d HiddenDir) MkdirAll(dir string) error {
@@ -219,6 +253,9 @@ func (d HiddenDir) MkdirAll(dir string) error {
 // hides reports whether an account's listing of dir leaves out a name. A trash with another number, such as that of a
 // copied drive, stays visible, because the page neither shows nor empties it.
 func (u *User) hides(dir *posixclient.File, name string) (bool, error) {
+	if u.IsAccount() && strings.Contains(name, ViewerMark) {
+		return true, nil
+	}
 	if !u.IsAccount() || !strings.HasPrefix(name, ".") {
 		return false, nil
 	}

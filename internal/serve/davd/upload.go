@@ -167,7 +167,7 @@ func (u *upload) checkRoom() error {
 		return nil
 	}
 	allocate := func() error { return u.file.Allocate(fallocateKeepSize, 0, u.announcedBytes) }
-	if isHopeless := uint64(u.announcedBytes) > usage.Total; isHopeless { // no entry of the trash yields in vain
+	if !u.x.keeper().MayFit(u.path, u.announcedBytes) { // no entry of the trash yields in vain
 		err = allocate()
 	} else {
 		err = u.x.withRoom(u.path, allocate)

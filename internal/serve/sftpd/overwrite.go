@@ -3,8 +3,6 @@ package sftpd
 import (
 	"os"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/internal/serve/trash"
 	"dfs/posixclient"
 )
@@ -64,22 +62,14 @@ func (s *session) openKeeping(name string, flags int, mode os.FileMode) (f *posi
 
 // keepVersion lets a file stay the same inode if the session has it open, as sshfs may.
 func (s *session) keepVersion(name string, truncates bool) (trash.Added, error) {
-	info, err := s.Files.Stat(name)
-	if err == nil {
-		err = s.Files.Access(name, unix.W_OK)
-	}
-	if os.IsNotExist(err) {
-		return trash.Added{}, nil
-	} else if err != nil {
-		return trash.Added{}, err
-	}
-	stat, _ := posixclient.StatOf(info)
-	isOpen := false
-	for _, f := range s.handles {
-		isOpen = isOpen || f.Ino() == stat.Ino
-	}
-	kept, err := s.keeper.KeepVersion(s.ctx, name, truncates && !isOpen)
-	if err != nil { // OpenSSH's clients show only "Failure"
+	kept, err := s.keeper.KeepVersion(s.ctx, name, func(ino uint64) bool {
+		isOpen := false
+		for _, f := range s.handles {
+			isOpen = isOpen || f.Ino() == ino
+		}
+		return truncates && !isOpen
+	})
+	if err != nil && !os.IsPermission(err) { // OpenSSH's clients show only "Failure"
 		s.Log.Warn("an upload is refused, because the trash cannot take the old version; delete that first", "path", name, "error", err)
 	}
 	return kept, err

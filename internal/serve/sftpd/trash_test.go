@@ -350,7 +350,8 @@ func (s *appShare) testNoNewReaders(t *testing.T, a app) {
 		t.Error("an upload has changed who may use a file")
 	}
 	must(t, ben.Remove("/shared/mine"))
-	ben.wantTrash("/shared", "mine= open=old")
+	ben.wantTrash("/shared", "")
+	a.wantTrash("/shared", "mine=new open=old")
 	a.wantTrash("/private", "/shared/closed/a=old /shared/closed/b=old /shared/mine=old")
 }
 

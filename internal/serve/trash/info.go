@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
+	"dfs/internal/serve"
 )
 
 const (
@@ -82,7 +83,8 @@ func (t Trash) readInfo(key string) (info, error) {
 	}
 	i := decodeInfo(string(text), t.Top)
 	if i.origin == "" {
-		i.origin = path.Join(t.Top, key)
+		listable, _, _ := strings.Cut(key, serve.ViewerMark)
+		i.origin = path.Join(t.Top, listable)
 	}
 	return i, nil
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/internal/serve"
 	"dfs/posixclient"
 )
@@ -52,10 +54,15 @@ func (k Keeper) remove(ctx context.Context, name, origin string, forGood func(st
 // Move is User.Move.
 func (k Keeper) Move(ctx context.Context, from, to string, flags uint32) error {
 	move := func() error { return k.User.Move(ctx, from, to, flags) }
-	if flags == posixclient.RenameNoReplace {
-		return k.WithRoom(to, move)
+	change := move
+	if flags != posixclient.RenameNoReplace {
+		change = func() error { return k.Replace(ctx, from, to, move) }
 	}
-	return k.WithRoom(to, func() error { return k.Replace(ctx, from, to, move) })
+	err := change()
+	if LacksRoom(err) && k.moveMayFit(ctx, from, to) {
+		return k.yieldTo(to, change, err)
+	}
+	return err
 }
 
 // Replace calls rename, which gives the file from the name to. If that fails, the old file keeps its name.
@@ -74,6 +81,11 @@ func (k Keeper) Replace(ctx context.Context, from, to string, rename func() erro
 	if source.IsDir() || inode(source) == inode(old) { // the rename fails, or does nothing
 		return rename()
 	}
+	if !k.User.Owns(old) {
+		if isDone, err := k.swapIn(from, to); isDone || err != nil && !isRefusal(err) {
+			return err
+		}
+	}
 	var undo func() error
 	isKept, err := k.keep(to, func(t Trash, resolved string) (err error) {
 		_, undo, err = t.Keep(ctx, resolved)
@@ -88,10 +100,25 @@ func (k Keeper) Replace(ctx context.Context, from, to string, rename func() erro
 	return err
 }
 
+// swapIn renames onto a neighbour that the account cannot link into the trash, so that the name is never missing.
+func (k Keeper) swapIn(from, to string) (isDone bool, _ error) {
+	fromDir, base := path.Split(from)
+	if toDir, _ := path.Split(to); fromDir != toDir {
+		return false, nil
+	}
+	isDone, err := k.keep(to, func(t Trash, resolved string) error {
+		_, err := t.swap(resolved, func(entry string) error { return t.Link(path.Join(path.Dir(resolved), base), entry) })
+		return err
+	})
+	if !isDone {
+		return false, err
+	}
+	return true, unlessMissing(k.User.Files.Unlink(from))
+}
+
 // undoKeep leaves a link in the trash after a failure of the cluster, because the rename may yet take effect.
 func (k Keeper) undoKeep(name string, failure error, undo func() error) {
-	isRefusal := LacksRoom(failure) || leavesOthersRemovable(failure)
-	if _, err := k.User.Files.Lstat(name); err == nil && !isRefusal {
+	if _, err := k.User.Files.Lstat(name); err == nil && !isRefusal(failure) {
 		return
 	}
 	if err := undo(); err != nil {
@@ -129,8 +156,15 @@ func (k Keeper) keep(name string, add func(t Trash, resolved string) error) (isK
 		return false, nil
 	}
 	if err == nil {
+		t, err = t.forOwnerOf(old)
+	}
+	if err == nil {
 		t.isApp = true
 		err = add(t, name)
+	}
+	needsUnreadableCopy := errors.Is(err, syscall.EACCES) && !old.IsDir() && errors.Is(k.User.Files.Access(name, unix.R_OK), syscall.EACCES)
+	if needsUnreadableCopy {
+		return false, nil
 	}
 	if LacksRoom(err) {
 		k.Log.Warn("the trash has no room, so a file is deleted for good", "account", k.User.Account, "path", name)

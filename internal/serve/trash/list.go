@@ -7,10 +7,12 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/internal/serve"
 	"dfs/posixclient"
 )
 
@@ -54,7 +56,7 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 		newest = newest[:min(len(newest), ListedMax)]
 	}
 	err := t.eachName(filesDir, func(entry os.FileInfo) error {
-		if IsKey(entry.Name()) {
+		if IsKey(entry.Name()) && t.shows(entry.Name()) {
 			newest = append(newest, entry)
 		}
 		if len(newest) == 2*ListedMax {
@@ -79,6 +81,11 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 		l.Entries = append(l.Entries, entry)
 	}
 	return l, nil
+}
+
+// shows is false for an entry that is kept for another account.
+func (t Trash) shows(key string) bool {
+	return !strings.Contains(key, serve.ViewerMark) || strings.HasSuffix(key, t.user.OwnMark())
 }
 
 // listRank keeps an app's churn from pushing a person's entries out of a listing.

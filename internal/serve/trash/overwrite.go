@@ -9,6 +9,8 @@ import (
 	"os"
 	"path"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/internal/client/fileconn"
 	"dfs/internal/serve"
 	"dfs/internal/vocab/feed"
@@ -18,11 +20,10 @@ import (
 // KeepVersion keeps the content of a file that an upload is about to replace in place. Without room for that it fails,
 // because the upload would fail too, and leave neither version.
 //
-// If mayEmpty is true, it may move the file to the trash, and put an empty one with the same attributes in its place.
-// Otherwise it copies.
+// If mayEmpty allows it for the inode, it may exchange the file for an empty one with the same attributes. Otherwise it copies.
 //
-// The entry is spared: it yields to nothing until Release, or for a day. So a failed upload cannot evict it.
-func (k Keeper) KeepVersion(ctx context.Context, name string, mayEmpty bool) (Added, error) {
+// The entry is spared: it yields to nothing until Release. So a failed upload cannot evict it.
+func (k Keeper) KeepVersion(ctx context.Context, name string, mayEmpty func(ino uint64) bool) (Added, error) {
 	name, err := serve.RealPath(k.User.Files, name)
 	if err != nil || k.User.IsInHiddenDir(name) {
 		return Added{}, unlessMissing(err)
@@ -31,26 +32,27 @@ func (k Keeper) KeepVersion(ctx context.Context, name string, mayEmpty bool) (Ad
 	if old == nil || !hasContent(old) {
 		return Added{}, err
 	}
-	t, err := k.sparing(name)
+	if err := k.User.Files.Access(name, unix.W_OK); err != nil {
+		return Added{}, unlessMissing(err)
+	}
+	top, err := k.User.TopForCopy(name) // a file that the household cannot read goes to the home
+	if err != nil {
+		return Added{}, unlessMissing(err)
+	}
+	dir, err := k.User.MakeHidden(top, serve.Trash)
 	if err != nil {
 		return Added{}, err
 	}
-	if mayEmpty && k.User.Owns(old) && !hasOtherNames(old) && isLike(k.User.Files, name, old) {
+	t, err := Trash{HiddenDir: dir, user: k.User, isApp: true, isSpared: true}.forOwnerOf(old)
+	if err != nil {
+		return Added{}, err
+	}
+	if mayEmpty(inode(old)) && k.User.Owns(old) && !hasOtherNames(old) && isLike(k.User.Files, name, old) {
 		if added, err := k.exchange(ctx, t, name, old); err == nil {
 			return added, nil
 		}
 	}
 	return k.copyToTrash(t, name, old)
-}
-
-// sparing returns the trash for a spared entry of a file, or of its copy. A file that the household cannot read goes to the home.
-func (k Keeper) sparing(name string) (Trash, error) {
-	top, err := k.User.TopForCopy(name)
-	if err != nil {
-		return Trash{}, err
-	}
-	dir, err := k.User.MakeHidden(top, serve.Trash)
-	return Trash{HiddenDir: dir, user: k.User, isApp: true, isSpared: true}, err
 }
 
 // exchange fails if the new file would differ, as a private one does that the nodes open to the household.

@@ -115,11 +115,14 @@ func (t Trash) eachNameOf(dir *posixclient.File, use func(os.FileInfo) error) er
 	}
 }
 
-// Empty deletes all entries for good. One that arrives meanwhile stays.
+// Empty deletes for good all entries that the account is shown. One that arrives meanwhile stays.
 func (t Trash) Empty(ctx context.Context) error {
 	entries, err := t.Files.ReadDir(filesDir)
 	var first error
 	for _, entry := range entries {
+		if !t.shows(entry.Name()) {
+			continue
+		}
 		err := unlessMissing(t.Purge(ctx, entry.Name()))
 		if err != nil && !leavesOthersRemovable(err) {
 			return err

@@ -41,6 +41,16 @@ type Trash struct {
 	// These describe the entries that it adds.
 	isApp, isSpared bool
 	origin          string // if that is not the entry's present name
+	viewerMark      string
+}
+
+// forOwnerOf lets only its owner find a file that is added to the shared folder's trash. It may be an old version of
+// one that becomes private later, also if an app has deleted it, because many save that way.
+func (t Trash) forOwnerOf(file os.FileInfo) (_ Trash, err error) {
+	if t.Top == serve.SharedTop && !file.IsDir() && t.viewerMark == "" {
+		t.viewerMark, err = t.user.MarkFor(file)
+	}
+	return t, err
 }
 
 // Open returns os.ErrNotExist if the top folder has no trash yet.
@@ -80,7 +90,7 @@ type Added struct {
 	infoBytes int // without sparedLine
 }
 
-// Release lets a spared entry yield. If that fails, it yields after spareLife.
+// Release lets a spared entry yield. If that fails, it stays until it expires.
 func (a Added) Release() {
 	if a.In.isSpared {
 		_ = a.In.Files.Truncate(infoPath(a.Key), int64(a.infoBytes))
@@ -104,6 +114,7 @@ func (t Trash) Put(ctx context.Context, name string) (Added, error) {
 		return Added{}, err
 	}
 	t.HiddenDir = own
+	t.viewerMark = ""
 	return t.Put(ctx, name)
 }
 
@@ -141,11 +152,38 @@ func (t Trash) checkPurgeable(ctx context.Context, name string) error {
 // Keep is Put for a file that is about to be replaced. A hard link lets the name stay until then, if the file can be
 // linked into the trash. undo is for a replacement that fails.
 func (t Trash) Keep(ctx context.Context, name string) (added Added, undo func() error, err error) {
+	old, err := t.user.Files.Lstat(name)
+	if err == nil {
+		t, err = t.forOwnerOf(old)
+	}
+	if err != nil {
+		return Added{}, nil, err
+	}
 	added, err = t.add(name, func(to string) error { return t.Link(name, to) })
 	if isUnlinkable := errors.Is(err, syscall.EXDEV) || errors.Is(err, syscall.EPERM); isUnlinkable {
 		added, err = t.Put(ctx, name)
 	}
 	return added, func() error { return added.In.unkeep(context.WithoutCancel(ctx), added.Key, name) }, err
+}
+
+// swap lets create make a file in the trash, and exchanges that for the file at name in one step.
+// After an error for which isRefusal holds, nothing has changed.
+func (t Trash) swap(name string, create func(to string) error) (Added, error) {
+	return t.add(name, func(to string) error {
+		if err := create(to); err != nil {
+			return err
+		}
+		err := t.Exchange(to, name)
+		if isRefusal(err) {
+			_ = t.Files.Unlink(entryPath(path.Base(to))) // it expires otherwise
+		}
+		return err
+	})
+}
+
+// isRefusal is false for a failure of the cluster, after which a call may yet take effect.
+func isRefusal(err error) bool {
+	return LacksRoom(err) || leavesOthersRemovable(err) || errors.Is(err, syscall.EXDEV)
 }
 
 // unkeep leaves the entry in the trash if another file has the name. The failed replacement may have taken effect.
@@ -180,7 +218,7 @@ func (t Trash) add(name string, place func(to string) error) (Added, error) {
 
 func (t Trash) tryAdd(name string, place func(to string) error) (Added, error) {
 	now := time.Now()
-	key := t.newKey(now)
+	key := t.newKey(now) + t.viewerMark
 	record := info{origin: cmp.Or(t.origin, name), deleted: now, expires: now.Add(Life)}.encode(t.Top)
 	added := Added{In: t, Key: key, infoBytes: len(record)}
 	if t.isSpared {

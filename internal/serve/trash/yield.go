@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path"
 	"slices"
@@ -19,8 +20,8 @@ import (
 
 const (
 	appPrefix = "dfs-app-"
-	// spareLife is how long an app's entry is spared after an upload that has not ended well, or if no write needs its room.
-	spareLife = 24 * time.Hour
+	// youngLife is how long an app's entry stays if room is short, but no write needs it yet.
+	youngLife = 24 * time.Hour
 	// A first step frees a hundredth of the quota or the cluster, but at most stepBytesMax, because a write waits for it.
 	stepBytesMax = 64 << 20
 	// entryBytes is what a quota counts for an entry's two names and its info file.
@@ -41,36 +42,76 @@ func (t Trash) newKey(now time.Time) string {
 	return rand.Text()
 }
 
-// yield purges the oldest of the entries that apps have deleted before a time, until it has freed so many bytes.
-// It skips what it cannot purge.
+// yielding lists the entries that apps have deleted before a time and that are not spared, oldest first, with their sizes.
+func (t Trash) yielding(ctx context.Context, before time.Time) iter.Seq2[string, int64] {
+	return func(use func(key string, bytes int64) bool) {
+		var files []os.FileInfo
+		_ = t.eachName(filesDir, func(entry os.FileInfo) error {
+			if isAppKey(entry.Name()) && entry.Name() < appKeyAt(before) {
+				files = append(files, entry)
+			}
+			return ctx.Err()
+		})
+		slices.SortFunc(files, func(a, b os.FileInfo) int { return strings.Compare(a.Name(), b.Name()) })
+		for _, file := range files {
+			if i, err := t.readInfo(file.Name()); err != nil || i.isSpared {
+				continue
+			}
+			entry, _ := t.measure(ctx, file) // a part is better than nothing
+			if ctx.Err() != nil || !use(entry.Key, entry.Bytes+entryBytes) {
+				return
+			}
+		}
+	}
+}
+
+// yield purges entries until it has freed so many bytes. It skips what it cannot purge.
 func (t Trash) yield(ctx context.Context, bytes int64, before time.Time) (hasFreed bool) {
-	var keys []string
-	_ = t.eachName(filesDir, func(entry os.FileInfo) error {
-		if isAppKey(entry.Name()) && entry.Name() < appKeyAt(before) {
-			keys = append(keys, entry.Name())
-		}
-		return ctx.Err()
-	})
-	slices.Sort(keys)
-	for _, key := range keys {
-		if bytes <= 0 || ctx.Err() != nil {
-			break
-		}
-		if i, err := t.readInfo(key); err != nil || i.isSpared && time.Since(i.deleted) < spareLife {
-			continue
-		}
-		var entry Entry
-		file, err := t.Files.Lstat(entryPath(key))
-		if err == nil {
-			entry, _ = t.measure(ctx, file) // a part is better than nothing
-			err = t.Purge(ctx, key)
-		}
-		if unlessMissing(err) == nil {
-			bytes -= entry.Bytes + entryBytes
+	for key, size := range t.yielding(ctx, before) {
+		if unlessMissing(t.Purge(ctx, key)) == nil {
+			bytes -= size
 			hasFreed = true
+		}
+		if bytes <= 0 {
+			break
 		}
 	}
 	return hasFreed
+}
+
+// MayFit is false if so many bytes would not fit at a name after all apps' entries have yielded.
+func (k Keeper) MayFit(name string, bytes int64) bool {
+	usage, err := k.User.Files.StatFSAt(path.Dir(name))
+	if err != nil {
+		return true
+	}
+	missing := bytes - int64(usage.Free)
+	for _, t := range k.trashesInTheWay(name, syscall.EDQUOT) {
+		for _, size := range t.yielding(k.User.WhileLoggedIn(), time.Now()) {
+			if missing -= size; missing <= 0 {
+				return true
+			}
+		}
+	}
+	cluster, err := k.User.Files.StatFS()
+	hasNoQuota := err == nil && cluster.Total == usage.Total // then other trashes can make room too
+	return missing <= 0 || hasNoQuota && uint64(bytes) <= usage.Total
+}
+
+// moveMayFit measures a source that enters a quota.
+func (k Keeper) moveMayFit(ctx context.Context, from, to string) bool {
+	source, err := k.User.Files.Lstat(from)
+	if err != nil || k.shareAQuota(path.Dir(to), path.Dir(from)) {
+		return true
+	}
+	var bytes int64
+	share := Trash{HiddenDir: serve.HiddenDir{Files: k.User.Files}}
+	_ = share.walk(ctx, from, source, func(file os.FileInfo) error { // a part is better than nothing
+		stat, _ := posixclient.StatOf(file)
+		bytes += stat.Blocks * 512 / int64(max(stat.Nlink, 1))
+		return nil
+	})
+	return k.MayFit(to, bytes)
 }
 
 // yieldStep frees twice as much with each step, because nobody knows how much a failed call needs.
@@ -83,7 +124,11 @@ func (t Trash) yieldStep(step int) (hasFreed bool) {
 // WithRoom calls change, which needs room for a name and fails without an effect. While that lacks room, apps' entries
 // yield. A last attempt follows when none is left, because another request may have purged them.
 func (k Keeper) WithRoom(name string, change func() error) error {
-	err := change()
+	return k.yieldTo(name, change, change())
+}
+
+// yieldTo is WithRoom after a first attempt, which has returned err.
+func (k Keeper) yieldTo(name string, change func() error, err error) error {
 	for step, hasFreed := 0, true; hasFreed && LacksRoom(err); step++ {
 		trashes := k.trashesInTheWay(name, err)
 		if len(trashes) == 0 {
@@ -111,11 +156,12 @@ func (k Keeper) trashesInTheWay(name string, failure error) (trashes []Trash) {
 	return trashes
 }
 
-// shareAQuota compares the tightest quotas around two directories.
+// shareAQuota compares the tightest quotas around two directories. It is false if only the first has no file left.
 func (k Keeper) shareAQuota(a, b string) bool {
 	usageA, errA := k.User.Files.StatFSAt(a)
 	usageB, errB := k.User.Files.StatFSAt(b)
-	return errA == nil && errB == nil && usageA.Total == usageB.Total
+	isOnlyAFull := usageA.FilesFree == 0 && usageB.FilesFree > 0
+	return errA == nil && errB == nil && usageA.Total == usageB.Total && !isOnlyAFull
 }
 
 // Target returns the target for the writes to a file, to which apps' entries yield.
@@ -151,7 +197,7 @@ func (r roomyTarget) WriteInOrder(p []byte, off int64) (int, error) {
 // almost nothing is free. It keeps more free than the 10% at which a quota warns.
 func (t Trash) yieldAhead(ctx context.Context, now time.Time) error {
 	for _, dir := range []string{t.Top, "/"} { // the quota, and the cluster
-		for percent, before := range map[uint64]time.Time{15: now.Add(-spareLife), 2: now} {
+		for percent, before := range map[uint64]time.Time{15: now.Add(-youngLife), 2: now} {
 			usage, err := t.user.Files.StatFSAt(dir)
 			if err != nil {
 				return err
