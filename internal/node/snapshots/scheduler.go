@@ -120,7 +120,7 @@ func (m *Manager) prune(ctx context.Context, p period, keep int64) error {
 	}
 	lastExpired := series[int64(len(series))-keep-1].View
 	for _, s := range all {
-		belongs := strings.HasPrefix(s.Name, p.prefix()) || p == weekly && strings.HasPrefix(s.Name, restoring.UndoPrefix)
+		belongs := strings.HasPrefix(s.Name, p.prefix()) || p == weekly && restoring.UndoName.MatchString(s.Name)
 		if !belongs || s.View > lastExpired {
 			continue
 		}

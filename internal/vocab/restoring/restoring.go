@@ -16,6 +16,7 @@ package restoring
 import (
 	"context"
 	stderrors "errors"
+	"regexp"
 
 	"dfs/fs/layout"
 	"dfs/internal/pool/filemap"
@@ -24,6 +25,9 @@ import (
 
 // UndoPrefix begins the name of a snapshot that can undo a restore or a repair. The schedule lets it expire.
 const UndoPrefix = "auto-before-"
+
+// UndoName matches the whole of such a name, because an owner's snapshot may have the prefix too.
+var UndoName = regexp.MustCompile(`^` + UndoPrefix + `(restore|repair)-\d{4}-\d\d-\d\dT\d{6}(\.\d{3})?Z(-\d+)?$`)
 
 // The refusals of Files. They change nothing.
 var (
