@@ -64,9 +64,9 @@ func targetCommand(use, short, example string, want operands,
 			defer closing(&err, client.Close)
 			for i, arg := range args {
 				if !want.local {
-					args[i] = pathFor(c, client, arg)
+					args[i] = pathFor(c, target, client, arg)
 				} else if inDFS, isRemote := strings.CutPrefix(arg, parse.PathPrefix); isRemote {
-					args[i] = parse.PathPrefix + pathFor(c, client, inDFS)
+					args[i] = parse.PathPrefix + pathFor(c, target, client, inDFS)
 				}
 			}
 			return explainDenied(target, explainAddressAsPath(run(c, target, client, args)))

@@ -48,7 +48,7 @@ func parseMountedPath(word string) (p mountedPath, ok bool) {
 }
 
 // isMeant reports whether dfs lacks the path itself, and the mount shows the client's files. A mount does not say
-// which cluster or subtree it shows, but no other directory has the same ctime, to the nanosecond.
+// which subtree it shows, but no other directory of a cluster has the same ctime, to the nanosecond.
 func (p mountedPath) isMeant(client *posixclient.Client) bool {
 	if _, err := client.Lstat(p.Entry); !stderrors.Is(err, os.ErrNotExist) {
 		return false
@@ -63,12 +63,28 @@ func (p mountedPath) isMeant(client *posixclient.Client) bool {
 	return ctime(before) <= ctime(shown) && ctime(shown) <= ctime(after)
 }
 
+// namesOtherNodes tells a cluster from one that was restored from its backup, and so has the same ctimes.
+func (p mountedPath) namesOtherNodes(target *config.Target) bool {
+	cluster, _ := splitSource(p.Source)
+	addrs, _ := parse.Addresses(cluster)
+	if cluster == defaultSource {
+		system, err := config.Resolve(config.SystemDir, nil)
+		if err != nil { // only root may be able to read it
+			return false
+		}
+		addrs = system.Addrs
+	}
+	return !slices.ContainsFunc(addrs, func(addr string) bool {
+		return slices.ContainsFunc(target.Addrs, func(other string) bool { return parse.SameAddress(addr, other) })
+	})
+}
+
 // pathFor returns the path of dfs that a word of the command c stands for.
-func pathFor(c *cobra.Command, client *posixclient.Client, word string) string {
+func pathFor(c *cobra.Command, target *config.Target, client *posixclient.Client, word string) string {
 	p, ok := parseMountedPath(word)
 	// With the mount at /data, a script's second "dfs rm -r /data" must not remove all files.
 	removesAll := c.CommandPath() == "dfs rm" && path.Join("/", p.Rest) == "/"
-	if !ok || removesAll || !p.isMeant(client) {
+	if !ok || removesAll || p.namesOtherNodes(target) || !p.isMeant(client) {
 		return word
 	}
 	return p.inDFS
@@ -85,7 +101,7 @@ func pathInCluster(c *cobra.Command, target *config.Target, word string) string 
 		return word
 	}
 	defer func() { _ = client.Close() }() // it has written nothing
-	return pathFor(c, client, word)
+	return pathFor(c, target, client, word)
 }
 
 // pathWithoutCluster is for the commands that copy files out of a backup or a disk. The prefix keeps a path as it is.

@@ -20,7 +20,7 @@ func newShellCommand() *cobra.Command {
 
 func runShell(c *cobra.Command, target *config.Target, client *posixclient.Client, _ []string) error {
 	console := shell.New(client, c.OutOrStdout())
-	console.Translate = func(path string) string { return pathFor(c, client, path) }
+	console.Translate = func(path string) string { return pathFor(c, target, client, path) }
 	run := func() error { return console.RunScript(c.InOrStdin()) }
 	if keyboard, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(keyboard.Fd())) {
 		state, err := term.MakeRaw(int(keyboard.Fd()))
