@@ -38,6 +38,8 @@ type choice struct {
 	zeros  uint64 // allocated blocks that a copy leaves out
 	// hasSkippedName says that the file now has the name of another one, which cannot be restored.
 	hasSkippedName bool
+	// mustLink says that the file lives on with other rights, which a copy of the old version would get around.
+	mustLink bool
 }
 
 // choose finds the cheapest method for the file, and the flaw of its result. Contents that stay are judged as they are
@@ -90,7 +92,7 @@ func (j *fileJob) cheapest(ctx context.Context) (method, *layout.Inode, error) {
 	survivor, _ := j.present.get(j.ino)
 	livesOn := survivor != nil && survivor.Nlink > 0
 	if livesOn && j.opt.isUndelete() { // only a name was removed
-		return relink, survivor, nil
+		return j.chooseForSurvivor(ctx, survivor)
 	}
 	hadLinksOutside := int(j.inode.Nlink) > len(j.names)
 	candidates := []uint64{j.ino}
@@ -111,6 +113,19 @@ func (j *fileJob) cheapest(ctx context.Context) (method, *layout.Inode, error) {
 		return recreate, nil, nil
 	}
 	return copyAnew, nil, nil
+}
+
+// chooseForSurvivor links to a file that lives on, unless the old name would show others what was written since. The
+// file's other names may be in private directories.
+func (j *fileJob) chooseForSurvivor(ctx context.Context, survivor *layout.Inode) (method, *layout.Inode, error) {
+	old := j.inode
+	sameRights, err := j.sameAttributes(ctx, old, survivor)
+	j.choice.mustLink = !sameRights
+	isStillShared := survivor.Mode&syscall.S_IROTH != 0 || sameRights && survivor.Mode&syscall.S_IRGRP != 0
+	if err == nil && isStillShared && !looksEqual(old, survivor) {
+		return copyAnew, nil, nil
+	}
+	return relink, survivor, err
 }
 
 // reuse returns the method by which a present inode can serve as the file, or else copyAnew.

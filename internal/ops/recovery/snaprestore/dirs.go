@@ -78,7 +78,7 @@ func (r *Restorer) failDir(d *directory, err error) error {
 
 func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 	if r.leavesAlone(d) {
-		return nil
+		return r.checkSuccessor(d)
 	}
 	if d.now == nil {
 		if err := r.mkdir(ctx, d); err != nil {
@@ -94,6 +94,23 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 		r.note(Change{Action: Restore, Path: d.path, IsDir: true, cost: newDirCost})
 	} else {
 		r.note(Change{Action: Restore, Path: d.path, IsDir: true, Replaces: true, OnlyAttributes: true})
+	}
+	return nil
+}
+
+// checkSuccessor keeps an undelete out of a directory that has taken the name of a more private one.
+func (r *Restorer) checkSuccessor(d *directory) error {
+	const group, others = 0o050, 0o005
+	old, now := d.old, d.now
+	hasNewOwner := now.UID != old.UID && now.UID != 0
+	hasNewGroup := now.GID != old.GID && now.Mode&group != 0
+	hasNewRights := now.Mode&^old.Mode&(group|others) != 0
+	switch {
+	case !r.opt.isUndelete() || now.Ino == old.Ino:
+	case d.parent.live == 0:
+		return errNoParent
+	case old.Mode&others != others && (hasNewOwner || hasNewGroup || hasNewRights):
+		return errLessPrivate
 	}
 	return nil
 }

@@ -95,7 +95,11 @@ func (j *fileJob) run(ctx context.Context, old inodeSet) error {
 		case damage != nil:
 			_ = j.failName(n, damage)
 		default:
-			j.todo = append(j.todo, n)
+			if refusal := j.checkJournal(ctx, n); refusal == nil {
+				j.todo = append(j.todo, n)
+			} else if err := j.failName(n, refusal); err != nil {
+				return err
+			}
 		}
 	}
 	if len(j.todo) == 0 {
@@ -154,7 +158,7 @@ func (j *fileJob) restore(ctx context.Context) error {
 		return stderrors.Is(err, restoring.ErrInUse) || errors.Is(err, errors.KindCrossDevice)
 	}
 	if reused != nil {
-		if err := j.restoreWith(ctx, m, restoring.VersionOf(reused)); !cannotServe(err) {
+		if err := j.restoreWith(ctx, m, restoring.VersionOf(reused)); !cannotServe(err) || j.choice.mustLink {
 			return err
 		}
 		if flaw, err := j.flawOf(ctx, j.old, j.inode); flaw != nil || err != nil { // the present contents may be mended

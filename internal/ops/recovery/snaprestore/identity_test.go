@@ -47,7 +47,10 @@ func TestUndeleteLinksToTheFileAsItIsNow(t *testing.T) {
 	for name, edit := range map[string]func(*timeline){
 		"unchanged": func(*timeline) {},
 		"private":   func(l *timeline) { l.chmod("/album/one") },
-		"edited":    func(l *timeline) { l.writePooled("/album/one", 7, 3) },
+		"edited": func(l *timeline) {
+			l.chmod("/album/one")
+			l.writePooled("/album/one", 7, 3)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newTimeline(t)

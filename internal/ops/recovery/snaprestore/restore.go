@@ -249,13 +249,14 @@ func (r *Restorer) addFailure(f Failure) {
 
 // The failures that a dry run foresees, besides the flaws in losses.go.
 var (
-	errOtherType = stderrors.New("a file and a directory cannot replace each other without --delete")
-	errNoParent  = stderrors.New("its directory could not be restored")
+	errOtherType   = stderrors.New("a file and a directory cannot replace each other without --delete")
+	errNoParent    = stderrors.New("its directory could not be restored")
+	errLessPrivate = stderrors.New("it admits more users than the removed directory of that name: move it away, and try again")
 )
 
 func concernsOnePath(err error) bool {
 	for _, refusal := range []error{restoring.ErrChanged, restoring.ErrInUse, errOtherType, errNoParent,
-		errZeroed, errLost, errUnreachable} {
+		errLessPrivate, errStaleJournal, errZeroed, errLost, errUnreachable} {
 		if stderrors.Is(err, refusal) {
 			return true
 		}

@@ -146,6 +146,11 @@ func (r *Restorer) CheckRoom(ctx context.Context, room Room) error {
 			"can corrupt a database or an app\nto remove the newer files, add --delete; to keep them, add --keep-added",
 			n.replaced, n.kept)
 	}
+	if r.opt.RefusesMix && rehearsal.need.replaced != "" {
+		if err := r.checkLoneDatabase(ctx); err != nil {
+			return err
+		}
+	}
 	for _, q := range room.Quotas {
 		if err := checkQuota(q, rehearsal.need.charges[q.Path]); err != nil {
 			return err
