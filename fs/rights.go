@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"syscall"
 
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
@@ -12,6 +13,7 @@ import (
 type Rights struct {
 	Ino    Ino
 	Parent Ino    // of a directory
+	Type   uint32 // the S_IFMT bits
 	UID    uint32 // the owner
 	May    uint32 // layout.MayRead, MayWrite and MayExec
 }
@@ -35,7 +37,7 @@ func (s *Server) Rights(ctx context.Context, c *Caller, ino Ino) (r Rights, err 
 			if c.UID != in.UID && !treatsGroupAsOthers {
 				c.LoadGroups()
 			}
-			r = Rights{Ino: ino, Parent: Ino(in.Parent), UID: in.UID}
+			r = Rights{Ino: ino, Parent: Ino(in.Parent), Type: in.Mode & syscall.S_IFMT, UID: in.UID}
 			for _, mask := range [...]uint32{layout.MayRead, layout.MayWrite, layout.MayExec} {
 				if err := ss.access(ctx, c, n, in, mask); err == nil {
 					r.May |= mask

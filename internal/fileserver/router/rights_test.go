@@ -2,6 +2,7 @@ package router
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -80,6 +81,15 @@ func TestTakenRights(t *testing.T) {
 		"an editor's save":            {func(w *world) { save(w, alice, 0o644) }, true, true},
 		"a private save":              {func(w *world) { save(w, alice, 0o600) }, true, false},
 		"another's file has the name": {func(w *world) { save(w, bob, 0o600) }, true, false},
+		"a move that leaves a symbolic link": {func(w *world) {
+			w.move(file, "closed/file")
+			_, err := w.Symlink(ctx, alice, w.ino("top/dir"), "file", "../../closed/file")
+			must(w.t, err)
+		}, true, false},
+		"a folder has the name": {func(w *world) {
+			w.move(file, "closed/file")
+			w.make(file, alice, 0o755)
+		}, true, false},
 		"bob could have put it there": {func(w *world) {
 			w.set("top/dir", alice, 0o777)
 			save(w, alice, 0o644)
@@ -126,4 +136,49 @@ func TestRightsBelowAClosedDirectory(t *testing.T) {
 	must(t, tryOpen(r, bob, ".dfs/snapshots/s/dir/file"))
 	w.move("closed/mounted/dir", "closed/dir")
 	wantKind(t, "after a move out of the mount", tryOpen(r, bob, ".dfs/snapshots/s/dir/file"), errors.KindAccess)
+}
+
+// tryList returns the sorted names in a directory, without the dots.
+func tryList(t *testing.T, f fs.FileSystem, who *fs.Caller, name string) (string, error) {
+	h, err := f.OpenDir(ctx, who, walk(t, f, strings.Split(name, "/")...))
+	if err != nil {
+		return "", err
+	}
+	defer func() { must(t, f.ReleaseDir(ctx, h)) }()
+	var names []string
+	err = f.ReadDir(ctx, h, 0, false, func(d fs.DirEntry) bool {
+		if d.Name != "." && d.Name != ".." {
+			names = append(names, d.Name)
+		}
+		return true
+	})
+	slices.Sort(names)
+	return strings.Join(names, " "), err
+}
+
+func TestOwnFilesInAClosedFolder(t *testing.T) {
+	for _, mode := range []uint32{0o700, 0o711} {
+		w := newWorld(t)
+		for _, dir := range []string{"team", "team/mixed", "team/other"} {
+			w.make(dir, alice, 0o777)
+			w.make(dir+"/alices", alice, 0o644)
+		}
+		w.make("team/bobs", bob, 0o644)
+		w.make("team/mixed/bobs", bob, 0o644)
+		w.make("team/given", bob, 0o644)
+		w.snapshot("s")
+		r := w.route("/")
+		w.set("team/given", alice, 0o600)
+		for _, dir := range []string{"team", "team/mixed"} {
+			w.set(dir, alice, mode)
+		}
+		for dir, want := range map[string]string{"team": "bobs mixed", "team/mixed": "bobs"} {
+			if got, err := tryList(t, r, bob, ".dfs/snapshots/s/"+dir); got != want || err != nil {
+				t.Errorf("with the mode %o, bob finds %q in %s, %v", mode, got, dir, err)
+			}
+		}
+		w.set("team/other", alice, mode)
+		_, err := tryList(t, r, bob, ".dfs/snapshots/s/team/other")
+		wantKind(t, "a folder with nothing of bob's", err, errors.KindAccess)
+	}
 }

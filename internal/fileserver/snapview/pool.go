@@ -15,9 +15,9 @@
 //
 //   - A file's owner passes, unless the name still leads to that inode, and it has another owner by now.
 //   - Others pass if the file's directory, under any path, still has the name, and they may read that file now. It must be
-//     the same inode, or else have the old owner and lie where they cannot have put it.
+//     the same inode, or else have the old owner and type, and lie where they cannot have put it.
 //   - A listing leaves out the files that do not pass. It also leaves out the directories that the user cannot reach now,
-//     unless they hold something of the user's.
+//     unless they hold something of the user's. A directory that the user may no longer list shows only that.
 //
 // Lookups and opens are checked, so an open file stays readable.
 package snapview

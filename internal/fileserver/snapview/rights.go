@@ -87,7 +87,9 @@ func (r *reader) mayReadFile(ctx context.Context, dir fs.Ino, name string, old *
 	folder, err := r.folder(ctx, dir)
 	// An editor's save makes a new inode. But so does a reader who puts any readable file under the old name.
 	couldPlant := folder.May&layout.MayWrite != 0 || folder.UID == r.UID
-	isSuccessor := now.Ino == old.Ino || now.UID == old.UID && !couldPlant
+	// Everybody may read a symbolic link that has taken the place of a hidden file.
+	isAlike := now.UID == old.UID && now.Type == old.Mode&syscall.S_IFMT
+	isSuccessor := now.Ino == old.Ino || isAlike && !couldPlant
 	return isSuccessor && folder.May&layout.MayExec != 0 && now.May&layout.MayRead != 0, err
 }
 
@@ -154,14 +156,14 @@ func (r *reader) checkEntry(ctx context.Context, dir fs.Ino, name string, old *f
 }
 
 // checkOpen checks an open, which need not follow a lookup: an NFS server and a 9P client keep inodes. A directory that is
-// gone can be opened, and lists what the reader owns.
+// gone, or closed with something of the reader's in it, can be opened, and lists what the reader owns.
 func (r *reader) checkOpen(ctx context.Context, old *fs.Attr) error {
 	if r == nil || r.Reopens {
 		return nil
 	}
 	if isDir(old) {
-		now, err := r.dirRights(ctx, old.Ino)
-		return r.verdict(old, now.Ino == 0 || r.owns(old, now) || now.May&layout.MayRead != 0, err)
+		isClosed, err := r.isClosed(ctx, old.Ino)
+		return r.verdictOnDir(ctx, old, !isClosed, err)
 	}
 	switch dir, name := r.old.LastEntry(uint64(old.Ino)); {
 	case dir != 0:
@@ -189,17 +191,38 @@ func (r *reader) checkXattrs(ctx context.Context, ino fs.Ino) error {
 	return r.verdict(&e.Attr, now.May&layout.MayRead != 0, err)
 }
 
+// isClosed reports whether a directory still exists, but hides its names from the reader.
+func (r *reader) isClosed(ctx context.Context, dir fs.Ino) (bool, error) {
+	if r == nil {
+		return false, nil
+	}
+	now, err := r.dirRights(ctx, dir)
+	return now.Ino != 0 && now.UID != r.UID && now.May&layout.MayRead == 0, err
+}
+
 // checkListed refuses an entry that a listing of dir must leave out.
-func (r *reader) checkListed(ctx context.Context, dir fs.Ino, d fs.DirEntry) error {
-	if r == nil || d.Entry == nil || d.Entry.Attr.UID == r.UID { // the dots and damaged inodes have no attributes
+func (r *reader) checkListed(ctx context.Context, dir fs.Ino, isClosed bool, d fs.DirEntry) error {
+	if r == nil || d.Entry == nil { // the dots and damaged inodes have no attributes
 		return nil
 	}
 	old := &d.Entry.Attr
-	if !isDir(old) {
+	switch wasOwn := old.UID == r.UID; {
+	case isClosed && isDir(old):
+		return r.verdictOnDir(ctx, old, false, nil)
+	case isClosed && !wasOwn:
+		return r.verdict(old, false, nil)
+	case !isClosed && wasOwn:
+		return nil
+	case !isDir(old):
 		return r.checkEntry(ctx, dir, d.Name, old)
 	}
 	now, err := r.folder(ctx, old.Ino)
-	if err := r.verdict(old, now.Ino != 0, err); !errors.Is(err, errors.KindAccess) {
+	return r.verdictOnDir(ctx, old, now.Ino != 0, err)
+}
+
+// verdictOnDir is verdict, except that a directory with something of the reader's below it passes.
+func (r *reader) verdictOnDir(ctx context.Context, old *fs.Attr, may bool, err error) error {
+	if err := r.verdict(old, may, err); !errors.Is(err, errors.KindAccess) {
 		return err
 	}
 	ownsBelow, err := r.ownsBelow(ctx, old.Ino)

@@ -221,9 +221,13 @@ func (v view) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, plus bool
 	v.pool.mu.Unlock()
 	return v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
 		r := v.readerOf(dir.by, s)
+		isClosed, err := r.isClosed(ctx, dir.ino)
+		if err != nil {
+			return err
+		}
 		var failure error
-		err := s.ReadDir(ctx, h, cookie, plus || r != nil, func(d fs.DirEntry) bool {
-			if err := r.checkListed(ctx, dir.ino, d); err != nil {
+		err = s.ReadDir(ctx, h, cookie, plus || r != nil, func(d fs.DirEntry) bool {
+			if err := r.checkListed(ctx, dir.ino, isClosed, d); err != nil {
 				failure = unlessRefused(err)
 				return failure == nil
 			}
