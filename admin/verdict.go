@@ -121,6 +121,7 @@ const (
 	WarnKeyChange    = verdict.WarnKeyChange // its Node is the member that the others wait for
 	WarnKeyUpkeep    = verdict.WarnKeyUpkeep
 	WarnNonMember    = verdict.WarnNonMember // its Subject is the id of a node that has not finished its join
+	WarnBypassed     = verdict.WarnBypassed
 	WarnRescued      = verdict.WarnRescued   // its Subject is the path of a user's directory in the rescue folder
 	WarnRefused      = verdict.WarnRefused   // its Subject is the session's name
 	WarnUnrescued    = verdict.WarnUnrescued // its Subject is the session's name

@@ -17,7 +17,7 @@ import (
 // encryptionWarningKinds are the warnings of dfs status that dfs encryption status repeats.
 var encryptionWarningKinds = []admin.WarningKind{
 	admin.WarnUnencrypted, admin.WarnWrap, admin.WarnNoUnlocker, admin.WarnKeyChange, admin.WarnKeyUpkeep,
-	admin.WarnNonMember,
+	admin.WarnNonMember, admin.WarnBypassed,
 }
 
 // encryptionReport is the output of dfs encryption status.

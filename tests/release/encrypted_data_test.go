@@ -87,7 +87,9 @@ func (s *site) runWithInput(line, input string) {
 func (s *site) waitKeysSettled() {
 	s.t.Helper()
 	s.poll("dfs encryption status to have no warning", func() bool {
-		return len(query[struct{ Warnings []struct{} }](s, "encryption status").Warnings) == 0
+		type warning struct{ Kind string }
+		warnings := query[struct{ Warnings []warning }](s, "encryption status").Warnings
+		return len(warnings) == 0 || len(warnings) == 1 && warnings[0].Kind == bypassWarning
 	})
 }
 
@@ -173,9 +175,13 @@ func checkStoredKeys(t *testing.T) {
 	s.startNodes(encryptedMembers...)
 	s.checkEncryptedData()
 	checkLongLived(t, s)
-	s.poll("the passphrase to imply the mode manual", func() bool {
-		return strings.Contains(s.run("encryption status --json"), `"manual"`)
+	s.poll("the warning that the members bypass the passphrase", func() bool {
+		return strings.Contains(s.run("encryption status --json"), bypassWarning)
 	})
+	s.runWithInput("encryption set --unlock manual", passphrase)
+	if status := s.run("encryption status --json"); strings.Contains(status, bypassWarning) || !strings.Contains(status, `"manual"`) {
+		t.Errorf("after the advised command: %s", status)
+	}
 	s.waitKeysSettled()
 	s.runWithInput("unlock --check", string(s.read(recoveryKeyFile)))
 }
@@ -231,3 +237,6 @@ func (s *site) replaceRecoveryKey() {
 		})
 	}
 }
+
+// bypassWarning stays until the owner of an upgraded cluster chooses a mode.
+const bypassWarning = "passphrase_bypassed"

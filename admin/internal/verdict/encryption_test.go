@@ -116,6 +116,8 @@ var encryptionCases = map[string]struct {
 		c.stop("c")
 		c.settings.Manual, c.states["a"].Awaits, c.states["b"].Awaits = true, []string{"c"}, []string{"c"}
 	}, `\nkey_change c: a change of keys on a, b waits for node c, which may unlock without the passphrase.*\. start node c\n$`},
+	"a bypassed passphrase": {func(c *encryptedCluster) { c.settings.BypassesPassphrase = true },
+		`^healthy.*\npassphrase_bypassed : whoever takes two boxes.*dfs encryption set --unlock manual.*--unlock peers.*\n$`},
 	"a member's problem": {func(c *encryptedCluster) { c.states["a"].Problem = "no space\nmore" }, `\nkey_upkeep a: .*: no space\. .*\n$`},
 	"an abandoned replacement": {func(c *encryptedCluster) {
 		c.states["a"].NonMembers, c.states["b"].NonMembers = []string{"c", "d"}, []string{"d"} // c has just been added

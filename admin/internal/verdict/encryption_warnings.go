@@ -18,7 +18,7 @@ func encryptionWarnings(f *Figures, e *Encryption) []Warning {
 	if e == nil || e.Mode == "" {
 		return nil
 	}
-	warnings := unconverted(f, e)
+	warnings := append(unconverted(f, e), bypassedPassphrase(f, e)...)
 	for _, d := range e.Directories {
 		if d.State == string(vault.Unlocked) {
 			warnings = append(warnings, lackingWraps(f, e, d)...)
@@ -33,6 +33,17 @@ func encryptionWarnings(f *Figures, e *Encryption) []Warning {
 		warnings = append(warnings, awaitedMember(f, e, n)...)
 	}
 	return append(warnings, unlockedNonMembers(f)...)
+}
+
+// bypassedPassphrase waits until all stores are encrypted, because the mode cannot change before.
+func bypassedPassphrase(f *Figures, e *Encryption) []Warning {
+	isPlainStore := func(d Directory) bool { return d.Disk == "" && d.Encryption == string(vault.Plain) }
+	if !newestSettings(f.MemberStates).GetBypassesPassphrase() || len(f.Members) < 2 || slices.ContainsFunc(e.Directories, isPlainStore) {
+		return nil
+	}
+	return []Warning{{Kind: WarnBypassed, Cause: "whoever takes two boxes can read all files without the passphrase",
+		Next: "try the passphrase with dfs unlock --check, and then run: " + f.Commands.Line("encryption set --unlock manual") +
+			"; to let the boxes start without it, give --unlock peers instead"}}
 }
 
 // unlockedNonMembers reports the nodes whose join has not ended, and whose stores the members would unlock.

@@ -73,6 +73,7 @@ const (
 	WarnKeyChange    WarningKind = "key_change"
 	WarnKeyUpkeep    WarningKind = "key_upkeep"
 	WarnNonMember    WarningKind = "unlocks_non_member"
+	WarnBypassed     WarningKind = "passphrase_bypassed"
 	WarnRescued      WarningKind = "rescued_files"
 	WarnRefused      WarningKind = "refused_program"
 	WarnUnrescued    WarningKind = "unrescued_files"

@@ -35,3 +35,9 @@ func (e *Encryption) forStorage() *Encryption {
 	}
 	return &Encryption{Recovery: e.Recovery}
 }
+
+// BypassesPassphrase reports whether two members open each other without the passphrase, although the owner has not
+// asked for that. e may be nil.
+func (e *Encryption) BypassesPassphrase() bool {
+	return e != nil && e.Passphrase != "" && !e.Manual && !e.PeersChosen
+}

@@ -24,7 +24,7 @@ var warningChecks = map[admin.WarningKind]string{
 	admin.WarnSlowDisk: "disk", admin.WarnSlowLink: "network", admin.WarnCertificate: "certificate",
 	admin.WarnAccount: "accounts", admin.WarnUnencrypted: "encryption", admin.WarnWrap: "encryption",
 	admin.WarnNoUnlocker: "encryption", admin.WarnKeyChange: "encryption", admin.WarnKeyUpkeep: "encryption",
-	admin.WarnNonMember: "encryption", admin.FaultNetwork: "network",
+	admin.WarnNonMember: "encryption", admin.WarnBypassed: "encryption", admin.FaultNetwork: "network",
 }
 
 func checkCluster(ctx context.Context, r *Report, s Subject) {

@@ -45,10 +45,10 @@ func (s *Service) Change(ctx context.Context, in *encryptionpb.ChangeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	mayBeManual := s.CheckMembers(ctx) == nil
+	mayBeManual := s.mayImplyManual(ctx, in)
 	r, err := s.opt.Rosters.ChangeRoster(ctx, func(r *roster.Roster) (err error) {
 		r.Encryption, err = s.apply(r.Encryption, in, date)
-		if mayBeManual && impliesManual(r.Encryption) {
+		if mayBeManual && r.Encryption.BypassesPassphrase() {
 			r.Encryption.Manual = true
 		}
 		return err

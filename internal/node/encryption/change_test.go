@@ -262,3 +262,19 @@ func TestLeaderImpliesManualLater(t *testing.T) {
 		}
 	}
 }
+
+// Their owner may have lost the passphrase and the recovery key, without having needed either.
+func TestSeveralMembersBecomeManualOnlyWithANewPassphrase(t *testing.T) {
+	m := newMember(t)
+	m.opt.Members = func() []raftstore.Member { return []raftstore.Member{m.self, m.self} }
+	m.roster.Encryption = &roster.Encryption{Recovery: m.recovery, Passphrase: "p"}
+	m.implyMode(t.Context())
+	m.change(t, &encryptionpb.ChangeRequest{Recovery: m.recovery}, "")
+	if !m.roster.Encryption.BypassesPassphrase() {
+		t.Errorf("without a request, the settings are %+v", m.roster.Encryption)
+	}
+	m.change(t, &encryptionpb.ChangeRequest{Passphrase: m.recovery, PassphraseIdentity: []byte("x")}, "")
+	if !m.roster.Encryption.Manual {
+		t.Errorf("with a new passphrase, the settings are %+v", m.roster.Encryption)
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"dfs/internal/auth/roster"
 	"dfs/internal/base/retry"
 	"dfs/internal/wire/encryptionpb"
 )
@@ -12,14 +11,15 @@ import (
 // implyEvery is the pause between two looks of KeepImpliedMode.
 const implyEvery = 5 * time.Second
 
-// impliesManual reports whether the mode should become manual without a request. Otherwise two stolen boxes would open
-// each other, and the passphrase would protect nothing. e may be nil.
-func impliesManual(e *roster.Encryption) bool {
-	return e != nil && e.Passphrase != "" && !e.Manual && !e.PeersChosen
+// mayImplyManual reports whether a change may make the mode manual without a request. The owner must be known to have
+// the passphrase or the recovery key, or the next power cut would lock the files for good. That is so if the change sets
+// the passphrase, and with one member, which needs one of the two at each boot.
+func (s *Service) mayImplyManual(ctx context.Context, in *encryptionpb.ChangeRequest) bool {
+	return (in.Passphrase != "" || len(s.opt.Members()) == 1) && s.CheckMembers(ctx) == nil
 }
 
-// KeepImpliedMode changes to manual where the setting of the passphrase could not: in an earlier release, or while a
-// member had a plain store. It is work for leading.Run.
+// KeepImpliedMode makes the mode of a lone member manual, if an earlier release has set its passphrase. It is work for
+// leading.Run.
 func (s *Service) KeepImpliedMode(ctx context.Context) {
 	for {
 		s.implyMode(ctx)
@@ -30,7 +30,7 @@ func (s *Service) KeepImpliedMode(ctx context.Context) {
 }
 
 func (s *Service) implyMode(ctx context.Context) {
-	if impliesManual(s.settings()) && s.CheckMembers(ctx) == nil {
-		_, _ = s.Change(ctx, &encryptionpb.ChangeRequest{}) // the next look tries again
+	if none := new(encryptionpb.ChangeRequest); s.settings().BypassesPassphrase() && s.mayImplyManual(ctx, none) {
+		_, _ = s.Change(ctx, none) // the next look tries again
 	}
 }

@@ -48,7 +48,7 @@ func (u *Unlocker) State() (*encryptionpb.MemberState, error) {
 		return state, nil
 	}
 	state.Settings = &encryptionpb.Settings{Recovery: settings.Recovery, Manual: settings.Manual,
-		HasPassphrase: settings.Passphrase != ""}
+		HasPassphrase: settings.Passphrase != "", BypassesPassphrase: settings.BypassesPassphrase()}
 	state.Recovery = u.opt.Store.RecipientOf(vault.RecoveryWrap)
 	state.RecoveryDate = u.opt.Store.DateOf(vault.RecoveryWrap)
 	state.Passphrase = settings.Passphrase != "" && u.opt.Store.RecipientOf(vault.PassphraseWrap) == settings.Passphrase

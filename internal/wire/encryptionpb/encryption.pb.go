@@ -110,12 +110,13 @@ func (*MemberRequest) Descriptor() ([]byte, []int) {
 
 // Settings are those of roster.Encryption that may be shown.
 type Settings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Recovery      string                 `protobuf:"bytes,1,opt,name=recovery,proto3" json:"recovery,omitempty"` // the public half of the recovery key
-	Manual        bool                   `protobuf:"varint,2,opt,name=manual,proto3" json:"manual,omitempty"`
-	HasPassphrase bool                   `protobuf:"varint,3,opt,name=has_passphrase,json=hasPassphrase,proto3" json:"has_passphrase,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Recovery           string                 `protobuf:"bytes,1,opt,name=recovery,proto3" json:"recovery,omitempty"` // the public half of the recovery key
+	Manual             bool                   `protobuf:"varint,2,opt,name=manual,proto3" json:"manual,omitempty"`
+	HasPassphrase      bool                   `protobuf:"varint,3,opt,name=has_passphrase,json=hasPassphrase,proto3" json:"has_passphrase,omitempty"`
+	BypassesPassphrase bool                   `protobuf:"varint,4,opt,name=bypasses_passphrase,json=bypassesPassphrase,proto3" json:"bypasses_passphrase,omitempty"` // see roster.Encryption.BypassesPassphrase
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -165,6 +166,13 @@ func (x *Settings) GetManual() bool {
 func (x *Settings) GetHasPassphrase() bool {
 	if x != nil {
 		return x.HasPassphrase
+	}
+	return false
+}
+
+func (x *Settings) GetBypassesPassphrase() bool {
+	if x != nil {
+		return x.BypassesPassphrase
 	}
 	return false
 }
@@ -508,11 +516,12 @@ var File_encryption_proto protoreflect.FileDescriptor
 const file_encryption_proto_rawDesc = "" +
 	"\n" +
 	"\x10encryption.proto\x12\x11dfs.encryption.v1\"\x0f\n" +
-	"\rMemberRequest\"e\n" +
+	"\rMemberRequest\"\x96\x01\n" +
 	"\bSettings\x12\x1a\n" +
 	"\brecovery\x18\x01 \x01(\tR\brecovery\x12\x16\n" +
 	"\x06manual\x18\x02 \x01(\bR\x06manual\x12%\n" +
-	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\"\xba\x03\n" +
+	"\x0ehas_passphrase\x18\x03 \x01(\bR\rhasPassphrase\x12/\n" +
+	"\x13bypasses_passphrase\x18\x04 \x01(\bR\x12bypassesPassphrase\"\xba\x03\n" +
 	"\vMemberState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x127\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1b.dfs.encryption.v1.SettingsR\bsettings\x12\x1a\n" +
