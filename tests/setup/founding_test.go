@@ -28,7 +28,9 @@ func TestInitProtectsAsSetupDoes(t *testing.T) {
 
 	t.Log("a mounted cluster without files has no snapshot, so it still takes a restore")
 	b.run("dfs mount /mnt/dfs && dfs status --wait-healthy && "+awaitIdle+" && ! dfs snapshot ls | grep auto-", "")
+	b.run("dfs status", "deleted files +yes: snapshots begin with the first file")
 	sums := b.run(writeFilms, "")
+	b.Await(t, "dfs status", `deleted files +yes: snapshot a moment ago`)
 	b.wantProtection(protection.SiteLoss, protection.Unnoticed)
 
 	t.Log("a working disk is drained before it is forgotten")

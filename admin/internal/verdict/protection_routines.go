@@ -26,6 +26,8 @@ func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
 		l = unprotected("scheduled snapshots fail", "")
 	case newest != 0:
 		l = protected("snapshot " + ago(time.Unix(0, newest), now))
+	case s.GetAwaitsFirstFile():
+		l = protected("snapshots begin with the first file")
 	case isOlderLeader && s.GetCount() > 0:
 		l = protected("by a schedule")
 	default:

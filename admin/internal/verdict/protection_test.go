@@ -140,6 +140,9 @@ func TestProtectionAgainstDeletion(t *testing.T) {
 		"no: the schedule has made no snapshot yet":                 when(takenAt(new(int64(0)))),
 		"unknown: the leader has not reported it":                   when(func(f *Figures) { f.Snapshots = nil }),
 
+		"yes: snapshots begin with the first file | dfs snapshot undelete PATH": when(takenAt(new(int64(0))),
+			func(f *Figures) { f.Snapshots.AwaitsFirstFile = true }),
+
 		"no:  | dfs " + protection.Schedule: when(func(f *Figures) { f.Snapshots.Schedule = nil }),
 		"no: scheduled snapshots fail":      when(func(f *Figures) { f.Snapshots.Failure = &snapshotpb.Failure{Error: "full"} }),
 	})

@@ -110,6 +110,7 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	}
 	out.Schedule = &snapshotpb.Schedule{Hourly: keep[hourly], Daily: keep[daily], Weekly: keep[weekly]}
 	out.NewestScheduledUnixNanos = new(newestScheduledUnixNanos(list))
+	out.AwaitsFirstFile = impliedKind.Get(m.replica, "").Version != 0
 	if deadline := runs.waitsUntil(); !deadline.IsZero() {
 		out.WaitsUntilUnixNanos = deadline.UnixNano()
 	}

@@ -474,6 +474,7 @@ type OverviewResponse struct {
 	FailedFsckUnixNanos int64                  `protobuf:"varint,10,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"` // as in BackupRun
 	// 0 if there is no scheduled snapshot; absent from a leader of release 0.7 or older
 	NewestScheduledUnixNanos *int64 `protobuf:"varint,11,opt,name=newest_scheduled_unix_nanos,json=newestScheduledUnixNanos,proto3,oneof" json:"newest_scheduled_unix_nanos,omitempty"`
+	AwaitsFirstFile          bool   `protobuf:"varint,12,opt,name=awaits_first_file,json=awaitsFirstFile,proto3" json:"awaits_first_file,omitempty"` // the schedule of a new cluster has not begun
 	unknownFields            protoimpl.UnknownFields
 	sizeCache                protoimpl.SizeCache
 }
@@ -583,6 +584,13 @@ func (x *OverviewResponse) GetNewestScheduledUnixNanos() int64 {
 		return *x.NewestScheduledUnixNanos
 	}
 	return 0
+}
+
+func (x *OverviewResponse) GetAwaitsFirstFile() bool {
+	if x != nil {
+		return x.AwaitsFirstFile
+	}
+	return false
 }
 
 // Holdings says which snapshots hold which space.
@@ -1085,7 +1093,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"-\n" +
 	"\x0fOverviewRequest\x12\x1a\n" +
-	"\bholdings\x18\x01 \x01(\bR\bholdings\"\xe9\x04\n" +
+	"\bholdings\x18\x01 \x01(\bR\bholdings\"\x95\x05\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
@@ -1099,7 +1107,8 @@ const file_snapshot_proto_rawDesc = "" +
 	"\bholdings\x18\t \x01(\v2\x19.dfs.snapshot.v1.HoldingsR\bholdings\x123\n" +
 	"\x16failed_fsck_unix_nanos\x18\n" +
 	" \x01(\x03R\x13failedFsckUnixNanos\x12B\n" +
-	"\x1bnewest_scheduled_unix_nanos\x18\v \x01(\x03H\x00R\x18newestScheduledUnixNanos\x88\x01\x01B\x1e\n" +
+	"\x1bnewest_scheduled_unix_nanos\x18\v \x01(\x03H\x00R\x18newestScheduledUnixNanos\x88\x01\x01\x12*\n" +
+	"\x11awaits_first_file\x18\f \x01(\bR\x0fawaitsFirstFileB\x1e\n" +
 	"\x1c_newest_scheduled_unix_nanos\"\xe9\x01\n" +
 	"\bHoldings\x121\n" +
 	"\aholders\x18\x01 \x03(\v2\x17.dfs.snapshot.v1.HolderR\aholders\x12*\n" +
