@@ -47,13 +47,13 @@ func TestDirectoriesThatCannotBeEncrypted(t *testing.T) {
 	network := harness.NewNetwork(t, 1)
 	a, b := newBoxWithBadDisks(t, network, "a"), newBoxWithBadDisks(t, network, "b")
 	a.fails("dfs init --encrypt", "tune2fs.*add --data ")
-	a.refuseBadDisks("dfs init --encrypt --data")
+	a.refuseBadDisks("dfs init --encrypt --allow-tmpfs --data")
 	a.refuseBadDisks("dfs init --encrypt" + withStore + " --disk")
 	a.run("test ! -e /etc/dfs/dfs.yaml && dfs init --encrypt "+vault.AdmitFlag+withStore, "")
 	a.awaitUnlocked(store) // the flag admits only what cannot be encrypted
 
 	token := a.token("node") // for one use
-	b.refuseBadDisks("dfs join " + token + " --data")
+	b.refuseBadDisks("dfs join " + token + " --allow-tmpfs --data")
 	b.refuseBadDisks("dfs join " + token + withStore + " --disk")
 	b.run("dfs join "+token+" "+vault.AdmitFlag+" --data "+oldExt4, "node b votes")
 	b.wantState(oldExt4, vault.Admitted)

@@ -57,6 +57,10 @@ func (s site) previousVersions(t *testing.T) {
 	mkdir(t, s.path("papers"))
 	write(t, s.other.Path("outside"), "private")
 	must(t, os.Symlink("../../outside", s.path("papers/out")))
+	write(t, s.path("papers/foreign"), "root's")
+	write(t, s.path("papers/deleted"), "")
+	_, err := run("", "chown", smbUser, s.path("papers/deleted"))
+	must(t, err)
 	for _, kind := range kinds {
 		write(t, s.path("papers/report"), kind)
 		write(t, s.path("papers/deleted"), kind)
@@ -71,6 +75,7 @@ func (s site) previousVersions(t *testing.T) {
 	}
 	write(t, s.path("papers/report"), "live")
 	must(t, os.Remove(s.path("papers/deleted")))
+	must(t, os.Remove(s.path("papers/foreign")))
 
 	info, err := c.do("allinfo papers/report")
 	must(t, err)
@@ -88,6 +93,9 @@ func (s site) previousVersions(t *testing.T) {
 	}
 	oldest := versions[len(versions)-1]
 	wantRead(t, c, oldest+"/papers/deleted", "hourly")
+	if got, err := c.read(oldest + "/papers/foreign"); err == nil {
+		t.Errorf("a user reads another's deleted file: %q", got)
+	}
 	if got, err := c.read(oldest + "/papers/out"); err == nil {
 		t.Errorf("a link in a snapshot leads out of the share: %q", got)
 	}
