@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"slices"
 
-	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/ops/backup"
@@ -36,11 +34,11 @@ func (f *backupFlags) checkEncryption(ctx context.Context, o *operator) error {
 	if f.choosesEncryption() || !o.usesTLS() {
 		return nil
 	}
-	features, err := o.client.UpgradeStatus(ctx)
+	status, err := o.client.StatusWithEncryption(ctx)
 	if err != nil {
 		return err
 	}
-	if setup.IsEncrypted(o.target.Config) || slices.Contains(features.Active, blockstore.FeatureEncryption.String()) {
+	if setup.IsEncrypted(o.target.Config) || status.Encryption != nil {
 		return errUnencrypted()
 	}
 	return nil

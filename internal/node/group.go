@@ -149,6 +149,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	g.openWatcher(opt, server)
 	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, jobs.DirName), Replica: g.replica,
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
+		IsEncrypted: func() bool { return g.encryption != nil && g.encryption.IsEnabled() },
 		DriveSharer: func(dir string) string { return g.disks.DriveSharer(dir) }})
 	g.jobs.Register(server)
 	upgrade.Register(server, g.activator())

@@ -94,6 +94,9 @@ func (s *Service) settings() *roster.Encryption {
 	return r.Encryption
 }
 
+// IsEnabled reports whether the cluster is encrypted. A new cluster is so before it has activated the feature.
+func (s *Service) IsEnabled() bool { return s.settings() != nil }
+
 // Member implements encryptionpb.EncryptionServer.
 func (s *Service) Member(context.Context, *encryptionpb.MemberRequest) (*encryptionpb.MemberState, error) {
 	return s.opt.State()

@@ -74,6 +74,7 @@ type Options struct {
 	Worker   Worker // nil: this node takes no jobs
 	// DriveSharer returns backupjob.Job.SharesDriveWith for a directory.
 	DriveSharer func(dir string) string
+	IsEncrypted func() bool // of the cluster
 	Log         *slog.Logger
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/wire/jobpb"
@@ -51,7 +50,7 @@ func (s service) Add(ctx context.Context, in *jobpb.AddRequest) (*jobpb.Job, err
 		return nil, errors.New(errors.KindIO, "node %s cannot use the target, so nothing was changed: %v", s.r.Node, err)
 	}
 	outcome.identify(&j)
-	if isNew := replaces == ""; isNew && backupjob.IsUnencrypted(j) && !j.NoEncryption && s.r.isEncrypted() {
+	if isNew := replaces == ""; isNew && backupjob.IsUnencrypted(j) && !j.NoEncryption && s.r.IsEncrypted() {
 		return nil, errors.New(errors.KindInvalid, "the cluster is encrypted, but anybody could read the backups in %s: "+
 			"create a repository with dfs backup init --recipient KEY, or add --no-encryption", j.Target)
 	}
@@ -65,11 +64,6 @@ func (s service) Add(ctx context.Context, in *jobpb.AddRequest) (*jobpb.Job, err
 		return nil, err
 	}
 	return j.Encode()
-}
-
-func (r *Runner) isEncrypted() (is bool) {
-	r.Replica.View(func(s *blockstore.State, _ uint64) { is = s.Features().Has(blockstore.FeatureEncryption) })
-	return is
 }
 
 // successor returns a job of this node. It has the results of the job that it replaces, if there is one.
