@@ -23,7 +23,7 @@ func TestMountWithoutPrivilege(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.UserMounts)
 	const uid = 65534
-	r := newMountRoom(t)
+	r := newMountRoom(t, "--insecure-listen")
 	r.must(fmt.Sprintf("cd %s && mkdir home && chown %d home mnt && mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse", r.dir, uid))
 	r.must(r.bin + " install-helpers")
 	mount := "dfs mount " + r.cluster.Addresses() + " " + r.mnt

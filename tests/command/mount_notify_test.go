@@ -17,7 +17,7 @@ func TestNotifyForUsers(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.UserMounts, machine.Program("inotifywait"))
 	const uid = 65534
-	r := newMountRoom(t)
+	r := newMountRoom(t, "--insecure-listen")
 	r.must(fmt.Sprintf("cd %s && mkdir home own shared photos && chown %d home own", r.dir, uid))
 	r.must("cd " + r.dir + " && mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && " + r.bin + " install-helpers")
 	photos := path.Join("/home/shared", "Photos")

@@ -18,10 +18,10 @@ type mountRoom struct {
 	mount   string // the command that mounts at mnt; flags may follow
 }
 
-func newMountRoom(t *testing.T) *mountRoom {
+func newMountRoom(t *testing.T, nodeFlags ...string) *mountRoom {
 	t.Helper()
 	machine.Need(t, machine.FUSE)
-	r := &mountRoom{cluster: harness.Start(t, harness.Options{Nodes: 1}), room: newRoom(t)}
+	r := &mountRoom{cluster: harness.Start(t, harness.Options{Nodes: 1, Args: nodeFlags}), room: newRoom(t)}
 	r.mnt = r.dir + "/mnt"
 	r.mount = fmt.Sprintf("%s mount %s %s ", r.bin, r.cluster.Addresses(), r.mnt)
 	r.must("cd " + r.dir + " && mkdir mnt sbin host-sbin && mount --bind /sbin host-sbin && " +

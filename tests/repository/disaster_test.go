@@ -69,7 +69,7 @@ func trialRestore(d desk) {
 	d.await("the retry that new settings start", func() bool { return !trial.onlyJob().LastGood.IsZero() })
 	d.wantBackups(3)
 	d.dfs(0, ": 1,2", "backup", "ls", "r")
-	trial.job(0, "", addNightly())
+	trial.job(0, "", addNightly()+" --allow-foreign=false")
 	trial.job(0, "another file system", "run nightly")
 	trial.dfs(0, "backup_job_doubt", "status", "--json")
 	d.dfs(0, "removed backup 4", "backup", "prune", "--forget", "4", "r")
