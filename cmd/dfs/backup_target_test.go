@@ -15,7 +15,7 @@ func TestInitNamesTheEndpointThatRefusesIt(t *testing.T) {
 	defer server.Close()
 	for name, value := range map[string]string{
 		"ENDPOINT_URL": server.URL, "ENDPOINT_URL_S3": server.URL, "REGION": "here", "ACCESS_KEY_ID": "a",
-		"SECRET_ACCESS_KEY": "PSST", "CA_BUNDLE": "", "CONFIG_FILE": os.DevNull, "SHARED_CREDENTIALS_FILE": os.DevNull,
+		"SECRET_ACCESS_KEY": "Psst", "CA_BUNDLE": "", "CONFIG_FILE": os.DevNull, "SHARED_CREDENTIALS_FILE": os.DevNull,
 	} {
 		t.Setenv("AWS_"+name, value)
 	}

@@ -55,7 +55,7 @@ func (d desk) dfs(code int, text string, args ...string) string {
 	cmd := d.command(args...)
 	b, err := cmd.CombinedOutput()
 	out := string(b)
-	if cmd.ProcessState.ExitCode() != code || !strings.Contains(out, text) || strings.Contains(out, "PSST") {
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(out, text) || strings.Contains(out, "Psst") {
 		d.Fatalf("dfs %q: %v; want exit code %d, no secret, and %q in:\n%s", args, err, code, text, out)
 	}
 	return strings.TrimSpace(out)

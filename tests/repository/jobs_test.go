@@ -77,7 +77,7 @@ func jobRefusals(d desk) {
 	for words, text := range map[string]string{
 		"a/b r": "name has", "j r --every 0": "1s to 366d", "j r --every 400d": "1s to 366d", "j r --at 24:00": "23:59",
 		"j r --at=": "empty", "j r --at 03:00 --every 6h": "whole days", "j r --keep 0": "1 or more",
-		"j r --limit-rate 1": "at least", "j sftp://me:PSST@127.0.0.1/r": "must not hold",
+		"j r --limit-rate 1": "at least", "j sftp://me:Psst@127.0.0.1/r": "must not hold",
 	} {
 		d.job(2, text, "add "+words)
 	}

@@ -102,7 +102,7 @@ func checkCredentials(d desk, s *targettest.Server, owner *harness.Node) {
 	_, options := s.Options("r")
 	sent, err := json.Marshal(options.Credentials)
 	must(d.T, err)
-	patterns := []string{"-rlF", "-e", "PSST", "-e", "OPENSSH PRIVATE", "-e", "ssh_keys",
+	patterns := []string{"-rlF", "-e", "Psst", "-e", "OPENSSH PRIVATE", "-e", "ssh_keys",
 		"-e", base64.StdEncoding.EncodeToString(sent)[:40], d.dir}
 	shown := d.job(0, "", "ls") + d.job(0, "", "ls --json") + d.dfs(0, "backup_jobs", "status", "--json")
 	must(d.T, os.WriteFile(d.dir+"/shown", []byte(shown), 0o600))

@@ -107,7 +107,7 @@ func TestS3Refusals(t *testing.T) {
 		{s.put, denial("no right to arn:aws:s3:::quota/x"), errors.KindAccess, "no right"},
 		{s.put, targettest.Reply{Status: 413, Body: "<h1>too large</h1>"}, errors.KindFileTooBig, "too large"},
 		{s.list, targettest.Reply{Status: 403, Body: "not\nfrom \x1b[2Jhere"}, errors.KindAccess, "not from \ufffd[2Jhere"},
-		{s.list, denial("key test-PSST " + strings.Repeat("long ", 9999)), errors.KindAccess, "key … long"},
+		{s.list, denial("key test-Psst " + strings.Repeat("long ", 9999)), errors.KindAccess, "key … long"},
 		{get, inArchive, errors.KindNotSupported, "DEEP_ARCHIVE"},
 		{func() error { return s.get("d/absent") }, plainNotFound, errors.KindNotExist, "d/absent"},
 	} {
@@ -123,8 +123,8 @@ func TestS3Refusals(t *testing.T) {
 		})
 	}
 	a, o := s.server.Options("x")
-	o.Credentials.SessionToken = "PSST+/="
-	s.proxy.Answer(requests(""), targettest.S3Error(400, "InvalidToken", "PSST+/= or "+url.QueryEscape("PSST+/=")))
+	o.Credentials.SessionToken = "Psst+/="
+	s.proxy.Answer(requests(""), targettest.S3Error(400, "InvalidToken", "Psst+/= or "+url.QueryEscape("Psst+/=")))
 	_, err := target.Open(t.Context(), a, o)
 	wantError(t, err, errors.KindAccess, "InvalidToken: … or …")
 }

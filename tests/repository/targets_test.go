@@ -29,7 +29,7 @@ var must = expect.NoError
 
 func wantError(t *testing.T, err error, kind errors.Kind, text string) {
 	t.Helper()
-	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "PSST") {
+	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) || strings.Contains(err.Error(), "Psst") {
 		t.Fatalf("got %v, want an error of kind %d with %q and no secret", err, kind, text)
 	}
 }
@@ -170,7 +170,7 @@ func TestSilentServer(t *testing.T) {
 		a, err := target.Parse(url)
 		must(t, err)
 		_, err = target.Open(t.Context(), a, target.Options{Patience: 50 * time.Millisecond,
-			Credentials: target.Credentials{Endpoint: "http://" + l.Addr().String(), AccessKey: "a", SecretKey: "PSST"}})
+			Credentials: target.Credentials{Endpoint: "http://" + l.Addr().String(), AccessKey: "a", SecretKey: "Psst"}})
 		wantError(t, err, errors.KindUnavailable, "timeout")
 	}
 }

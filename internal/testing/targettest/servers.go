@@ -117,7 +117,7 @@ func SFTP(t testing.TB, dir, flags string) *Server {
 
 // S3 serves dir with versitygw. The bucket does not exist yet.
 func S3(t testing.TB, dir string) *Server {
-	const access, secret = "test-access", "test-PSST"
+	const access, secret = "test-access", "test-Psst"
 	home := t.TempDir()
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

@@ -101,8 +101,8 @@ func TestEndpointIsDescribed(t *testing.T) {
 	}
 	for endpoint, want := range map[string]string{
 		"":                            "the S3 endpoint is https://s3.amazonaws.com (Amazon); for another provider, set AWS_ENDPOINT_URL",
-		ownServer + "/?token=PSST":    "the S3 endpoint is " + ownServer,
-		"http://me:PSST@127.0.0.1:1/": "",
+		ownServer + "/?token=Psst":    "the S3 endpoint is " + ownServer,
+		"http://me:Psst@127.0.0.1:1/": "",
 	} {
 		env["AWS_ENDPOINT_URL"] = endpoint
 		c, err := FindCredentials(Address{Scheme: S3}, func(name string) string { return env[name] })

@@ -23,7 +23,7 @@ func refusingBucket(t *testing.T, refusal targettest.Reply) (_ target.Target, re
 		reply.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	credentials := target.Credentials{Endpoint: server.URL, Region: "here", AccessKey: "a", SecretKey: "PSST"}
+	credentials := target.Credentials{Endpoint: server.URL, Region: "here", AccessKey: "a", SecretKey: "Psst"}
 	bucket, err := target.Open(t.Context(), target.Address{Scheme: target.S3, Host: "bucket"},
 		target.Options{Credentials: credentials})
 	if err != nil {

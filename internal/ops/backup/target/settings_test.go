@@ -17,21 +17,21 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s: %#v, %v", text, a, err)
 		}
 	}
-	for _, text := range []string{"", "ftp://host/PSST", "sftp://me:PSST@host/x", "sftp://me:PSST/x@host/x",
-		"s3://PSST@bucket", "s3://bucket?key=PSST", "s3://host:9000/bucket", "s3:///x", "s3://bucket/../x",
+	for _, text := range []string{"", "ftp://host/Psst", "sftp://me:Psst@host/x", "sftp://me:Psst/x@host/x",
+		"s3://Psst@bucket", "s3://bucket?key=Psst", "s3://host:9000/bucket", "s3:///x", "s3://bucket/../x",
 		"sftp://host/x", "sftp://me@host", "sftp://me@host:path"} {
-		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "PSST") {
+		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "Psst") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
 }
 
 func TestRemoteLookalikes(t *testing.T) {
-	for _, text := range []string{"me@host/dfs", "me@host", "me@host:path", "host:/path", "me:PSST@host/x", "sftp//host/x",
+	for _, text := range []string{"me@host/dfs", "me@host", "me@host:path", "host:/path", "me:Psst@host/x", "sftp//host/x",
 		"SFTP;//host/x", "sftp/me@host/x", "sftp:/host/x", "s3//bucket", "s3:bucket", `\\host\share`, "~/x"} {
 		dir := t.TempDir()
 		t.Chdir(dir)
-		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "PSST") {
+		if _, err := Parse(text); err == nil || strings.Contains(err.Error(), "Psst") {
 			t.Errorf("%q: %v", text, err)
 		}
 		wantLocal(t, "./"+text, dir+"/"+text)
@@ -63,16 +63,16 @@ func TestAWSSettings(t *testing.T) {
 		}
 		c, err := FindCredentials(Address{Scheme: S3}, func(name string) string { return env[name] })
 		got := fmt.Sprintln(c.Endpoint, c.Region, c.AccessKey, c.SecretKey, c.SessionToken, err)
-		if !strings.Contains(got, text) || strings.Contains(fmt.Sprintf("%+v %v", c, err), "PSST") {
+		if !strings.Contains(got, text) || strings.Contains(fmt.Sprintf("%+v %v", c, err), "Psst") {
 			t.Errorf("got %s want %s", got, text)
 		}
 	}
 	want("config", "[profile vault]\nregion = here\nendpoint_url = http://127.0.0.1:1\n", "no credentials")
-	want("keys", "[vault]\nPSST\n", "name = value")
-	want("keys", "\ufeff[vault]\r\nAWS_ACCESS_KEY_ID=a\r\naws_secret_access_key = PSST#1 \r\naws_session_token=t",
-		"http://127.0.0.1:1 here a PSST#1 t <nil>")
+	want("keys", "[vault]\nPsst\n", "name = value")
+	want("keys", "\ufeff[vault]\r\nAWS_ACCESS_KEY_ID=a\r\naws_secret_access_key = Psst#1 \r\naws_session_token=t",
+		"http://127.0.0.1:1 here a Psst#1 t <nil>")
 	env["AWS_ACCESS_KEY_ID"] = "b"
 	want("unused", "", "under [vault] in "+home+"/keys")
-	env["AWS_SECRET_ACCESS_KEY"], env["AWS_ENDPOINT_URL"] = "PSST2\r", "http://127.0.0.1:2"
-	want("unused", "", "http://127.0.0.1:2 here b PSST2  <nil>")
+	env["AWS_SECRET_ACCESS_KEY"], env["AWS_ENDPOINT_URL"] = "Psst2\r", "http://127.0.0.1:2"
+	want("unused", "", "http://127.0.0.1:2 here b Psst2  <nil>")
 }
