@@ -56,7 +56,7 @@ func (s *site) cutLink() (restore func()) {
 
 // sleep stops the laptop's mount process.
 func (s *site) sleep() (wake func()) {
-	s.laptop.Process().Signal(syscall.SIGSTOP)
+	s.laptop.Process().Pause(s.t)
 	wake = func() { s.laptop.Process().Signal(syscall.SIGCONT) }
 	s.t.Cleanup(wake)
 	return wake

@@ -43,7 +43,7 @@ func (p *pausing) readShrunk(t *testing.T, names []string) int64 {
 	}
 	p.a.Sync()
 	defer p.resume()
-	stopMount(t, p.a)
+	p.a.Process().Pause(t)
 	for _, name := range names {
 		must(t, os.WriteFile(p.b.Path(name), []byte("new"), 0o666))
 	}

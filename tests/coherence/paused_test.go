@@ -79,7 +79,7 @@ func (p *pausing) writeAndStop(t *testing.T, f *os.File) {
 	}
 	_, err := f.WriteAt([]byte("volatil"), 0)
 	must(t, err)
-	stopMount(t, p.a)
+	p.a.Process().Pause(t)
 }
 
 func (p *pausing) resume() {
@@ -87,19 +87,6 @@ func (p *pausing) resume() {
 		p.net.Heal()
 	}
 	p.a.Process().Signal(syscall.SIGCONT)
-}
-
-// stopMount sends SIGSTOP and waits for its effect. Until then, some threads may still hand over a lock.
-func stopMount(t *testing.T, m *harness.Mount) {
-	t.Helper()
-	m.Process().Signal(syscall.SIGSTOP)
-	harness.Eventually(t, time.Minute, "the mount to stop", func() bool {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", m.Process().PID()))
-		return !slices.ContainsFunc(threads, func(path string) bool {
-			status, err := os.ReadFile(path)
-			return err == nil && !bytes.Contains(status, []byte("State:\tT"))
-		})
-	})
 }
 
 func (p *pausing) finish(t *testing.T) {
@@ -249,7 +236,7 @@ func pausedMapping(t *testing.T, a, b *harness.Mount) {
 	a.Sync()
 	m[0] = 'a'
 	defer a.Process().Signal(syscall.SIGCONT)
-	stopMount(t, a)
+	a.Process().Pause(t)
 	theirs, err := os.OpenFile(b.Path("mapped"), os.O_RDWR, 0)
 	must(t, err)
 	defer theirs.Close()

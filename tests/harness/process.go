@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -73,6 +75,19 @@ func (p *Process) PID() int { return p.pid }
 
 // Signal sends a signal.
 func (p *Process) Signal(s syscall.Signal) { p.signal(s) }
+
+// Pause sends SIGSTOP and waits for its effect. Until then, some threads may still hand over a lock.
+func (p *Process) Pause(t testing.TB) {
+	t.Helper()
+	p.signal(syscall.SIGSTOP)
+	Eventually(t, time.Minute, "the process to stop", func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.pid))
+		return !slices.ContainsFunc(threads, func(path string) bool {
+			status, err := os.ReadFile(path)
+			return err == nil && !strings.Contains(string(status), "State:\tT")
+		})
+	})
+}
 
 // Exited reports whether the process has ended.
 func (p *Process) Exited() bool { return chans.Closed(p.done) }
