@@ -50,7 +50,7 @@ func (d siteOneBox) startServers(s *site) (err error) {
 	}
 	s.desks[0].Host = s.boxes[0].Host
 	s.desks[0].isGuest = true
-	return cmp.Or(s.enrol(s.desks[0], "mount", "login"), s.awaitDisks())
+	return cmp.Or(s.administer(noSchedule...), s.enrol(s.desks[0], "mount", "login"), s.awaitDisks())
 }
 
 func (d siteOneBox) mount(s *site, desk *box) error {
