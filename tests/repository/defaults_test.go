@@ -198,7 +198,7 @@ func incompleteChainListsZeros(d desk) {
 func serverOnThisMachine(d desk) {
 	for _, kind := range []string{"sftp", "s3"} {
 		d = d.withNewCluster(harness.Options{Nodes: 1}) // the snapshots of other backups would make the line unknown
-		d.dfs(0, "", "ls", "/") // creates the file system
+		d.dfs(0, "", "ls", "/")                         // creates the file system
 		server := servers[kind](d.T, d.TempDir())
 		d.env = server.Environ()
 		d.dfs(0, "", "backup", "init", "--no-encryption", server.URL("r"))
