@@ -170,7 +170,7 @@ func (s snapshot) pathOf(ctx context.Context, ino uint64) (string, error) {
 	s.dirPaths[ino] = ""
 	dir, err := s.tree.Inode(ctx, ino)
 	if !isLiveDir(dir) {
-		return "", cmp.Or(err, error(errNoName))
+		return "", cmp.Or(err, errNoName)
 	}
 	above, err := s.pathOf(ctx, dir.Parent)
 	if err != nil {
