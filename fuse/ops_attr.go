@@ -51,6 +51,10 @@ func (c *conn) Statx(cancel <-chan struct{}, in *gofuse.StatxIn, out *gofuse.Sta
 	return gofuse.OK
 }
 
+// snapshotAttrTTL lets the attributes from a lookup serve the call that made it. It bounds how long the cached pages of
+// an open file outlive their snapshot.
+const snapshotAttrTTL = 100 * time.Millisecond
+
 // attrTimeout returns for how long the kernel may cache the attributes of e. That is at most ttl.
 func (c *conn) attrTimeout(r *inflight, e *fs.Entry, ttl time.Duration) time.Duration {
 	if !e.AttrCacheable {
@@ -58,6 +62,9 @@ func (c *conn) attrTimeout(r *inflight, e *fs.Entry, ttl time.Duration) time.Dur
 	}
 	if e.Attr.Mode&unix.S_IFMT == unix.S_IFDIR {
 		return c.cache.DirAttrTimeout(r.mark, uint64(e.Attr.Ino), e.Attr.Ctime, ttl)
+	}
+	if !isLive(uint64(e.Attr.Ino)) {
+		ttl = min(ttl, snapshotAttrTTL)
 	}
 	return c.cache.AttrTimeout(r.mark, uint64(e.Attr.Ino), ttl)
 }

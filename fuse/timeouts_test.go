@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -26,6 +27,25 @@ func TestKernelTimeoutsEndWithTheLease(t *testing.T) {
 			if timeout > left || timeout == 0 && left > 0 {
 				t.Errorf("with %v of the lease left, the timeout of %s is %v", left, reply, timeout)
 			}
+		}
+	}
+}
+
+// snapshotFS is a fakeFS whose files have the inode numbers of a snapshot.
+type snapshotFS struct{ *fakeFS }
+
+func (f snapshotFS) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
+	e, err := f.fakeFS.Lookup(ctx, c, dir, name)
+	e.Attr.Ino |= 1 << 48
+	return e, err
+}
+
+// Nobody tells the kernel that a snapshot is removed.
+func TestAttributesInASnapshotExpireSoon(t *testing.T) {
+	timeouts := replyTimeouts(t, snapshotFS{&fakeFS{}})
+	for _, reply := range []string{"a lookup's attributes", "a getattr's attributes"} {
+		if timeouts[reply] != snapshotAttrTTL {
+			t.Errorf("the timeout of %s is %v", reply, timeouts[reply])
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 // view is the file system of one snapshot.
 //
-// Nobody invalidates a kernel's cache when the snapshot is removed. So the kernel may keep no attributes of a file, and no
-// pages from one open to the next. It then asks before each use, and gets KindStale. Nor may it keep a file's name, whose
-// lookup checks the caller's rights.
+// Nobody invalidates a kernel's cache when the snapshot is removed. So the kernel may keep no pages from one open to the
+// next, and a file's attributes only briefly, which package fuse sees to. It then asks again, and gets KindStale. It may
+// not keep a file's name, whose lookup checks the caller's rights.
 type view struct {
 	ReadOnly
 	pool *Pool
@@ -44,7 +44,6 @@ func ask[T any](ctx context.Context, v view, f func(*fs.Server) (T, error)) (res
 
 // shown returns an entry as a view shows it.
 func shown(e fs.Entry, err error) (fs.Entry, error) {
-	e.AttrCacheable = e.AttrCacheable && isDir(&e.Attr)
 	e.NameCacheable = e.NameCacheable && (err != nil || isDir(&e.Attr))
 	removePrivilege(&e.Attr)
 	return e, err
