@@ -1,6 +1,7 @@
 package snaprestore
 
 import (
+	"cmp"
 	"context"
 	stderrors "errors"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"slices"
 
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/restoring"
 )
@@ -78,7 +80,7 @@ func (r *Restorer) failDir(d *directory, err error) error {
 
 func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 	if r.leavesAlone(d) {
-		return r.checkSuccessor(d)
+		return r.checkSuccessor(ctx, d)
 	}
 	if d.now == nil {
 		if err := r.mkdir(ctx, d); err != nil {
@@ -99,17 +101,27 @@ func (r *Restorer) makeDir(ctx context.Context, d *directory) error {
 }
 
 // checkSuccessor keeps an undelete out of a directory that has taken the name of a more private one.
-func (r *Restorer) checkSuccessor(d *directory) error {
+func (r *Restorer) checkSuccessor(ctx context.Context, d *directory) error {
 	const group, others = 0o050, 0o005
 	old, now := d.old, d.now
+	switch {
+	case !r.opt.isUndelete() || now.Ino == old.Ino:
+		return nil
+	case d.parent.live == 0:
+		return errNoParent
+	}
+	oldACL, oldErr := r.old.accessACL(ctx, old)
+	newACL, newErr := r.now.accessACL(ctx, now)
+	if err := cmp.Or(oldErr, newErr); err != nil {
+		return err
+	}
+	shutsOut := func(e layout.ACLEntry) bool { return e.Perm&others != others }
+	wasPrivate := old.Mode&others != others || slices.ContainsFunc(oldACL, shutsOut)
 	hasNewOwner := now.UID != old.UID && now.UID != 0
 	hasNewGroup := now.GID != old.GID && now.Mode&group != 0
 	hasNewRights := now.Mode&^old.Mode&(group|others) != 0
-	switch {
-	case !r.opt.isUndelete() || now.Ino == old.Ino:
-	case d.parent.live == 0:
-		return errNoParent
-	case old.Mode&others != others && (hasNewOwner || hasNewGroup || hasNewRights):
+	hasNewACL := !slices.Equal(oldACL, newACL) && now.Mode&(group|others) != 0
+	if wasPrivate && (hasNewOwner || hasNewGroup || hasNewRights || hasNewACL) {
 		return errLessPrivate
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"dfs/fs"
+	"dfs/fs/layout"
 	"dfs/internal/vocab/quota"
 )
 
@@ -85,6 +86,45 @@ func TestUndeleteKeepsPrivateFilesOutOfAnOpenDirectory(t *testing.T) {
 			l.set("/diary", fs.SetAttr{UID: new(uint32(0))})
 			l.tryUndelete("/diary", "last")
 			l.ino("/diary/may/1")
+		})
+	}
+}
+
+func TestUndeleteHeedsTheACLsOfDirectories(t *testing.T) {
+	withGuest := func(guest, group, others uint16) layout.ACL {
+		return layout.ACL{{Tag: layout.ACLUserObj, Perm: 7}, {Tag: layout.ACLUser, Perm: guest, ID: 1002},
+			{Tag: layout.ACLGroupObj, Perm: group}, {Tag: layout.ACLMask, Perm: 5}, {Tag: layout.ACLOther, Perm: others}}
+	}
+	refused := []string{"/diary", "/diary/1"}
+	for name, c := range map[string]struct {
+		mode         uint32
+		old, now     layout.ACL
+		wantFailures []string
+	}{
+		"a guest is new":             {0o750, nil, withGuest(5, 5, 0), refused},
+		"the group was shut out":     {0o750, withGuest(5, 0, 0), nil, refused},
+		"a guest was shut out":       {0o755, withGuest(0, 5, 5), nil, refused},
+		"the same ACL":               {0o750, withGuest(5, 0, 0), withGuest(5, 0, 0), nil},
+		"an ACL has shut nobody out": {0o755, withGuest(5, 5, 5), nil, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTimeline(t)
+			makeDiary := func(acl layout.ACL) {
+				l.mkdir("/diary")
+				l.setMode("/diary", c.mode)
+				if acl != nil {
+					must(t, l.SetXattr(ctx, nil, l.ino("/diary"), layout.XattrACLAccess, acl.Encode(), 0))
+				}
+			}
+			makeDiary(c.old)
+			l.write("/diary/1", 0, 1, 10)
+			l.take("last")
+			l.removeAll("/diary")
+			makeDiary(c.now)
+			l.tryUndelete("/diary", "last", c.wantFailures...)
+			if _, err := l.mount.find("/diary/1"); (err == nil) != (c.wantFailures == nil) {
+				t.Errorf("the lookup of the file: %v", err)
+			}
 		})
 	}
 }

@@ -73,6 +73,17 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restorin
 	return list, nil
 }
 
+// accessACL returns nil if the mode alone says who may use the inode.
+func (s snapshot) accessACL(ctx context.Context, in *layout.Inode) (layout.ACL, error) {
+	list, err := s.xattrs(ctx, in)
+	for _, x := range list {
+		if x.Name == layout.XattrACLAccess {
+			return layout.ParseACL(x.Value)
+		}
+	}
+	return nil, err
+}
+
 // zeroedFiles returns the files in which a repair had put zeros. A list that cannot be read names none.
 func (s snapshot) zeroedFiles(ctx context.Context) (zeroed.List, error) {
 	list, err := flow.Fetch(ctx, func(ctx context.Context) (zeroed.List, error) { return zeroed.In(ctx, s.tree).List() })
