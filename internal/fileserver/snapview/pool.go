@@ -7,6 +7,7 @@
 // The least recently used idle server makes room for a new one, and open files survive that.
 //
 // Once a snapshot is removed, calls on its view fail with KindStale. Cached data may be served for up to recheckAfter.
+// A kernel may serve an open file for another 100 ms.
 //
 // # Rights
 //

@@ -115,12 +115,14 @@ func (r *Restorer) checkSuccessor(ctx context.Context, d *directory) error {
 	if err := cmp.Or(oldErr, newErr); err != nil {
 		return err
 	}
-	shutsOut := func(e layout.ACLEntry) bool { return e.Perm&others != others }
-	wasPrivate := old.Mode&others != others || slices.ContainsFunc(oldACL, shutsOut)
+	hadDenial := slices.ContainsFunc(oldACL, func(e layout.ACLEntry) bool {
+		return e.Tag != layout.ACLOther && e.Perm&others != others
+	})
+	wasPrivate := old.Mode&(group|others) != group|others || hadDenial
 	hasNewOwner := now.UID != old.UID && now.UID != 0
 	hasNewGroup := now.GID != old.GID && now.Mode&group != 0
 	hasNewRights := now.Mode&^old.Mode&(group|others) != 0
-	hasNewACL := !slices.Equal(oldACL, newACL) && now.Mode&(group|others) != 0
+	hasNewACL := (newACL != nil || hadDenial) && !slices.Equal(oldACL, newACL) && now.Mode&(group|others) != 0
 	if wasPrivate && (hasNewOwner || hasNewGroup || hasNewRights || hasNewACL) {
 		return errLessPrivate
 	}

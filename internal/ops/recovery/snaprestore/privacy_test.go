@@ -104,6 +104,7 @@ func TestUndeleteHeedsTheACLsOfDirectories(t *testing.T) {
 		"a guest is new":             {0o750, nil, withGuest(5, 5, 0), refused},
 		"the group was shut out":     {0o750, withGuest(5, 0, 0), nil, refused},
 		"a guest was shut out":       {0o755, withGuest(0, 5, 5), nil, refused},
+		"a guest is gone":            {0o750, withGuest(5, 5, 0), nil, nil},
 		"the same ACL":               {0o750, withGuest(5, 0, 0), withGuest(5, 0, 0), nil},
 		"an ACL has shut nobody out": {0o755, withGuest(5, 5, 5), nil, nil},
 	} {
@@ -127,4 +128,17 @@ func TestUndeleteHeedsTheACLsOfDirectories(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUndeleteHeedsAGroupThatWasShutOut(t *testing.T) {
+	l := newTimeline(t)
+	l.mkdir("/diary")
+	l.setMode("/diary", 0o705)
+	l.write("/diary/1", 0, 1, 10)
+	l.take("last")
+	l.removeAll("/diary")
+	l.mkdir("/diary")
+	l.setMode("/diary", 0o755)
+	l.tryUndelete("/diary", "last", "/diary", "/diary/1")
+	l.wantAbsent("/diary/1")
 }

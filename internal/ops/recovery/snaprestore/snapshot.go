@@ -75,13 +75,8 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restorin
 
 // accessACL returns nil if the mode alone says who may use the inode.
 func (s snapshot) accessACL(ctx context.Context, in *layout.Inode) (layout.ACL, error) {
-	list, err := s.xattrs(ctx, in)
-	for _, x := range list {
-		if x.Name == layout.XattrACLAccess {
-			return layout.ParseACL(x.Value)
-		}
-	}
-	return nil, err
+	acl, err := in.AccessACL(s.tree.Blocks(ctx, in))
+	return acl, removedMeanwhile(err)
 }
 
 // zeroedFiles returns the files in which a repair had put zeros. A list that cannot be read names none.
