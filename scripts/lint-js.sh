@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lints the JavaScript of the share's page and of the console with Biome, and checks its JSDoc types with TypeScript.
-# lint/ has the tools' versions and configurations. It needs Node.js 18 or later, and npm.
+# lint/ has the tools' versions and configurations. It needs Node.js 26 or later, and npm.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 sources=(internal/serve/davd/page/*.js internal/observe/console/page/*.js internal/observe/console/*.d.ts) # as in lint/tsconfig.json

@@ -132,7 +132,7 @@ unpack_promtool() (
 # build_versitygw GO uses -trimpath, because Go's cache has the common packages in that form.
 build_versitygw() {
 	say "building versitygw into $tools"
-	CGO_ENABLED=0 GOBIN=$tools nice "$1" install -trimpath -ldflags=-w github.com/versity/versitygw/cmd/versitygw@v1.8.0 >&2
+	CGO_ENABLED=0 GOBIN=$tools nice "$1" install -trimpath -ldflags=-w github.com/versity/versitygw/cmd/versitygw@v1.12.0 >&2
 }
 
 # fetch_release_modules GO: some tests build the releases in a namespace without a network.
@@ -187,10 +187,6 @@ fi
 if [ "$purpose" != check ] && [ "$purpose" != lint ]; then
 	need fusermount3 fuse3
 	need ip iproute2
-fi
-if [ "$purpose" = lint ]; then
-	need node nodejs
-	need npm npm
 fi
 if [ "$purpose" = core ] || [ "$purpose" = test ] || [ "$purpose" = long ]; then
 	need python3 python3
@@ -277,8 +273,8 @@ if [ ${#missing[@]} -gt 0 ]; then
 		say "the tests that need them will be left out"
 	fi
 fi
-if [ "$purpose" = lint ] && ! newer_or_equal "$(node --version)" v18; then
-	die "make lint needs Node.js 18 or later, but this is $(node --version): put a newer one on the PATH"
+if [ "$purpose" = lint ] && ! { have npm && newer_or_equal "$(node --version)" v26; }; then # Debian's is too old
+	die "make lint needs Node.js 26 or later, with npm: install it from nodejs.org, and put it on the PATH"
 fi
 if [ "$purpose" = long ]; then # tests/shares; the 9P clients come with a server
 	install_peer nginx nginx nginx.service

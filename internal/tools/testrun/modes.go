@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -156,10 +155,6 @@ func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
 	const libraryRace = "-skip=^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$"
 	flags := append(uncached(packagesAtOnce), "-race", "-short", libraryRace)
-	// Go 1.26 gives all timers of a synctest bubble one race context. The detector crashes if two threads use it at once.
-	if strings.HasPrefix(runtime.Version(), "go1.26") {
-		flags = append(flags, "-cpu=1")
-	}
 	env := []string{inTier(tier.ShortRun), "CGO_ENABLED=1"}
 	return []stage{{title: "the race detector", jobs: []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/go-ini/ini"
+	"gopkg.in/ini.v1"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
