@@ -42,7 +42,7 @@ type keptLock struct {
 // keepFiles keeps the file locks of a session that leaves the table.
 func (t *Table) keepFiles(s *session) {
 	k := &t.kept
-	of := &keptSession{Session: blockstore.Session{Writer: s.id, Token: s.absence.token}}
+	of := &keptSession{Writer: s.id, Token: s.absence.token}
 	keep := func(id LockID, l keptLock) {
 		k.byFile[id] = append(k.byFile[id], l)
 		of.files = append(of.files, id)

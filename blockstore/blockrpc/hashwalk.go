@@ -39,7 +39,7 @@ func newHashWalk(src hashSource, in *blockpb.ChunkHashesRequest) (*hashWalk, err
 		w.after = &blockstore.ChunkID{VDisk: in.After.Vdisk, Chunk: in.After.Chunk}
 	}
 	for _, id := range in.Only {
-		w.named = append(w.named, blockstore.ChunkInfo{ChunkID: blockstore.ChunkID{VDisk: id.Vdisk, Chunk: id.Chunk}})
+		w.named = append(w.named, blockstore.ChunkInfo{VDisk: id.Vdisk, Chunk: id.Chunk})
 	}
 	return w, nil
 }

@@ -98,7 +98,7 @@ func askForChanges[T any](ctx context.Context, c *caller, to blockstore.View, as
 }
 
 func changeOf(m *blockpb.ChunkChange) (blockstore.Change, error) {
-	c := blockstore.Change{ChunkID: blockstore.ChunkID{VDisk: m.Vdisk, Chunk: m.Chunk}, Written: m.Written, Trimmed: m.Trimmed}
+	c := blockstore.Change{VDisk: m.Vdisk, Chunk: m.Chunk, Written: m.Written, Trimmed: m.Trimmed}
 	if size := int(c.Span().Count / 8); len(m.Written) != size || len(m.Trimmed) != size {
 		return c, errors.New(errors.KindCorrupt, "the changes of chunk %v have bitmaps of a wrong size", c.ChunkID)
 	}

@@ -29,7 +29,7 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 	data := c.Flags().String("data", "", "measure the disk of this `DIR` (default: the configured node's data directory)")
 	c.Args = clusterAnd(0)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		e := examined{Subject: doctor.Subject{Data: *data, Share: household.CheckHealth(c.Context())}}
+		e := examined{Data: *data, Share: household.CheckHealth(c.Context())}
 		listed := mountpoint.Listed(c.Context())
 		e.Containers = containers.Uses("/proc")
 		e.Config, e.ConfigErr = config.Find(configDir(c))

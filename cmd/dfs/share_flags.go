@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/ops/household"
-	"dfs/internal/serve/davd"
 	"dfs/internal/serve/sftpd"
 )
 
@@ -34,7 +33,7 @@ func (f *shareFlags) define(c *cobra.Command) {
 }
 
 func (f *shareFlags) parse(c *cobra.Command) (err error) {
-	web := webdavFlags{Options: davd.Options{Prefix: f.Prefix}, proxies: f.proxies}
+	web := webdavFlags{Prefix: f.Prefix, proxies: f.proxies}
 	if err := web.parseProxyFlags(); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func (c *checker) noteLoss(k Kind, ino uint64, format string, args ...any) {
 }
 
 func (c *checker) addLoss(k Kind, ino uint64, text string) {
-	c.rep.Losses = append(c.rep.Losses, Loss{Problem: Problem{Kind: k, Ino: ino, Text: text}})
+	c.rep.Losses = append(c.rep.Losses, Loss{Kind: k, Ino: ino, Text: text})
 }
 
 // zeroedFiles is the step that names the files which earlier repairs have zeroed.

@@ -154,7 +154,7 @@ func (f *File) readMapped(ctx context.Context, first uint64, blocks [][]byte) er
 		if err != nil {
 			return err
 		}
-		read := slot.Data{Info: slot.Info{Ref: p.Ref, Owner: f.owner(piece), Mask: mask & p.Mask}}
+		read := slot.Data{Ref: p.Ref, Owner: f.owner(piece), Mask: mask & p.Mask}
 		for from, to := range runsOf(piece, read.Mask) {
 			read.Blocks = append(read.Blocks, blocks[from-first:to-first]...)
 		}

@@ -94,7 +94,7 @@ func (f *File) BeginMove(ctx context.Context, in *layout.Inode, piece uint64, re
 	}
 	m.open(in, piece, stored|p.Mask)
 	unread := f.copyCached(buffer, piece, p.Mask)
-	m.unread = slot.Data{Info: slot.Info{Ref: p.Ref, Owner: m.Owner, Mask: unread}, Blocks: blocksOf(buffer, unread)}
+	m.unread = slot.Data{Ref: p.Ref, Owner: m.Owner, Mask: unread, Blocks: blocksOf(buffer, unread)}
 	return m, nil
 }
 

@@ -49,7 +49,7 @@ func (ws *walks) addRoot(dir uint64) *directory {
 	if ws.known == nil || len(ws.known) >= directoriesMax {
 		ws.known = map[uint64]*directory{}
 	}
-	ws.known[dir] = &directory{subdir: subdir{ino: dir}, walk: &walk{order: asListed}}
+	ws.known[dir] = &directory{ino: dir, walk: &walk{order: asListed}}
 	return ws.known[dir]
 }
 

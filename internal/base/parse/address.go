@@ -49,9 +49,9 @@ func splitAddress(s string) (host, port, problem string) {
 	case isDigits(s):
 		return "", "", "is a port without a host; want host:port, such as boxa:" + s
 	case isIPv6(s):
-		if i := strings.LastIndexByte(s, ':'); isDigits(s[i+1:]) && isIPv6(s[:i]) {
+		if front, last, _ := strings.CutLast(s, ":"); isDigits(last) && isIPv6(front) {
 			return "", "", "is ambiguous: its last part may be a port; want host:port with brackets, [" +
-				s[:i] + "]" + s[i:] + " or [" + s + "]:" + DefaultPort
+				front + "]:" + last + " or [" + s + "]:" + DefaultPort
 		}
 		s = "[" + s + "]:" + DefaultPort
 	case !strings.Contains(s, ":") || strings.HasSuffix(s, "]"):

@@ -62,7 +62,7 @@ func (s *sample) addThin(clients []admin.ThinClient) {
 	var rows []admin.Session
 	for _, c := range clients {
 		services[lockstate.FileServiceName(c.Node)] = true
-		row := admin.Session{Client: lockstate.Client{ID: c.ID, Name: c.Name, State: lockstate.Active}, Usage: &c.Usage}
+		row := admin.Session{ID: c.ID, Name: c.Name, State: lockstate.Active, Usage: &c.Usage}
 		row.ParseName()
 		rows = append(rows, row)
 	}

@@ -29,7 +29,7 @@ func (s Schedule) Off() bool { return s.EverySeconds == 0 }
 
 // JobOf returns a backup job with the times of s.
 func JobOf(s Schedule) backupjob.Job {
-	return backupjob.Job{Settings: backupjob.Settings{Name: "check", Target: "none", EverySeconds: s.EverySeconds, At: s.At}}
+	return backupjob.Job{Name: "check", Target: "none", EverySeconds: s.EverySeconds, At: s.At}
 }
 
 // Validate returns an error of KindInvalid, or nil.

@@ -36,7 +36,7 @@ func PieceAt(a wal.Addr) slot.Owner {
 	return slot.Owner{Ino: a.VDisk, Piece: a.Block / slot.PieceBlocks}
 }
 
-func emptyPage(a wal.Addr) *Page { return &Page{PageAddr: filemap.PageAddr{Addr: a}} }
+func emptyPage(a wal.Addr) *Page { return &Page{Addr: a} }
 
 // Of returns the pointer of one of the page's pieces.
 func (p *Page) Of(o slot.Owner) *filemap.Pointer { return &p.Pointers[o.Piece%filemap.PerPage] }

@@ -94,7 +94,7 @@ func (r *readPlan) add(a wal.Addr, p filemap.Pointer, buffer []byte) {
 		clear(buffer)
 	case p.Mask&bit != 0:
 		if n := len(r.slots); n == 0 || r.slots[n-1].Owner != PieceAt(a) || r.slots[n-1].Mask >= bit {
-			r.slots = append(r.slots, slot.Data{Info: slot.Info{Ref: p.Ref, Owner: PieceAt(a)}})
+			r.slots = append(r.slots, slot.Data{Ref: p.Ref, Owner: PieceAt(a)})
 		}
 		last := &r.slots[len(r.slots)-1]
 		last.Mask, last.Blocks = last.Mask|bit, append(last.Blocks, buffer)

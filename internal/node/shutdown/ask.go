@@ -70,7 +70,7 @@ func decode[T any](reply interface{ GetJson() []byte }, err error) (value T, ok 
 // liveMounts names the mounts that can still write. It leaves out the nodes' own sessions, shares and commands.
 func liveMounts(sessions []lockstate.Session, thin []lockstate.ThinClient) (names []string) {
 	for _, client := range thin {
-		sessions = append(sessions, lockstate.Session{Client: lockstate.Client{Name: client.Name, State: lockstate.Active}})
+		sessions = append(sessions, lockstate.Session{Name: client.Name, State: lockstate.Active})
 	}
 	for _, s := range sessions {
 		s.ParseName()

@@ -160,7 +160,7 @@ func (m *Manager) followDisks(ctx context.Context, s *situation) {
 		if p.Disk == nil || m.hosts[p.ID] != nil {
 			continue
 		}
-		h := &host{whereabouts: whereabouts{Disk: p.ID, Path: p.Path}, disk: p.Disk}
+		h := &host{Disk: p.ID, Path: p.Path, disk: p.Disk}
 		h.life, h.close = context.WithCancel(ctx)
 		m.hosts[p.ID] = h
 		m.wg.Go(func() { m.scan(h) })

@@ -88,5 +88,5 @@ func appendBlock(extents []archive.Extent, kind archive.Kind, a wal.Addr, data [
 			return extents
 		}
 	}
-	return append(extents, archive.Extent{Kind: kind, Span: wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, Data: data})
+	return append(extents, archive.Extent{Kind: kind, VDisk: a.VDisk, Block: a.Block, Count: 1, Data: data})
 }

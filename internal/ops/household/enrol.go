@@ -122,7 +122,7 @@ func (a Authority) enrolAsAdmin(ctx context.Context) (*login, error) {
 		return nil, err
 	}
 	defer client.Close()
-	line, err := client.CreateToken(ctx, admin.TokenOptions{Grant: admin.Grant{Role: string(pki.RoleShare)}})
+	line, err := client.CreateToken(ctx, admin.TokenOptions{Role: string(pki.RoleShare)})
 	if err != nil {
 		return nil, err
 	}

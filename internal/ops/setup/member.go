@@ -154,7 +154,7 @@ func (n *Node) becomeVoter(ctx context.Context, progress func(Progress)) error {
 		return err
 	}
 	if slices.ContainsFunc(status.Nodes, func(n admin.Node) bool { return n.ID == id && n.Voter && n.Details != nil }) {
-		progress(Progress{Event: admin.Event{Step: admin.StepPromoted, Node: id, Address: addr}})
+		progress(Progress{Step: admin.StepPromoted, Node: id, Address: addr})
 		return nil
 	}
 	if slices.ContainsFunc(status.Others, func(n admin.Node) bool { return n.ID == id && n.Applied > 0 }) {

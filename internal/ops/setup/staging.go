@@ -40,7 +40,7 @@ func openStaging(dir string) (*staging, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	s := &staging{Config: config.Config{Dir: dir}, lock: lock}
+	s := &staging{Dir: dir, lock: lock}
 	if exists(s.File() + stagedSuffix) {
 		if err := s.publish(); err != nil {
 			s.close()

@@ -160,7 +160,7 @@ func (e entry) appendTo(b []byte) []byte {
 
 // decodeEntry returns stateUnknown for any invalid entry, since the slot's head has the same facts.
 func decodeEntry(ref slot.Ref, b []byte) entry {
-	unknown := entry{Info: slot.Info{Ref: ref}}
+	unknown := entry{Ref: ref}
 	state := slotState(b[3])
 	if string(b[:2]) != entryMagic || b[2] != state.version() || state > stateCompared ||
 		le.Uint32(b[28:]) != unknown.Sum(0, b[:28]) {

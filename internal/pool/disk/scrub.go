@@ -42,7 +42,7 @@ func (d *Disk) fingerprint() fingerprint {
 func (d *Disk) loadScrub() {
 	var file scrubFile
 	if d.readJSON(scrubName, scrubMagic, &file) != nil {
-		file = scrubFile{ScrubPosition: ScrubPosition{Started: d.label.Created}}
+		file = scrubFile{Started: d.label.Created}
 	}
 	d.status.Scrub, d.savedFingerprint = file.ScrubPosition, file.fingerprint
 	if file.contradicts(d.fingerprint()) {

@@ -20,7 +20,7 @@ type Slot struct {
 // NewSlot returns an empty slot with a buffer that fits any shard.
 func NewSlot() *Slot { return slotAt(pagemem.Make(slot.Blocks * slot.BlockSize)) }
 
-func slotAt(buffer []byte) *Slot { return &Slot{Image: slot.Image{Buffer: buffer}} }
+func slotAt(buffer []byte) *Slot { return &Slot{Buffer: buffer} }
 
 // Data returns the blocks of a whole slot's mask. They share the buffer.
 func (s *Slot) Data() slot.Data { return slot.Data{Info: s.Info, Blocks: rowsAt(s.Mask, s.Row)} }

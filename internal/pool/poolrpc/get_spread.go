@@ -74,7 +74,7 @@ func divide(d slot.Data, width, partsMax int) (parts []slot.Data) {
 	flights := width * max(partsMax, 1)
 	partBlocks := width * max(firstFlightBlocks, (len(d.Blocks)+flights-1)/flights)
 	for blocks := range slices.Chunk(d.Blocks, partBlocks) {
-		parts = append(parts, slot.Data{Info: slot.Info{Ref: d.Ref, Owner: d.Owner}, Blocks: blocks})
+		parts = append(parts, slot.Data{Ref: d.Ref, Owner: d.Owner, Blocks: blocks})
 	}
 	for rank, block := range d.Mask.All() {
 		parts[rank/partBlocks].Mask |= 1 << block

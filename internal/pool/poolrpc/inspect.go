@@ -41,7 +41,7 @@ func (c *Client) Probe(ctx context.Context, copies []pool.Location, blocks slot.
 func (c *Client) Readable(ctx context.Context, copies []pool.Location, ref slot.Ref) slot.Info {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
-	r := &read{Data: slot.Data{Info: slot.Info{Ref: ref, Mask: slot.Full}}, whole: c.slots.get()}
+	r := &read{Ref: ref, Mask: slot.Full, whole: c.slots.get()}
 	defer c.slots.put(r.whole)
 	b := batch{client: c, segment: ref.Segment, patience: patienceMax, background: true, reads: []*read{r}}
 	b.try(ctx, sourcesAt(copies))

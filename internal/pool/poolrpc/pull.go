@@ -61,12 +61,12 @@ func (c *Client) Pull(ctx context.Context, from []pool.Location, part slot.Part,
 }
 
 func (c *Client) startPull(ctx context.Context, sources []source, part slot.Part, slots []int) *pulling {
-	p := &pulling{batch: batch{client: c, segment: part.Segment, patience: patienceMax, background: true},
+	p := &pulling{client: c, segment: part.Segment, patience: patienceMax, background: true,
 		shard: part.Shard, done: make(chan struct{})}
 	needed := part.Shard.Blocks(part.Shard.Rows(slot.Full))
 	for _, n := range slots {
 		info := slot.Info{Ref: part.Ref(n), Mask: needed}
-		p.all = append(p.all, &read{Data: slot.Data{Info: info}, whole: c.slots.get()})
+		p.all = append(p.all, &read{Info: info, whole: c.slots.get()})
 	}
 	p.reads = slices.Clone(p.all)
 	go func() {

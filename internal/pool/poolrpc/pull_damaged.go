@@ -39,7 +39,7 @@ func (b *batch) askBlocks(ctx context.Context, from source, wanted slot.Mask, in
 	b.reads = nil
 	for _, block := range wanted.All() {
 		info := slot.Info{Ref: into.Ref, Mask: 1 << block}
-		b.reads = append(b.reads, &read{Data: slot.Data{Info: info}, whole: slotAt(into.Buffer)})
+		b.reads = append(b.reads, &read{Info: info, whole: slotAt(into.Buffer)})
 	}
 	if b.ask(ctx, from) != nil {
 		b.silent = append(b.silent, from.Disk)

@@ -62,7 +62,7 @@ func loadCookies(opt Options) *cookies {
 // add returns the value of a new cookie.
 func (c *cookies) add(user *serve.User) string {
 	value := rand.Text()
-	l := &browserLogin{savedLogin: savedLogin{Version: loginFileVersion, Account: user.Account, Expires: time.Now().Add(cookieLife)}}
+	l := &browserLogin{Version: loginFileVersion, Account: user.Account, Expires: time.Now().Add(cookieLife)}
 	l.user.Store(user)
 	if err := c.save(l, value); err != nil {
 		c.log.Warn("a browser's login will not outlast a restart", "account", user.Account, "error", err)

@@ -105,7 +105,7 @@ func (k Keeper) moveMayFit(ctx context.Context, from, to string) bool {
 		return true
 	}
 	var bytes int64
-	share := Trash{HiddenDir: serve.HiddenDir{Files: k.User.Files}}
+	share := Trash{Files: k.User.Files}
 	_ = share.walk(ctx, from, source, func(file os.FileInfo) error { // a part is better than nothing
 		stat, _ := posixclient.StatOf(file)
 		bytes += stat.Blocks * 512 / int64(max(stat.Nlink, 1))

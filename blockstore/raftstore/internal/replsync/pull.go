@@ -282,5 +282,5 @@ func (c *pull) put(chunk blockstore.Layer) error {
 
 // emptyChunk is a chunk without a present block.
 func emptyChunk(id blockstore.ChunkID) blockstore.ChunkData {
-	return blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id}, Present: make([]byte, id.Span().Count/8)}
+	return blockstore.ChunkData{ChunkID: id, Present: make([]byte, id.Span().Count/8)}
 }

@@ -142,7 +142,7 @@ func (im *image) nextExtent(l *link, a wal.Addr) (archive.Extent, error) {
 		l.place, l.from, l.valid = place, slices.MinFunc([]wal.Addr{a, place.First}, archive.Compare), true
 	}
 	if archive.Compare(a, l.place.First) < 0 {
-		return archive.Extent{Span: wal.Span{VDisk: l.place.First.VDisk, Block: l.place.First.Block}}, nil
+		return archive.Extent{VDisk: l.place.First.VDisk, Block: l.place.First.Block}, nil
 	}
 	if list, ok := im.lists.Get(frameKey{l, l.place}); ok {
 		if e := extentAt(list, a); e.Kind != archive.Data || archive.Compare(a, e.First()) < 0 {

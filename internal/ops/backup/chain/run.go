@@ -44,7 +44,7 @@ func ToDirectory(ctx context.Context, c backup.Cluster, dir string, o Options) (
 	if err := location.Check(ctx, c.Runs, dir, o.Moved); err != nil {
 		return backup.Result{}, err
 	}
-	r := &run{job: job{cluster: c, options: o}, dir: dir, location: location}
+	r := &run{cluster: c, options: o, dir: dir, location: location}
 	if err := r.checkSnapshot(ctx); err != nil {
 		return backup.Result{}, err
 	}

@@ -41,7 +41,7 @@ func (p *piece) releaseSlot() {
 
 // slotData returns some of the piece's blocks as those of a slot.
 func (p *piece) slotData(ref slot.Ref, mask slot.Mask) slot.Data {
-	d := slot.Data{Info: slot.Info{Ref: ref, Owner: p.Owner, Mask: mask}, Blocks: make([][]byte, mask.Count())}
+	d := slot.Data{Ref: ref, Owner: p.Owner, Mask: mask, Blocks: make([][]byte, mask.Count())}
 	for rank, block := range mask.All() {
 		d.Blocks[rank] = p.blocks[block]
 	}

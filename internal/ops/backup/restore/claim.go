@@ -93,7 +93,7 @@ func restoringMark() []byte { return (&layout.Super{Features: layout.FeatureRest
 
 // writeSuper makes a superblock durable. replaces says whether the store has one.
 func (l *loader) writeSuper(ctx context.Context, super []byte, replaces bool) error {
-	s := step{Extent: archive.Extent{Kind: archive.Data, Span: wal.Span{VDisk: layout.SuperVDisk, Count: 1}, Data: super}}
+	s := step{Kind: archive.Data, VDisk: layout.SuperVDisk, Count: 1, Data: super}
 	if replaces {
 		s.present = 1
 	}

@@ -43,7 +43,7 @@ func filesOf(t Target) []*file {
 	for _, loss := range t.Losses {
 		f := byIno[loss.Ino]
 		if f == nil {
-			f = &file{File: File{Ino: loss.Ino, Path: loss.Path}, unusable: map[int]bool{}}
+			f = &file{Ino: loss.Ino, Path: loss.Path, unusable: map[int]bool{}}
 			byIno[loss.Ino] = f
 		}
 		f.add(loss, t.Zeroed)

@@ -65,7 +65,7 @@ func (b *batcher) addPending() error {
 	if b.pending = (wal.Span{}); s.Count == 0 {
 		return nil
 	}
-	return b.add(item{Entry: format.Entry{Span: s}, fresh: true}, s.Count)
+	return b.add(item{Span: s, fresh: true}, s.Count)
 }
 
 func (b *batcher) add(it item, blocks uint64) error {

@@ -90,7 +90,7 @@ func (b *batch) distribute(read []archive.Extent, classOf func(archive.Extent) c
 		}
 		for ; len(read) > 0 && archive.Compare(read[0].First(), it.End()) < 0; read = read[1:] {
 			x, c := read[0], classOf(read[0])
-			items = append(items, item{Entry: format.Entry{Span: x.Span}, fresh: x.Kind == archive.Data, class: c})
+			items = append(items, item{Span: x.Span, fresh: x.Kind == archive.Data, class: c})
 			if x.Kind == archive.Data {
 				to[c] = append(to[c], x)
 			}
