@@ -76,8 +76,12 @@ func readSample(t *testing.T, b []byte) (whole int, failure error) {
 func TestBundleGolden(t *testing.T) {
 	b := sampleBundle()
 	golden.Check(t, "bundle-v1.hex", b)
-	_, err := readSample(t, b)
-	expect.NoError(t, err)
+	// Release 0.8 wrote U+FFFD as an escape, which is the same JSON.
+	for _, b := range [][]byte{b, golden.Read(t, "bundle-v1-escaped.hex")} {
+		if whole, err := readSample(t, b); whole != 2 || err != nil {
+			t.Errorf("%d files, %v", whole, err)
+		}
+	}
 }
 
 func TestEncryptedBundleGolden(t *testing.T) {

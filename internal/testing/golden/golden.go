@@ -40,6 +40,30 @@ func Check(t testing.TB, name string, b []byte) {
 	}
 }
 
+// Read returns the bytes in the file testdata/name, for an encoding that is no longer written.
+func Read(t testing.TB, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, lines, _ := strings.Cut(string(text), "\n")
+	var length int
+	if _, err := fmt.Sscanf(head, "length %d", &length); err != nil {
+		t.Fatal(err)
+	}
+	b := make([]byte, length)
+	for line := range strings.Lines(lines) {
+		var at int
+		var part []byte
+		if _, err := fmt.Sscanf(line, "%d %x", &at, &part); err != nil {
+			t.Fatal(err)
+		}
+		copy(b[at:], part)
+	}
+	return b
+}
+
 func dump(b []byte) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "length %d\n", len(b))
