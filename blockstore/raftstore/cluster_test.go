@@ -166,7 +166,8 @@ type cluster struct {
 	mute  atomic.Bool              // no node is given any blocks that it fetches
 	moved map[string]string        // where nodes are that have another address than their first
 
-	adapted bool // nodes may use the adapters of compat.go
+	adapted        bool   // nodes may use the adapters of compat.go
+	capacityBlocks uint64 // 0: the capacity follows the host's free space
 
 	mu    sync.Mutex
 	nodes map[string]*testNode // by address
@@ -274,7 +275,7 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 	tn := &testNode{id: id, dev: dev, mux: m, fatal: make(chan error, 4)}
 	o := Options{ID: blockstore.NodeID(id), Dir: dir, Advertise: c.at(id), Mux: m, Dial: c.net.dialer(c.at(id)), Device: dev,
 		LogKind: c.kind, Peers: &memFetcher{c: c, from: c.at(id)}, Logger: log, Fatal: func(err error) { tn.fatal <- err },
-		Bootstrap: c.boot, Limits: c.limit, Seg: seg}
+		Bootstrap: c.boot, Limits: c.limit, Seg: seg, CapacityBlocks: c.capacityBlocks}
 	if disk != nil {
 		o.Power = disk
 	}

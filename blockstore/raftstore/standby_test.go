@@ -80,6 +80,7 @@ func (c lateConn) Read(p []byte) (int, error) {
 func newStandbyRig(t *testing.T) *standbyRig {
 	c := newCluster(t, "a")
 	c.limit.TrailingBytes = 1
+	c.capacityBlocks = 1 << 18 // otherwise each change of the host's free space may add a log entry
 	c.startAll()
 	w := c.writer('x')
 	w.write(3, 0, 1, 'o', 1)
