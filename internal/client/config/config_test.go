@@ -65,13 +65,25 @@ func TestSavedFormsReadTheSame(t *testing.T) {
 
 func TestEncodeReadsBack(t *testing.T) {
 	want := &Config{Dir: t.TempDir(), Cluster: []string{"[fd00::1]:7470"}, Server: []Setting{
-		{"id", "null", 4}, {"listen", "[::]:7470", 5}, {"data", "/srv/a: b #c", 6}}}
+		{"id", "null", 4}, {"listen", "[::]:7470", 5}, {"data", "/srv/a: b #c", 6},
+		{"disk", strings.Repeat("/My Passport", 10), 7}, {"disk", "/srv/last", 7}}}
 	text, err := want.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
+	if !strings.Contains(string(text), "\n    - "+want.Disks()[0]+"\n") {
+		t.Errorf("a long path is not on one line:\n%s", text)
+	}
 	if got := load(t, want.Dir, string(text)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v from:\n%s", got, text)
+	}
+}
+
+// Version 4 of the YAML library refuses this, and a node with such a file would not start after an upgrade.
+func TestACommentNeedsNoSpaceBeforeIt(t *testing.T) {
+	c := load(t, t.TempDir(), "cluster: [box:7470]#the old box\nserver:\n  data: \"/srv/dfs\"#the SSD\n")
+	if !slices.Equal(c.Cluster, []string{"box:7470"}) || c.ServerValue("data") != "/srv/dfs" {
+		t.Errorf("got %+v", c)
 	}
 }
 
