@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -324,15 +325,15 @@ func checkHistory(history []op, cpuMax time.Duration) (wrong map[string][]op, la
 func decide(ops []porcupine.Operation, cpuMax time.Duration) porcupine.CheckResult {
 	const stepsPerLook = 64
 	limited := model.ToModel()
-	step, end := limited.Step, cpu()+cpuMax
+	step, end := limited.StepContext, cpu()+cpuMax
 	steps, gaveUp := 0, false
-	limited.Step = func(state, input, output any) (bool, any) {
+	limited.StepContext = func(ctx context.Context, state, input, output any) (bool, any) {
 		gaveUp = gaveUp || steps%stepsPerLook == 0 && cpu() >= end
 		steps++
 		if gaveUp { // with every step refused, the search unwinds at once
 			return false, state
 		}
-		return step(state, input, output)
+		return step(ctx, state, input, output)
 	}
 	switch {
 	case porcupine.CheckOperations(limited, ops):
