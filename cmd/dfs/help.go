@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"dfs/internal/base/manual"
 	"dfs/internal/cli/wizard/dialog"
@@ -59,6 +60,7 @@ func addHelp(root *cobra.Command) {
 	const more = "A command's flags and examples:  dfs COMMAND --help\n"
 	cobraHelp := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		c.Flags().VisitAll(shortenBool)
 		if c != root {
 			c.Use = omitCluster(c, c.Use)
 			cobraHelp(c, args)
@@ -76,6 +78,18 @@ func addHelp(root *cobra.Command) {
 		&cobra.Command{Use: "recover", Short: "find the command for what has happened",
 			Aliases: []string{"recovery", "repair", "rescue", "undelete"},
 			RunE:    func(c *cobra.Command, _ []string) error { return say(c, recoverHelp()) }})
+}
+
+// bareBool has a type for which pflag's help shows only the flag's name, and no "[=true|false]".
+type bareBool struct{ pflag.Value }
+
+func (bareBool) Type() string     { return "boolfunc" }
+func (bareBool) IsBoolFlag() bool { return true }
+
+func shortenBool(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = bareBool{f.Value}
+	}
 }
 
 // subcommand returns the command of that name below parent, or nil.

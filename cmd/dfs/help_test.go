@@ -99,6 +99,14 @@ func TestTheHelpFitsEightyColumns(t *testing.T) {
 	}
 }
 
+func TestTheHelpShowsOnlyTheNameOfASwitch(t *testing.T) {
+	for _, line := range []string{"--help", "backup prune --help", "help backup prune", "user ls --help", "user"} {
+		if help := printedBy(t, strings.Fields(line)...); strings.Contains(help, "[=") || !strings.Contains(help, "--help  ") {
+			t.Errorf("dfs %s:\n%s", line, help)
+		}
+	}
+}
+
 func TestHelpRecoverNamesRealCommands(t *testing.T) {
 	withoutCluster(t)
 	help := printedBy(t, "help", "recover")

@@ -25,7 +25,7 @@ func TestWatchLines(t *testing.T) {
 		{changes.Change{Kind: feed.Delete, Type: syscall.S_IFLNK, Path: "/\n\t\x1b\\"},
 			"delete\t" + `/\n\t\x1b\\`, `{"change":"delete","type":"symlink","path":"/\n\t\u001b\\"}`},
 		{changes.Change{Kind: feed.Move, Type: file, Path: "/\xff", To: "/\xfe"}, "move\t/\\xff\t/\\xfe",
-			`{"change":"move","type":"file","path":"/\ufffd","path_base64":"L/8=","to":"/\ufffd","to_base64":"L/4="}`},
+			`{"change":"move","type":"file","path":"/�","path_base64":"L/8=","to":"/�","to_base64":"L/4="}`},
 		{changes.Change{Kind: feed.Gap, Reason: "a\nb\tc"}, "gap\t" + `a\nb\tc`, `{"change":"gap","reason":"a\nb\tc"}`},
 	} {
 		for asJSON, want := range map[bool]string{false: c.text, true: c.json} {
