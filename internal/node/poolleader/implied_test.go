@@ -7,16 +7,20 @@ import (
 	"dfs/internal/node/catalog"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/report"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/golden"
 	"dfs/internal/wire/poolpb"
 )
+
+func TestImpliedMarkGolden(t *testing.T) {
+	golden.Check(t, "implied-v1.hex", expect.Value(poolleader.ImplyParityOp()).Value)
+}
 
 func TestEnablingReplacesOnlyImpliedSettings(t *testing.T) {
 	runOnOneBox(t, []int{30, 30}, func(s *boxes) {
 		s.addDisks("b", 30)
 		mark, err := poolleader.ImplyParityOp()
 		s.must(err)
-		golden.Check(t, "implied-v1.hex", mark.Value)
 		s.must(catalog.Commit(s.t.Context(), s.nodes[s.leader()].Replica(), mark))
 
 		enable := &poolpb.ArrangeRequest{Settings: &poolpb.ConfigureRequest{Enable: true, Copies: 2}, DryRun: true}
