@@ -79,7 +79,8 @@ func TestProposals(t *testing.T) {
 	s.answers("Without a pool(?s:.*)Carry out", "yes")
 	s.ends(0)
 	b.wantMount()
-	b.run("dfs backup verify /mnt/disk1/dfs-backup && ls -A /media/ann/usb", `\nlost\+found\n$`)
+	b.run("dfs backup verify /mnt/disk1/dfs-backup", "is intact")
+	b.run("ls -A /media/ann/usb", `^lost\+found\n$`)
 }
 
 func TestTwoPartitionsOfOneDrive(t *testing.T) {
