@@ -136,7 +136,7 @@ func (j *journey) meetReturn(s *tripState) {
 			break
 		}
 	}
-	time.Sleep(j.upTo(20 * laptopDelay))
+	time.Sleep(j.upTo(30 * laptopDelay))
 	w.note("%s is connected", laptop.name)
 	_ = j.compete(s, j.rng) // the laptop may be in the way
 }
