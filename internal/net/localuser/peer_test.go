@@ -17,7 +17,9 @@ func TestPeerIsKnownOnlyWhileItsSocketIsOpen(t *testing.T) {
 		expect.NoError(t, err)
 		defer l.Close()
 		for _, linger := range []int{-1, 0} { // 0 resets the connection
-			client := expect.Value(net.Dial("tcp", l.Addr().String())).(*net.TCPConn)
+			// A port that is bound first is not shared with other programs' connections, so it can listen afterwards.
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.Addr().(*net.TCPAddr).IP}}
+			client := expect.Value(dialer.Dial("tcp", l.Addr().String())).(*net.TCPConn)
 			server := expect.Value(l.Accept())
 			defer server.Close()
 			if uid, err := peerUID(server); err != nil || int(uid) != os.Geteuid() {
