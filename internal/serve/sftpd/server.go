@@ -47,11 +47,13 @@ type Server struct {
 	config  ssh.ServerConfig
 	buffers *serve.Buffers
 	only    *serve.User // of a share without accounts
+
+	chorePoll time.Duration
 }
 
 // New reads or makes the host keys.
 func New(opt Options) (*Server, error) {
-	s := &Server{opt: opt, buffers: serve.NewBuffers(), only: serve.OneIdentity(opt.Files)}
+	s := &Server{opt: opt, buffers: serve.NewBuffers(), only: serve.OneIdentity(opt.Files), chorePoll: serve.ChorePoll}
 	s.chooseAlgorithms()
 	if err := s.addHostKeys(); err != nil {
 		return nil, err
@@ -62,7 +64,7 @@ func New(opt Options) (*Server, error) {
 // Serve runs until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if s.opt.Accounts != nil && !s.opt.ReadOnly {
-		defer s.opt.Accounts.StartChores(ctx, serve.ChorePoll, trash.Chores())()
+		defer s.opt.Accounts.StartChores(ctx, s.chorePoll, trash.Chores())()
 	}
 	return serve.Accept(ctx, l, func(conn net.Conn) { s.serveConn(ctx, conn) })
 }

@@ -42,7 +42,10 @@ type appShare struct {
 	address  string
 }
 
-func startAppShare(t testing.TB) *appShare {
+// startAppShare runs no chore, because one would make room whenever it meets a full quota.
+func startAppShare(t testing.TB) *appShare { return startAppShareWithChores(t, time.Hour) }
+
+func startAppShareWithChores(t testing.TB, poll time.Duration) *appShare {
 	s, log := &appShare{Cluster: accounttest.Start(t, "ben")}, slog.New(slog.DiscardHandler)
 	var err error
 	s.accounts, err = serve.OpenAccounts(t.Context(), s.Target, time.Minute, fileconn.Privileges{}, log)
@@ -53,6 +56,7 @@ func startAppShare(t testing.TB) *appShare {
 	s.address = listener.Addr().String()
 	server, err := New(Options{Accounts: s.accounts, HostKey: t.TempDir() + "/host", Log: log})
 	must(t, err)
+	server.chorePoll = poll
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -358,7 +362,7 @@ func (s *appShare) testNoNewReaders(t *testing.T, a app) {
 func TestAShareWithOnlySFTPMakesRoom(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	s := startAppShare(t)
+	s := startAppShareWithChores(t, serve.ChorePoll)
 	a := s.connect(t, "ben")
 	a.put("film", strings.Repeat("x", 16*mib-100<<10))
 	must(t, a.Remove("film"))
