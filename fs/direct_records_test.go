@@ -16,7 +16,9 @@ func TestPoolAStreamOnSlowDisksMakesFewRecords(t *testing.T) {
 		time.Sleep(2 * time.Second)
 
 		after := f.log.Stats()
-		if idle := after.SealedIdle - before.SealedIdle; idle > 1 {
+		// The last record is idle. Another may be if the pump looks at a piece just before the writer has filled it.
+		// Without wal.Log.Expect, each of the stream's five waits for the pool ends a record.
+		if idle := after.SealedIdle - before.SealedIdle; idle > 3 {
 			t.Errorf("%d of the stream's %d records were sealed for idleness", idle, after.Records-before.Records)
 		}
 	})
