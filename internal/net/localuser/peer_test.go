@@ -17,8 +17,8 @@ func TestPeerIsKnownOnlyWhileItsSocketIsOpen(t *testing.T) {
 		expect.NoError(t, err)
 		defer l.Close()
 		for _, linger := range []int{-1, 0} { // 0 resets the connection
-			// A port that is bound first is not shared with other programs' connections, so it can listen afterwards.
-			dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: l.Addr().(*net.TCPAddr).IP}}
+			// Binding reserves the client's port, on which the test listens below. Otherwise another connection may share it.
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{}}
 			client := expect.Value(dialer.Dial("tcp", l.Addr().String())).(*net.TCPConn)
 			server := expect.Value(l.Accept())
 			defer server.Close()
