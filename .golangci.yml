@@ -12,7 +12,7 @@ linters:
       # These released names are deprecated only for other programs.
       - linters: [staticcheck]
         text: "SA1019: .* is deprecated: for dfs's own use"
-      # Stored wraps, backups and users' recovery keys are X25519. Another kind of key is a new format.
+      # Encrypted stores and backups use X25519 keys. Another key type would need a new format version.
       - linters: [staticcheck]
         text: "SA1019: filippo.io/age.* is deprecated: .*not post-quantum"
       # tests/release recognises a method that is not offered by the first words of its comment.

@@ -16,8 +16,8 @@ func TestPoolAStreamOnSlowDisksMakesFewRecords(t *testing.T) {
 		time.Sleep(2 * time.Second)
 
 		after := f.log.Stats()
-		// The last record is idle. Another may be if the pump looks at a piece just before the writer has filled it.
-		// Without wal.Log.Expect, each of the stream's five waits for the pool ends a record.
+		// The log seals the last record for idleness. A race of the pump with the writer can add another such record.
+		// Without wal.Log.Expect, there are at least five.
 		if idle := after.SealedIdle - before.SealedIdle; idle > 3 {
 			t.Errorf("%d of the stream's %d records were sealed for idleness", idle, after.Records-before.Records)
 		}

@@ -80,7 +80,7 @@ func addHelp(root *cobra.Command) {
 			RunE:    func(c *cobra.Command, _ []string) error { return say(c, recoverHelp()) }})
 }
 
-// bareBool has a type for which pflag's help shows only the flag's name, and no "[=true|false]".
+// bareBool wraps the value of a boolean flag, so that pflag's help does not append "[=true|false]" to its name.
 type bareBool struct{ pflag.Value }
 
 func (bareBool) Type() string     { return "boolfunc" }

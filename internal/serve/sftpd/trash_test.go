@@ -42,7 +42,7 @@ type appShare struct {
 	address  string
 }
 
-// startAppShare runs no chore, because one would make room whenever it meets a full quota.
+// startAppShare runs no chores, because they purge entries of the trash while a quota is full.
 func startAppShare(t testing.TB) *appShare { return startAppShareWithChores(t, time.Hour) }
 
 func startAppShareWithChores(t testing.TB, poll time.Duration) *appShare {
