@@ -19,6 +19,7 @@ import (
 	"context"
 
 	"dfs/internal/vocab/blockio"
+	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 
@@ -64,6 +65,10 @@ type ReadResult = blockio.ReadResult
 // to the nearest replica, and to the leader where that one lags; it waits and
 // retries until ctx ends (KindUnavailable or KindTimeout then).
 //
+// ReadInto is Read into the caller's buffers, one for each block. After an error their content is undefined.
+// ReadPacked is Read that leaves out the zeros, and returns the blocks of all spans in one list. Both read at most
+// ReadBlocksMax blocks.
+//
 // Presence returns, for Count blocks from Block on (Count at most 1<<20), a
 // bitmap of the blocks that are present, LSB first.
 //
@@ -71,6 +76,8 @@ type ReadResult = blockio.ReadResult
 // what is between is absent. So a sparse vdisk of any size is walked in steps of what is there.
 type Reader interface {
 	Read(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]ReadResult, uint64, error)
+	ReadInto(ctx context.Context, spans []ReadSpan, minIndex uint64, blocks [][]byte) error
+	ReadPacked(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]packed.Block, uint64, error)
 	Presence(ctx context.Context, span ReadSpan, minIndex uint64) ([]byte, uint64, error)
 	SkipAbsent(ctx context.Context, vdisk, block, minIndex uint64) (uint64, error)
 }
@@ -86,9 +93,7 @@ type Reader interface {
 // (KindDeadWriter, KindWrongToken: the session is over, and every later record
 // fails alike). A lost quorum is not an error here: the record is kept and
 // sent again; waiters bound their own waiting. The caller bounds the bytes in flight.
-type Sink interface {
-	Submit(record []byte, done func(index uint64, err error))
-}
+type Sink = wal.Sink
 
 // Space is what Store.Space tells, in blocks of 4 KiB.
 type Space struct {
@@ -115,6 +120,11 @@ type Store interface {
 	Unreserve(ctx context.Context, n uint64) error
 	// Space tells capacity and use.
 	Space(ctx context.Context) (Space, error)
+	// Headroom returns the newest value that the leader has reported. The value counts every acknowledged record.
+	Headroom() Headroom
+	// SettleHeadroom has the leader recall unused reservations and measure what the snapshots hold. It then updates
+	// the value of Headroom.
+	SettleHeadroom(ctx context.Context) error
 	// Retired lists writers that ended and may have left an orphan list.
 	Retired(ctx context.Context) ([]WriterID, error)
 	// ForgetRetired strikes a writer whose orphan list has been emptied.

@@ -1,7 +1,6 @@
 package blockstore
 
 import (
-	"context"
 	"math"
 
 	"dfs/internal/space"
@@ -23,15 +22,6 @@ type Headroom struct {
 
 // Unlimited is the Headroom of a store that cannot have snapshots.
 var Unlimited = Headroom{Window: math.MaxInt32, Free: math.MaxInt64 / 2}
-
-// HeadroomSource is optional for a Store. Without it the headroom is Unlimited.
-type HeadroomSource interface {
-	// Headroom returns the newest value that the leader has reported. The value counts every acknowledged record.
-	Headroom() Headroom
-	// SettleHeadroom has the leader recall unused reservations and measure what the snapshots hold. It then updates
-	// the value of Headroom.
-	SettleHeadroom(ctx context.Context) error
-}
 
 // Headroom returns the limits for each live writer.
 func (s *State) Headroom() Headroom {

@@ -53,6 +53,8 @@ type ViewDevice interface {
 	// Changes is SnapshotReader.Changes from the local map. A page covers at most limit chunks, changed or not.
 	// KindStale if from or to does not exist; KindInvalid unless from < to or to is Live.
 	Changes(from, to View, after *ChunkID, limit int) (page []Change, next *ChunkID, err error)
+	// Diff is SnapshotReader.Diff from the local map. A page ends after limit chunks or limit changes.
+	Diff(q DiffQuery, limit int) (DiffPage, error)
 }
 
 // Layer is one part of a chunk's stack: the changes between two views. The layers of a chunk depend only on the log

@@ -46,6 +46,8 @@ type SnapshotReader interface {
 	// next. The last page has a nil next. A page may be empty. If to is Live, each page reflects at least the
 	// records that were acknowledged before the call.
 	Changes(ctx context.Context, from, to View, after *ChunkID) (page []Change, next *ChunkID, err error)
+	// Diff is Changes for many pairs of views at once.
+	Diff(ctx context.Context, q DiffQuery) (DiffPage, error)
 }
 
 // LocalReader is the reading part of a Replica.
@@ -62,6 +64,8 @@ type SnapshotReplica interface {
 	LocalAt(v View) LocalReader
 	// ChangesLocal is SnapshotReader.Changes on this replica.
 	ChangesLocal(ctx context.Context, from, to View, after *ChunkID) (page []Change, next *ChunkID, err error)
+	// Diff is SnapshotReader.Diff on this replica.
+	Diff(ctx context.Context, q DiffQuery) (DiffPage, error)
 	// SettleHeld, on the leader, replaces State.Held with what the replicas measure now.
 	SettleHeld(ctx context.Context) error
 }

@@ -11,7 +11,6 @@ import (
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/feed"
 	"dfs/internal/vocab/lockstate"
-	"dfs/internal/vocab/packed"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
@@ -19,12 +18,10 @@ import (
 
 // completeBackend is all that a session calls. No interface is nil.
 type completeBackend struct {
-	Store  blockstore.Store
-	Packed packed.Reader
-	Room   blockstore.HeadroomSource
-	Clerk  *completeClerk
-	Own    lockstate.Clerk // the clerk's calls that are not released
-	Log    wal.Log
+	Store blockstore.Store
+	Clerk *completeClerk
+	Own   lockstate.Clerk // the clerk's calls that are not released
+	Log   wal.Log
 
 	Outbox *feed.Outbox // nil if the clerk announces nothing
 	Away   away.Clerk   // nil if the session may not be absent
@@ -51,16 +48,13 @@ func adaptBackend(be Backend) completeBackend {
 	clerk := &completeClerk{c, compat.Or[lockserver.ReadingClerk](c, b), compat.Or[lockserver.FileLockKnower](c, b),
 		compat.Or[lockPrefetcher](c, b)}
 	own := cmp.Or(compat.Or[ownClerk](c, b).ForFileServer(), lockstate.Clerk(b))
-	room := compat.Or[blockstore.HeadroomSource](be.Store, b)
-	return completeBackend{be.Store, packed.ReaderOf(be.Store), room, clerk, own, be.Log, own.Outbox(), own.Away()}
+	return completeBackend{be.Store, clerk, own, be.Log, own.Outbox(), own.Away()}
 }
 
 // basicBackend has no snapshots. It prefetches, discards and announces nothing. An owner holds its file lock until it
 // closes the file.
 type basicBackend struct{ clerk lockserver.Clerk }
 
-func (basicBackend) Headroom() blockstore.Headroom                                  { return blockstore.Unlimited }
-func (basicBackend) SettleHeadroom(context.Context) error                           { return nil }
 func (basicBackend) HoldsFileLock(lockserver.LockID, uint64, bool) bool             { return true }
 func (basicBackend) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
 func (basicBackend) ForFileServer() lockstate.Clerk                                 { return nil }

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
 
@@ -40,7 +41,7 @@ func TestCopyOverSessionEnd(t *testing.T) {
 		b.store.Hold(true)
 		ss := b.Server.cur.Load()
 		store := &closingStore{Store: ss.be.Store, asked: make(chan struct{}), closed: make(chan struct{})}
-		ss.be.Store = store
+		ss.be.Store = fstest.ThroughRead(store)
 		copied := make(chan error, 1)
 		go func() {
 			_, err := b.CopyRange(ctx, from, 0, to, 0, 2*copyStep)
@@ -70,7 +71,7 @@ func TestReadOverSessionEnd(t *testing.T) {
 	bh := h0(t, b, "f")
 	ss := b.Server.cur.Load()
 	store := &closingStore{Store: ss.be.Store, asked: make(chan struct{}), closed: make(chan struct{})}
-	ss.be.Store = store
+	ss.be.Store = fstest.ThroughRead(store)
 	read := make(chan string, 1)
 	go func() {
 		buf := make([]byte, 5)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
 )
 
@@ -23,7 +24,9 @@ func testFirstListing(t *testing.T, files int) {
 	creator.must(creator.SyncAll(ctx))
 	fileSystem := creator.cur.Load().fileSystem
 	creator.clerk.End(nil)
-	w.backend = func(m *mount) Backend { return Backend{delayedStore{m.store}, delayedClerk{m.clerk}, m.log} }
+	w.backend = func(m *mount) Backend {
+		return Backend{fstest.ThroughRead(delayedStore{m.store}), delayedClerk{m.clerk}, m.log}
+	}
 
 	var m *mount
 	wantTripsAtMost(t, 1, "the superblock and the root's names", func() {

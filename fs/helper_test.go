@@ -237,6 +237,7 @@ func (m *mount) queue() wal.Log { return m.cur.Load().queue }
 
 // decorate makes the live session work through be, which wraps its backend.
 func (m *mount) decorate(be Backend) {
+	be.Store = fstest.ThroughRead(be.Store)
 	ss := m.cur.Load()
 	if ss.prefetch.Rules().PreparesChanges { // waits for prefillInodes, which uses the old backend
 		ino, err := ss.newInode(ctx)

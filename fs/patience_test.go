@@ -50,7 +50,7 @@ func TestUnreadableBlock(t *testing.T) {
 			a.must(err)
 			ss := a.Server.cur.Load()
 			store := &deafStore{Store: ss.be.Store}
-			ss.be.Store = store
+			ss.be.Store = fstest.ThroughRead(store)
 			store.deaf.Store(true)
 			const readers = 5
 			began, failed := time.Now(), make(chan time.Duration, readers)
@@ -93,7 +93,7 @@ func TestBesideUnreadableBlock(t *testing.T) {
 		a.attr(ino)
 		store := &deafStore{Store: a.store, only: blockstore.ReadSpan{VDisk: uint64(ino), Block: damaged, Count: 1}}
 		store.deaf.Store(true)
-		a.cur.Load().be.Store = store
+		a.cur.Load().be.Store = fstest.ThroughRead(store)
 		failed := make(chan struct{})
 		go func() {
 			defer close(failed)
@@ -131,7 +131,7 @@ func TestReadsHaveTheirOwnTime(t *testing.T) {
 		a.attr(ino)
 		store := &deafStore{Store: a.store}
 		store.deaf.Store(true)
-		a.cur.Load().be.Store = store
+		a.cur.Load().be.Store = fstest.ThroughRead(store)
 		failed := make(chan struct{})
 		go func() {
 			defer close(failed)

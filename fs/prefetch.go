@@ -53,7 +53,7 @@ func (s prefetchSource) Read(ctx context.Context, spans []blockstore.ReadSpan, i
 func (s prefetchSource) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 	minIndex uint64) (blocks []packed.Block, index uint64, err error) {
 	err = s.ss.reader.ask(ctx, "reading blocks", func(ctx context.Context) (err error) {
-		blocks, index, err = s.ss.be.Packed.ReadPacked(ctx, spans, minIndex)
+		blocks, index, err = s.ss.be.Store.ReadPacked(ctx, spans, minIndex)
 		return err
 	})
 	return blocks, index, err

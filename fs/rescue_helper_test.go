@@ -33,6 +33,8 @@ type heldRecord struct {
 	done   func(uint64, error)
 }
 
+func (*cutSink) OnRelease(func([]byte)) {}
+
 func (s *cutSink) Submit(record []byte, done func(uint64, error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

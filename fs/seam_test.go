@@ -19,7 +19,7 @@ func TestCompleteBackendGetsNoFallback(t *testing.T) {
 	outbox := feed.NewOutbox(nil)
 	store, clerk := &struct{ seam.Store }{}, &struct{ seam.Clerk }{&fstest.Clerk{Notices: outbox}}
 	be := fs.AdaptBackend(seam.Backend(store, clerk, nil))
-	if be.Room != store {
+	if be.Store != store {
 		t.Error("the store's headroom is ignored")
 	}
 	if be.Outbox != outbox {

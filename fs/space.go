@@ -17,7 +17,7 @@ func (s spaceSource) FlushTo(ctx context.Context, gen wal.Gen) error {
 	return s.ss.queue.Log().Flush(ctx, gen)
 }
 
-func (s spaceSource) Headroom() blockstore.Headroom { return s.ss.be.Room.Headroom() }
+func (s spaceSource) Headroom() blockstore.Headroom { return s.ss.be.Store.Headroom() }
 
 // Settle first gives the session's unused reservation back, because an overwrite cannot draw on it.
 func (s spaceSource) Settle(ctx context.Context) error {
@@ -29,7 +29,7 @@ func (s spaceSource) Settle(ctx context.Context) error {
 	if err := s.ss.space.unreserve(ctx); err != nil {
 		return err
 	}
-	return s.ss.be.Room.SettleHeadroom(ctx)
+	return s.ss.be.Store.SettleHeadroom(ctx)
 }
 
 func (s spaceSource) Reserve(ctx context.Context, n uint64) error {

@@ -82,7 +82,7 @@ func (u *usage) clusterSpace(ctx context.Context) (space.Cluster, error) {
 			_ = ss.drain(waiting, 0) // the figures are then older, or the next request fails too
 		}
 	}
-	snapshots := ss.be.Room.Headroom().Free != blockstore.Unlimited.Free
+	snapshots := ss.be.Store.Headroom().Free != blockstore.Unlimited.Free
 	growth := u.growth(ss.be.Log.Durable(), 0)
 	cluster, err := ss.mover.ClusterSpace(ctx, unsettled && snapshots)
 	if err == nil {

@@ -52,7 +52,7 @@ func (r *blockReader) read(ctx context.Context, spans []blockstore.ReadSpan,
 // readBuffers is read into one buffer for each block, at most blockstore.ReadBlocksMax.
 func (r *blockReader) readBuffers(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
 	return r.ask(ctx, "reading blocks", func(ctx context.Context) error {
-		return blockstore.ReadInto(ctx, r.be.Store, spans, minIndex, blocks)
+		return r.be.Store.ReadInto(ctx, spans, minIndex, blocks)
 	})
 }
 

@@ -51,17 +51,12 @@ import (
 // Gen numbers running transactions, from 1, rising by one with each sealed record.
 type Gen uint64
 
-// Sink takes encoded records in order; see blockstore.Sink, which has the same
-// method and states the contract.
+// Sink takes encoded records in order. blockstore.Sink states the contract of Submit.
 type Sink interface {
 	Submit(record []byte, done func(index uint64, err error))
-}
-
-// Releaser is a Sink that tells of records to which nothing refers any more on its side, so that their memory can hold others.
-// It tells of a record once, after its done was called without an error, and need not tell of every one. OnRelease is called
-// before the first Submit.
-type Releaser interface {
-	Sink
+	// OnRelease names the function that gets records to which the sink no longer refers, so that their memory can be
+	// reused. It gets a record at most once, after its done was called without an error. OnRelease is called before the
+	// first Submit.
 	OnRelease(f func(record []byte))
 }
 

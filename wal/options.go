@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
+	"dfs/internal/vocab/blockio"
 )
 
 // Options of a Writer. The zero value of a field means its default.
@@ -25,8 +27,14 @@ type Options struct {
 	FlushesInFlight int
 	// OnDurable, if set, is called with each generation that became durable, in order, from the sink's
 	// goroutine and with no lock held. Durable tells of the generation then already; Flush returns afterwards. It must be
-	// quick, and must not wait for the Log. A Flush that takes the shortcut (see Equip) calls it itself.
+	// quick, and must not wait for the Log. A Flush that takes the Shortcut calls it itself.
 	OnDurable func(Gen)
+	// Link, if set, describes the link to the sink. The queue then starts small, and stays so while the link is slow.
+	// Flushes overlap on a long link.
+	Link progress.Link
+	// Shortcut, if set, commits the record of a Flush that has the log to itself. Such a Flush may notice the end of its
+	// context late.
+	Shortcut blockio.Shortcut
 }
 
 // Validate checks the values: KindInvalid.

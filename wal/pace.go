@@ -34,7 +34,7 @@ type pace struct {
 	bytesPerSecond int64 // 0 before the first sample
 	contendedUntil time.Time
 	window         progress.Window
-	link           progress.Link // nil without Equip
+	link           progress.Link // may be nil
 }
 
 // fillsLink reports whether so many bytes are all that a slow link should have before it.

@@ -46,15 +46,14 @@ type Writer struct {
 	idle     idleWatch
 	stats    Stats
 
-	shortcut   func(record []byte) (index uint64, ok bool) // see Equip
-	committing bool                                        // a Flush is in commitItself, so the queue must wait
+	committing bool // a Flush is in commitItself, so the queue must wait
 }
 
 var _ Log = (*Writer)(nil)
 
 // NewWriter returns a Writer on sink. Close stops it.
 func NewWriter(sink Sink, opt Options) (*Writer, error) {
-	w, err := newWriter(completeSink(sink), opt)
+	w, err := newWriter(sink, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -63,14 +62,14 @@ func NewWriter(sink Sink, opt Options) (*Writer, error) {
 }
 
 // newWriter builds a Writer without its goroutine; tests take its steps by hand.
-func newWriter(sink Releaser, opt Options) (*Writer, error) {
+func newWriter(sink Sink, opt Options) (*Writer, error) {
 	if err := opt.Validate(); err != nil {
 		return nil, err
 	}
 	opt.setDefaults()
 	w := &Writer{sink: sink, opt: opt, gen: 1, flushes: map[Gen]chan struct{}{},
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), stopped: make(chan struct{}),
-		gate: gate{max: opt.PendingBytesMax}}
+		gate: gate{max: opt.PendingBytesMax, pace: pace{link: opt.Link}}}
 	sink.OnRelease(w.reuse)
 	return w, nil
 }

@@ -18,8 +18,7 @@ func (silentSink) OnRelease(func([]byte))             {}
 func TestFlushesOverlapOnALongLink(t *testing.T) {
 	for distance, want := range map[time.Duration]int{0: 1, 20 * time.Millisecond: 11, time.Second: 17} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newTestWriter(t, silentSink{}, Options{})
-			w.Equip(progress.FixedLink{Distance: distance}, nil)
+			w := newTestWriter(t, silentSink{}, Options{Link: progress.FixedLink{Distance: distance}})
 			ended, cancel := context.WithCancel(t.Context())
 			cancel()
 			for block := range uint64(30) {

@@ -98,8 +98,7 @@ func TestPendingFollowsASlowLink(t *testing.T) {
 		{rate: 32 << 10, leastKiB: 3 << 10, mostKiB: 4 << 10},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newTestWriter(t, &pacedSink{rate: c.rate}, Options{})
-			w.Equip(progress.FixedLink{IsSlow: c.slow}, nil)
+			w := newTestWriter(t, &pacedSink{rate: c.rate}, Options{Link: progress.FixedLink{IsSlow: c.slow}})
 			for block := range uint64(6 << 20 / BlockSize) {
 				expect.NoError(t, w.Admit(t.Context(), BlockSize))
 				put(t, w, block, BlockSize)

@@ -17,8 +17,6 @@ type reusingSink struct {
 	held    []func()
 }
 
-var _ Releaser = (*reusingSink)(nil)
-
 func (s *reusingSink) OnRelease(f func([]byte)) { s.release = f }
 
 func (s *reusingSink) Submit(b []byte, done func(uint64, error)) {

@@ -21,12 +21,11 @@ const shortcutIndex = 5
 func withShortcut(t *testing.T, opt Options, test func(*testing.T, *Writer, *heldSink, heldShortcut)) {
 	synctest.Test(t, func(t *testing.T) {
 		sink, held := &heldSink{}, heldShortcut{make(chan []byte, 1), make(chan bool)}
-		w := newTestWriter(t, sink, opt)
-		w.Equip(nil, func(record []byte) (uint64, bool) {
+		opt.Shortcut = func(record []byte) (uint64, bool) {
 			held.records <- slices.Clone(record)
 			return shortcutIndex, <-held.outcomes
-		})
-		test(t, w, sink, held)
+		}
+		test(t, newTestWriter(t, sink, opt), sink, held)
 	})
 }
 

@@ -27,17 +27,14 @@ type ClientOptions struct {
 	// StallTimeout is how long the leader may leave records unanswered before the
 	// client asks around for a newer leader; 0 is 2 s.
 	StallTimeout time.Duration
-
-	admitter readAdmitter // may be nil
+	// Admitter, if set, may refuse each read over gRPC, and the read connections that its reply offers.
+	Admitter ReadAdmitter
 }
 
-// readAdmitter may refuse the reply to a read. instance differs after each start of the node.
-type readAdmitter interface {
+// ReadAdmitter may refuse the reply to a read. instance differs after each start of the node.
+type ReadAdmitter interface {
 	AdmitRead(ctx context.Context, node *grpc.ClientConn, instance uint64) error
 }
-
-// For dfs's own packages: SetAdmitter lets a refuse each read over gRPC, and the read connections that its reply offers.
-func (o *ClientOptions) SetAdmitter(a readAdmitter) { o.admitter = a }
 
 // Validate fills in defaults and refuses nonsense with KindInvalid.
 func (o *ClientOptions) Validate() error {

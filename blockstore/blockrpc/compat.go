@@ -8,7 +8,6 @@ import (
 	"dfs/internal/base/compat"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/readconn"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -31,8 +30,8 @@ type partialReplica struct {
 // Applied leaves each read's index to WaitApplied.
 func (partialReplica) Applied() uint64 { return 0 }
 
-func (partialReplica) Diff(context.Context, chunkdiff.Query) (chunkdiff.Page, error) {
-	return chunkdiff.Page{}, chunkdiff.ErrNotImpl
+func (n noSnapshots) Diff(context.Context, blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return blockstore.DiffPage{}, n.err
 }
 
 // noSnapshots refuses every read of a snapshot.

@@ -7,14 +7,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/internal/wire/blockpb"
 )
 
-var _ chunkdiff.Lister = (*caller)(nil)
-
-// For dfs's own packages: Diff is Changes for many pairs of views.
-func (c *caller) Diff(ctx context.Context, q chunkdiff.Query) (chunkdiff.Page, error) {
+// Diff is Changes for many pairs of views.
+func (c *caller) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
 	ask := func(ctx context.Context, cc *grpc.ClientConn, wait uint32) (*blockpb.DiffResponse, error) {
 		return blockpb.NewChunkMapClient(cc).Diff(ctx, diffRequest(q, wait))
 	}
@@ -24,23 +21,23 @@ func (c *caller) Diff(ctx context.Context, q chunkdiff.Query) (chunkdiff.Page, e
 	}
 	in, err := askForChanges(ctx, c, to, ask)
 	if err != nil {
-		return chunkdiff.Page{}, err
+		return blockstore.DiffPage{}, err
 	}
-	page := chunkdiff.Page{Next: chunkAt(in.Next), Changes: make([]chunkdiff.Change, len(in.Changes))}
+	page := blockstore.DiffPage{Next: chunkAt(in.Next), Changes: make([]blockstore.IntervalChange, len(in.Changes))}
 	for i, m := range in.Changes {
 		if i >= len(in.Intervals) || in.Intervals[i] >= uint32(len(q.Intervals)) {
-			return chunkdiff.Page{}, errors.New(errors.KindCorrupt, "a change of vdisk %d names no pair of views", m.Vdisk)
+			return blockstore.DiffPage{}, errors.New(errors.KindCorrupt, "a change of vdisk %d names no pair of views", m.Vdisk)
 		}
 		change, err := changeOf(m)
 		if err != nil {
-			return chunkdiff.Page{}, err
+			return blockstore.DiffPage{}, err
 		}
-		page.Changes[i] = chunkdiff.Change{Change: change, Interval: int(in.Intervals[i])}
+		page.Changes[i] = blockstore.IntervalChange{Change: change, Interval: int(in.Intervals[i])}
 	}
 	return page, nil
 }
 
-func diffRequest(q chunkdiff.Query, waitMillis uint32) *blockpb.DiffRequest {
+func diffRequest(q blockstore.DiffQuery, waitMillis uint32) *blockpb.DiffRequest {
 	out := &blockpb.DiffRequest{After: cursorOf(q.After), WaitMillis: waitMillis}
 	for _, t := range q.Intervals {
 		out.Intervals = append(out.Intervals, &blockpb.DiffRequest_Interval{From: uint64(t.From), To: uint64(t.To)})
@@ -51,13 +48,13 @@ func diffRequest(q chunkdiff.Query, waitMillis uint32) *blockpb.DiffRequest {
 	return out
 }
 
-func diffQuery(in *blockpb.DiffRequest) chunkdiff.Query {
-	q := chunkdiff.Query{After: chunkAt(in.After)}
+func diffQuery(in *blockpb.DiffRequest) blockstore.DiffQuery {
+	q := blockstore.DiffQuery{After: chunkAt(in.After)}
 	for _, t := range in.Intervals {
-		q.Intervals = append(q.Intervals, chunkdiff.Interval{From: blockstore.View(t.From), To: blockstore.View(t.To)})
+		q.Intervals = append(q.Intervals, blockstore.Interval{From: blockstore.View(t.From), To: blockstore.View(t.To)})
 	}
 	for _, r := range in.Ranges {
-		q.Ranges = append(q.Ranges, chunkdiff.Range{VDisk: r.Vdisk, First: r.First, Last: r.Last})
+		q.Ranges = append(q.Ranges, blockstore.ChunkRange{VDisk: r.Vdisk, First: r.First, Last: r.Last})
 	}
 	return q
 }

@@ -3,10 +3,10 @@ package blockrpc
 import (
 	"context"
 
-	"dfs/internal/vocab/chunkdiff"
+	"dfs/blockstore"
 )
 
 // Diff is tested on a real node, in package diskuse.
-func (*fakeReplica) Diff(context.Context, chunkdiff.Query) (chunkdiff.Page, error) {
-	return chunkdiff.Page{}, chunkdiff.ErrNotImpl
+func (*fakeReplica) Diff(context.Context, blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return blockstore.DiffPage{}, nil
 }

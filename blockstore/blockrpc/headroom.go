@@ -91,8 +91,6 @@ func (h *headroomReport) expect() func(*blockpb.Headroom) {
 	}
 }
 
-var _ blockstore.HeadroomSource = (*Client)(nil)
-
 // learnHeadroom gets a new session's first headroom. If that fails, the first acknowledgement brings it.
 func (c *Client) learnHeadroom() {
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.AttemptTimeout)
@@ -100,7 +98,7 @@ func (c *Client) learnHeadroom() {
 	_, _ = c.Space(ctx)
 }
 
-// Headroom implements blockstore.HeadroomSource. It is unlimited until the leader's first report.
+// Headroom implements blockstore.Store. It is unlimited until the leader's first report.
 func (c *Client) Headroom() blockstore.Headroom {
 	c.headroom.mu.Lock()
 	defer c.headroom.mu.Unlock()
@@ -110,7 +108,7 @@ func (c *Client) Headroom() blockstore.Headroom {
 	return blockstore.Unlimited
 }
 
-// SettleHeadroom implements blockstore.HeadroomSource.
+// SettleHeadroom implements blockstore.Store.
 func (c *Client) SettleHeadroom(ctx context.Context) error {
 	_, err := c.space(ctx, true)
 	return err

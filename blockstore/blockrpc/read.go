@@ -172,8 +172,8 @@ func (c viewReader) readAnywhere(ctx context.Context, r readconn.Request, via ro
 // readFrom reads from one node over gRPC, and accepts its offer of read connections.
 func (c *caller) readFrom(ctx context.Context, cc *grpc.ClientConn, request *blockpb.ReadRequest) (*blockpb.ReadResponse, error) {
 	reply, err := blockpb.NewBlockStoreClient(cc).Read(ctx, request)
-	if err == nil && c.opts.admitter != nil {
-		err = c.opts.admitter.AdmitRead(ctx, cc, reply.Instance)
+	if err == nil && c.opts.Admitter != nil {
+		err = c.opts.Admitter.AdmitRead(ctx, cc, reply.Instance)
 	}
 	if err != nil {
 		return nil, err

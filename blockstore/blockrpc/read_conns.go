@@ -10,7 +10,7 @@ import (
 	"dfs/wal"
 )
 
-// ReadInto implements blockstore.BufferReader.
+// ReadInto implements blockstore.Reader.
 func (c viewReader) ReadInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, blocks [][]byte) error {
 	r := c.request(spans, minIndex)
 	if err := checkBuffers(r, blocks); err != nil {

@@ -11,15 +11,13 @@ import (
 	"dfs/internal/vocab/packed"
 )
 
-var _ packed.Reader = viewReader{}
-
 // packedReply is a checked reply to a packed read.
 type packedReply struct {
 	blocks []packed.Block
 	index  uint64
 }
 
-// For dfs's own packages: ReadPacked implements packed.Reader. It uses gRPC, where many reads share an open connection.
+// ReadPacked implements blockstore.Reader. It uses gRPC, where many reads share an open connection.
 func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 	minIndex uint64) ([]packed.Block, uint64, error) {
 	r := c.request(spans, minIndex)
@@ -34,14 +32,6 @@ func (c viewReader) ReadPacked(ctx context.Context, spans []blockstore.ReadSpan,
 		reply, err := c.readFrom(ctx, cc, request)
 		if err != nil {
 			return packedReply{}, err
-		}
-		if isOlderNode := len(reply.Packed) == 0; isOlderNode {
-			if err := checkRead(reply, spans, r.MinIndex); err != nil {
-				return packedReply{}, err
-			}
-			for _, data := range reply.Data {
-				reply.Packed = packed.Append(reply.Packed, data)
-			}
 		}
 		if reply.Index < r.MinIndex {
 			return packedReply{}, errors.New(errors.KindCorrupt, "a read at index %d was served at %d", r.MinIndex, reply.Index)

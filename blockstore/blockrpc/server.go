@@ -17,7 +17,6 @@ import (
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/rpcerr"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )
@@ -65,7 +64,6 @@ func (o *ServerOptions) Validate() error {
 type replica interface {
 	blockstore.Replica
 	blockstore.SnapshotReplica
-	chunkdiff.Lister
 	// Applied returns an index that the node has applied, without waiting.
 	Applied() uint64
 }

@@ -28,7 +28,6 @@ type viewReader struct {
 
 var (
 	_ blockstore.Reader         = viewReader{}
-	_ blockstore.BufferReader   = viewReader{}
 	_ blockstore.SnapshotReader = (*Client)(nil)
 )
 
@@ -44,14 +43,14 @@ func NewSnapshotReader(cl *cluster.Cluster, o ClientOptions) (blockstore.Snapsho
 // At implements blockstore.SnapshotReader.
 func (c *caller) At(v blockstore.View) blockstore.Reader { return viewReader{c, v} }
 
-// Snapshots implements blockstore.SnapshotReader. A leader that is too old to know the call has no snapshots.
+// Snapshots implements blockstore.SnapshotReader.
 func (c *caller) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {
 	var in *blockpb.SnapshotsResponse
 	err := c.onLeader(ctx, "listing snapshots", func(ctx context.Context, cc *grpc.ClientConn) (err error) {
 		in, err = blockpb.NewBlockStoreClient(cc).Snapshots(ctx, &blockpb.SnapshotsRequest{KnowsPool: true, KnowsParity: true})
 		return err
 	})
-	if err != nil && !errors.Is(err, errors.KindNotImpl) {
+	if err != nil {
 		return nil, err
 	}
 	var list []blockstore.Snapshot

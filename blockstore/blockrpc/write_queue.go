@@ -7,7 +7,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/wal"
 )
 
 // pendingRecord is a record that is not acknowledged.
@@ -79,9 +78,7 @@ func (c *Client) Submit(record []byte, done func(index uint64, err error)) {
 	q.changed.Broadcast()
 }
 
-var _ wal.Releaser = (*Client)(nil)
-
-// OnRelease implements wal.Releaser. A record is told that was sent on one stream alone and acknowledged there: so all of it was
+// OnRelease implements blockstore.Sink. A record is told that was sent on one stream alone and acknowledged there: so all of it was
 // read, and nothing will read it again. Of an older stream, which may still hold parts of it, nobody knows that.
 func (c *Client) OnRelease(f func(record []byte)) {
 	c.w.mu.Lock()

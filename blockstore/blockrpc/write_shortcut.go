@@ -9,7 +9,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/net/linger"
-	"dfs/internal/vocab/blockio"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/codec"
 )
@@ -17,11 +16,9 @@ import (
 // shortcutPatience is how long a commit on a read connection may take. Then its record is sent again on the stream.
 const shortcutPatience = 50 * time.Millisecond
 
-// For dfs's own packages: Shortcut returns the function that commits a lone record over a read connection. Retries, the
-// search for the leader and final errors are left to the stream.
-func (c *Client) Shortcut() blockio.Shortcut { return c.commitLone }
-
-func (c *Client) commitLone(record []byte) (index uint64, ok bool) {
+// Shortcut is a blockio.Shortcut: it commits a lone record over a read connection. Retries, the search for the leader
+// and final errors are left to the stream.
+func (c *Client) Shortcut(record []byte) (index uint64, ok bool) {
 	st, seq := c.w.nextLone()
 	if st == nil {
 		return 0, false

@@ -73,14 +73,15 @@ func withLoneWriter(t *testing.T, test func(*testing.T, *loneWriter)) {
 }
 
 func newLoneWriter(g *group, client *Client) *loneWriter {
-	w := &loneWriter{group: g, client: client, log: expect.Value(wal.NewWriter(client, wal.Options{}))}
-	w.log.Equip(nil, func(record []byte) (uint64, bool) {
-		index, ok := client.Shortcut()(record)
+	w := &loneWriter{group: g, client: client}
+	shortcut := func(record []byte) (uint64, bool) {
+		index, ok := client.Shortcut(record)
 		if ok {
 			w.hits++
 		}
 		return index, ok
-	})
+	}
+	w.log = expect.Value(wal.NewWriter(client, wal.Options{Shortcut: shortcut}))
 	return w
 }
 

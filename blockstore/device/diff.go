@@ -1,22 +1,20 @@
 package device
 
 import (
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/chunkdiff"
 )
 
-var _ chunkdiff.Device = (*Device)(nil)
-
-// For dfs's own packages: Diff is Changes for many pairs of views. It reads no data.
-func (d *Device) Diff(q chunkdiff.Query, limit int) (chunkdiff.Page, error) {
+// Diff is Changes for many pairs of views. It reads no data.
+func (d *Device) Diff(q blockstore.DiffQuery, limit int) (blockstore.DiffPage, error) {
 	if err := q.Validate(); err != nil {
-		return chunkdiff.Page{}, err
+		return blockstore.DiffPage{}, err
 	}
 	if limit <= 0 {
-		return chunkdiff.Page{}, errors.New(errors.KindInvalid, "device: cannot list %d changes", limit)
+		return blockstore.DiffPage{}, errors.New(errors.KindInvalid, "device: cannot list %d changes", limit)
 	}
 	if err := d.enterComplete(); err != nil {
-		return chunkdiff.Page{}, err
+		return blockstore.DiffPage{}, err
 	}
 	defer d.leave()
 	return d.chunks.Diff(q, limit)

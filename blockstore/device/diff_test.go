@@ -7,36 +7,35 @@ import (
 	"slices"
 
 	"dfs/blockstore"
-	"dfs/internal/vocab/chunkdiff"
 )
 
 // compareDiffs checks that Diff gives what Changes gives: for the whole store, for whole vdisks, and for single chunks.
 func compareDiffs(d *Device, views []blockstore.View) error {
-	intervals := []chunkdiff.Interval{{To: blockstore.Live}}
+	intervals := []blockstore.Interval{{To: blockstore.Live}}
 	var from blockstore.View
 	for _, to := range views {
-		intervals = append(intervals, chunkdiff.Interval{From: from, To: to})
+		intervals = append(intervals, blockstore.Interval{From: from, To: to})
 		from = to
 	}
 	stacks, err := d.Stacks(nil, 1<<20)
 	if err != nil {
 		return err
 	}
-	var vdisks, chunks []chunkdiff.Range
+	var vdisks, chunks []blockstore.ChunkRange
 	for pair := range slices.Chunk(stacks, 2) {
 		id := pair[0].ChunkID
-		vdisks = append(vdisks, chunkdiff.Range{VDisk: id.VDisk, Last: math.MaxUint64})
-		chunks = append(chunks, chunkdiff.Range{VDisk: id.VDisk, First: id.Chunk, Last: id.Chunk})
+		vdisks = append(vdisks, blockstore.ChunkRange{VDisk: id.VDisk, Last: math.MaxUint64})
+		chunks = append(chunks, blockstore.ChunkRange{VDisk: id.VDisk, First: id.Chunk, Last: id.Chunk})
 	}
-	for _, ranges := range [][]chunkdiff.Range{nil, slices.Compact(vdisks), chunks} {
-		if err := compareDiff(d, chunkdiff.Query{Intervals: intervals, Ranges: ranges}); err != nil {
+	for _, ranges := range [][]blockstore.ChunkRange{nil, slices.Compact(vdisks), chunks} {
+		if err := compareDiff(d, blockstore.DiffQuery{Intervals: intervals, Ranges: ranges}); err != nil {
 			return fmt.Errorf("diff of %v: %w", ranges, err)
 		}
 	}
 	return nil
 }
 
-func compareDiff(d *Device, q chunkdiff.Query) error {
+func compareDiff(d *Device, q blockstore.DiffQuery) error {
 	const limit = 3
 	got := make([][]blockstore.Change, len(q.Intervals))
 	for more := true; more; more = q.After != nil {
@@ -59,7 +58,9 @@ func compareDiff(d *Device, q chunkdiff.Query) error {
 		}
 		var want []blockstore.Change
 		for _, c := range all {
-			covers := func(r chunkdiff.Range) bool { return r.VDisk == c.VDisk && r.First <= c.Chunk && c.Chunk <= r.Last }
+			covers := func(r blockstore.ChunkRange) bool {
+				return r.VDisk == c.VDisk && r.First <= c.Chunk && c.Chunk <= r.Last
+			}
 			if len(q.Ranges) == 0 || slices.ContainsFunc(q.Ranges, covers) {
 				want = append(want, c)
 			}

@@ -7,7 +7,6 @@ import (
 	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -119,13 +118,6 @@ func (p partialDevice) Prefetch(span wal.Span) {
 	}
 }
 
-func (p partialDevice) Diff(q chunkdiff.Query, limit int) (chunkdiff.Page, error) {
-	if d, ok := p.original.(chunkdiff.Device); ok {
-		return d.Diff(q, limit)
-	}
-	return chunkdiff.Page{}, chunkdiff.ErrNotImpl
-}
-
 func (p partialDevice) Incomplete() bool {
 	d, ok := p.original.(interface{ Incomplete() bool })
 	return ok && d.Incomplete()
@@ -179,4 +171,8 @@ func (f flatDevice) PutLayer(l blockstore.Layer) error {
 		return errFlat
 	}
 	return f.PutChunk(l.ChunkData)
+}
+
+func (flatDevice) Diff(blockstore.DiffQuery, int) (blockstore.DiffPage, error) {
+	return blockstore.DiffPage{}, errFlat
 }

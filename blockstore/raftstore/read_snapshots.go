@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/vocab/chunkdiff"
 )
 
 var _ blockstore.SnapshotReplica = (*Node)(nil)
@@ -36,8 +35,8 @@ func (n *Node) ChangesLocal(ctx context.Context, from, to blockstore.View, after
 	return page, next, err
 }
 
-// For dfs's own packages: Diff is ChangesLocal for many pairs of views.
-func (n *Node) Diff(ctx context.Context, q chunkdiff.Query) (page chunkdiff.Page, err error) {
+// Diff is ChangesLocal for many pairs of views.
+func (n *Node) Diff(ctx context.Context, q blockstore.DiffQuery) (page blockstore.DiffPage, err error) {
 	newest, _ := q.Newest()
 	r := n.readerAt(newest)
 	if err := r.waitReadable(ctx, 0); err != nil {

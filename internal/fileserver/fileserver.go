@@ -290,26 +290,20 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 			_ = b.clerk.Close(ctx) // if this fails, the session runs out with its lease
 		}
 	}()
-	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(), storeOptions(opt.Logger, seen))
+	b.store, err = blockrpc.NewClient(cl, b.clerk.Session(), b.clerk.Epoch(),
+		blockrpc.ClientOptions{Log: opt.Logger, Admitter: seen})
 	if err != nil {
 		return nil, err
 	}
 	b.written.Store(b.store)
-	b.log, err = wal.NewWriter(b.store, wal.Options{PendingBytesMax: opt.PendingBytesMax, IdleFlush: idleFlush})
+	b.log, err = wal.NewWriter(b.store, wal.Options{PendingBytesMax: opt.PendingBytesMax, IdleFlush: idleFlush,
+		Link: cl.Link(), Shortcut: b.store.Shortcut})
 	if err != nil {
 		b.store.Close()
 		return nil, err
 	}
-	b.log.Equip(cl.Link(), b.store.Shortcut())
 	b.clerk.SetOnEpoch(b.store.SetEpoch)
 	return b, nil
-}
-
-// storeOptions keep reads in the history that the file server has seen.
-func storeOptions(log *slog.Logger, seen *history.Tracker) blockrpc.ClientOptions {
-	o := blockrpc.ClientOptions{Log: log}
-	o.SetAdmitter(seen)
-	return o
 }
 
 func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }

@@ -22,7 +22,7 @@ func newViews(cl *cluster.Cluster, live *fs.Server, o fs.Options, failed selfche
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	reader, err := blockrpc.NewSnapshotReader(cl, storeOptions(o.Logger, seen))
+	reader, err := blockrpc.NewSnapshotReader(cl, blockrpc.ClientOptions{Log: o.Logger, Admitter: seen})
 	if err != nil {
 		return nil, err
 	}

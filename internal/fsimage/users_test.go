@@ -117,6 +117,10 @@ func (c cluster) Changes(_ context.Context, from, to blockstore.View, after *blo
 	return page, next, nil
 }
 
+func (c cluster) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return fstest.Diff(ctx, c, q)
+}
+
 func (c cluster) logical() logical.Store { return logical.Store{Reader: c, Pool: c.disks[full].Pool()} }
 
 func (c cluster) openDevice() *device.Device {

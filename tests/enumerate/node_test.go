@@ -19,6 +19,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 	"dfs/wal/seglog"
@@ -327,6 +328,10 @@ func (s *store) Retired(context.Context) (list []blockstore.WriterID, err error)
 	return list, nil
 }
 
+func (*store) OnRelease(func([]byte))               {}
+func (*store) Headroom() blockstore.Headroom        { return blockstore.Unlimited }
+func (*store) SettleHeadroom(context.Context) error { return nil }
+
 func (s *store) LastIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -335,6 +340,14 @@ func (s *store) LastIndex() uint64 {
 
 func (s *store) Read(ctx context.Context, spans []blockstore.ReadSpan, min uint64) ([]blockstore.ReadResult, uint64, error) {
 	return s.m.node.ReadLocal(ctx, spans, min)
+}
+
+func (s *store) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
+	return blockstore.ReadFunc(s.Read).ReadInto(ctx, spans, minIndex, blocks)
+}
+
+func (s *store) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
+	return blockstore.ReadFunc(s.Read).ReadPacked(ctx, spans, minIndex)
 }
 
 func (s *store) Presence(ctx context.Context, span blockstore.ReadSpan, min uint64) ([]byte, uint64, error) {

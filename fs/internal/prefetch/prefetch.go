@@ -62,7 +62,7 @@ type Clerk interface {
 
 // Cluster is a session's way to the locks and the store.
 type Cluster interface {
-	packed.Reader
+	ReadPacked(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]packed.Block, uint64, error)
 	Read(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]blockstore.ReadResult, error)
 	IsReading() bool // the session waits for some read
 	// MinIndex is the least log index at which the holder of n's lock may read.

@@ -9,7 +9,6 @@ import (
 	"dfs/fs"
 	"dfs/internal/vocab/feed"
 	"dfs/internal/vocab/lockstate"
-	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -37,8 +36,6 @@ type Clerk interface {
 // Store is all that a file server needs of the block store.
 type Store interface {
 	blockstore.Store
-	blockstore.HeadroomSource
-	packed.Reader
 }
 
 // Backend returns a backend whose parts are complete. dfs builds no other, so a wrapper that drops a method of its

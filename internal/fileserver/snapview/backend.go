@@ -8,7 +8,6 @@ import (
 	"dfs/fs"
 	"dfs/internal/fileserver/seam"
 	"dfs/internal/vocab/lockstate"
-	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -22,6 +21,7 @@ func backend(r blockstore.Reader) fs.Backend {
 type frozenStore struct{ blockstore.Reader }
 
 func (frozenStore) Submit(_ []byte, done func(uint64, error))                { done(0, errReadOnly()) }
+func (frozenStore) OnRelease(func([]byte))                                   {}
 func (frozenStore) Reserve(context.Context, uint64) error                    { return errReadOnly() }
 func (frozenStore) ReserveBeyond(context.Context, uint64) error              { return errReadOnly() }
 func (frozenStore) Unreserve(context.Context, uint64) error                  { return errReadOnly() }
@@ -31,10 +31,6 @@ func (frozenStore) Space(context.Context) (blockstore.Space, error)          { r
 func (frozenStore) Headroom() blockstore.Headroom                            { return blockstore.Unlimited }
 func (frozenStore) SettleHeadroom(context.Context) error                     { return nil }
 func (frozenStore) LastIndex() uint64                                        { return 0 }
-
-func (s frozenStore) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
-	return packed.ReaderOf(s.Reader).ReadPacked(ctx, spans, minIndex)
-}
 
 func (frozenStore) TakeInodes(context.Context, uint64) (blockstore.InodeRange, error) {
 	return blockstore.InodeRange{}, errReadOnly()

@@ -149,7 +149,7 @@ func readInto(ctx context.Context, r blockstore.Reader, minIndex uint64, spans [
 		return nil
 	}
 	return flow.Bounded(ctx, func(ctx context.Context) error {
-		return blockstore.ReadInto(damage.Report(ctx), r, spans, minIndex, blocks)
+		return r.ReadInto(damage.Report(ctx), spans, minIndex, blocks)
 	})
 }
 

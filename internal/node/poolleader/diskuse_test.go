@@ -12,7 +12,6 @@ import (
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/diskuse"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -28,13 +27,9 @@ func (m watchedMap) Changes(ctx context.Context, from, to blockstore.View, after
 	return m.SnapshotReader.Changes(ctx, from, to, after)
 }
 
-func (m watchedMap) Diff(ctx context.Context, q chunkdiff.Query) (chunkdiff.Page, error) {
+func (m watchedMap) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
 	defer m.onListing()
-	lister, ok := m.SnapshotReader.(chunkdiff.Lister)
-	if !ok {
-		return chunkdiff.Page{}, chunkdiff.ErrNotImpl
-	}
-	return lister.Diff(ctx, q)
+	return m.SnapshotReader.Diff(ctx, q)
 }
 
 // wantSizes compares the sizes with those that a full backup of each snapshot has.

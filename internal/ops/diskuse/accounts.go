@@ -8,7 +8,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/fsimage/logical"
-	"dfs/internal/vocab/chunkdiff"
 )
 
 const groupInodes = 16
@@ -69,7 +68,7 @@ func (as *accounts) load(ctx context.Context, inos []uint64) error {
 		return nil
 	}
 	slices.Sort(inos)
-	for batch := range slices.Chunk(inos, chunkdiff.RangesMax/2) {
+	for batch := range slices.Chunk(inos, blockstore.DiffRangesMax/2) {
 		if ranges := as.claim(batch); len(ranges) > 0 {
 			if err := as.count(ctx, ranges); err != nil {
 				return err
@@ -81,26 +80,26 @@ func (as *accounts) load(ctx context.Context, inos []uint64) error {
 
 // claim marks ascending inodes as loaded. It returns what is left to count for them: their vdisks, and their chunks of
 // the inode table.
-func (as *accounts) claim(inos []uint64) []chunkdiff.Range {
-	var own, table []chunkdiff.Range
+func (as *accounts) claim(inos []uint64) []blockstore.ChunkRange {
+	var own, table []blockstore.ChunkRange
 	for _, ino := range inos {
 		isLoaded := &as.groupOf(ino).isLoaded[ino%groupInodes]
 		if *isLoaded || layout.KindOfVDisk(ino) != layout.VDiskInode {
 			continue
 		}
 		*isLoaded = true
-		own = append(own, chunkdiff.Range{VDisk: ino, Last: math.MaxUint64})
+		own = append(own, blockstore.ChunkRange{VDisk: ino, Last: math.MaxUint64})
 		if id := blockstore.ChunkOf(layout.InodeAddr(ino)); !as.tableChunks[id] {
 			as.tableChunks[id] = true
-			table = append(table, chunkdiff.Range{VDisk: id.VDisk, First: id.Chunk, Last: id.Chunk})
+			table = append(table, blockstore.ChunkRange{VDisk: id.VDisk, First: id.Chunk, Last: id.Chunk})
 		}
 	}
 	return append(own, table...)
 }
 
 // count sees all uses of a slot in one call, because a slot belongs to one inode for good.
-func (as *accounts) count(ctx context.Context, ranges []chunkdiff.Range) error {
-	mapPages, err := listChanges(ctx, as.store, as.terms, ranges, func(c chunkdiff.Change) {
+func (as *accounts) count(ctx context.Context, ranges []blockstore.ChunkRange) error {
+	mapPages, err := listChanges(ctx, as.store, as.terms, ranges, func(c blockstore.IntervalChange) {
 		t := as.terms[c.Interval]
 		if t.from != 0 && layout.KindOfVDisk(c.VDisk) == layout.VDiskTable {
 			as.tableChanges[t.from] = append(as.tableChanges[t.from], c.Change)

@@ -8,7 +8,6 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage/logical"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -76,7 +75,7 @@ func (s *SnapshotSizes) countUnknown(ctx context.Context, store logical.Store) e
 		earlier = snapshot.View
 	}
 	s.known = current
-	mapPages, err := listChanges(ctx, store, terms, nil, func(chunkdiff.Change) {})
+	mapPages, err := listChanges(ctx, store, terms, nil, func(blockstore.IntervalChange) {})
 	for i := 0; i < len(terms) && err == nil; i++ {
 		err = s.add(ctx, store, terms[i].from, unknown[i], mapPages[i])
 	}

@@ -21,7 +21,6 @@ import (
 	"dfs/internal/base/flow"
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -155,7 +154,7 @@ func Freed(ctx context.Context, s logical.Store, removed []blockstore.View, now 
 		sum.Store += t.sign * w.Store
 		sum.Pool += t.sign * w.Pool
 	}
-	mapPages, err := listChanges(ctx, s, terms, nil, func(c chunkdiff.Change) {
+	mapPages, err := listChanges(ctx, s, terms, nil, func(c blockstore.IntervalChange) {
 		countStore(terms[c.Interval], c.Change, add)
 	})
 	if err != nil {

@@ -61,16 +61,13 @@ func Directories(ctx context.Context, store logical.Store, top string, now block
 	if err != nil {
 		return nil, err
 	}
-	if first.ino != layout.RootIno { // for the root, one walk of the map costs less than a search for each inode
-		if dirs, err := countTree(ctx, newAccounts(store, views), *first, views); !errors.Is(err, errors.KindNotImpl) {
-			return dirs, err
+	as := newAccounts(store, views)
+	if first.ino == layout.RootIno { // one walk of the map costs less than a search for each inode
+		if err := as.loadAll(ctx); err != nil {
+			return nil, err
 		}
 	}
-	all := newAccounts(store, views)
-	if err := all.loadAll(ctx); err != nil {
-		return nil, err
-	}
-	return countTree(ctx, all, *first, views)
+	return countTree(ctx, as, *first, views)
 }
 
 // withoutPool suits directories and the superblock, which are never pooled.

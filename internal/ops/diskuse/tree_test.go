@@ -14,20 +14,15 @@ import (
 	"dfs/internal/ops/diskuse"
 	"dfs/internal/testing/accounttest"
 	"dfs/internal/testing/expect"
-	"dfs/internal/vocab/chunkdiff"
 )
 
 var must = expect.NoError
 
-// releasedReader has no Diff.
-type releasedReader struct{ blockstore.SnapshotReader }
-
 // meter counts the listings of the chunk map.
 type meter struct {
 	blockstore.SnapshotReader
-	lister chunkdiff.Lister
-	// diffsMax, unless 0, is the number of short pages after which an older node replies.
-	diffsMax             int
+	// shortPages halves each page.
+	shortPages           bool
 	walks, diffs, ranges int
 }
 
@@ -37,21 +32,18 @@ func (m *meter) Changes(ctx context.Context, from, to blockstore.View, after *bl
 	return m.SnapshotReader.Changes(ctx, from, to, after)
 }
 
-func (m *meter) Diff(ctx context.Context, q chunkdiff.Query) (chunkdiff.Page, error) {
+func (m *meter) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
 	m.diffs++
 	m.ranges += len(q.Ranges)
 	if len(q.Ranges) == 0 {
 		m.walks++
 	}
-	page, err := m.lister.Diff(ctx, q)
-	if err != nil || m.diffsMax == 0 || len(page.Changes) == 0 {
+	page, err := m.SnapshotReader.Diff(ctx, q)
+	if err != nil || !m.shortPages || len(page.Changes) == 0 {
 		return page, err
 	}
-	if m.diffs > m.diffsMax {
-		return chunkdiff.Page{}, chunkdiff.ErrNotImpl
-	}
 	page.Next = new(page.Changes[len(page.Changes)/2].ChunkID)
-	page.Changes = slices.DeleteFunc(page.Changes, func(c chunkdiff.Change) bool { return c.Compare(*page.Next) > 0 })
+	page.Changes = slices.DeleteFunc(page.Changes, func(c blockstore.IntervalChange) bool { return c.Compare(*page.Next) > 0 })
 	return page, nil
 }
 
@@ -78,11 +70,7 @@ func agedStore(t *testing.T) (meter, blockstore.View) {
 	source, disconnect, err := online.Connector(c.Target)(t.Context())
 	must(t, err)
 	t.Cleanup(disconnect)
-	lister, ok := source.Reader.(chunkdiff.Lister)
-	if !ok {
-		t.Fatal("the reader has no Diff")
-	}
-	return meter{SnapshotReader: source.Reader, lister: lister}, last
+	return meter{SnapshotReader: source.Reader}, last
 }
 
 func rowsOf(t *testing.T, r blockstore.SnapshotReader, top string, now blockstore.View) (rows []string) {
@@ -116,35 +104,41 @@ func TestDirectories(t *testing.T) {
 			t.Errorf("%d walks of the map give %q", m.walks, rows)
 		}
 	})
-	t.Run("older nodes give the same rows", func(t *testing.T) {
+	t.Run("short pages give the same rows", func(t *testing.T) {
 		for _, top := range []string{"/", account.Root, account.Root + "/tree", account.Root + "/other"} {
-			want := rowsOf(t, releasedReader{unused.SnapshotReader}, top, now)
-			for diffsMax := range 3 {
-				m := unused
-				m.diffsMax = diffsMax
-				if got := rowsOf(t, &m, top, now); !slices.Equal(got, want) {
-					t.Errorf("after %d pages: got %q, want %q", diffsMax, got, want)
-				}
+			want := rowsOf(t, unused.SnapshotReader, top, now)
+			m := unused
+			m.shortPages = true
+			if got := rowsOf(t, &m, top, now); !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
 			}
 		}
 	})
-	t.Run("bad queries", func(t *testing.T) { testBadQueries(t, unused.lister, now) })
+	t.Run("a folder has the same rows as in the walk from the root", func(t *testing.T) {
+		all := rowsOf(t, unused.SnapshotReader, "/", now)
+		for _, row := range rowsOf(t, unused.SnapshotReader, account.Root, now) {
+			if !slices.Contains(all, row) {
+				t.Errorf("%q is not among %q", row, all)
+			}
+		}
+	})
+	t.Run("bad queries", func(t *testing.T) { testBadQueries(t, unused.SnapshotReader, now) })
 }
 
-func testBadQueries(t *testing.T, lister chunkdiff.Lister, now blockstore.View) {
-	good := []chunkdiff.Interval{{To: now}}
-	for name, q := range map[string]chunkdiff.Query{
+func testBadQueries(t *testing.T, lister blockstore.SnapshotReader, now blockstore.View) {
+	good := []blockstore.Interval{{To: now}}
+	for name, q := range map[string]blockstore.DiffQuery{
 		"no interval":        {},
-		"too many intervals": {Intervals: slices.Repeat(good, chunkdiff.IntervalsMax+1)},
-		"an empty interval":  {Intervals: []chunkdiff.Interval{{From: now, To: now}}},
-		"a reversed range":   {Intervals: good, Ranges: []chunkdiff.Range{{First: 1}}},
-		"an overlap":         {Intervals: good, Ranges: []chunkdiff.Range{{Last: 1}, {First: 1, Last: 2}}},
+		"too many intervals": {Intervals: slices.Repeat(good, blockstore.DiffIntervalsMax+1)},
+		"an empty interval":  {Intervals: []blockstore.Interval{{From: now, To: now}}},
+		"a reversed range":   {Intervals: good, Ranges: []blockstore.ChunkRange{{First: 1}}},
+		"an overlap":         {Intervals: good, Ranges: []blockstore.ChunkRange{{Last: 1}, {First: 1, Last: 2}}},
 	} {
 		if _, err := lister.Diff(t.Context(), q); !errors.Is(err, errors.KindInvalid) {
 			t.Errorf("%s gives %v", name, err)
 		}
 	}
-	missing := chunkdiff.Query{Intervals: []chunkdiff.Interval{{To: now}, {From: now - 1, To: now}}}
+	missing := blockstore.DiffQuery{Intervals: []blockstore.Interval{{To: now}, {From: now - 1, To: now}}}
 	if _, err := lister.Diff(t.Context(), missing); !errors.Is(err, errors.KindStale) {
 		t.Errorf("a missing snapshot gives %v", err)
 	}

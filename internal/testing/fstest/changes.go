@@ -2,6 +2,7 @@ package fstest
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"slices"
 
@@ -43,4 +44,29 @@ func Changes(from, to *Disk, after *blockstore.ChunkID) (page []blockstore.Chang
 		return page, nil
 	}
 	return page[:pageSize], &page[pageSize-1].ChunkID
+}
+
+// Diff is r.Diff in a single page, made of r.Changes.
+func Diff(ctx context.Context, r blockstore.SnapshotReader, q blockstore.DiffQuery) (out blockstore.DiffPage, err error) {
+	for i, t := range q.Intervals {
+		for after, more := q.After, true; more; more = after != nil {
+			var page []blockstore.Change
+			if page, after, err = r.Changes(ctx, t.From, t.To, after); err != nil {
+				return blockstore.DiffPage{}, err
+			}
+			for _, c := range page {
+				if asksFor(q, c.ChunkID) {
+					out.Changes = append(out.Changes, blockstore.IntervalChange{Change: c, Interval: i})
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(out.Changes, func(a, b blockstore.IntervalChange) int { return a.Compare(b.ChunkID) })
+	return out, nil
+}
+
+func asksFor(q blockstore.DiffQuery, id blockstore.ChunkID) bool {
+	return len(q.Ranges) == 0 || slices.ContainsFunc(q.Ranges, func(r blockstore.ChunkRange) bool {
+		return r.VDisk == id.VDisk && r.First <= id.Chunk && id.Chunk <= r.Last
+	})
 }

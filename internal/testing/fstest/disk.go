@@ -14,7 +14,6 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 
@@ -461,7 +460,5 @@ func (s *Store) LastIndex() uint64 {
 	return s.last
 }
 
-// ReadPacked implements packed.Reader through Read.
-func (s *Store) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
-	return packed.ReaderOf(struct{ packed.PlainReader }{s}).ReadPacked(ctx, spans, minIndex)
-}
+// OnRelease releases no record.
+func (*Store) OnRelease(func([]byte)) {}

@@ -72,3 +72,8 @@ func (s *Snapshots) Changes(_ context.Context, from, to blockstore.View,
 	page, next := Changes(s.copies[from-1], s.copies[to-1], after)
 	return page, next, nil
 }
+
+// Diff is Changes for many pairs of views.
+func (s *Snapshots) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return Diff(ctx, s, q)
+}

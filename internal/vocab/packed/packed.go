@@ -12,7 +12,6 @@ package packed
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"slices"
 
@@ -26,12 +25,6 @@ var zeros [blockio.BlockSize]byte
 
 // Block is one well-formed packed block.
 type Block struct{ runs []byte }
-
-// Reader is a blockstore.Reader that can leave out the zeros.
-type Reader interface {
-	// ReadPacked is Read of at most blockio.ReadBlocksMax blocks. It returns the blocks of all spans in one list.
-	ReadPacked(ctx context.Context, spans []blockio.Span, minIndex uint64) (blocks []Block, index uint64, err error)
-}
 
 // Results packs the blocks of a read. It leaves out a block that is cut short, so that Split reports the error.
 func Results(results []blockio.ReadResult) []byte {

@@ -3,11 +3,10 @@ package chunkmap
 import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/vocab/chunkdiff"
 )
 
-// Diff is chunkdiff.Device's, for a valid query.
-func (m *Map) Diff(q chunkdiff.Query, limit int) (page chunkdiff.Page, err error) {
+// Diff is blockstore.ViewDevice's, for a valid query.
+func (m *Map) Diff(q blockstore.DiffQuery, limit int) (page blockstore.DiffPage, err error) {
 	if err := m.checkViews(q); err != nil {
 		return page, err
 	}
@@ -21,7 +20,7 @@ func (m *Map) Diff(q chunkdiff.Query, limit int) (page chunkdiff.Page, err error
 	for i := range stacks {
 		for n, t := range q.Intervals {
 			if c, ok := stacks[i].change(t.From, t.To); ok {
-				page.Changes = append(page.Changes, chunkdiff.Change{Change: c, Interval: n})
+				page.Changes = append(page.Changes, blockstore.IntervalChange{Change: c, Interval: n})
 			}
 		}
 		if i+1 == limit || len(page.Changes) >= limit {
@@ -32,7 +31,7 @@ func (m *Map) Diff(q chunkdiff.Query, limit int) (page chunkdiff.Page, err error
 	return page, nil
 }
 
-func (m *Map) checkViews(q chunkdiff.Query) error {
+func (m *Map) checkViews(q blockstore.DiffQuery) error {
 	set := m.snapshots.Load()
 	for _, t := range q.Intervals {
 		if err := set.Check(t.From, t.To); err != nil {
@@ -43,7 +42,7 @@ func (m *Map) checkViews(q chunkdiff.Query) error {
 }
 
 // listRanges returns up to limit of the stacks that q asks for.
-func (m *Map) listRanges(q chunkdiff.Query, limit int) (stacks []Listed, _ error) {
+func (m *Map) listRanges(q blockstore.DiffQuery, limit int) (stacks []Listed, _ error) {
 	if len(q.Ranges) == 0 {
 		return m.ListAfter(q.After, limit)
 	}

@@ -10,7 +10,6 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/vocab/chunkdiff"
 	"dfs/wal"
 )
 
@@ -18,7 +17,6 @@ import (
 type Device interface {
 	blockstore.Device
 	blockstore.SnapshotDevice
-	chunkdiff.Device
 	blockstore.ViewDevice
 	blockstore.StackDevice
 	// CollectLayer adds the unverified blocks of a chunk's n-th stored layer to a set, also during a copy. It reports

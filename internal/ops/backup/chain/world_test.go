@@ -131,6 +131,10 @@ func (r failingReader) Read(ctx context.Context, spans []wal.Span, minIndex uint
 	}
 }
 
+func (r failingReader) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
+	return blockstore.ReadFunc(r.Read).ReadInto(ctx, spans, minIndex, blocks)
+}
+
 var blocksOf = fstest.BlocksOf
 
 func (w *world) Changes(_ context.Context, from, to blockstore.View, after *blockstore.ChunkID) ([]blockstore.Change, *blockstore.ChunkID, error) {
@@ -140,6 +144,10 @@ func (w *world) Changes(_ context.Context, from, to blockstore.View, after *bloc
 	}
 	page, next := fstest.Changes(w.copies[from], now, after)
 	return page, next, nil
+}
+
+func (w *world) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return fstest.Diff(ctx, w, q)
 }
 
 type session struct {

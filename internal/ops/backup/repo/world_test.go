@@ -26,6 +26,7 @@ import (
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/testing/expect"
+	"dfs/internal/testing/fstest"
 	"dfs/internal/testing/targettest"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/internal/wire/snapshotpb"
@@ -60,6 +61,10 @@ func (r blockReader) Read(_ context.Context, spans []wal.Span, _ uint64,
 		out = append(out, result)
 	}
 	return out, 0, nil
+}
+
+func (r blockReader) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
+	return blockstore.ReadFunc(r.Read).ReadInto(ctx, spans, minIndex, blocks)
 }
 
 // cluster has snapshots in memory.
@@ -128,6 +133,10 @@ func (c *cluster) Changes(_ context.Context, from, to blockstore.View, after *bl
 	}
 	byChunk := func(a, b blockstore.Change) int { return a.Compare(b.ChunkID) }
 	return slices.SortedFunc(maps.Values(chunks), byChunk), nil, nil
+}
+
+func (c *cluster) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return fstest.Diff(ctx, c, q)
 }
 
 func (c *cluster) Last(_ context.Context, place string) (*snapshotpb.BackupRun, error) {

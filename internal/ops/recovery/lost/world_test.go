@@ -326,6 +326,10 @@ func (s snapshot) Changes(_ context.Context, _, _ blockstore.View, after *blocks
 	return slices.SortedFunc(maps.Values(chunks), byChunk), nil, nil
 }
 
+func (s snapshot) Diff(ctx context.Context, q blockstore.DiffQuery) (blockstore.DiffPage, error) {
+	return fstest.Diff(ctx, s, q)
+}
+
 func (w *world) address() target.Address { return expect.Value(target.Parse(w.dir)) }
 
 func (w *world) backUp() {

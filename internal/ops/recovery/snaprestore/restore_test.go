@@ -329,3 +329,7 @@ func (f failingView) Read(ctx context.Context, spans []wal.Span, minIndex uint64
 	}
 	return f.Reader.Read(ctx, spans, minIndex)
 }
+
+func (f failingView) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
+	return blockstore.ReadFunc(f.Read).ReadInto(ctx, spans, minIndex, blocks)
+}

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/ops/backup/repo/format"
+	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 
@@ -39,6 +40,14 @@ func (b *blocks) Read(ctx context.Context, spans []wal.Span, _ uint64) ([]blocks
 		}
 	}
 	return results, 0, nil
+}
+
+func (b *blocks) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
+	return blockstore.ReadFunc(b.Read).ReadInto(ctx, spans, minIndex, blocks)
+}
+
+func (b *blocks) ReadPacked(ctx context.Context, spans []wal.Span, minIndex uint64) ([]packed.Block, uint64, error) {
+	return blockstore.ReadFunc(b.Read).ReadPacked(ctx, spans, minIndex)
 }
 
 func (b *blocks) Presence(ctx context.Context, span wal.Span, _ uint64) ([]byte, uint64, error) {

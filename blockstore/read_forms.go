@@ -4,12 +4,34 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 
-// BufferReader is optional for a Reader. It saves ReadInto an allocation and a copy.
-type BufferReader interface {
-	ReadInto(ctx context.Context, spans []ReadSpan, minIndex uint64, blocks [][]byte) error
+// ReadFunc is Reader.Read. Its methods are the other two reads, for a Reader that has no cheaper way to them.
+type ReadFunc func(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]ReadResult, uint64, error)
+
+// ReadInto reads, and copies the results.
+func (read ReadFunc) ReadInto(ctx context.Context, spans []ReadSpan, minIndex uint64, blocks [][]byte) error {
+	results, _, err := read(ctx, spans, minIndex)
+	if err != nil {
+		return err
+	}
+	return CopyBlocks(blocks, spans, results)
+}
+
+// ReadPacked reads, and packs the results.
+func (read ReadFunc) ReadPacked(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]packed.Block, uint64, error) {
+	results, index, err := read(ctx, spans, minIndex)
+	if err != nil {
+		return nil, 0, err
+	}
+	count := 0
+	for _, s := range spans {
+		count += int(s.Count)
+	}
+	blocks, err := packed.Split(packed.Results(results), count)
+	return blocks, index, err
 }
 
 // CopyBlocks checks the results of a read, and copies them into one buffer for each block.
