@@ -25,25 +25,27 @@ func FreeAddress(t testing.TB) string {
 		if mine, err = net.Listen("unix", fmt.Sprintf("@dfs-test-port-%d", port)); err != nil {
 			continue
 		}
-		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if err = tryListening(address); err != nil {
+		if err = tryBinding(port); err != nil {
 			_ = mine.Close()
 			continue
 		}
 		t.Cleanup(func() { _ = mine.Close() })
-		return address
+		return fmt.Sprintf("127.0.0.1:%d", port)
 	}
 	t.Fatalf("no free port from %d to %d: %v", portsFrom, portsTo, err)
 	return ""
 }
 
-// tryListening holds up forks, because a child would keep the port until its exec.
-func tryListening(address string) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	l, err := net.Listen("tcp", address)
+// tryBinding fails if somebody listens at a loopback port. It does not listen itself: a child that is forked meanwhile
+// keeps the socket until its exec, and only a listening socket would keep the next listener out.
+func tryBinding(port int) error {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	return l.Close()
+	defer func() { _ = syscall.Close(fd) }()
+	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
+		return err
+	}
+	return syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port})
 }

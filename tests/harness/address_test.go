@@ -39,3 +39,14 @@ func TestAFreeAddressIsFreeWhileProcessesStart(t *testing.T) {
 		_ = listener.Close()
 	}
 }
+
+func TestAPortWithAListenerIsNotFree(t *testing.T) {
+	listener, err := net.Listen("tcp", FreeAddress(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = listener.Close() }()
+	if tryBinding(listener.Addr().(*net.TCPAddr).Port) == nil {
+		t.Errorf("%v passes for free", listener.Addr())
+	}
+}
