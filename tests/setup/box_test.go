@@ -81,7 +81,7 @@ func (b *box) hideHostDisks() {
 
 func (b *box) install() {
 	b.t.Helper()
-	b.run("echo ann:x:64200:64200::/:/bin/sh >>/etc/passwd && : >/etc/fstab && : >/etc/await-node && mkdir "+keys+
+	b.run("echo ann:x:64200:64200::/:/bin/sh >>/etc/passwd && : >/etc/fstab && mkdir "+keys+
 		" && sync -f /run/system", "")
 }
 
