@@ -48,6 +48,9 @@ type BadBlock struct {
 // Device is a node's local store of blocks: what raftstore drives. *device.Device implements
 // it. Apply, Checkpoint-begin and PutChunk come from one goroutine; reads are concurrent with them.
 type Device interface {
+	SnapshotDevice
+	ViewDevice
+	StackDevice
 	// Apply redoes rec as of log index. Calls come in rising order of index; an index at or below
 	// Applied() must not be given. What it changed is seen by every call that begins after it returns, although it may still be on
 	// its way to the disk. After an error the device is dead and the process must stop; an error of a write
@@ -63,6 +66,8 @@ type Device interface {
 	// Read reads count blocks from block on into dst, checking every checksum; present gets the bitmap. Blocks
 	// that do not fit are returned in bad (their dst bytes are undefined, but for a Suspect one: what redo made of it).
 	Read(span wal.Span, dst, present []byte) (bad []BadBlock, err error)
+	// Prefetch starts the disk's reads of a span of the live view, and does not wait for them.
+	Prefetch(span wal.Span)
 	// Peek reads the bytes of one block into dst (4096 of them), unchecked and of whatever index, also in the midst of a catch-up. They are good for Fits
 	// alone.
 	Peek(a wal.Addr, dst []byte) (present bool, err error)
@@ -72,6 +77,10 @@ type Device interface {
 	// Repair puts data in place of a bad block if the block is still bad and its chunk's last index is still bad.LastIndex, or
 	// data fits its checksum (see Fits); done tells whether it did. If not, the block may be good now or not: read it again.
 	Repair(bad BadBlock, data []byte, present bool) (done bool, err error)
+	// Suspects lists the blocks that the redo found damaged.
+	Suspects(limit int) ([]BadBlock, error)
+	// Flush writes what is applied to the disk. It makes no checkpoint.
+	Flush() error
 	// Sync makes the repairs so far durable. After an error the device is dead.
 	Sync() error
 	// Fits tells whether data has the checksum that bad was to have: it is what the block held then, from wherever it comes. Of
@@ -82,6 +91,8 @@ type Device interface {
 	// state at exactly that index) and returns that index. Begin runs between two Applies and is quick; finish does the slow part
 	// (fsync) while Applies go on. After an error the device is dead.
 	Checkpoint(meta []byte) (index uint64, finish func() error, err error)
+	// BeginCheckpoint is Checkpoint for a caller that encodes meta beside later Applies.
+	BeginCheckpoint() (index uint64, finish func(meta []byte) error, err error)
 	// CheckpointWanted tells that what only a checkpoint makes needless has grown large on the disk.
 	CheckpointWanted() bool
 	// Meta returns the meta and the index of the last finished checkpoint (index 0: none).
@@ -96,6 +107,8 @@ type Device interface {
 	Follow(index uint64, rec *wal.Record, done func(ChunkID) bool) error
 	// ResetTo declares the device's content to be that of index with meta (end of a catch-up): a finished checkpoint.
 	ResetTo(index uint64, meta []byte) error
+	// Incomplete reports whether a catch-up has begun and not ended, even in an earlier process.
+	Incomplete() bool
 	// ScrubNext checks the next few chunks after `after` and returns bad blocks and the next position (nil at the end).
 	// It checks the blocks of all snapshots too.
 	ScrubNext(after *ChunkID, maxChunks int) (bad []BadBlock, next *ChunkID, err error)

@@ -2,7 +2,7 @@ package blockstore
 
 import "dfs/wal"
 
-// SnapshotDevice is a Device that keeps snapshots. It stores a chunk as a stack of layers, and redirects the first
+// SnapshotDevice is the part of a Device that keeps snapshots. It stores a chunk as a stack of layers, and redirects the first
 // write after a snapshot to a new layer.
 type SnapshotDevice interface {
 	// SetSnapshots declares the snapshots that exist as of a log index, oldest first. The goroutine that applies calls
@@ -46,7 +46,7 @@ type ViewReader interface {
 	SkipAbsent(vdisk, block uint64) (uint64, error)
 }
 
-// ViewDevice is a Device that serves reads of snapshots.
+// ViewDevice is the part of a Device that serves reads of snapshots.
 type ViewDevice interface {
 	// At returns a reader of a snapshot, or of the live view.
 	At(v View) ViewReader
@@ -69,7 +69,7 @@ type Layer struct {
 	Next  View   // the oldest snapshot that contains the changes; 0 if this is the last layer
 }
 
-// StackDevice is a Device that lists and copies chunks with all their layers. Equal last indexes imply equal content
+// StackDevice is the part of a Device that lists and copies chunks with all their layers. Equal last indexes imply equal content
 // in every view that both replicas have.
 type StackDevice interface {
 	// Stacks is Device.Chunks, but includes chunks that only snapshots contain. It may also list a chunk that no view
@@ -78,6 +78,9 @@ type StackDevice interface {
 	// ReadLayer returns the lowest layer with changes after snapshot from, or the first layer if from is 0. Bad blocks
 	// are left out of Present and listed. KindStale if from has been deleted: start again at 0.
 	ReadLayer(id ChunkID, from View) (Layer, []BadBlock, error)
+	// CollectLayer calls add for the unverified blocks of a chunk's n-th stored layer, also during a catch-up. It reports
+	// whether there is a further layer.
+	CollectLayer(id ChunkID, n int, add func(block []byte)) (more bool, err error)
 	// PutLayer is Device.PutChunk for the layers of one chunk, in the order of ReadLayer. The first layer replaces the
 	// whole stack. The chunk's last index is 0 until the last layer is put. Layers of different chunks may alternate.
 	//

@@ -37,13 +37,23 @@ type Proposer interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// Replica is Proposer plus local reads and what the admin service needs.
+// Replica is a node's copy of the store: a Proposer that also reads.
 type Replica interface {
 	Proposer
-	// ReadLocal reads from this node's own device at an applied index of at least minIndex
+	LocalReader
+	SnapshotReplica
+	// Applied returns an index that the node has applied, without waiting.
+	Applied() uint64
+}
+
+// LocalReader reads one view from a node's own device.
+type LocalReader interface {
+	// ReadLocal reads at an applied index of at least minIndex
 	// (KindNotReached if it is not there yet and this node is not waiting long enough: see ctx). Blocks
 	// with a bad checksum are repaired from another replica first.
 	ReadLocal(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]ReadResult, uint64, error)
+	// ReadLocalInto is ReadLocal into the caller's buffers. results has one element of the right sizes for each span.
+	ReadLocalInto(ctx context.Context, spans []ReadSpan, minIndex uint64, results []ReadResult) (uint64, error)
 	PresenceLocal(ctx context.Context, span ReadSpan, minIndex uint64) ([]byte, uint64, error)
 	// SkipAbsentLocal is Reader's SkipAbsent on this node.
 	SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (next, index uint64, err error)

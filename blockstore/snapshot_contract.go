@@ -50,14 +50,7 @@ type SnapshotReader interface {
 	Diff(ctx context.Context, q DiffQuery) (DiffPage, error)
 }
 
-// LocalReader is the reading part of a Replica.
-type LocalReader interface {
-	ReadLocal(ctx context.Context, spans []ReadSpan, minIndex uint64) ([]ReadResult, uint64, error)
-	PresenceLocal(ctx context.Context, span ReadSpan, minIndex uint64) ([]byte, uint64, error)
-	SkipAbsentLocal(ctx context.Context, vdisk, block, minIndex uint64) (next, index uint64, err error)
-}
-
-// SnapshotReplica is optional for a Replica. Without it a node serves no snapshots.
+// SnapshotReplica is the part of a Replica that serves snapshots.
 type SnapshotReplica interface {
 	// LocalAt returns a reader of this replica at a view. A snapshot that was removed gives KindStale, and one that this
 	// replica has not applied yet gives KindNotReached.

@@ -8,8 +8,6 @@ import (
 )
 
 // Pool returns the pool's table. It is empty unless FeaturePool is active.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.PoolStatus.
 func (s *State) Pool() *table.Table { return &s.pool.Table }
 
 // EncodeLater returns a function that gives what Encode would give now. That function encodes the pool's table, and may

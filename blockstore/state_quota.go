@@ -8,8 +8,6 @@ import (
 )
 
 // Quotas returns the table of quotas. It is empty unless FeatureQuotas is active.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.Quotas.
 func (s *State) Quotas() *quota.Table { return &s.quotas.Table }
 
 // quotaSection is the table of quotas as a section of the state.

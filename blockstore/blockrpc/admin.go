@@ -37,16 +37,11 @@ type Maintenance interface {
 type AdminNode interface {
 	Membership
 	Maintenance
-}
-
-// managedNode is everything that the service Admin needs of a node.
-type managedNode interface {
-	AdminNode
 	// LearnAddress follows a member to a new address without a leader.
 	LearnAddress(ctx context.Context, id blockstore.NodeID, addr string) error
 }
 
-var _ managedNode = (*raftstore.Node)(nil)
+var _ AdminNode = (*raftstore.Node)(nil)
 
 const (
 	catchUpEvery  = 500 * time.Millisecond
@@ -60,7 +55,7 @@ const (
 type adminServer struct {
 	blockpb.UnimplementedAdminServer
 	s    *Server
-	node managedNode
+	node AdminNode
 }
 
 var _ blockpb.AdminServer = (*adminServer)(nil)
@@ -172,7 +167,7 @@ func (a *adminServer) CatchUp(_ *blockpb.CatchUpRequest, stream grpc.ServerStrea
 // ChunkHashes walks this node's chunks.
 func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.ServerStreamingServer[blockpb.ChunkHashesResponse]) error {
 	ctx := stream.Context()
-	if a.s.peer == nil {
+	if a.s.opts.Hashes == nil {
 		return errors.New(errors.KindNotSupported, "node %s does not serve its chunks", a.s.opts.Node)
 	}
 	held, release, err := a.hold(ctx, in)
@@ -180,7 +175,7 @@ func (a *adminServer) ChunkHashes(in *blockpb.ChunkHashesRequest, stream grpc.Se
 		return err
 	}
 	defer release()
-	walk, err := newHashWalk(hashSourceOf(a.s.peer), in)
+	walk, err := newHashWalk(a.s.opts.Hashes, in)
 	if err != nil {
 		return err
 	}

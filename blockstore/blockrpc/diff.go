@@ -79,7 +79,7 @@ func (m chunkMapServer) Diff(ctx context.Context, in *blockpb.DiffRequest) (*blo
 	if err != nil {
 		return nil, err
 	}
-	page, err := m.blocks.s.replica.Diff(ctx, q)
+	page, err := m.blocks.s.opts.Replica.Diff(ctx, q)
 	if err != nil {
 		return nil, err
 	}

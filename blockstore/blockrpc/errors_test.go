@@ -7,40 +7,24 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/rpcerr"
 	"dfs/internal/wire/blockpb"
-	"dfs/wal"
 )
 
 func second[A any](_ A, err error) error        { return err }
 func third[A, B any](_ A, _ B, err error) error { return err }
 
 // oddPeer is a node whose disk fails.
-type oddPeer struct{ layerSource }
+type oddPeer struct{ PeerSource }
 
 func odd() error { return errors.New(errors.KindIO, "test: the disk fails") }
 
-func (oddPeer) ServeChunks(context.Context, *blockstore.ChunkID, int) ([]blockstore.ChunkInfo, uint64, error) {
-	return nil, 0, odd()
-}
-
 func (oddPeer) ServeChunk(context.Context, blockstore.ChunkID, uint64) (blockstore.ChunkData, uint64, error) {
 	return blockstore.ChunkData{}, 0, odd()
-}
-
-func (oddPeer) ServeWithLost(context.Context, blockstore.ChunkID, uint64) (blockstore.ChunkData, uint64, error) {
-	return blockstore.ChunkData{}, 0, odd()
-}
-
-func (oddPeer) ServeBlock(context.Context, wal.Addr, uint64) (raftstore.PeerBlock, error) {
-	return raftstore.PeerBlock{}, odd()
-}
-
-func (oddPeer) ServeSuspect(context.Context, wal.Addr, uint64) (raftstore.PeerBlock, error) {
-	return raftstore.PeerBlock{}, odd()
 }
 
 func (oddPeer) ServeStacks(context.Context, *blockstore.ChunkID, int) ([]blockstore.ChunkInfo, uint64, error) {
@@ -66,13 +50,10 @@ func TestErrorsOfPeers(t *testing.T) {
 	withPeer(t, func(n *fakeNode) PeerSource { return oddPeer{n} }, func(t *testing.T, n *fakeNode, cl *cluster.Cluster) {
 		p, ctx := NewPeers(cl, func() string { return "" }), t.Context()
 		calls := map[string]func(addr string) error{
-			"chunks":  func(a string) error { return third(p.FetchChunks(ctx, a, nil, 5)) },
 			"chunk":   func(a string) error { return third(p.FetchChunk(ctx, a, blockstore.ChunkID{VDisk: 1}, 0)) },
-			"lost":    func(a string) error { return third(p.FetchWithLost(ctx, a, blockstore.ChunkID{VDisk: 1}, 0)) },
-			"block":   func(a string) error { return second(p.FetchBlock(ctx, a, wal.Addr{}, 0)) },
-			"suspect": func(a string) error { return second(p.FetchSuspect(ctx, a, wal.Addr{}, 0)) },
+			"suspect": func(a string) error { return second(p.FetchVersion(ctx, a, raftstore.VersionRequest{Suspect: true})) },
 			"stacks":  func(a string) error { return third(p.FetchStacks(ctx, a, nil, 5)) },
-			"layer":   func(a string) error { return second(p.FetchLayer(ctx, a, raftstore.LayerRequest{})) },
+			"layer":   func(a string) error { return second(p.FetchLayers(ctx, a, raftstore.LayerRequest{}, reuse.Digests{})) },
 			"version": func(a string) error { return second(p.FetchVersion(ctx, a, raftstore.VersionRequest{})) },
 			"applied": func(a string) error { return second(p.AppliedIndex(ctx, a)) },
 			"usage":   func(a string) error { return second(p.Usage(ctx, a)) },
@@ -85,7 +66,7 @@ func TestErrorsOfPeers(t *testing.T) {
 				t.Errorf("%s of an address that cannot be: no error", what)
 			}
 		}
-		if err := third(p.FetchChunks(ctx, "a:1", nil, 0)); !errors.Is(err, errors.KindInvalid) {
+		if err := third(p.FetchStacks(ctx, "a:1", nil, 0)); !errors.Is(err, errors.KindInvalid) {
 			t.Errorf("a list of nothing: %v", err)
 		}
 		cc, err := cl.Conn("a:1")
@@ -174,10 +155,10 @@ func TestCallsThatEnd(t *testing.T) {
 }
 
 // hastyPeer serves chunks without having applied what was asked for.
-type hastyPeer struct{ layerSource }
+type hastyPeer struct{ PeerSource }
 
 func (p hastyPeer) ServeChunk(ctx context.Context, id blockstore.ChunkID, _ uint64) (blockstore.ChunkData, uint64, error) {
-	return p.layerSource.ServeChunk(ctx, id, 0)
+	return p.PeerSource.ServeChunk(ctx, id, 0)
 }
 
 // TestChunkTooOld: a chunk from before the index that was asked for is not taken.

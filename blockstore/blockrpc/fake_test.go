@@ -58,7 +58,7 @@ type fakeReplica struct {
 	readError error
 }
 
-var _ replica = (*fakeReplica)(nil)
+var _ blockstore.Replica = (*fakeReplica)(nil)
 
 // newGroup starts nodes a, b, c …, the first of them leading in term 1, with
 // writer 1 opened and attached to epoch 1.
@@ -323,6 +323,16 @@ func (r *fakeReplica) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan
 		}
 	}
 	return out, at, nil
+}
+
+func (r *fakeReplica) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64,
+	results []blockstore.ReadResult) (uint64, error) {
+	read, index, err := r.ReadLocal(ctx, spans, minIndex)
+	for i := range read {
+		copy(results[i].Data, read[i].Data)
+		copy(results[i].Present, read[i].Present)
+	}
+	return index, err
 }
 
 func (r *fakeReplica) readFailure() error {

@@ -10,15 +10,15 @@ import (
 	"dfs/internal/wire/blockpb"
 )
 
-// hashSource is the part of a layerSource that a comparison reads.
-type hashSource interface {
+// HashSource is the part of a PeerSource that a comparison reads.
+type HashSource interface {
 	ServeStacks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error)
 	ServeLayer(ctx context.Context, q raftstore.LayerRequest) (raftstore.PeerLayer, error)
 }
 
 // hashWalk yields the replies to one request for hashes.
 type hashWalk struct {
-	src         hashSource
+	src         HashSource
 	minApplied  uint64
 	skipDamaged bool
 	named       []blockstore.ChunkInfo // what is left of the request's own list
@@ -27,7 +27,7 @@ type hashWalk struct {
 	ended       bool
 }
 
-func newHashWalk(src hashSource, in *blockpb.ChunkHashesRequest) (*hashWalk, error) {
+func newHashWalk(src HashSource, in *blockpb.ChunkHashesRequest) (*hashWalk, error) {
 	if len(in.Only) > blockpb.NamedChunksMax {
 		return nil, errors.New(errors.KindInvalid, "a request names at most %d chunks", blockpb.NamedChunksMax)
 	}

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"dfs/blockstore"
-	"dfs/internal/vocab/away"
 	"dfs/internal/wire/blockpb"
 )
 
@@ -22,7 +21,7 @@ func headroomMessage(st *blockstore.State) *blockpb.Headroom {
 func (b *blockServer) settleBefore(ctx context.Context, n uint64) {
 	var sp blockstore.Space
 	var held uint64
-	b.s.replica.View(func(st *blockstore.State, _ uint64) { sp, held = st.Space(), st.Held() })
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) { sp, held = st.Space(), st.Held() })
 	if taken := sp.UsedBlocks + sp.ReservedBlocks + n; taken > sp.CapacityBlocks && taken-held <= sp.CapacityBlocks {
 		b.settle(ctx)
 	}
@@ -37,26 +36,23 @@ func (b *blockServer) recall(ctx context.Context) {
 	}
 }
 
-// For dfs's own packages: SetReservations names who frees the reservations of absent sessions.
-func (o *ServerOptions) SetReservations(r away.Reservations) { o.absent = r }
-
 func (b *blockServer) freeAbsentBefore(ctx context.Context, asking blockstore.Session, n uint64) {
 	var refusal error
-	b.s.replica.View(func(st *blockstore.State, _ uint64) { refusal = st.Authenticate(asking) })
-	if absent := b.s.opts.absent; absent != nil && refusal == nil {
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) { refusal = st.Authenticate(asking) })
+	if absent := b.s.opts.Absent; absent != nil && refusal == nil {
 		absent.BeforeReserve(ctx, uint64(asking.Writer), n)
 	}
 }
 
 func (b *blockServer) freeAbsentAfterRecall(ctx context.Context) {
-	if absent := b.s.opts.absent; absent != nil {
+	if absent := b.s.opts.Absent; absent != nil {
 		absent.AfterRecall(ctx)
 	}
 }
 
 // settle makes the space of snapshots exact. After a failure the estimate stays, which is never too low.
 func (b *blockServer) settle(ctx context.Context) {
-	if err := b.s.replica.SettleHeld(ctx); err != nil {
+	if err := b.s.opts.Replica.SettleHeld(ctx); err != nil {
 		b.s.opts.Log.Debug("cannot measure the space of snapshots", "err", err)
 	}
 }

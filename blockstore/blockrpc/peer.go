@@ -14,38 +14,22 @@ import (
 
 // PeerSource is what a node tells the others; see raftstore.PeerFetcher.
 type PeerSource interface {
-	ServeChunks(ctx context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error)
+	HashSource
 	ServeChunk(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
-	ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
-	ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (raftstore.PeerBlock, error)
-	ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (raftstore.PeerBlock, error)
+	ServeVersion(ctx context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error)
 	ServeApplied(ctx context.Context) (uint64, error)
 	ServeUsage(ctx context.Context) (raftstore.PeerUsage, error)
 }
 
-// layerSource is everything that the service Peer needs of a node.
-//
-// The calls for layers are the calls for chunks with more fields. A node that ignores those fields has no snapshots, so
-// its reply is the right one.
-type layerSource interface {
-	PeerSource
-	ServeStacks(ctx context.Context, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error)
-	ServeLayer(ctx context.Context, q raftstore.LayerRequest) (raftstore.PeerLayer, error)
-	ServeVersion(ctx context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error)
-}
-
 var (
-	_ layerSource              = (*raftstore.Node)(nil)
-	_ raftstore.PeerFetcher    = (*Peers)(nil)
-	_ raftstore.LayerFetcher   = (*Peers)(nil)
-	_ raftstore.SuspectFetcher = (*Peers)(nil)
-	_ raftstore.LostFetcher    = (*Peers)(nil)
+	_ PeerSource            = (*raftstore.Node)(nil)
+	_ raftstore.PeerFetcher = (*Peers)(nil)
 )
 
 // peerServer is the service Peer.
 type peerServer struct {
 	blockpb.UnimplementedPeerServer
-	src layerSource
+	src PeerSource
 }
 
 var _ blockpb.PeerServer = (*peerServer)(nil)
@@ -59,7 +43,7 @@ func (p *peerServer) FetchChunks(ctx context.Context, in *blockpb.FetchChunksReq
 	if in.Max == 0 {
 		return nil, errors.New(errors.KindInvalid, "a list of no chunks was asked for")
 	}
-	list, applied, err := layersOf(p.src, in.Stacks).ServeStacks(ctx, after, int(min(in.Max, 1<<16)))
+	list, applied, err := p.src.ServeStacks(ctx, after, int(min(in.Max, 1<<16)))
 	if err != nil {
 		return nil, err
 	}
@@ -70,11 +54,18 @@ func (p *peerServer) FetchChunks(ctx context.Context, in *blockpb.FetchChunksReq
 	return out, nil
 }
 
-// FetchChunk gives one chunk.
+// FetchChunk gives layers of a chunk, or its live view.
 func (p *peerServer) FetchChunk(ctx context.Context, in *blockpb.FetchChunkRequest) (*blockpb.FetchChunkResponse, error) {
 	id := blockstore.ChunkID{VDisk: in.GetId().GetVdisk(), Chunk: in.GetId().GetChunk()}
+	if !in.Layers {
+		c, applied, err := p.src.ServeChunk(ctx, id, in.MinApplied)
+		if err != nil {
+			return nil, err
+		}
+		return &blockpb.FetchChunkResponse{LastIndex: c.LastIndex, Applied: applied, Present: c.Present, Data: c.Data}, nil
+	}
 	read := func(from blockstore.View) (raftstore.PeerLayer, error) {
-		return layersOf(p.src, in.Layers).ServeLayer(ctx,
+		return p.src.ServeLayer(ctx,
 			raftstore.LayerRequest{Chunk: id, From: from, MinApplied: in.MinApplied, WithLost: in.TakeLost})
 	}
 	layers, err := reuse.Serve(reuse.Digests{Salt: in.Salt, List: in.Digests}, blockstore.View(in.From), read)
@@ -113,7 +104,7 @@ type blockRequest interface {
 
 func (p *peerServer) serveBlock(ctx context.Context, in blockRequest, suspect bool) (raftstore.PeerBlock, error) {
 	version := in.GetVersion()
-	return layersOf(p.src, version != nil).ServeVersion(ctx, raftstore.VersionRequest{
+	return p.src.ServeVersion(ctx, raftstore.VersionRequest{
 		Block: wal.Addr{VDisk: in.GetVdisk(), Block: in.GetBlock()}, LastIndex: in.GetMinApplied(),
 		View: blockstore.View(version.GetView()), Applied: version.GetRequesterApplied(), Suspect: suspect})
 }
@@ -177,31 +168,16 @@ func (p *Peers) client(addr string) (blockpb.PeerClient, error) {
 	return blockpb.NewPeerClient(cc), nil
 }
 
-// FetchStacks implements raftstore.LayerFetcher.
+// FetchStacks implements raftstore.PeerFetcher.
 func (p *Peers) FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error) {
-	return p.fetchChunks(ctx, addr, after, limit, true)
-}
-
-// FetchLayer implements raftstore.LayerFetcher.
-func (p *Peers) FetchLayer(ctx context.Context, addr string, q raftstore.LayerRequest) (raftstore.PeerLayer, error) {
-	return p.fetchLayer(ctx, addr, q, true)
-}
-
-// FetchChunks implements raftstore.PeerFetcher.
-func (p *Peers) FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
-	return p.fetchChunks(ctx, addr, after, max, false)
-}
-
-func (p *Peers) fetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int,
-	stacks bool) ([]blockstore.ChunkInfo, uint64, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return nil, 0, err
 	}
-	if max <= 0 {
-		return nil, 0, errors.New(errors.KindInvalid, "a list of %d chunks was asked for", max)
+	if limit <= 0 {
+		return nil, 0, errors.New(errors.KindInvalid, "a list of %d chunks was asked for", limit)
 	}
-	req := &blockpb.FetchChunksRequest{Max: uint32(min(max, 1<<16)), Stacks: stacks}
+	req := &blockpb.FetchChunksRequest{Max: uint32(min(limit, 1<<16)), Stacks: true}
 	if after != nil {
 		req.After = &blockpb.ChunkID{Vdisk: after.VDisk, Chunk: after.Chunk}
 	}
@@ -218,33 +194,20 @@ func (p *Peers) fetchChunks(ctx context.Context, addr string, after *blockstore.
 
 // FetchChunk implements raftstore.PeerFetcher.
 func (p *Peers) FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied}, false)
-	return l.ChunkData, l.Applied, err
-}
-
-// FetchWithLost implements raftstore.LostFetcher.
-func (p *Peers) FetchWithLost(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	l, err := p.fetchLayer(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: true}, false)
-	return l.ChunkData, l.Applied, err
-}
-
-// fetchLayer fetches a layer, or the whole live chunk unless layers is set.
-func (p *Peers) fetchLayer(ctx context.Context, addr string, q raftstore.LayerRequest, layers bool) (out raftstore.PeerLayer, err error) {
-	out.ChunkID, out.From = q.Chunk, q.From
-	reply, err := p.fetchLayers(ctx, addr, q, reuse.Digests{}, layers)
+	reply, err := p.fetchLayers(ctx, addr, raftstore.LayerRequest{Chunk: id, MinApplied: minApplied}, reuse.Digests{}, false)
 	if err != nil {
-		return out, err
+		return blockstore.ChunkData{}, 0, err
 	}
-	return reply[0].PeerLayer, nil
+	return reply[0].ChunkData, reply[0].Applied, nil
 }
 
-// For dfs's own packages: FetchLayers returns the layer of FetchLayer, and perhaps the following ones. They lack the
-// blocks in have, unless the node is of a release that ignores digests.
+// FetchLayers implements raftstore.PeerFetcher.
 func (p *Peers) FetchLayers(ctx context.Context, addr string, q raftstore.LayerRequest,
 	have reuse.Digests) ([]reuse.Layer, error) {
 	return p.fetchLayers(ctx, addr, q, have, true)
 }
 
+// fetchLayers fetches the live view as a single layer, unless layers is set.
 func (p *Peers) fetchLayers(ctx context.Context, addr string, q raftstore.LayerRequest, have reuse.Digests,
 	layers bool) ([]reuse.Layer, error) {
 	cl, err := p.client(addr)
@@ -267,28 +230,13 @@ func (p *Peers) fetchLayers(ctx context.Context, addr string, q raftstore.LayerR
 	return out, nil
 }
 
-// FetchBlock implements raftstore.PeerFetcher.
-func (p *Peers) FetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
-	return p.fetchBlock(ctx, addr, raftstore.VersionRequest{Block: block, LastIndex: minApplied}, nil)
-}
-
-// FetchSuspect implements raftstore.SuspectFetcher.
-func (p *Peers) FetchSuspect(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (raftstore.PeerBlock, error) {
-	return p.fetchBlock(ctx, addr, raftstore.VersionRequest{Block: block, LastIndex: minApplied, Suspect: true}, nil)
-}
-
-// FetchVersion implements raftstore.LayerFetcher.
+// FetchVersion implements raftstore.PeerFetcher.
 func (p *Peers) FetchVersion(ctx context.Context, addr string, q raftstore.VersionRequest) (raftstore.PeerBlock, error) {
-	return p.fetchBlock(ctx, addr, q, &blockpb.BlockVersion{View: uint64(q.View), RequesterApplied: q.Applied})
-}
-
-// fetchBlock fetches a version of a block, or the live one if version is nil.
-func (p *Peers) fetchBlock(ctx context.Context, addr string, q raftstore.VersionRequest,
-	version *blockpb.BlockVersion) (raftstore.PeerBlock, error) {
 	cl, err := p.client(addr)
 	if err != nil {
 		return raftstore.PeerBlock{}, err
 	}
+	version := &blockpb.BlockVersion{View: uint64(q.View), RequesterApplied: q.Applied}
 	if q.Suspect {
 		in, err := cl.FetchSuspect(ctx,
 			&blockpb.FetchSuspectRequest{Vdisk: q.Block.VDisk, Block: q.Block.Block, MinApplied: q.LastIndex, Version: version})

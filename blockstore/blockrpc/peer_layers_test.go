@@ -38,7 +38,8 @@ func TestOneReplyHasAllLayersWithoutTheKnownBlocks(t *testing.T) {
 			if got, err := local.Rebuild(l); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("the layer from %d differs, or %v", q.From, err)
 			}
-			if got, err := p.FetchLayer(t.Context(), "a:1", q); err != nil || !reflect.DeepEqual(got, want) {
+			got, err := p.FetchLayers(t.Context(), "a:1", q, reuse.Digests{})
+			if err != nil || !reflect.DeepEqual(got, []reuse.Layer{{PeerLayer: want}}) {
 				t.Errorf("without digests, the layer from %d differs, or %v", q.From, err)
 			}
 			fetched += len(l.Data)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/blockstore"
+	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
@@ -35,11 +36,11 @@ type fakeNode struct {
 }
 
 var (
-	_ layerSource = (*fakeNode)(nil)
-	_ managedNode = (*fakeNode)(nil)
+	_ PeerSource = (*fakeNode)(nil)
+	_ AdminNode  = (*fakeNode)(nil)
 )
 
-func (f *fakeNode) ServeChunks(_ context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
+func (f *fakeNode) ServeStacks(_ context.Context, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error) {
 	var out []blockstore.ChunkInfo
 	for _, c := range f.chunks {
 		if (after == nil || c.VDisk > after.VDisk || (c.VDisk == after.VDisk && c.Chunk > after.Chunk)) && len(out) < max {
@@ -61,14 +62,16 @@ func (f *fakeNode) ServeChunk(_ context.Context, id blockstore.ChunkID, minAppli
 	return blockstore.ChunkData{}, f.applied, nil
 }
 
-// ServeWithLost has lost block 2 of each chunk.
-func (f *fakeNode) ServeWithLost(ctx context.Context, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	c, applied, err := f.ServeChunk(ctx, id, minApplied)
-	c.Lost = []byte{4}
-	return c, applied, err
+// ServeLayer presents each chunk as a single layer, of which block 2 is lost.
+func (f *fakeNode) ServeLayer(ctx context.Context, q raftstore.LayerRequest) (l raftstore.PeerLayer, err error) {
+	l.ChunkData, l.Applied, err = f.ServeChunk(ctx, q.Chunk, q.MinApplied)
+	if q.WithLost {
+		l.Lost = []byte{4}
+	}
+	return l, err
 }
 
-func (f *fakeNode) ServeBlock(_ context.Context, a wal.Addr, _ uint64) (raftstore.PeerBlock, error) {
+func (f *fakeNode) block(a wal.Addr) (raftstore.PeerBlock, error) {
 	switch a.Block {
 	case 0:
 		return raftstore.PeerBlock{Applied: f.applied}, nil
@@ -78,8 +81,8 @@ func (f *fakeNode) ServeBlock(_ context.Context, a wal.Addr, _ uint64) (raftstor
 	return raftstore.PeerBlock{Data: bytes.Repeat([]byte{7}, wal.BlockSize), Present: true, Applied: f.applied}, nil
 }
 
-// ServeSuspect has block 1, which ServeBlock calls damaged, as a suspect; block 3 is damaged otherwise.
-func (f *fakeNode) ServeSuspect(ctx context.Context, a wal.Addr, min uint64) (raftstore.PeerBlock, error) {
+// suspectBlock has block 1, which is otherwise damaged, as a suspect; block 3 is damaged in another way.
+func (f *fakeNode) suspectBlock(a wal.Addr) (raftstore.PeerBlock, error) {
 	switch a.Block {
 	case 1:
 		return raftstore.PeerBlock{Data: bytes.Repeat([]byte{8}, wal.BlockSize), Present: true, Applied: f.applied}, nil
@@ -90,22 +93,15 @@ func (f *fakeNode) ServeSuspect(ctx context.Context, a wal.Addr, min uint64) (ra
 	case 4:
 		return raftstore.PeerBlock{Data: []byte{8}, Present: true, Applied: f.applied}, nil
 	}
-	return f.ServeBlock(ctx, a, min)
-}
-
-func (f *fakeNode) ServeStacks(ctx context.Context, after *blockstore.ChunkID,
-	limit int) ([]blockstore.ChunkInfo, uint64, error) {
-	return f.ServeChunks(ctx, after, limit)
-}
-
-func (f *fakeNode) ServeLayer(ctx context.Context, q raftstore.LayerRequest) (raftstore.PeerLayer, error) {
-	return liveSource{f}.ServeLayer(ctx, q)
+	return f.block(a)
 }
 
 // ServeVersion gives the same block in every view.
-func (f *fakeNode) ServeVersion(ctx context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error) {
-	q.View = blockstore.Live
-	return liveSource{f}.ServeVersion(ctx, q)
+func (f *fakeNode) ServeVersion(_ context.Context, q raftstore.VersionRequest) (raftstore.PeerBlock, error) {
+	if q.Suspect {
+		return f.suspectBlock(q.Block)
+	}
+	return f.block(q.Block)
 }
 
 func (*fakeNode) LearnAddress(context.Context, blockstore.NodeID, string) error { return nil }
@@ -173,7 +169,7 @@ func withPeer(t *testing.T, peer func(n *fakeNode) PeerSource, f func(t *testing
 		}
 		ln := bufconn.Listen(1 << 16)
 		srv := grpc.NewServer(cluster.ServerOptions(nil)...)
-		bs, err := NewServer(ServerOptions{Node: "a", Replica: n, Peer: peer(n), Admin: n})
+		bs, err := NewServer(ServerOptions{Node: "a", Replica: n, Peer: peer(n), Hashes: peer(n), Admin: n})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +191,7 @@ func TestPeers(t *testing.T) {
 		var all []blockstore.ChunkInfo
 		var after *blockstore.ChunkID
 		for {
-			page, applied, err := p.FetchChunks(ctx, "a:1", after, 64)
+			page, applied, err := p.FetchStacks(ctx, "a:1", after, 64)
 			if err != nil || applied != 50 || len(page) > 64 {
 				t.Fatal(len(page), applied, err)
 			}
@@ -214,8 +210,9 @@ func TestPeers(t *testing.T) {
 				t.Fatalf("chunk %v came as %v: %v", info, c.ChunkInfo, err)
 			}
 			c.Lost = []byte{4}
-			if with, _, err := p.FetchWithLost(ctx, "a:1", info.ChunkID, 50); err != nil || !reflect.DeepEqual(c, with) {
-				t.Fatalf("chunk %v came with lost blocks %v: %v", info, with.Lost, err)
+			q := raftstore.LayerRequest{Chunk: info.ChunkID, MinApplied: 50, WithLost: true}
+			if with, err := p.FetchLayers(ctx, "a:1", q, reuse.Digests{}); err != nil || !reflect.DeepEqual(c, with[0].ChunkData) {
+				t.Fatalf("chunk %v came without its lost block: %v", info, err)
 			}
 		}
 		if _, _, err := p.FetchChunk(ctx, "a:1", all[0].ChunkID, 51); !errors.Is(err, errors.KindNotReached) {
@@ -223,35 +220,6 @@ func TestPeers(t *testing.T) {
 		}
 		if c, _, err := p.FetchChunk(ctx, "a:1", blockstore.ChunkID{VDisk: 99}, 0); err != nil || len(c.Data) != 0 || c.VDisk != 99 {
 			t.Fatal(c, err)
-		}
-		if b, err := p.FetchBlock(ctx, "a:1", wal.Addr{Block: 2}, 50); err != nil || !b.Present || len(b.Data) != wal.BlockSize || b.Applied != 50 {
-			t.Fatal(b, err)
-		}
-		if b, err := p.FetchBlock(ctx, "a:1", wal.Addr{Block: 0}, 50); err != nil || b.Present || b.Data != nil {
-			t.Fatal(b, err)
-		}
-		if _, err := p.FetchBlock(ctx, "a:1", wal.Addr{Block: 0}, 51); !errors.Is(err, errors.KindNotReached) {
-			t.Fatal(err)
-		}
-		if _, err := p.FetchBlock(ctx, "a:1", wal.Addr{Block: 1}, 0); !errors.Is(err, errors.KindCorrupt) {
-			t.Fatal(err)
-		}
-		if b, err := p.FetchSuspect(ctx, "a:1", wal.Addr{Block: 1}, 50); err != nil || !b.Present || b.Data[0] != 8 || len(b.Data) != wal.BlockSize || b.Applied != 50 {
-			t.Fatal(b, err)
-		}
-		if b, err := p.FetchSuspect(ctx, "a:1", wal.Addr{Block: 0}, 50); err != nil || b.Present || b.Data != nil {
-			t.Fatal(b, err)
-		}
-		if _, err := p.FetchSuspect(ctx, "a:1", wal.Addr{Block: 1}, 51); !errors.Is(err, errors.KindNotReached) {
-			t.Fatal(err)
-		}
-		if b, err := p.FetchSuspect(ctx, "a:1", wal.Addr{Block: 5}, 99); err != nil || !b.Unproven || !b.Present || b.Data[0] != 9 {
-			t.Fatal(b, err)
-		}
-		for _, block := range []uint64{3, 4} {
-			if _, err := p.FetchSuspect(ctx, "a:1", wal.Addr{Block: block}, 0); !errors.Is(err, errors.KindCorrupt) {
-				t.Fatal(block, err)
-			}
 		}
 		if a, err := p.AppliedIndex(ctx, "a:1"); err != nil || a != 50 {
 			t.Fatal(a, err)
@@ -261,6 +229,47 @@ func TestPeers(t *testing.T) {
 		}
 		if _, err := p.AppliedIndex(ctx, "nonsense"); !errors.Is(err, errors.KindInvalid) {
 			t.Fatal(err)
+		}
+	})
+}
+
+func TestPeersFetchBlocks(t *testing.T) {
+	withNode(t, func(t *testing.T, _ *fakeNode, cl *cluster.Cluster) {
+		p, ctx := NewPeers(cl, func() string { return "" }), t.Context()
+		fetchBlock := func(block, minApplied uint64) (raftstore.PeerBlock, error) {
+			return p.FetchVersion(ctx, "a:1", raftstore.VersionRequest{Block: wal.Addr{Block: block}, LastIndex: minApplied})
+		}
+		fetchSuspect := func(block, minApplied uint64) (raftstore.PeerBlock, error) {
+			return p.FetchVersion(ctx, "a:1", raftstore.VersionRequest{Block: wal.Addr{Block: block}, LastIndex: minApplied, Suspect: true})
+		}
+		if b, err := fetchBlock(2, 50); err != nil || !b.Present || len(b.Data) != wal.BlockSize || b.Applied != 50 {
+			t.Fatal(b, err)
+		}
+		if b, err := fetchBlock(0, 50); err != nil || b.Present || b.Data != nil {
+			t.Fatal(b, err)
+		}
+		if _, err := fetchBlock(0, 51); !errors.Is(err, errors.KindNotReached) {
+			t.Fatal(err)
+		}
+		if _, err := fetchBlock(1, 0); !errors.Is(err, errors.KindCorrupt) {
+			t.Fatal(err)
+		}
+		if b, err := fetchSuspect(1, 50); err != nil || !b.Present || b.Data[0] != 8 || len(b.Data) != wal.BlockSize || b.Applied != 50 {
+			t.Fatal(b, err)
+		}
+		if b, err := fetchSuspect(0, 50); err != nil || b.Present || b.Data != nil {
+			t.Fatal(b, err)
+		}
+		if _, err := fetchSuspect(1, 51); !errors.Is(err, errors.KindNotReached) {
+			t.Fatal(err)
+		}
+		if b, err := fetchSuspect(5, 99); err != nil || !b.Unproven || !b.Present || b.Data[0] != 9 {
+			t.Fatal(b, err)
+		}
+		for _, block := range []uint64{3, 4} {
+			if _, err := fetchSuspect(block, 0); !errors.Is(err, errors.KindCorrupt) {
+				t.Fatal(block, err)
+			}
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"dfs/wal"
 )
 
-// TestReadIntoWithoutReadConnections reads from a node that offers none, like one of an older release.
+// TestReadIntoWithoutReadConnections reads from a node that offers none.
 func TestReadIntoWithoutReadConnections(t *testing.T) {
 	withClient(t, 1, 1, func(t *testing.T, _ *group, c *Client) {
 		spans := []blockstore.ReadSpan{{VDisk: 3, Block: 5, Count: 2}, {VDisk: 4, Block: 99, Count: 1}}

@@ -57,11 +57,20 @@ func readWhole(ctx context.Context, local blockstore.LocalReader, r readconn.Req
 func readPacked(ctx context.Context, local blockstore.LocalReader, r readconn.Request) (*blockpb.ReadResponse, error) {
 	results, release := r.BorrowResults()
 	defer release()
-	index, err := completeReader(local).ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
+	index, err := local.ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
 	if err != nil {
 		return nil, err
 	}
 	return &blockpb.ReadResponse{Index: index, Packed: packed.Results(results)}, nil
+}
+
+// readInto is the readconn.ReadFunc of this node.
+func (b *blockServer) readInto(ctx context.Context, r readconn.Request, results []blockstore.ReadResult) (uint64, error) {
+	local, err := b.readerAt(ctx, uint64(r.View), r.MinIndex, 0)
+	if err != nil {
+		return 0, err
+	}
+	return local.ReadLocalInto(ctx, r.Spans, r.MinIndex, results)
 }
 
 func bytesOf(spans []blockstore.ReadSpan) (n int64) {

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
@@ -40,15 +39,17 @@ type ServerOptions struct {
 	// Peer and Admin may be nil: those services are then not offered.
 	Peer  PeerSource
 	Admin AdminNode
-	Log   *slog.Logger
-	// ReadConns serves the read connections of the dfs command's nodes. Other programs leave it nil.
+	// Hashes is what a comparison reads. Unlike Peer, it should defer no log compaction. If it is nil, none is served.
+	Hashes HashSource
+	Log    *slog.Logger
+	// ReadConns serves the read connections. It may be nil.
 	ReadConns *readconn.Server
 	// Sessions recalls unused reservations for a writer that has run out of space. It may be nil.
 	Sessions interface {
 		Recall(ctx context.Context) error
 	}
-
-	absent away.Reservations // may be nil
+	// Absent frees the reservations of absent sessions. It may be nil.
+	Absent away.Reservations
 }
 
 // Validate refuses what is incomplete with KindInvalid.
@@ -60,23 +61,10 @@ func (o *ServerOptions) Validate() error {
 	return nil
 }
 
-// replica is everything that the service BlockStore needs of a node.
-type replica interface {
-	blockstore.Replica
-	blockstore.SnapshotReplica
-	// Applied returns an index that the node has applied, without waiting.
-	Applied() uint64
-}
-
-var _ replica = (*raftstore.Node)(nil)
-
 // Server is a node's block store services. It starts nothing by itself:
 // its goroutines are those of streams and end with them.
 type Server struct {
 	opts    ServerOptions
-	replica replica
-	peer    layerSource // may be nil
-	admin   managedNode // may be nil
 	streams sync.WaitGroup
 	answers *answers.Memory
 	lane    *bulkLane
@@ -87,8 +75,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{opts: o, answers: answers.NewMemory(), lane: new(bulkLane),
-		replica: completeReplica(o.Replica, o.Node), peer: completePeer(o.Peer), admin: completeAdmin(o.Admin)}
+	s := &Server{opts: o, answers: answers.NewMemory(), lane: new(bulkLane)}
 	if o.ReadConns != nil {
 		blocks := &blockServer{s: s}
 		o.ReadConns.Handle(blocks.readInto, blocks.serveShortcut, s.answers)
@@ -102,11 +89,11 @@ func (s *Server) Register(r grpc.ServiceRegistrar) {
 	blocks := &blockServer{s: s}
 	r.RegisterService(blockStoreDesc(), blocks)
 	blockpb.RegisterChunkMapServer(r, chunkMapServer{blocks: blocks})
-	if s.peer != nil {
-		blockpb.RegisterPeerServer(r, &peerServer{src: s.peer})
+	if s.opts.Peer != nil {
+		blockpb.RegisterPeerServer(r, &peerServer{src: s.opts.Peer})
 	}
-	if s.admin != nil {
-		blockpb.RegisterAdminServer(r, &adminServer{s: s, node: s.admin})
+	if s.opts.Admin != nil {
+		blockpb.RegisterAdminServer(r, &adminServer{s: s, node: s.opts.Admin})
 	}
 }
 
@@ -121,7 +108,7 @@ func (s *Server) withLeader(err error) error {
 	if _, named := rpcerr.LeaderOf(err); named {
 		return err
 	}
-	l := s.replica.Leadership()
+	l := s.opts.Replica.Leadership()
 	if l.Leader == s.opts.Node {
 		return err
 	}
@@ -130,7 +117,7 @@ func (s *Server) withLeader(err error) error {
 
 // mustLead refuses at once where this node knows that it does not lead.
 func (s *Server) mustLead() error {
-	l := s.replica.Leadership()
+	l := s.opts.Replica.Leadership()
 	if l.Self {
 		return nil
 	}
@@ -150,17 +137,17 @@ var _ blockpb.BlockStoreServer = (*blockServer)(nil)
 // KindNotReached if this node does not get there; KindNotLeader instead, naming the leader, if
 // the caller took it for the leader (who alone is asked to wait).
 func (b *blockServer) waitApplied(ctx context.Context, minIndex uint64, waitMillis uint32) error {
-	if b.s.replica.Applied() >= minIndex {
+	if b.s.opts.Replica.Applied() >= minIndex {
 		return nil
 	}
-	leads := waitMillis == 0 || b.s.replica.Leadership().Self
+	leads := waitMillis == 0 || b.s.opts.Replica.Leadership().Self
 	if !leads {
 		waitMillis = 0
 	}
 	wait := max(followerWait, min(time.Duration(waitMillis)*time.Millisecond, readWaitMax))
 	wctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	err := b.s.replica.WaitApplied(wctx, minIndex)
+	err := b.s.opts.Replica.WaitApplied(wctx, minIndex)
 	if err == nil {
 		return nil
 	}
@@ -265,7 +252,7 @@ func (b *blockServer) Command(ctx context.Context, in *blockpb.CommandRequest) (
 		b.settleBefore(ctx, in.Count)
 		b.freeAbsentBefore(ctx, ses, in.Count)
 	}
-	res, err := b.s.replica.Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
+	res, err := b.s.opts.Replica.Propose(ctx, blockstore.Command{Kind: kind, Writer: ses.Writer, Token: ses.Token, Op: in.Op, Count: in.Count})
 	err = cmp.Or(err, res.Err)
 	if err != nil {
 		return nil, b.s.withLeader(err)
@@ -292,7 +279,7 @@ func (b *blockServer) Space(ctx context.Context, in *blockpb.SpaceRequest) (out 
 		b.settle(ctx)
 		b.freeAbsentAfterRecall(ctx)
 	}
-	b.s.replica.View(func(st *blockstore.State, _ uint64) {
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) {
 		sp := st.Space()
 		out = &blockpb.SpaceResponse{CapacityBlocks: sp.CapacityBlocks, UsedBlocks: sp.UsedBlocks, ReservedBlocks: sp.ReservedBlocks,
 			Headroom: headroomMessage(st)}
@@ -306,7 +293,7 @@ func (b *blockServer) Retired(context.Context, *blockpb.RetiredRequest) (*blockp
 		return nil, err
 	}
 	out := &blockpb.RetiredResponse{}
-	b.s.replica.View(func(st *blockstore.State, _ uint64) {
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) {
 		for _, w := range st.Retired() {
 			out.Writers = append(out.Writers, uint64(w))
 		}

@@ -14,9 +14,9 @@ func (b *blockServer) readerAt(ctx context.Context, view, minIndex uint64, waitM
 		return nil, err
 	}
 	if blockstore.View(view) == blockstore.Live {
-		return b.s.replica, nil
+		return b.s.opts.Replica, nil
 	}
-	return b.s.replica.LocalAt(blockstore.View(view)), nil
+	return b.s.opts.Replica.LocalAt(blockstore.View(view)), nil
 }
 
 // proveLeadership returns once this node's state includes every command that was acknowledged before the call.
@@ -24,13 +24,13 @@ func (b *blockServer) proveLeadership(ctx context.Context) error {
 	if err := b.s.mustLead(); err != nil {
 		return err
 	}
-	return b.s.withLeader(b.s.replica.ProveLeadership(ctx))
+	return b.s.withLeader(b.s.opts.Replica.ProveLeadership(ctx))
 }
 
 // checkKnowsPool refuses a caller that would take pooled blocks for holes, or cannot read shards. An older dfs backup
 // lists the snapshots before it changes anything. It would retry an error of most other kinds.
 func (b *blockServer) checkKnowsPool(knows, knowsParity bool) (err error) {
-	b.s.replica.View(func(st *blockstore.State, _ uint64) {
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) {
 		if !knows && st.Pool().Copies > 0 {
 			err = errors.New(errors.KindInvalid, "this dfs is too old for the cluster's pool, and would miss "+
 				"the contents of large files; upgrade dfs on this machine, and run the command again")
@@ -51,7 +51,7 @@ func (b *blockServer) Snapshots(ctx context.Context, in *blockpb.SnapshotsReques
 		return nil, err
 	}
 	out := &blockpb.SnapshotsResponse{}
-	b.s.replica.View(func(st *blockstore.State, _ uint64) {
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) {
 		for _, s := range st.Snapshots() {
 			out.Snapshots = append(out.Snapshots, &blockpb.StoredSnapshot{View: uint64(s.View), Name: s.Name,
 				UnixNanos: s.Time.UnixNano(), UsedBlocks: s.UsedBlocks, NextInode: s.NextInode, NextWriter: uint64(s.NextWriter)})
@@ -78,7 +78,7 @@ func (b *blockServer) Changes(ctx context.Context, in *blockpb.ChangesRequest) (
 	if err := b.checkKnowsPool(in.KnowsPool, in.KnowsParity); err != nil {
 		return nil, err
 	}
-	page, next, err := b.s.replica.ChangesLocal(ctx, from, to, chunkAt(in.After))
+	page, next, err := b.s.opts.Replica.ChangesLocal(ctx, from, to, chunkAt(in.After))
 	if err != nil {
 		return nil, err
 	}

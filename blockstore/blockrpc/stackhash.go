@@ -15,7 +15,7 @@ import (
 // the last read. For a chunk of one layer the hash is ChunkHash.
 //
 // The deletion of a snapshot merges layers and so changes the hash. It therefore counts as a change of every chunk.
-func hashStack(ctx context.Context, src hashSource, id blockstore.ChunkID, minApplied uint64) (*blockpb.ChunkHash, uint64, error) {
+func hashStack(ctx context.Context, src HashSource, id blockstore.ChunkID, minApplied uint64) (*blockpb.ChunkHash, uint64, error) {
 	var hash []byte
 	var lastDeletion uint64
 	for from := blockstore.View(0); ; {

@@ -47,8 +47,8 @@ func TestAdminStreamsFail(t *testing.T) {
 			t.Errorf("a scrub whose Send gives %v: %v; stopped: %v", send, err, n.stopped)
 		}
 	}
-	for peer, kind := range map[layerSource]errors.Kind{nil: errors.KindNotSupported, oddPeer{}: errors.KindIO, n: errors.KindIO} {
-		a.s.peer = peer
+	for peer, kind := range map[PeerSource]errors.Kind{nil: errors.KindNotSupported, oddPeer{}: errors.KindIO, n: errors.KindIO} {
+		a.s.opts.Hashes = peer
 		if err := a.ChunkHashes(&blockpb.ChunkHashesRequest{Hold: true}, sendStream[blockpb.ChunkHashesResponse]{}); !errors.Is(err, kind) || n.Held() {
 			t.Errorf("hashes of %T: %v; held: %v", peer, err, n.Held())
 		}

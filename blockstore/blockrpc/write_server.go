@@ -59,7 +59,7 @@ func (b *blockServer) admitWriter(writer uint64, token []byte) (blockstore.Sessi
 // acknowledgement returns the message for records that have been applied.
 func (b *blockServer) acknowledgement(acks []*blockpb.Ack) *blockpb.WriteResponse {
 	out := &blockpb.WriteResponse{Acks: acks, Instance: b.s.opts.ReadConns.Instance()}
-	b.s.replica.View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
+	b.s.opts.Replica.View(func(st *blockstore.State, _ uint64) { out.Headroom = headroomMessage(st) })
 	return out
 }
 
@@ -109,7 +109,7 @@ func (p *proposer) run(ctx context.Context, in *blockpb.RoomyWriteRequest) error
 		if err != nil {
 			return err
 		}
-		p.b.s.replica.ProposeAsync(ctx, cmd, func(res blockstore.Result, err error) {
+		p.b.s.opts.Replica.ProposeAsync(ctx, cmd, func(res blockstore.Result, err error) {
 			p.b.s.lane.leave(ticket, err == nil)
 			if err == nil {
 				err = res.Err

@@ -96,7 +96,7 @@ func (b *blockServer) commitLone(ctx context.Context, in *blockpb.RoomyWriteRequ
 	if err != nil {
 		return 0, err
 	}
-	res, err := b.s.replica.Propose(ctx, cmd)
+	res, err := b.s.opts.Replica.Propose(ctx, cmd)
 	b.s.lane.leave(ticket, err == nil)
 	if err != nil {
 		return 0, err

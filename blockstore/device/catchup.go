@@ -4,7 +4,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/chunkmap"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/blockstore/internal/reuse"
 	"dfs/internal/base/errors"
 )
 
@@ -157,14 +156,13 @@ func (d *Device) ReadLayer(id blockstore.ChunkID, from blockstore.View) (blockst
 	return d.chunks.ReadLayer(id, from)
 }
 
-// For dfs's own packages: CollectLayer adds the blocks of a chunk's n-th stored layer to a set, and reports whether
-// there is a further layer. Like Peek, it verifies nothing and also works on an incomplete device.
-func (d *Device) CollectLayer(id blockstore.ChunkID, n int, to *reuse.Blocks) (more bool, err error) {
+// CollectLayer is blockstore.StackDevice's. Like Peek, it verifies nothing and also works on an incomplete device.
+func (d *Device) CollectLayer(id blockstore.ChunkID, n int, add func(block []byte)) (more bool, err error) {
 	if err := d.enter(); err != nil {
 		return false, err
 	}
 	defer d.leave()
-	return d.chunks.PeekLayer(id, n, to.Add)
+	return d.chunks.PeekLayer(id, n, add)
 }
 
 // PutLayer is blockstore.StackDevice's. Its errors are those of PutChunk.

@@ -50,16 +50,14 @@ type Options struct {
 	NoDirect bool
 	// Volume replaces the data and checksum files of the directory (tests). The map is then not synced.
 	Volume Volume
-	// The disk's owner, if there is one, makes room when a write finds the disk full.
-	diskOption //nolint:unused // package diskspace uses it through an interface
+	// Disk, if not nil, makes room when a write finds the disk full.
+	Disk *diskspace.Owner
 
 	volume    window.Volume // tests: in place of the directory's data and checksum files
 	noSync    bool          // tests: the map's file is not synced
 	behindMin int           // tests: window.Options.BehindMin
 	lateMax   int           // tests: window.Options.LateMax
 }
-
-type diskOption = diskspace.Option //nolint:unused // embedded in Options
 
 // Validate fills in defaults and refuses what cannot be.
 func (o *Options) Validate() error {
@@ -94,12 +92,7 @@ type Device struct {
 	commitMu sync.Mutex // held while a commit is made
 }
 
-var (
-	_ blockstore.Device         = (*Device)(nil)
-	_ blockstore.SnapshotDevice = (*Device)(nil)
-	_ blockstore.StackDevice    = (*Device)(nil)
-	_ blockstore.ViewDevice     = (*Device)(nil)
-)
+var _ blockstore.Device = (*Device)(nil)
 
 // Open opens the device in dir, creating it if opt.Create is set and dir holds
 // none. The content is that of the last finished checkpoint, or ahead of it: redo the log
@@ -135,7 +128,7 @@ func Open(dir string, opt Options) (*Device, error) {
 		if err := diskspace.DisableCopyOnWrite(dir); err != nil {
 			opt.Logger.Warn("cannot turn off copy-on-write, so overwrites may fill the disk; run dfs doctor", "err", err)
 		}
-		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect, Disk: diskspace.OwnerOf(&opt)}
+		files.Volume = &window.HostVolume{Dir: dir, Direct: !opt.NoDirect, Disk: opt.Disk}
 	}
 	d.chunks, d.windows = chunkmap.New(&d.status, opt.CacheChunks, files)
 	if err := d.open(&opt); err != nil {
@@ -160,7 +153,7 @@ func (d *Device) open(opt *Options) error {
 	d.chunks.Table = store
 	if opt.Volume != nil {
 		d.chunks.Table = givenMap{store, opt.Volume}
-	} else if disk := diskspace.OwnerOf(opt); disk != nil {
+	} else if disk := opt.Disk; disk != nil {
 		d.chunks.Table = retryingMap{store, disk}
 		d.commitOnHost = disk.Retry
 	}

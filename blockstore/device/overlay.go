@@ -17,7 +17,7 @@ import (
 	"dfs/internal/base/hostfile/overlay"
 )
 
-// For dfs's own packages: OpenOverlay opens a stopped node's device without writing to it. Recovery and Apply change only
+// OpenOverlay opens a stopped node's device without writing to it. Recovery and Apply change only
 // the overlay, and the caller must make no checkpoint. It uses Logger and CacheChunks. KindBusy: the node runs.
 //
 // Unlike Open, it accepts a lost header, and block files that are cut off or missing, whose blocks are then bad. It also

@@ -15,7 +15,7 @@ type Peeked struct {
 	NodeID, ClusterID string // by its header; "" if that is lost
 }
 
-// For dfs's own packages: Peek opens the device in dir without writing. Unlike Open, it accepts a lost header.
+// Peek opens the device in dir without writing. Unlike Open, it accepts a lost header.
 func (o Options) Peek(dir string) (Peeked, error) {
 	d, damagedEntries, err := o.openReadOnly(dir, exactVolume{overlayVolume{&overlay.Dir{Path: dir}}})
 	if err != nil {

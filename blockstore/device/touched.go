@@ -2,7 +2,7 @@ package device
 
 import "dfs/internal/vocab/touched"
 
-// For dfs's own packages: Touched is touched.Tracker.Since for the chunks of this device.
+// Touched is touched.Tracker.Since for the chunks of this device.
 func (d *Device) Touched(since touched.Moment) (touched.Set, touched.Moment) {
 	return d.chunks.Touched.Since(since)
 }

@@ -22,10 +22,6 @@ type (
 	LogOptions = raftlog.Options
 	// GuardOptions configures a guarded store.
 	GuardOptions = raftlog.GuardOptions
-	// GuardedLogStore is a raft.LogStore whose first error or missed deadline is fatal.
-	GuardedLogStore = raftlog.GuardedLogStore
-	// GuardedStable is a raft.StableStore whose first error or missed deadline is fatal.
-	GuardedStable = raftlog.GuardedStable
 	// Power lets tests cut the power of a node's small files.
 	Power = raftlog.Power
 )
@@ -35,12 +31,7 @@ func OpenLog(kind LogKind, dir string, o LogOptions) (*LogStore, error) {
 	return raftlog.Open(kind, dir, o)
 }
 
-// NewGuardedLogStore wraps s.
-func NewGuardedLogStore(s raft.LogStore, o GuardOptions) *GuardedLogStore {
+// NewGuardedLogStore makes the first error or missed deadline of s fatal.
+func NewGuardedLogStore(s raft.LogStore, o GuardOptions) raft.LogStore {
 	return raftlog.NewGuardedLogStore(s, o)
-}
-
-// NewGuardedStable wraps s.
-func NewGuardedStable(s raft.StableStore, o GuardOptions) *GuardedStable {
-	return raftlog.NewGuardedStable(s, o)
 }

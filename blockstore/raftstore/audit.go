@@ -5,13 +5,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/blockstore/raftstore/internal/standby"
+	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/internal/vocab/standbyfeed"
 )
 
-// For dfs's own packages: ForNode returns this replica's part in a comparison, and its side of the standbys.
-func (n *Node) ForNode() standby.Parts {
-	return standby.Parts{Auditor: n.replica.Auditor(auditHost{n.checkpointer}), Standbys: &n.feeder}
-}
+// Auditor returns this replica's part in a comparison.
+func (n *Node) Auditor() *replsync.Auditor { return n.replica.Auditor(auditHost{n.checkpointer}) }
+
+// Standbys returns this replica's side of its standbys.
+func (n *Node) Standbys() standbyfeed.Source { return &n.feeder }
 
 // auditHost implements replsync.Host.
 type auditHost struct{ *checkpointer }

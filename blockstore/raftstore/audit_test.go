@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/badmemory"
 	"dfs/internal/testing/expect"
@@ -17,7 +16,7 @@ import (
 
 // bitFlipper damages the next record before the device computes its checksum.
 type bitFlipper struct {
-	replsync.Device
+	blockstore.Device
 	armed atomic.Bool
 }
 
@@ -37,7 +36,7 @@ const outvotedVDisk = 7
 // withOutvoted returns a cluster in which one follower has a wrong block with a valid checksum.
 func withOutvoted(t *testing.T) (c *cluster, w *writer, bad *testNode) {
 	c = newCluster(t, "a", "b", "c")
-	c.wrap = func(_ string, d replsync.Device) replsync.Device { return &bitFlipper{Device: d} }
+	c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return &bitFlipper{Device: d} }
 	c.startAll()
 	features := blockstore.FeatureCatalog | blockstore.FeatureSnapshots | blockstore.FeaturePool
 	w, bad = c.writer('w'), c.follower()
@@ -59,12 +58,12 @@ func outvotedBlock(t *testing.T, n *testNode, view blockstore.View) []byte {
 
 // repairFrom takes the state of source now, and returns the function that repairs n with it.
 func repairFrom(t *testing.T, n, source *testNode) func() error {
-	releaseLog := n.ForNode().Auditor.KeepLog()
-	index, state, err := source.ForNode().Auditor.State(t.Context())
+	releaseLog := n.Auditor().KeepLog()
+	index, state, err := source.Auditor().State(t.Context())
 	expect.NoError(t, err)
 	return func() error {
 		defer releaseLog()
-		return n.ForNode().Auditor.Repair(t.Context(), index, state, []blockstore.ChunkID{{VDisk: outvotedVDisk}}, []string{addrOf(source.id)})
+		return n.Auditor().Repair(t.Context(), index, state, []blockstore.ChunkID{{VDisk: outvotedVDisk}}, []string{addrOf(source.id)})
 	}
 }
 
@@ -144,7 +143,7 @@ func TestAuditRefusesALeaderAndADamagedState(t *testing.T) {
 		c.leader().check(t, w.last, outvotedVDisk, 0, 4, 'x')
 		state := c.leader().encodedState()
 		state[len(state)-1] ^= 1
-		expect.Error(t, bad.ForNode().Auditor.Repair(t.Context(), w.last, state, nil, nil), errors.KindCorrupt, "checksum")
+		expect.Error(t, bad.Auditor().Repair(t.Context(), w.last, state, nil, nil), errors.KindCorrupt, "checksum")
 	})
 }
 
@@ -152,11 +151,11 @@ func TestAuditHashesStatesOfDifferentIndexes(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c, w, follower := withOutvoted(t)
 		copyState := func(n *testNode) func() string {
-			index, state, err := n.ForNode().Auditor.State(t.Context())
+			index, state, err := n.Auditor().State(t.Context())
 			expect.NoError(t, err)
 			w.write(8, w.seq, 1, 'y', 1)
 			return func() string {
-				return string(expect.Value(n.ForNode().Auditor.HashState(t.Context(), state, index, w.last)))
+				return string(expect.Value(n.Auditor().HashState(t.Context(), state, index, w.last)))
 			}
 		}
 		early, late := copyState(follower), copyState(c.leader())
@@ -165,7 +164,7 @@ func TestAuditHashesStatesOfDifferentIndexes(t *testing.T) {
 		if early() != late() || damaged() == late() {
 			t.Errorf("sound states have the hashes %x and %x, and a damaged one %x", early(), late(), damaged())
 		}
-		expect.Value(follower.ForNode().Auditor.ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: outvotedVDisk}}))
+		expect.Value(follower.Auditor().ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: outvotedVDisk}}))
 		if follower.Status().LogKept {
 			t.Error("a comparison makes the log grow")
 		}

@@ -18,7 +18,7 @@ func TestLogFollowsASmallDisk(t *testing.T) {
 		c.limit.CheckpointBytes, c.limit.TrailingBytes = 0, 0
 		for id, d := range c.disks {
 			owner := diskspace.NewSimulatedOwner(simdisk.Log{Disk: d}.FreeBytes)
-			c.startWith(id, func(o *Options) { diskspace.SetOwner(o, owner) })
+			c.startWith(id, func(o *Options) { o.Disk = owner })
 		}
 		w := c.writer('x')
 		w.write(7, 0, 8, 'A', 8)

@@ -18,7 +18,7 @@ import (
 
 // tapDevice lets a test break and watch a device.
 type tapDevice struct {
-	replsync.Device
+	blockstore.Device
 	mu      sync.Mutex
 	bad     map[wal.Addr]bool // value: suspect
 	turned  map[wal.Addr]bool // and its content is another
@@ -166,7 +166,7 @@ func (d *tapDevice) turn(a wal.Addr) {
 func (c *cluster) tapped(prepare ...func(*tapDevice)) map[string]*tapDevice {
 	taps := map[string]*tapDevice{}
 	var mu sync.Mutex
-	c.wrap = func(id string, d replsync.Device) replsync.Device {
+	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 		mu.Lock()
 		defer mu.Unlock()
 		taps[id] = &tapDevice{Device: d}
@@ -657,7 +657,7 @@ func testLeaderHasAppliedEverythingBeforeItSaysSo(t *testing.T) {
 	c.stop("a")
 	block := make(chan struct{})
 	wrap := c.wrap
-	c.wrap = func(id string, d replsync.Device) replsync.Device {
+	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 		d = wrap(id, d)
 		taps[id].block = block
 		return d

@@ -30,7 +30,7 @@ func TestWaitingEntriesDoNotRepeatAFailingCheckpoint(t *testing.T) {
 		var free atomic.Int64
 		free.Store(1 << 40)
 		n := c.startWith("a", func(o *Options) {
-			diskspace.SetOwner(o, diskspace.NewSimulatedOwner(func() (int64, error) { return free.Load(), nil }))
+			o.Disk = diskspace.NewSimulatedOwner(func() (int64, error) { return free.Load(), nil })
 			o.Logger = slog.New(slog.NewTextHandler(&failures, nil))
 		})
 		w := c.writer('x')

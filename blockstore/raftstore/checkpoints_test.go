@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/tier"
 	"dfs/wal"
@@ -98,7 +98,7 @@ func TestDamagedManifest(t *testing.T) {
 
 // busyOnce has no time for its first checkpoint.
 type busyOnce struct {
-	replsync.Device
+	blockstore.Device
 	asked atomic.Bool
 }
 
@@ -113,7 +113,7 @@ func (d *busyOnce) Checkpoint(meta []byte) (uint64, func() error, error) {
 func TestBusyDevice(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c := newCluster(t, "a")
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return &busyOnce{Device: d} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return &busyOnce{Device: d} }
 		a := c.start("a")
 		c.writer('x').write(7, 0, 4, 'A', 4)
 		if err := a.Checkpoint(c.ctx(5 * time.Second)); err == nil {

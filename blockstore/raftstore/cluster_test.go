@@ -17,7 +17,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/internal/reuse"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
@@ -161,12 +160,11 @@ type cluster struct {
 	kind  LogKind
 	limit Limits
 	boot  map[blockstore.NodeID]string
-	wrap  func(id string, d replsync.Device) replsync.Device
+	wrap  func(id string, d blockstore.Device) blockstore.Device
 	disks map[string]*simdisk.Disk // in place of the host's, where there is one
 	mute  atomic.Bool              // no node is given any blocks that it fetches
 	moved map[string]string        // where nodes are that have another address than their first
 
-	adapted        bool   // nodes may use the adapters of compat.go
 	capacityBlocks uint64 // 0: the capacity follows the host's free space
 
 	mu    sync.Mutex
@@ -177,7 +175,7 @@ type cluster struct {
 type testNode struct {
 	*Node
 	id    string
-	dev   replsync.Device
+	dev   blockstore.Device
 	mux   *mux.Mux
 	fatal chan error
 }
@@ -256,7 +254,7 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	var dev replsync.Device
+	var dev blockstore.Device
 	do := device.Options{NodeID: id, ClusterID: inc, Create: true, Logger: log, NoDirect: true}
 	seg := seglog.Options{SegmentBytes: 1 << 20}
 	disk := c.disks[id]
@@ -287,10 +285,6 @@ func (c *cluster) open(id string, change func(o *Options)) (*testNode, error) {
 		m.Close()
 		dev.Close()
 		return nil, err
-	}
-	_, adapted := tn.fetcher.(partialFetcher)
-	if _, partial := tn.device.(partialDevice); (adapted || partial) && !c.adapted {
-		c.t.Errorf("%T or %T is incomplete, so the test does not take a node's path", o.Peers, o.Device)
 	}
 	return tn, nil
 }
@@ -443,15 +437,11 @@ func (c *cluster) caughtUp(index uint64) {
 
 // memFetcher calls the other node's Serve methods.
 type memFetcher struct {
-	PeerFetcher // nil: a node calls neither FetchChunks nor FetchBlock
-	c           *cluster
-	from        string
+	c    *cluster
+	from string
 }
 
-var (
-	_ replsync.Fetcher = (*memFetcher)(nil)
-	_ replsync.Device  = (*device.Device)(nil)
-)
+var _ PeerFetcher = (*memFetcher)(nil)
 
 func (f *memFetcher) to(addr, method string) (*Node, error) {
 	f.c.net.mu.Lock()
@@ -475,7 +465,7 @@ func (f *memFetcher) FetchStacks(ctx context.Context, addr string, after *blocks
 	return n.ServeStacks(ctx, after, limit)
 }
 
-func (f *memFetcher) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
+func (f *memFetcher) fetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
 	n, err := f.to(addr, "chunk")
 	if err != nil {
 		return PeerLayer{}, err
@@ -484,14 +474,15 @@ func (f *memFetcher) FetchLayer(ctx context.Context, addr string, q LayerRequest
 }
 
 func (f *memFetcher) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
-	return serveLayers(ctx, f, addr, q, have)
+	return serveLayers(ctx, f.fetchLayer, addr, q, have)
 }
 
-// serveLayers makes FetchLayers of the FetchLayer of f, as the service Peer does.
-func serveLayers(ctx context.Context, f LayerFetcher, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
+// serveLayers makes FetchLayers of a function that fetches one layer, as the service Peer does.
+func serveLayers(ctx context.Context, fetch func(context.Context, string, LayerRequest) (PeerLayer, error), addr string,
+	q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
 	return reuse.Serve(have, q.From, func(from blockstore.View) (PeerLayer, error) {
 		q.From = from
-		return f.FetchLayer(ctx, addr, q)
+		return fetch(ctx, addr, q)
 	})
 }
 

@@ -34,7 +34,7 @@ func (s *sourceAt) FetchStacks(_ context.Context, _ string, after *blockstore.Ch
 	return s.chunks, s.applied, nil
 }
 
-func (s *sourceAt) FetchLayer(ctx context.Context, _ string, q LayerRequest) (l PeerLayer, err error) {
+func (s *sourceAt) fetchLayer(ctx context.Context, _ string, q LayerRequest) (l PeerLayer, err error) {
 	id := q.Chunk
 	l.ChunkID, l.Applied = id, s.applied
 	if s.stuck != nil && id == s.lacks {
@@ -54,7 +54,7 @@ func (s *sourceAt) FetchLayer(ctx context.Context, _ string, q LayerRequest) (l 
 }
 
 func (s *sourceAt) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
-	return serveLayers(ctx, s, addr, q, have)
+	return serveLayers(ctx, s.fetchLayer, addr, q, have)
 }
 
 // opened gives node a, which does not run, and what ends it.

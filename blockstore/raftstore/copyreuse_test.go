@@ -2,18 +2,15 @@ package raftstore
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/internal/reuse"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/simdisk"
 	"dfs/wal"
@@ -205,7 +202,7 @@ func TestRottenBlockOfAnUnchangedChunk(t *testing.T) {
 		c.cutLog(c.w)
 		n := c.start(c.away)
 		c.caughtUp(c.w.last)
-		l, err := n.ForNode().Auditor.ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: agedVDisk}})
+		l, err := n.Auditor().ServeLayer(t.Context(), LayerRequest{Chunk: blockstore.ChunkID{VDisk: agedVDisk}})
 		if err != nil || !bytes.HasPrefix(l.Data, firstContent(0)) || n.Status().Repairs.Repaired != 1 {
 			t.Errorf("repairs: %+v, %v", n.Status().Repairs, err)
 		}
@@ -224,13 +221,13 @@ func TestCopyReplacesARottenBlockOfAnUnchangedLayer(t *testing.T) {
 }
 
 // unreadableLayers fails to read the upper layers for a copy.
-type unreadableLayers struct{ replsync.Device }
+type unreadableLayers struct{ blockstore.Device }
 
-func (d unreadableLayers) CollectLayer(id blockstore.ChunkID, n int, to *reuse.Blocks) (bool, error) {
+func (d unreadableLayers) CollectLayer(id blockstore.ChunkID, n int, add func([]byte)) (bool, error) {
 	if n > 0 {
 		return true, errOdd
 	}
-	return d.Device.CollectLayer(id, n, to)
+	return d.Device.CollectLayer(id, n, add)
 }
 
 func TestCopyFetchesWhatItCannotRead(t *testing.T) {
@@ -238,14 +235,14 @@ func TestCopyFetchesWhatItCannotRead(t *testing.T) {
 		c := newAgedCluster(t, oneWeek, 0)
 		c.night()
 		c.missed += (c.nights - 1) * c.editsPerNight
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return unreadableLayers{d} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return unreadableLayers{d} }
 		c.checkCost(c.comeBack(nil))
 	})
 }
 
 // failingPower loses the power soon after a copy has put some layers.
 type failingPower struct {
-	replsync.Device
+	blockstore.Device
 	power  *simdisk.Power
 	layers int
 	commit bool // the layers so far become durable first, as they do in a long copy
@@ -286,7 +283,7 @@ func TestPowerLossWhileBlocksAreReused(t *testing.T) {
 			c.thin()
 			c.edit(20)
 			c.cutLog(c.w)
-			c.wrap = func(_ string, d replsync.Device) replsync.Device {
+			c.wrap = func(_ string, d blockstore.Device) blockstore.Device {
 				return &failingPower{Device: d, power: c.power, layers: layers, commit: seed%2 == 1}
 			}
 			c.start(c.away)
@@ -301,39 +298,4 @@ func TestPowerLossWhileBlocksAreReused(t *testing.T) {
 			}
 		})
 	}
-}
-
-// ignoringPeers reply as a release does that knows no digests.
-type ignoringPeers struct {
-	replsync.Fetcher
-	digestLists *atomic.Int64
-}
-
-func (p ignoringPeers) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
-	if len(have.List) > 0 {
-		p.digestLists.Add(1)
-	}
-	return p.Fetcher.FetchLayers(ctx, addr, q, reuse.Digests{})
-}
-
-func TestCopyFromASourceThatIgnoresDigests(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		c := newAgedCluster(t, oneWeek, 0)
-		c.night()
-		c.limit.CatchUpParallel = 1
-		var lists atomic.Int64
-		c.comeBack(func(o *Options) { o.Peers = ignoringPeers{completeFetcher(o.Peers), &lists} })
-		if lists.Load() != 1 {
-			t.Errorf("digests were sent %d times", lists.Load())
-		}
-	})
-}
-
-func TestReleasedLayerFetcherCopiesSnapshots(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		c := newAgedCluster(t, oneWeek, 0)
-		c.night()
-		c.adapted = true
-		c.comeBack(func(o *Options) { o.Peers = struct{ layeredFetcher }{completeFetcher(o.Peers)} })
-	})
 }

@@ -15,7 +15,6 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/wal/seglog"
 )
@@ -163,7 +162,7 @@ func TestFailedStartLosesNothing(t *testing.T) {
 		snaps, aside := s.path("raft/snapshots"), s.path("aside")
 		checkRefusals(t, []refusal{
 			{"by another name", second(s.open("a", func(o *Options) { o.ID, o.Bootstrap = "b", nil })), errors.KindForeign, "start with that id"},
-			{"with garbage in the checkpoint", second(s.open("a", func(o *Options) { o.Device = metaDevice{o.Device.(replsync.Device)} })), errors.KindOf(second(blockstore.DecodeState([]byte("x")))), "index 7"},
+			{"with garbage in the checkpoint", second(s.open("a", func(o *Options) { o.Device = metaDevice{o.Device} })), errors.KindOf(second(blockstore.DecodeState([]byte("x")))), "index 7"},
 			{"too late", s.startAfter(s.ctx(0), func(*testNode) {}), errors.KindTimeout, ""},
 			{"with limits that raft refuses", s.startAfter(t.Context(), func(n *testNode) { n.limits.CommitTimeout = time.Nanosecond }), errors.KindIO, "CommitTimeout"},
 			{"while the manifests go", s.startAfter(t.Context(), func(*testNode) { must(t, os.Rename(snaps, aside)) }), errors.KindIO, "cannot list the snapshots"},

@@ -42,7 +42,7 @@ type localDisk struct {
 	applier *applier.Applier
 	stores  *raftlog.Stores
 	copier  *replsync.Copier
-	dev     replsync.Device
+	dev     blockstore.Device
 	bound   uint64 // Options.CapacityBlocks
 	limits  Limits
 	log     *slog.Logger

@@ -26,7 +26,7 @@ var errOdd = stderrors.New("test: an odd failure")
 
 // oddDevice fails every read once it is told to, or calls a block damaged whatever is done about it.
 type oddDevice struct {
-	replsync.Device
+	blockstore.Device
 	odd, damaged atomic.Bool
 }
 
@@ -59,11 +59,6 @@ func (d *oddDevice) Presence(s wal.Span, present []byte) error {
 func (d *oddDevice) SkipAbsent(vdisk, block uint64) (uint64, error) {
 	n, err := d.Device.SkipAbsent(vdisk, block)
 	return n, stderrors.Join(d.fails(), err)
-}
-
-func (d *oddDevice) Chunks(after *blockstore.ChunkID, n int) ([]blockstore.ChunkInfo, error) {
-	list, err := d.Device.Chunks(after, n)
-	return list, stderrors.Join(d.fails(), err)
 }
 
 func (d *oddDevice) ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error) {
@@ -108,7 +103,7 @@ func TestDeviceThatCannotBeRead(t *testing.T) { synctest.Test(t, testDeviceThatC
 func testDeviceThatCannotBeRead(t *testing.T) {
 	odd := map[string]*oddDevice{}
 	c := newCluster(t, "a", "b", "c")
-	c.wrap = func(id string, d replsync.Device) replsync.Device {
+	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 		odd[id] = &oddDevice{Device: d}
 		return odd[id]
 	}
@@ -122,9 +117,7 @@ func testDeviceThatCannotBeRead(t *testing.T) {
 		"a read":         func() error { return third(n.ReadLocal(ctx, []wal.Span{span}, 0)) },
 		"presence":       func() error { return third(n.PresenceLocal(ctx, span, 0)) },
 		"skipping":       func() error { return third(n.SkipAbsentLocal(ctx, 1, 0, 0)) },
-		"a list":         func() error { return third(n.ServeChunks(ctx, nil, 10)) },
 		"a chunk":        func() error { return third(n.ServeChunk(ctx, blockstore.ChunkID{VDisk: 1}, 0)) },
-		"a block":        func() error { return second(n.ServeBlock(ctx, wal.Addr{VDisk: 1}, 0)) },
 		"stacks":         func() error { return third(n.ServeStacks(ctx, nil, 10)) },
 		"a layer":        func() error { return second(n.ServeLayer(ctx, LayerRequest{Chunk: blockstore.ChunkID{VDisk: 1}})) },
 		"a version":      func() error { return second(n.ServeVersion(ctx, VersionRequest{Block: wal.Addr{VDisk: 1}})) },
@@ -140,7 +133,7 @@ func testDeviceThatCannotBeRead(t *testing.T) {
 	odd[n.id].odd.Store(false)
 	odd[n.id].damaged.Store(true)
 	checkRefusals(t, []refusal{{"a read of what stays damaged", calls["a read"](), errors.KindCorrupt, "stays damaged"}, {"a chunk of it", calls["a chunk"](), errors.KindCorrupt, "copy it from another"},
-		{"a block of it", calls["a block"](), errors.KindCorrupt, "too"}})
+		{"a block of it", calls["a version"](), errors.KindCorrupt, "too"}})
 	odd[n.id].damaged.Store(false)
 	for what, call := range calls {
 		if err := call(); err != nil {
@@ -168,9 +161,9 @@ func testBeforeRaftRuns(t *testing.T) {
 			{"a proof", n.ProveLeadership(ctx), errors.KindUnavailable, ""},
 			{"a read", third(n.ReadLocal(ctx, []wal.Span{{Count: 1}}, 0)), errors.KindNotReached, ""},
 			{"skipping", third(n.SkipAbsentLocal(ctx, 1, 0, 0)), errors.KindNotReached, ""},
-			{"a list", third(n.ServeChunks(ctx, nil, 1)), errors.KindNotReached, ""},
+			{"a list", third(n.ServeStacks(ctx, nil, 1)), errors.KindNotReached, ""},
 			{"a chunk", third(n.ServeChunk(ctx, blockstore.ChunkID{}, 0)), errors.KindNotReached, ""},
-			{"a block", second(n.ServeBlock(ctx, wal.Addr{}, 0)), errors.KindNotReached, ""},
+			{"a block", second(n.ServeVersion(ctx, VersionRequest{})), errors.KindNotReached, ""},
 			{"an index", second(n.ServeApplied(ctx)), errors.KindNotReached, ""},
 		})
 		c.stop("a")

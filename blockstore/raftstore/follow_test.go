@@ -14,19 +14,19 @@ import (
 
 // slowPeers take their time over each chunk.
 type slowPeers struct {
-	replsync.Fetcher
+	*memFetcher
 	delay time.Duration
 }
 
 const chunkTakes = 100 * time.Millisecond
 
-func (p slowPeers) FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
+func (p slowPeers) fetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error) {
 	time.Sleep(p.delay)
-	return p.Fetcher.FetchLayer(ctx, addr, q)
+	return p.memFetcher.fetchLayer(ctx, addr, q)
 }
 
 func (p slowPeers) FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error) {
-	return serveLayers(ctx, p, addr, q, have)
+	return serveLayers(ctx, p.fetchLayer, addr, q, have)
 }
 
 // TestCopyFollowsTheLog: a copy that is much slower than the writers fetches each chunk once, does not run after a file that grows, and ends where they are; also if its

@@ -5,14 +5,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
 
 // hungDevice applies no record until it is freed.
 type hungDevice struct {
-	replsync.Device
+	blockstore.Device
 	freed <-chan struct{}
 }
 
@@ -27,7 +27,7 @@ func TestHungDevice(t *testing.T) {
 		freed := make(chan struct{})
 		defer close(freed)
 		c := newCluster(t, "a")
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return hungDevice{d, freed} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return hungDevice{d, freed} }
 		n := c.start("a")
 		if _, err := n.Propose(c.ctx(time.Minute), c.writer('x').command(1, fullRecord(7, 0, 1, 'A', 1))); err == nil || len(n.fatal) > 0 {
 			t.Fatalf("after a minute: %v, ended %v", err, len(n.fatal) > 0)

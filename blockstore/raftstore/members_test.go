@@ -15,7 +15,7 @@ import (
 )
 
 // tinyDevice is on a disk with room for ten blocks.
-type tinyDevice struct{ replsync.Device }
+type tinyDevice struct{ blockstore.Device }
 
 func (tinyDevice) Usage() (blockstore.DeviceUsage, error) {
 	return blockstore.DeviceUsage{Free: 10 * wal.BlockSize}, nil
@@ -27,7 +27,7 @@ func TestSmallNodeIsNotAdded(t *testing.T) {
 		c := newCluster(t, "a")
 		l := c.start("a")
 		c.writer('x').write(7, 0, 20, 'A', 20)
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return tinyDevice{d} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return tinyDevice{d} }
 		c.startWith("b", joining(l))
 		checkRefusals(t, []refusal{{"adding it", l.AddNonvoter(c.ctx(time.Minute), "b", addrOf("b")), errors.KindNoSpace, "is its data disk mounted"}})
 	})

@@ -49,7 +49,7 @@ type Node struct {
 	followers *raftnet.Followers
 	stores    *raftlog.Stores
 	disk      *localDisk
-	device    replsync.Device
+	device    blockstore.Device
 	fetcher   replsync.Fetcher
 	applier   *applier.Applier
 	replica   *replsync.Replica
@@ -93,7 +93,7 @@ func Open(opts Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{opts: opts, limits: opts.Limits.withDefaults(), log: opts.Logger.With("node", string(opts.ID))}
-	n.device, n.fetcher = completeDevice(opts.Device), completeFetcher(opts.Peers)
+	n.device, n.fetcher = opts.Device, opts.Peers
 	n.life.init()
 	n.meters.started = time.Now()
 	if err := n.open(); err != nil {
@@ -201,7 +201,7 @@ func (n *Node) startRaft() (*raft.Raft, error) {
 		Mux: n.opts.Mux, Dial: n.opts.Dial, Cluster: cluster, Address: addr, Timeout: n.limits.RPCTimeout,
 		Logger: n.log, RaftLogger: newRaftLogger(n.log, "raft-net"), Raft: n.raft.Load, Stores: n.stores, Replica: n.intake,
 		Elections: n.elections, Followers: n.followers, Routes: &n.routes, Meter: &n.meters.net, ID: conf.LocalID,
-		Failed: n.opts.failed,
+		Failed: n.opts.Failed,
 	})
 	defer func() {
 		if n.transport == nil { // also where what could not be noted ends this goroutine: see raftlog

@@ -15,7 +15,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -91,7 +90,7 @@ func TestCheckpointThatTheDeviceWants(t *testing.T) { virtually(t, testCheckpoin
 func testCheckpointThatTheDeviceWants(t *testing.T) {
 	c := newCluster(t, "a")
 	var tap *tapDevice
-	c.wrap = func(_ string, dev replsync.Device) replsync.Device {
+	c.wrap = func(_ string, dev blockstore.Device) blockstore.Device {
 		tap = &tapDevice{Device: dev}
 		return tap
 	}
@@ -467,7 +466,7 @@ func testEmptiedDiskCannotComeBackUnderItsOldID(t *testing.T) {
 
 // heldDevice holds every Apply once it is told to, and fails it when it is let go.
 type heldDevice struct {
-	replsync.Device
+	blockstore.Device
 	held  atomic.Bool
 	letGo chan struct{}
 }
@@ -487,7 +486,7 @@ func TestCloseWhileTheDeviceDies(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.limit.HeartbeatTimeout = 4 * time.Second // the leader stays, also on a busy machine
 	held := map[string]*heldDevice{}
-	c.wrap = func(id string, d replsync.Device) replsync.Device {
+	c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 		held[id] = &heldDevice{Device: d, letGo: make(chan struct{})}
 		return held[id]
 	}

@@ -55,17 +55,15 @@ func (n *Node) open() (err error) {
 // adoptDisk fits the log to its disk.
 func (n *Node) adoptDisk() {
 	o := &n.opts
-	owner := diskspace.OwnerOf(o)
-	if owner == nil {
-		owner = diskspace.NewSimulatedOwner(func() (int64, error) {
+	if o.Disk == nil {
+		o.Disk = diskspace.NewSimulatedOwner(func() (int64, error) {
 			u, err := n.device.Usage()
 			return int64(u.Free), err
 		})
 	} else if o.Seg.SegmentBytes == 0 {
-		o.Seg.SegmentBytes = owner.SegmentBytes()
+		o.Seg.SegmentBytes = o.Disk.SegmentBytes()
 	}
-	diskspace.SetOwner(o, owner)
-	diskspace.SetOwner(&o.Seg, owner)
+	o.Seg.Disk = o.Disk
 }
 
 func (n *Node) openIdentity() error {
@@ -86,7 +84,7 @@ func (n *Node) openIdentity() error {
 			record.Cluster)
 	}
 	n.discovery = &identity.Discovery{Self: identity.NewSelf(o.Dir, record, n.commitFile), Advertise: o.Advertise,
-		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log, AvoidsLeading: o.avoidsLeading,
+		Bootstrap: o.Bootstrap, Join: o.Join, Dial: o.Dial, Log: n.log, AvoidsLeading: o.AvoidsLeading,
 		Founding: o.FoundingFeatures & blockstore.SupportedFeatures}
 	return nil
 }
@@ -134,7 +132,7 @@ func (n *Node) openReplica() (err error) {
 func (n *Node) buildParts() {
 	o, limits, log, view, a, copier := &n.opts, n.limits, n.log, n.clusterView, n.applier, n.replica.Copier
 	n.elections, n.followers = raftnet.NewElections(limits.HeartbeatTimeout, n.raft.Load, log), new(raftnet.Followers)
-	n.disk = &localDisk{owner: diskspace.OwnerOf(&n.opts), view: view, applier: a, stores: n.stores, copier: copier,
+	n.disk = &localDisk{owner: n.opts.Disk, view: view, applier: a, stores: n.stores, copier: copier,
 		dev: n.device, bound: o.CapacityBlocks, limits: limits, log: log, longLog: make(chan struct{}, 1)}
 	kept := &retention{view: view, stores: n.stores, followers: n.followers, copier: copier, dev: n.device,
 		limits: limits, log: log}
@@ -160,7 +158,7 @@ func (n *Node) fsm() fsm { return fsm{n.clusterView, n.applier, n.replica.Copier
 
 // commitFile makes a change of one of this node's small files.
 func (n *Node) commitFile(change func() error) error {
-	diskspace.OwnerOf(&n.opts).MakeRoom(0)
+	n.opts.Disk.MakeRoom(0)
 	return raftlog.Commit(n.opts.Power, change)
 }
 

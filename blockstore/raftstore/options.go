@@ -45,8 +45,8 @@ type Options struct {
 
 	// CapacityBlocks, if not 0, is an upper bound of the measured capacity.
 	CapacityBlocks uint64
-	// The disk's owner divides the file system of Dir. Without one, the node makes its own, which holds no ballast.
-	diskOption //nolint:unused // package diskspace uses it through an interface
+	// Disk divides the file system of Dir. If it is nil, the node makes its own owner, which holds no ballast.
+	Disk *diskspace.Owner
 	// Recall, if not nil, makes the writers return their unused reservations. The leader calls it when it has lowered
 	// the capacity below them.
 	Recall func(context.Context) error
@@ -56,18 +56,11 @@ type Options struct {
 	// Power is that of files which stay on the host where Device and Seg.FS do not (tests).
 	Power Power
 
-	avoidsLeading bool
-	failed        selfcheck.Reporter
+	// AvoidsLeading makes the node hand the leadership on to a voter that does not avoid it.
+	AvoidsLeading bool
+	// Failed, if not nil, hears of damaged entries.
+	Failed selfcheck.Reporter
 }
-
-// For dfs's own packages: Equip says whether the node hands the leadership on to a voter that does not avoid it, and
-// who hears of damaged entries.
-func (o *Options) Equip(avoidsLeading bool, failed selfcheck.Reporter) {
-	o.avoidsLeading = avoidsLeading
-	o.failed = failed
-}
-
-type diskOption = diskspace.Option //nolint:unused // embedded in Options
 
 // Limits bounds what a node uses; a zero field stands for its default.
 type Limits struct {

@@ -8,9 +8,7 @@ import (
 
 type (
 	// PeerFetcher reads from other replicas, whose nodes reply with their Serve methods.
-	PeerFetcher = replsync.PeerFetcher
-	// LayerFetcher is optional for a PeerFetcher. It copies and repairs the blocks of snapshots.
-	LayerFetcher = replsync.LayerFetcher
+	PeerFetcher = replsync.Fetcher
 	// LayerRequest asks a replica for one layer of a chunk.
 	LayerRequest = replsync.LayerRequest
 	// PeerLayer is a layer as a replica holds it.

@@ -18,7 +18,7 @@ const presenceBlocksMax = 1 << 20
 type reader struct {
 	view     *clusterView
 	applier  *applier.Applier
-	dev      replsync.Device
+	dev      blockstore.Device
 	blocks   blockstore.ViewReader // one view of dev
 	repairer *replsync.Repairer
 	wait     time.Duration   // Limits.ReadWait
@@ -65,7 +65,7 @@ func (r *reader) ReadLocal(ctx context.Context, spans []blockstore.ReadSpan, min
 	return out, index, nil
 }
 
-// ReadLocalInto is ReadLocal into the caller's buffers. results has one element of the right sizes for each span.
+// ReadLocalInto is blockstore.Replica's.
 func (r *reader) ReadLocalInto(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64, results []blockstore.ReadResult) (uint64, error) {
 	total, err := countBlocks(spans)
 	if err != nil {

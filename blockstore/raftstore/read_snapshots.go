@@ -6,8 +6,6 @@ import (
 	"dfs/blockstore"
 )
 
-var _ blockstore.SnapshotReplica = (*Node)(nil)
-
 // changesPage is the number of chunks that one page of changes covers. It is large because each page copies the chunk
 // map's uncommitted entries. A reply stays below 2 MiB.
 const changesPage = 16384

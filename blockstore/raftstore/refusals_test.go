@@ -14,7 +14,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -226,7 +225,7 @@ func testOtherClusterIsNotAdded(t *testing.T) {
 }
 
 // metaDevice has a checkpoint whose state machine cannot be read.
-type metaDevice struct{ replsync.Device }
+type metaDevice struct{ blockstore.Device }
 
 func (metaDevice) Meta() (uint64, []byte) { return 7, []byte("x") }
 

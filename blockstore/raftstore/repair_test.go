@@ -60,7 +60,7 @@ func (p *busyPeers) FetchVersion(ctx context.Context, addr string, q VersionRequ
 }
 
 // busyDevice takes no repair, as if the block's chunk changed each time.
-type busyDevice struct{ replsync.Device }
+type busyDevice struct{ blockstore.Device }
 
 func (busyDevice) Repair(blockstore.BadBlock, []byte, bool) (bool, error) { return false, nil }
 
@@ -98,7 +98,7 @@ func TestScrubOfATooBusyChunk(t *testing.T) {
 func testScrubOfABusyChunk(t *testing.T, never bool) {
 	c := newCluster(t, "a", "b", "c")
 	if never {
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return busyDevice{d} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return busyDevice{d} }
 	}
 	peers := map[string]*busyPeers{}
 	for id := range c.boot {
@@ -190,7 +190,7 @@ func (d *tapDevice) Peek(a wal.Addr, dst []byte) (bool, error) {
 
 // keptDevice tells whether a repair of it is not durable yet.
 type keptDevice struct {
-	replsync.Device
+	blockstore.Device
 	fragile atomic.Bool
 }
 
@@ -224,7 +224,7 @@ func TestLastGoodCopyIsBehind(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		devices := map[string]*keptDevice{}
 		c := newCluster(t, "a", "b", "c")
-		c.wrap = func(id string, d replsync.Device) replsync.Device {
+		c.wrap = func(id string, d blockstore.Device) blockstore.Device {
 			devices[id] = &keptDevice{Device: d}
 			return copiedDevice{devices[id], func(chunk blockstore.ChunkID) {
 				for other, d := range devices {
@@ -297,7 +297,7 @@ func (c *cluster) behindRotten(blocks ...uint64) (w *writer, behind string) {
 
 // cachedDevice has block 1 of vdisk 7 wrong on the disk alone: reads find it in the host's cache.
 type cachedDevice struct {
-	replsync.Device
+	blockstore.Device
 	mended []byte
 }
 
@@ -318,7 +318,7 @@ func TestScrubFromTheCache(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c := newCluster(t, "a")
 		var dev *cachedDevice
-		c.wrap = func(_ string, d replsync.Device) replsync.Device {
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device {
 			dev = &cachedDevice{Device: d}
 			return dev
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
 	"dfs/blockstore/raftstore/internal/replsync"
@@ -20,7 +21,7 @@ type retention struct {
 	stores    *raftlog.Stores
 	followers *raftnet.Followers
 	copier    *replsync.Copier
-	dev       replsync.Device
+	dev       blockstore.Device
 	limits    Limits
 	log       *slog.Logger
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore/internal/replsync"
 )
 
 // scrubbedNode starts a single node whose background scrub begins after 40 s and takes 40 s.
@@ -60,7 +59,7 @@ func TestDamagedScrubFileStartsANewPass(t *testing.T) {
 
 // timeoutDevice fails every scrub while failing is set.
 type timeoutDevice struct {
-	replsync.Device
+	blockstore.Device
 	failing *atomic.Bool
 }
 
@@ -74,7 +73,7 @@ func (d timeoutDevice) ScrubNext(after *blockstore.ChunkID, n int) ([]blockstore
 func TestFailedScrubIsReported(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c, failing := newCluster(t, "a"), new(atomic.Bool)
-		c.wrap = func(_ string, d replsync.Device) replsync.Device { return timeoutDevice{d, failing} }
+		c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return timeoutDevice{d, failing} }
 		failing.Store(true)
 		scrubbedNode(c)
 		time.Sleep(time.Minute)

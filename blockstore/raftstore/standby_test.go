@@ -91,7 +91,7 @@ func newStandbyRig(t *testing.T) *standbyRig {
 	return &standbyRig{snapshotModel: &snapshotModel{w, views}, t: t}
 }
 
-func (r *standbyRig) source() standbyfeed.Source { return r.c.leader().ForNode().Standbys }
+func (r *standbyRig) source() standbyfeed.Source { return r.c.leader().Standbys() }
 
 func (r *standbyRig) start(isDraft bool) {
 	var own, other standbyfeed.Link

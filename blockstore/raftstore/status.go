@@ -107,7 +107,7 @@ func (n *Node) Status() Status {
 	})
 	s.Version, s.SupportedFeatures = version.Current(), blockstore.AnnouncedFeatures()
 	s.Stats, s.Clock = new(n.Stats()), now
-	s.AvoidsLeading = n.opts.avoidsLeading
+	s.AvoidsLeading = n.opts.AvoidsLeading
 	s.Disk = n.disk.status()
 	s.Repairs = n.replica.Scrubber.Counts()
 	s.LostBlocks = n.replica.Scrubber.LostBlocks()

@@ -7,7 +7,6 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/cutplan"
@@ -15,14 +14,14 @@ import (
 	"dfs/internal/vocab/standbyfeed"
 )
 
-// For dfs's own packages: Stopped returns the node in Dir, which must not run. ProbeQuorum also uses Dial, and the
+// Stopped returns the node in Dir, which must not run. ProbeQuorum also uses Dial, and the
 // other calls use Device and Logger.
 func (o *Options) Stopped() logcut.Stopped { return stoppedNode{o} }
 
 type stoppedNode struct{ *Options }
 
 func (o stoppedNode) Inspect() (*blockstore.State, basemembership.Stored, error) {
-	s := &Survivor{dir: o.Dir, dev: completeDevice(o.Device), log: o.Logger}
+	s := &Survivor{dir: o.Dir, dev: o.Device, log: o.Logger}
 	defer s.Close()
 	if err := s.open(); err != nil {
 		return nil, basemembership.Stored{}, err
@@ -45,7 +44,7 @@ func (o stoppedNode) Inspect() (*blockstore.State, basemembership.Stored, error)
 }
 
 func (o stoppedNode) Redo(ctx context.Context) (*blockstore.State, cutplan.Summary, error) {
-	state, summary, err := logcut.Redo(ctx, logcut.Config{Dir: o.Dir, Device: completeDevice(o.Device), Logger: o.Logger})
+	state, summary, err := logcut.Redo(ctx, logcut.Config{Dir: o.Dir, Device: o.Device, Logger: o.Logger})
 	if record, err := identity.Read(o.Dir); err == nil {
 		summary.Node, summary.Cluster = string(record.Node), record.Cluster
 	}
@@ -53,7 +52,7 @@ func (o stoppedNode) Redo(ctx context.Context) (*blockstore.State, cutplan.Summa
 }
 
 func (o stoppedNode) Recover() (string, error) {
-	s := &Survivor{dir: o.Dir, dev: completeDevice(o.Device), log: o.Logger}
+	s := &Survivor{dir: o.Dir, dev: o.Device, log: o.Logger}
 	defer s.Close()
 	if err := s.open(); err != nil {
 		return "", err
@@ -68,12 +67,8 @@ func (o stoppedNode) Follow(link standbyfeed.Link,
 	open func(node, incarnation string, create bool) (blockstore.Device, error)) error {
 	return standby.Serve(link, standby.Config{Dir: o.Dir, Logger: o.Logger, SnapshotLogger: newRaftLogger(o.Logger, "snapshots"),
 		Lock: lockDir,
-		OpenDevice: func(owner *identity.Record, isDraft bool) (replsync.Device, error) {
-			dev, err := open(string(owner.Node), owner.Incarnation.String(), isDraft)
-			if err != nil {
-				return nil, err
-			}
-			return completeDevice(dev), nil
+		OpenDevice: func(owner *identity.Record, isDraft bool) (blockstore.Device, error) {
+			return open(string(owner.Node), owner.Incarnation.String(), isDraft)
 		}})
 }
 
@@ -87,7 +82,7 @@ func (o stoppedNode) PlanCut(others []string) (*logcut.Plan, error) {
 		lock.Close()
 		return nil, err
 	}
-	return logcut.Open(logcut.Config{Dir: o.Dir, Lock: lock, Record: record, Device: completeDevice(o.Device),
+	return logcut.Open(logcut.Config{Dir: o.Dir, Lock: lock, Record: record, Device: o.Device,
 		Others: others, Logger: o.Logger})
 }
 
@@ -100,7 +95,7 @@ func (o stoppedNode) PlanStandbyCut(node, incarnation string) (*logcut.Plan, err
 	if err != nil {
 		return nil, err
 	}
-	return logcut.Open(logcut.Config{Dir: o.Dir, Record: record, Device: completeDevice(o.Device), Logger: o.Logger})
+	return logcut.Open(logcut.Config{Dir: o.Dir, Record: record, Device: o.Device, Logger: o.Logger})
 }
 
 func (o stoppedNode) ProbeQuorum(ctx context.Context) (cutplan.Quorum, error) {

@@ -32,7 +32,7 @@ func startMarked(t *testing.T, marked ...string) *markedCluster {
 func (c *markedCluster) boot(id string) {
 	c.startWith(id, func(o *Options) {
 		o.Dial = c.faultyDialer(addrOf(id))
-		o.Equip(slices.Contains(c.marked, id), nil)
+		o.AvoidsLeading = slices.Contains(c.marked, id)
 	})
 }
 

@@ -40,7 +40,7 @@ type Survivor struct {
 	LastTime            time.Time
 
 	dir    string
-	dev    replsync.Device
+	dev    blockstore.Device
 	log    *slog.Logger
 	lock   *os.File
 	record *identity.Record
@@ -60,7 +60,7 @@ func Identity(dir string) (node blockstore.NodeID, incarnation string, err error
 // OpenSurvivor looks into the data directory of a stopped node, whose opened device is dev, and holds it. KindBusy: the node
 // runs. KindInvalid: there is nothing to recover here. KindCorrupt: it does not hold everything up to its newest entry.
 func OpenSurvivor(dir string, dev blockstore.Device, log *slog.Logger) (*Survivor, error) {
-	s := &Survivor{dir: dir, dev: completeDevice(dev), log: log}
+	s := &Survivor{dir: dir, dev: dev, log: log}
 	if err := s.openToRecover(); err != nil {
 		s.Close()
 		if errors.Is(err, errors.KindCorrupt) { // its advice is for a node whose cluster runs

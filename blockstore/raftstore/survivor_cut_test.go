@@ -61,7 +61,7 @@ func (s stopped) startsWith(tag byte) *testNode {
 
 // loseEntry zeroes the 4 KiB in which an entry begins.
 func (s stopped) loseEntry(node string, index uint64) {
-	fragments, err := seglog.Options{}.Fragments(filepath.Join(s.dirOf(node), "raft/log"))
+	fragments, err := seglog.Fragments(filepath.Join(s.dirOf(node), "raft/log"))
 	must(s.t, err)
 	place := fragments[0][index]
 	f, err := os.OpenFile(place.Path, os.O_WRONLY, 0)

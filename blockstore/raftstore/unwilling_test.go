@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
@@ -146,7 +145,7 @@ func TestOwnDiskFails(t *testing.T) {
 	} {
 		inVirtualTime(t, what, func(t *testing.T) {
 			c := newCluster(t, "a")
-			c.wrap = func(_ string, d replsync.Device) replsync.Device { return &oddDevice{Device: d} }
+			c.wrap = func(_ string, d blockstore.Device) blockstore.Device { return &oddDevice{Device: d} }
 			n, end := (&sourceAt{applied: 5}).opened(c)
 			answer := begun(func() error { return do(n) })
 			checkRefusals(t, []refusal{{"its end", <-n.fatal, errors.KindIO, what}})

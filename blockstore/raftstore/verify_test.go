@@ -69,7 +69,7 @@ func (c *flipCluster) run(id string) {
 			}
 			return flipConn{Conn: conn, c: c, from: id, to: to[:1]}, nil
 		}
-		o.failed = func(f selfcheck.Failure) {
+		o.Failed = func(f selfcheck.Failure) {
 			c.namedMu.Lock()
 			defer c.namedMu.Unlock()
 			if f.Machine == "" {

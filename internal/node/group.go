@@ -30,7 +30,6 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
-	"dfs/internal/space/diskspace"
 	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -91,9 +90,8 @@ func (g *group) openReplica(opt *Options, h *host) (err error) {
 		ID: opt.ID, Dir: opt.Data, Advertise: opt.Advertise, Bootstrap: opt.Bootstrap, Join: opt.Join,
 		LogKind: opt.LogKind, CapacityBlocks: opt.CapacityBlocks, Limits: opt.Limits, Logger: opt.Logger, Fatal: opt.Fatal,
 		Mux: h.mux, Dial: opt.Host.Dial, Seg: opt.Host.Seg, Power: opt.Host.Power,
-		FoundingFeatures: blockstore.SupportedFeatures, Recall: g.Recall,
+		FoundingFeatures: blockstore.SupportedFeatures, Recall: g.Recall, Disk: opt.disk, AvoidsLeading: opt.AvoidsLeading,
 	}
-	diskspace.SetOwner(&opts, opt.disk)
 	// A start with a wrong id must not bind an empty directory to that id, so this comes before any write.
 	if err := opts.CheckNames(); err != nil {
 		return err
@@ -108,8 +106,8 @@ func (g *group) openReplica(opt *Options, h *host) (err error) {
 	}
 	deviceOptions := device.Options{
 		NodeID: string(opt.ID), ClusterID: incarnation, Create: true, Logger: opt.Logger, Volume: opt.Host.Volume,
+		Disk: opt.disk,
 	}
-	diskspace.SetOwner(&deviceOptions, opt.disk)
 	if g.device, err = device.Open(dir, deviceOptions); err != nil {
 		return err
 	}
@@ -117,7 +115,7 @@ func (g *group) openReplica(opt *Options, h *host) (err error) {
 		return err
 	}
 	h.reportChecksTo(g.peers, opt)
-	opts.Equip(opt.AvoidsLeading, h.checks.Report)
+	opts.Failed = h.checks.Report
 	opts.Device, opts.Peers = g.device, blockrpc.NewPeers(g.peers, func() string { return g.replica.ClusterID() })
 	g.replica, err = raftstore.Open(opts)
 	return err
@@ -126,6 +124,7 @@ func (g *group) openReplica(opt *Options, h *host) (err error) {
 func (g *group) register(opt *Options, server *host) (err error) {
 	g.openEncryption(opt, server)
 	options := blockrpc.ServerOptions{Node: opt.ID, Replica: g.replica, Peer: g.replica, Admin: g.adminNode(), Log: g.log}
+	options.Hashes = g.replica.Auditor()
 	options.ReadConns = server.reads
 	options.Sessions = g
 	locks := opt.Locks
@@ -134,7 +133,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 		return err
 	}
 	g.locks.Leader = g.locks.ForNode()
-	options.SetReservations(reservations.New(g.replica, g.locks, g.log))
+	options.Absent = reservations.New(g.replica, g.locks, g.log)
 	options.Replica = g.guardHistory(server)
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {

@@ -32,7 +32,7 @@ func (g *group) newStandbys(opt *Options) *standby.Manager {
 	}
 	storeDrives := sync.OnceValue(func() []string { return g.disks.StoreDrives() })
 	return standby.New(standby.Options{
-		Data: opt.Data, Replica: g.replica, Source: g.replica.ForNode().Standbys, Start: opt.StartStandby, Log: g.log,
+		Data: opt.Data, Replica: g.replica, Source: g.replica.Standbys(), Start: opt.StartStandby, Log: g.log,
 		Sites:      func() []storage.Site { return g.disks.Sites(storeDrives()) },
 		Passphrase: g.passphrase, StoreDrives: storeDrives,
 		Owner: opt.disk,

@@ -26,7 +26,7 @@ func storeOf(t *testing.T, n *harness.Node) string {
 // loseEntry zeroes the 4 KiB of a stopped node's log in which an entry begins.
 func loseEntry(t *testing.T, n *harness.Node, index uint64) {
 	t.Helper()
-	fragments, err := seglog.Options{}.Fragments(filepath.Join(storeOf(t, n), "raft/log"))
+	fragments, err := seglog.Fragments(filepath.Join(storeOf(t, n), "raft/log"))
 	must(t, err)
 	place := fragments[len(fragments)-1][index]
 	f, err := os.OpenFile(place.Path, os.O_WRONLY, 0)

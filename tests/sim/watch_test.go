@@ -187,7 +187,7 @@ func imageOf(ctx context.Context, r *raftstore.Node) (*image, error) {
 	})
 	var after *blockstore.ChunkID
 	for {
-		list, _, err := r.ServeChunks(ctx, after, 1000)
+		list, _, err := r.ServeStacks(ctx, after, 1000)
 		if err != nil {
 			return nil, err
 		}

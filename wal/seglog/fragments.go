@@ -9,12 +9,12 @@ import (
 	"dfs/wal/internal/fragment"
 )
 
-// For dfs's own packages: Fragments locates all entries in the host's directory dir, also behind damage. It neither
+// Fragments locates all entries in the host's directory dir, also behind damage. It neither
 // writes nor locks.
 //
 // A new fragment begins wherever the chain of segments or of adjacent groups is broken, because the lost part may have
 // replaced the entries before it. So a fragment may hold entries that a truncation has removed.
-func (Options) Fragments(dir string) ([]fragment.Fragment, error) {
+func Fragments(dir string) ([]fragment.Fragment, error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// For dfs's own packages: CheckEnd fails if the log in the host's directory dir may have had entries after all those that
+// CheckEnd fails if the log in the host's directory dir may have had entries after all those that
 // Fragments finds. Such a loss leaves no hole by which to notice it. CheckEnd neither writes nor locks.
-func (Options) CheckEnd(dir string) error {
+func CheckEnd(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func TestFragments(t *testing.T) {
 		if err := cmp.Or(l.Close(), c.damage(segFiles(t, dir))); err != nil {
 			t.Fatal(err)
 		}
-		fragments, err := Options{}.Fragments(dir)
+		fragments, err := Fragments(dir)
 		got := ""
 		for _, f := range fragments {
 			for _, index := range f.Indexes() {
@@ -78,7 +78,7 @@ func TestCheckEnd(t *testing.T) {
 		if err := cmp.Or(l.Close(), c.damage(segFiles(t, dir)[0])); err != nil {
 			t.Fatal(err)
 		}
-		if err := (Options{}).CheckEnd(dir); (err != nil) != c.isLost {
+		if err := CheckEnd(dir); (err != nil) != c.isLost {
 			t.Errorf("damage of %s: %v", c.name, err)
 		}
 	}

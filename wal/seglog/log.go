@@ -11,7 +11,6 @@ import (
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
-	"dfs/internal/space/diskspace"
 )
 
 // Entry is one entry to append: its bytes are Head followed by Data (either may
@@ -120,7 +119,7 @@ func build(dir string, opts Options) (*Log, error) {
 	fs := opts.FS
 	if fs == nil {
 		var err error
-		if fs, err = openDir(dir, opts.Buffered, diskspace.OwnerOf(&opts)); err != nil {
+		if fs, err = openDir(dir, opts.Buffered, opts.Disk); err != nil {
 			return nil, err
 		}
 	}
@@ -245,7 +244,7 @@ func (l *Log) appendGroup(entries []Entry) (int, error) {
 // endsEarly reports whether a sparse segment is sealed before it is full. Either a filled file is ready, or the disk has
 // too little room to wait: a cut frees only whole segments.
 func (l *Log) endsEarly(seg *segment) bool {
-	step := diskspace.OwnerOf(&l.opts).Step()
+	step := l.opts.Disk.Step()
 	switch {
 	case seg.filled:
 		return false
@@ -276,7 +275,7 @@ func (l *Log) writeGroup(seg *segment, entries []Entry, g groupHead) ([]entryRef
 	}
 	g.pos, g.chain = uint64(seg.end), seg.chain
 	if len(entries) > 0 {
-		disk := diskspace.OwnerOf(&l.opts)
+		disk := l.opts.Disk
 		if err := disk.Retry(func() error { return l.writeAhead(seg, seg.end+g.span()) }); err != nil {
 			return nil, err
 		}

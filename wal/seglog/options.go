@@ -39,15 +39,13 @@ type Options struct {
 	Logger *slog.Logger
 	// FS replaces the directory of the host (tests). Open's dir is then only a name.
 	FS FS
-	// The disk's owner, if there is one, limits the segments on a disk with little room, and makes room on a full one.
-	diskOption //nolint:unused // package diskspace uses it through an interface
+	// Disk, if not nil, limits the segments on a disk with little room, and makes room on a full one.
+	Disk *diskspace.Owner
 	// Salt draws the salt of a segment's use (tests); default: crypto/rand.
 	Salt func() uint64
 
 	manual bool // no background goroutine: tests call fillOne themselves
 }
-
-type diskOption = diskspace.Option //nolint:unused // embedded in Options
 
 // Validate fills in defaults and refuses what makes no sense (KindInvalid).
 func (o *Options) Validate() error {

@@ -32,9 +32,6 @@ const (
 	inData   = 0 // the reference of a block that the copier lacks
 )
 
-// IgnoresDigests reports whether the source has sent blocks without comparing them.
-func (l Layer) IgnoresDigests() bool { return len(l.Data) > 0 && len(l.Refs) == 0 }
-
 // Each request repeats the digests, so a reply has many layers. It ends with the layer that reaches one of these limits.
 const (
 	replyBytes  = 1 << 20

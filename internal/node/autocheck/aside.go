@@ -24,7 +24,7 @@ func (m *Member) setAside(ctx context.Context, withState bool, chunks []blocksto
 		return errors.New(errors.KindNoSpace, "the disk is nearly full")
 	}
 	if withState {
-		index, state, err := m.Replica.ForNode().Auditor.State(ctx)
+		index, state, err := m.Replica.Auditor().State(ctx)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func (m *Member) Register(to grpc.ServiceRegistrar) { checkpb.RegisterReplicaSer
 
 // HashState implements checkpb.ReplicaServer.
 func (m *Member) HashState(stream checkpb.Replica_HashStateServer) error {
-	auditor := m.Replica.ForNode().Auditor
+	auditor := m.Replica.Auditor()
 	defer auditor.KeepLog()()
 	index, state, err := auditor.State(stream.Context())
 	if err != nil {
@@ -67,7 +67,7 @@ func (m *Member) HashState(stream checkpb.Replica_HashStateServer) error {
 
 // FetchState implements checkpb.ReplicaServer.
 func (m *Member) FetchState(_ *checkpb.FetchStateRequest, stream checkpb.Replica_FetchStateServer) error {
-	index, state, err := m.Replica.ForNode().Auditor.State(stream.Context())
+	index, state, err := m.Replica.Auditor().State(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (m *Member) Repair(_ context.Context, in *checkpb.RepairRequest) (*checkpb.
 	if err := m.stepDown(ctx); err != nil {
 		return nil, err
 	}
-	auditor := m.Replica.ForNode().Auditor
+	auditor := m.Replica.Auditor()
 	defer auditor.KeepLog()()
 	soundState := auditor.State
 	if in.GetState() {

@@ -15,19 +15,13 @@ import (
 	"dfs/internal/base/runtimer"
 )
 
-// Device is what an Applier drives.
-type Device interface {
-	blockstore.Device
-	blockstore.SnapshotDevice
-}
-
 // Applier decodes committed entries, applies them to the state machine, and gives the resulting records to the device.
 // Apply and BeginCheckpoint are called from one goroutine at a time; everything else is safe for concurrent use.
 type Applier struct {
 	// Reload returns a sound copy of an entry that was damaged in memory, or nil. Set it, if at all, before Apply.
 	Reload func(damaged *raft.Log, cause error) *raft.Log
 
-	dev     Device
+	dev     blockstore.Device
 	log     *slog.Logger
 	fatal   func(error)
 	closing <-chan struct{}
@@ -63,7 +57,7 @@ var (
 )
 
 // New resumes from the device's last checkpoint. The function fatal is called once if the replica must stop.
-func New(dev Device, log *slog.Logger, fatal func(error), closing <-chan struct{}) (*Applier, error) {
+func New(dev blockstore.Device, log *slog.Logger, fatal func(error), closing <-chan struct{}) (*Applier, error) {
 	a := &Applier{dev: dev, log: log, fatal: fatal, closing: closing, state: blockstore.NewState(),
 		wanted: make(chan struct{}, 1), ended: make(chan struct{}), snapshotsChanged: make(chan struct{}, 1)}
 	a.end = sync.OnceFunc(func() { close(a.ended) })

@@ -3,6 +3,7 @@ package applier
 import (
 	"sync"
 
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 )
 
@@ -26,6 +27,29 @@ func (a *Applier) BeginCheckpoint() (*Checkpoint, error) {
 	}
 	c.Index, c.finish = index, sync.OnceValue(finish)
 	return c, nil
+}
+
+// checkpointDevice begins a checkpoint whose finish sets c.State. A pool's table can be large, so it is encoded beside
+// later entries.
+func (a *Applier) checkpointDevice(c *Checkpoint) (index uint64, finish func() error, err error) {
+	var encode func() ([]byte, error)
+	a.View(func(s *blockstore.State, _ uint64) {
+		if s.Features().Has(blockstore.FeaturePool) {
+			encode = s.EncodeLater()
+		} else {
+			c.State = s.Encode()
+		}
+	})
+	if encode == nil {
+		return a.dev.Checkpoint(c.State)
+	}
+	index, commit, err := a.dev.BeginCheckpoint()
+	return index, func() (err error) {
+		if c.State, err = encode(); err != nil {
+			return err
+		}
+		return commit(c.State)
+	}, err
 }
 
 // Finish makes the checkpoint durable, and may be called more than once. KindInvalid means that a copy or a newer

@@ -12,7 +12,7 @@ func ChangesSnapshots(cmd *blockstore.Command) bool {
 }
 
 // SetSnapshots gives dev the snapshots that state has at index. An error is fatal.
-func SetSnapshots(dev Device, index uint64, state *blockstore.State) error {
+func SetSnapshots(dev blockstore.Device, index uint64, state *blockstore.State) error {
 	if err := dev.SetSnapshots(index, state.Views()); err != nil {
 		return errors.New(errors.KindOf(err), "the device cannot take the snapshots of log index %d: %w", index, err)
 	}

@@ -102,8 +102,7 @@ func (p *Plan) stage(record *identity.Record, tail []*raft.Log) (err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	seg := seglog.Options{SegmentBytes: disk.SegmentBytes(), SpareAfter: math.MaxInt64}
-	diskspace.SetOwner(&seg, disk)
+	seg := seglog.Options{SegmentBytes: disk.SegmentBytes(), SpareAfter: math.MaxInt64, Disk: disk}
 	// Raft does not run here, so every failure of a store reaches its caller.
 	stores, err := raftlog.OpenStores(raftlog.Config{Dir: dir, Kind: raftlog.KindIn(p.cfg.Dir), Seg: seg, Logger: p.cfg.Logger,
 		SnapshotLogger: hclog.NewNullLogger(), MarkPromised: func() error { return nil }, Fail: func(error) {}})

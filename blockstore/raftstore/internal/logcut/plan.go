@@ -22,7 +22,7 @@ type Config struct {
 	Dir    string   // the data directory
 	Lock   *os.File // of Dir, or nil; the plan closes it
 	Record *identity.Record
-	Device replsync.Device
+	Device blockstore.Device
 	Others []string // data directories of other members
 	Logger *slog.Logger
 }

@@ -69,7 +69,7 @@ func CheckEnd(dataDir string) error {
 	if KindIn(dataDir) == KindBolt {
 		return nil
 	}
-	return seglog.Options{}.CheckEnd(filepath.Join(dataDir, "raft", "log"))
+	return seglog.CheckEnd(filepath.Join(dataDir, "raft", "log"))
 }
 
 // Close ends the use of the fragments.
@@ -80,7 +80,7 @@ func (r *Readable) Close() {
 }
 
 func (r *Readable) addSeglog(dir string) error {
-	fragments, err := seglog.Options{}.Fragments(dir)
+	fragments, err := seglog.Fragments(dir)
 	for _, f := range fragments {
 		r.Fragments = append(r.Fragments, Fragment{f.Indexes(), func(index uint64, out *raft.Log) error {
 			data, err := f.Get(index)

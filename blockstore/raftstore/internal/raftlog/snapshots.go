@@ -98,7 +98,7 @@ type watchedSnapshots struct {
 // and would otherwise look healthy.
 func (w watchedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	disk := diskspace.OwnerOf(&w.stores.cfg.Seg)
+	disk := w.stores.cfg.Seg.Disk
 	disk.MakeRoom(0)
 	sink, err := w.SnapshotStore.Create(v, index, term, conf, confIndex, trans)
 	if stderrors.Is(err, syscall.EIO) || stderrors.Is(err, syscall.EROFS) {

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/space/diskspace"
 	"dfs/wal/seglog"
 )
 
@@ -115,7 +114,7 @@ func Open(kind Kind, dir string, o Options) (*Store, error) {
 	} else {
 		var bolt *boltBackend
 		bolt, err = openBoltBackend(boltFile)
-		s.back = retryingBackend{bolt, diskspace.OwnerOf(&o.Seg)}
+		s.back = retryingBackend{bolt, o.Seg.Disk}
 	}
 	if err != nil {
 		return nil, err
@@ -332,7 +331,6 @@ func (s *Store) spare() int64 {
 // HoldDeletes defers compaction, for a replica that is copying, until release is called or the log exceeds
 // Options.HoldBytes. Release may be called more than once. A removal of all entries is never deferred, because
 // it may be that of a conflicting tail.
-// Package raftstore has released both names, through its aliases.
 func (s *Store) HoldDeletes() (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

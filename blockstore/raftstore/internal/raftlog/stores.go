@@ -88,7 +88,7 @@ func OpenStores(cfg Config) (_ *Stores, err error) {
 	if err := s.checkFiles(); err != nil {
 		return nil, err
 	}
-	if s.stable, err = openPoweredStable(s.path(StableFile), cfg.Power, diskspace.OwnerOf(&cfg.Seg)); err != nil {
+	if s.stable, err = openPoweredStable(s.path(StableFile), cfg.Power, cfg.Seg.Disk); err != nil {
 		return nil, err
 	}
 	s.Entries, err = Open(cfg.Kind, s.path(), Options{Logger: cfg.Logger, Seg: cfg.Seg, Covered: s.SnapshotIndex,

@@ -30,7 +30,7 @@ type Progress struct {
 // Copier makes the replica match a manifest, and applies the entries that raft delivers meanwhile.
 type Copier struct {
 	life    context.Context
-	dev     Device
+	dev     blockstore.Device
 	applier *applier.Applier
 	stores  *raftlog.Stores
 	sources sources

@@ -26,7 +26,7 @@ func TestFloorOfWhatIsFollowed(t *testing.T) {
 }
 
 // cannotFollow is a device that fails to redo entries during a copy.
-type cannotFollow struct{ Device }
+type cannotFollow struct{ blockstore.Device }
 
 func (cannotFollow) Follow(uint64, *wal.Record, func(blockstore.ChunkID) bool) error {
 	return syscall.EROFS

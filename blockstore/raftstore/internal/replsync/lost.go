@@ -13,7 +13,7 @@ const lostBlocksMax = 100
 // lostBlocks lists the blocks of the live view that are damaged on every member. A read or a scrub adds a block.
 // A write does not look at the list, so an overwritten block stays listed until a scrub begins or ends.
 type lostBlocks struct {
-	dev   Device
+	dev   blockstore.Device
 	state *scrubFile
 }
 

@@ -13,7 +13,7 @@ type PeerBlock struct {
 	Data    []byte // 4096 bytes, or nil if the block is absent
 	Present bool
 	Applied uint64 // the replica's applied index when it read the block
-	// Unproven is set only by FetchSuspect, if Data is damaged or comes from a replica that is copying. Such data
+	// Unproven is set only for a Suspect request, if Data is damaged or comes from a replica that is copying. Such data
 	// counts only if it matches a checksum.
 	Unproven bool
 }
@@ -28,25 +28,8 @@ type PeerUsage struct {
 	// Unreclaimed is the number of blocks of deleted snapshots that the replica still stores.
 	Unreclaimed uint64
 	// Offer is the capacity in blocks that the replica has room for, and OfferMax what that can grow to while its pool
-	// disks take no more. Both are at least 1, or 0 from a release up to 0.3.
+	// disks take no more. Both are at least 1.
 	Offer, OfferMax uint64
-}
-
-// PeerFetcher reads from other replicas; addr is a node's host:port. Package blockrpc implements it over gRPC. Only
-// ctx bounds a call. Errors: KindUnavailable, KindNotReached (the replica has not applied minApplied), KindCorrupt (it
-// has no good copy).
-type PeerFetcher interface {
-	// FetchChunks lists up to max chunks in ascending order, starting after the given one or at the first if that is
-	// nil. It also returns the replica's applied index after the listing.
-	FetchChunks(ctx context.Context, addr string, after *blockstore.ChunkID, max int) ([]blockstore.ChunkInfo, uint64, error)
-	// FetchChunk returns one verified chunk, which is empty if it has no blocks, and the applied index after the read.
-	FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
-	// FetchBlock returns one verified block.
-	FetchBlock(ctx context.Context, addr string, block wal.Addr, minApplied uint64) (PeerBlock, error)
-	// AppliedIndex returns the index at which the replica may be read.
-	AppliedIndex(ctx context.Context, addr string) (uint64, error)
-	// Usage describes the replica's disk.
-	Usage(ctx context.Context, addr string) (PeerUsage, error)
 }
 
 // LayerRequest asks a replica for one layer of a chunk; see blockstore.StackDevice.
@@ -66,23 +49,26 @@ type VersionRequest struct {
 	View      blockstore.View // see blockstore.BadBlock
 	LastIndex uint64          // of the block's chunk on the requester
 	Applied   uint64          // the requester's applied index
-	Suspect   bool            // reply as SuspectFetcher does
+	Suspect   bool            // also take a block that was torn and then redone; see PeerBlock.Unproven
 }
 
-// LayerFetcher is optional for a PeerFetcher. Without it a replica can neither copy nor repair snapshots.
-type LayerFetcher interface {
-	// FetchStacks is FetchChunks, but includes the chunks that only snapshots contain.
+// Fetcher reads from other replicas; addr is a node's host:port. Package blockrpc implements it over gRPC. Only ctx
+// bounds a call. Errors: KindUnavailable, KindNotReached (the replica has not applied the index that is asked for),
+// KindCorrupt (it has no good copy).
+type Fetcher interface {
+	// FetchStacks lists up to limit chunks in ascending order, including those that only snapshots contain. It starts
+	// after the given one, or at the first if that is nil. It also returns the replica's applied index after the listing.
 	FetchStacks(ctx context.Context, addr string, after *blockstore.ChunkID, limit int) ([]blockstore.ChunkInfo, uint64, error)
-	// FetchLayer returns one layer. KindStale if the snapshot q.From has been deleted.
-	FetchLayer(ctx context.Context, addr string, q LayerRequest) (PeerLayer, error)
+	// FetchLayers returns one verified layer, and perhaps the following ones. They may lack the blocks in have.
+	// KindStale if the snapshot q.From has been deleted.
+	FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error)
+	// FetchChunk returns one verified chunk of the live view, which is empty if it has no blocks, and the applied index
+	// after the read.
+	FetchChunk(ctx context.Context, addr string, id blockstore.ChunkID, minApplied uint64) (blockstore.ChunkData, uint64, error)
 	// FetchVersion returns one block, which is verified unless q.Suspect is set.
 	FetchVersion(ctx context.Context, addr string, q VersionRequest) (PeerBlock, error)
-}
-
-// Fetcher is everything that a replica needs of the others.
-type Fetcher interface {
-	PeerFetcher
-	LayerFetcher
-	// FetchLayers returns the layer of FetchLayer, and perhaps the following ones. They may lack the blocks in have.
-	FetchLayers(ctx context.Context, addr string, q LayerRequest, have reuse.Digests) ([]reuse.Layer, error)
+	// AppliedIndex returns the index at which the replica may be read.
+	AppliedIndex(ctx context.Context, addr string) (uint64, error)
+	// Usage describes the replica's disk.
+	Usage(ctx context.Context, addr string) (PeerUsage, error)
 }

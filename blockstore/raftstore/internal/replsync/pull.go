@@ -3,7 +3,6 @@ package replsync
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"dfs/blockstore"
@@ -100,8 +99,7 @@ type pull struct {
 	stored  int64  // bytes put, whether fetched or reused
 	local   bool   // the error is this node's, not the source's
 
-	takeLost       bool        // blocks without a good copy are copied as damaged
-	ignoresDigests atomic.Bool // the source is of a release that sends every block
+	takeLost bool // blocks without a good copy are copied as damaged
 }
 
 func (c *pull) run(ctx context.Context) error {

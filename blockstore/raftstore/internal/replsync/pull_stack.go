@@ -24,7 +24,7 @@ type stackFetcher struct {
 
 // fetch sends the layers of a chunk to out, or an error.
 func (f *stackFetcher) fetch(ctx context.Context, id blockstore.ChunkID) {
-	local := localStack{copier: f.pull.copier, id: id, blocks: reuse.NewBlocks(), done: f.pull.ignoresDigests.Load()}
+	local := localStack{copier: f.pull.copier, id: id, blocks: reuse.NewBlocks()}
 	local.readUpTo(largeStackBytes)
 	if !local.done {
 		select {
@@ -52,7 +52,7 @@ type localStack struct {
 // readUpTo stops at an error, because the source has the blocks too.
 func (s *localStack) readUpTo(bytes int) {
 	for ; !s.done && s.blocks.Bytes() < bytes; s.next++ {
-		more, err := s.copier.dev.CollectLayer(s.id, s.next, s.blocks)
+		more, err := s.copier.dev.CollectLayer(s.id, s.next, s.blocks.Add)
 		if err != nil {
 			s.copier.log.Warn("cannot read local blocks; fetching them instead", "vdisk", s.id.VDisk, "chunk", s.id.Chunk,
 				"err", err)
@@ -94,16 +94,10 @@ func (f *stackFetcher) request(ctx context.Context, id blockstore.ChunkID, from 
 	c := f.pull
 	ctx, cancel := progress.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	if c.ignoresDigests.Load() {
-		have = reuse.Digests{}
-	}
 	reply, err := c.copier.sources.fetcher.FetchLayers(ctx, c.source,
 		LayerRequest{Chunk: id, From: from, MinApplied: c.goal.index, WithLost: c.takeLost}, have)
 	if err != nil {
 		return nil, err
-	}
-	if len(have.List) > 0 && reply[0].IgnoresDigests() {
-		c.ignoresDigests.Store(true)
 	}
 	bytes := len(have.List)
 	for i := range reply {

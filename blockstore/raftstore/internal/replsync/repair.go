@@ -32,7 +32,7 @@ func versionOf(b blockstore.BadBlock) version { return version{b.Addr, b.View} }
 // Repairer replaces damaged blocks with other replicas' copies. One goroutine at a time repairs a given block.
 type Repairer struct {
 	node    blockstore.NodeID
-	dev     Device
+	dev     blockstore.Device
 	fetcher Fetcher
 	peers   func() []string
 	applier *applier.Applier

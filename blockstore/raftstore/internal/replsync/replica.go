@@ -6,36 +6,15 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/wal"
 )
-
-// Device is everything that a replica needs of its local device.
-type Device interface {
-	blockstore.Device
-	blockstore.SnapshotDevice
-	blockstore.ViewDevice
-	blockstore.StackDevice
-	// CollectLayer adds the unverified blocks of a chunk's n-th stored layer to a set, also during a copy. It reports
-	// whether there is a further layer.
-	CollectLayer(id blockstore.ChunkID, n int, to *reuse.Blocks) (more bool, err error)
-	// Prefetch starts the disk's reads of a span of the live view, and does not wait for them.
-	Prefetch(span wal.Span)
-	// Flush writes what is applied to the disk. It makes no checkpoint.
-	Flush() error
-	// Incomplete reports whether a copy has begun and not ended, even in an earlier process.
-	Incomplete() bool
-	// Suspects lists the blocks that the redo found damaged.
-	Suspects(limit int) ([]blockstore.BadBlock, error)
-}
 
 // Config describes the local replica and its way to the others.
 type Config struct {
 	Dir       string // the data directory
-	Device    Device
+	Device    blockstore.Device
 	Fetcher   Fetcher
 	Applier   *applier.Applier
 	Stores    *raftlog.Stores
@@ -114,7 +93,7 @@ func (r *Replica) Run(ctx context.Context) {
 }
 
 // CopyUnfinished reports whether a stopped replica, whose log ends at lastIndex, lacks part of a copy.
-func CopyUnfinished(dir string, dev Device, lastIndex uint64) (bool, error) {
+func CopyUnfinished(dir string, dev blockstore.Device, lastIndex uint64) (bool, error) {
 	mark, err := LoadMark(dir)
 	if err != nil {
 		return false, err

@@ -15,7 +15,7 @@ import (
 
 // Scrubber verifies every block of the replica and has damaged ones repaired.
 type Scrubber struct {
-	dev          Device
+	dev          blockstore.Device
 	repairer     *Repairer
 	waitReadable func(ctx context.Context, index uint64) error
 	limits       Limits

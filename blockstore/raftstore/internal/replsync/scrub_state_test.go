@@ -48,7 +48,7 @@ func TestScrubIsDue(t *testing.T) {
 }
 
 // endlessDevice always has another chunk.
-type endlessDevice struct{ Device }
+type endlessDevice struct{ blockstore.Device }
 
 func (endlessDevice) ScrubNext(*blockstore.ChunkID, int) ([]blockstore.BadBlock, *blockstore.ChunkID, error) {
 	return nil, &blockstore.ChunkID{VDisk: 1}, nil

@@ -10,10 +10,9 @@ import (
 )
 
 // Source is the serving side of Fetcher. While others list and fetch chunks, it defers log compaction.
-// raftstore.Node embeds a Source, so the exported methods are released API.
 type Source struct {
 	node         blockstore.NodeID
-	dev          Device
+	dev          blockstore.Device
 	applier      *applier.Applier
 	keepLog      func() // defers log compaction for a while
 	copier       *Copier
@@ -24,51 +23,32 @@ type Source struct {
 // chunksPageMax bounds the chunks in one listing.
 const chunksPageMax = 4096
 
-// ServeChunks serves PeerFetcher.FetchChunks.
-func (s *Source) ServeChunks(ctx context.Context, after *blockstore.ChunkID,
-	limit int) ([]blockstore.ChunkInfo, uint64, error) {
-	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Chunks(after, min(limit, chunksPageMax)) })
-}
-
-// ServeStacks serves LayerFetcher.FetchStacks.
+// ServeStacks serves Fetcher.FetchStacks.
 func (s *Source) ServeStacks(ctx context.Context, after *blockstore.ChunkID,
 	limit int) ([]blockstore.ChunkInfo, uint64, error) {
-	return s.list(ctx, func() ([]blockstore.ChunkInfo, error) { return s.dev.Stacks(after, min(limit, chunksPageMax)) })
-}
-
-func (s *Source) list(ctx context.Context, page func() ([]blockstore.ChunkInfo, error)) ([]blockstore.ChunkInfo, uint64, error) {
 	if err := s.waitReadable(ctx, 0); err != nil {
 		return nil, 0, err
 	}
 	s.keepLog()
-	list, err := page()
+	list, err := s.dev.Stacks(after, min(limit, chunksPageMax))
 	if err != nil {
 		return nil, 0, err
 	}
 	return list, s.applier.UpperBound(), nil
 }
 
-// ServeChunk serves PeerFetcher.FetchChunk.
+// ServeChunk serves Fetcher.FetchChunk.
 func (s *Source) ServeChunk(ctx context.Context, id blockstore.ChunkID,
 	minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	return s.liveChunk(ctx, LayerRequest{Chunk: id, MinApplied: minApplied})
-}
-
-// ServeWithLost serves raftstore.LostFetcher.
-func (s *Source) ServeWithLost(ctx context.Context, id blockstore.ChunkID,
-	minApplied uint64) (blockstore.ChunkData, uint64, error) {
-	return s.liveChunk(ctx, LayerRequest{Chunk: id, MinApplied: minApplied, WithLost: true})
-}
-
-func (s *Source) liveChunk(ctx context.Context, q LayerRequest) (blockstore.ChunkData, uint64, error) {
+	q := LayerRequest{Chunk: id, MinApplied: minApplied}
 	l, err := s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
-		c, bad, err := s.dev.ReadChunk(q.Chunk)
+		c, bad, err := s.dev.ReadChunk(id)
 		return blockstore.Layer{ChunkData: c}, bad, err
 	})
 	return l.ChunkData, l.Applied, err
 }
 
-// ServeLayer serves LayerFetcher.FetchLayer.
+// ServeLayer reads one layer for Fetcher.FetchLayers.
 func (s *Source) ServeLayer(ctx context.Context, q LayerRequest) (PeerLayer, error) {
 	return s.verifiedLayer(ctx, q, func() (blockstore.Layer, []blockstore.BadBlock, error) {
 		return s.dev.ReadLayer(q.Chunk, q.From)
@@ -124,7 +104,7 @@ func bitmapOf(bad []blockstore.BadBlock, id blockstore.ChunkID) []byte {
 	return out
 }
 
-// ServeApplied serves PeerFetcher.AppliedIndex.
+// ServeApplied serves Fetcher.AppliedIndex.
 func (s *Source) ServeApplied(ctx context.Context) (uint64, error) {
 	if err := s.waitReadable(ctx, 0); err != nil {
 		return 0, err

@@ -2,33 +2,12 @@ package replsync
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
-
-// ServeBlock serves PeerFetcher.FetchBlock. A block that is damaged here too is KindCorrupt.
-func (s *Source) ServeBlock(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return s.liveBlock(ctx, a, minApplied, false)
-}
-
-// ServeSuspect serves raftstore.SuspectFetcher.
-func (s *Source) ServeSuspect(ctx context.Context, a wal.Addr, minApplied uint64) (PeerBlock, error) {
-	return s.liveBlock(ctx, a, minApplied, true)
-}
-
-func (s *Source) liveBlock(ctx context.Context, a wal.Addr, minApplied uint64, suspect bool) (PeerBlock, error) {
-	live := func() (blockstore.View, error) { return blockstore.Live, nil }
-	return s.serveBlock(ctx, VersionRequest{Block: a, LastIndex: minApplied, Applied: math.MaxUint64, Suspect: suspect}, live)
-}
-
-// ServeVersion serves LayerFetcher.FetchVersion.
-func (s *Source) ServeVersion(ctx context.Context, q VersionRequest) (PeerBlock, error) {
-	return s.serveBlock(ctx, q, func() (blockstore.View, error) { return s.viewFor(q) })
-}
 
 // viewFor returns the view in which this replica has the version that q asks for.
 //
@@ -50,10 +29,10 @@ func (s *Source) viewFor(q VersionRequest) (view blockstore.View, err error) {
 	return view, err
 }
 
-// serveBlock returns a verified block. For a suspect request it falls back on unverified bytes.
-func (s *Source) serveBlock(ctx context.Context, q VersionRequest, viewOf func() (blockstore.View, error)) (PeerBlock, error) {
+// ServeVersion serves Fetcher.FetchVersion. For a suspect request it falls back on unverified bytes.
+func (s *Source) ServeVersion(ctx context.Context, q VersionRequest) (PeerBlock, error) {
 	if !q.Suspect || !s.copier.replacing() {
-		b, err := s.steadyBlock(ctx, q, viewOf)
+		b, err := s.steadyBlock(ctx, q)
 		if !q.Suspect || !errors.Is(err, errors.KindCorrupt) {
 			return b, err
 		}
@@ -67,15 +46,15 @@ func (s *Source) serveBlock(ctx context.Context, q VersionRequest, viewOf func()
 }
 
 // steadyBlock reads the block again if a snapshot that was created during the read has changed the view.
-func (s *Source) steadyBlock(ctx context.Context, q VersionRequest, viewOf func() (blockstore.View, error)) (PeerBlock, error) {
+func (s *Source) steadyBlock(ctx context.Context, q VersionRequest) (PeerBlock, error) {
 	if err := s.waitReadable(ctx, max(q.LastIndex, uint64(q.View))); err != nil {
 		return PeerBlock{}, err
 	}
-	view, err := viewOf()
+	view, err := s.viewFor(q)
 	for err == nil {
 		b, readErr := s.verifiedBlock(ctx, q, view)
 		before := view
-		if view, err = viewOf(); err == nil && view == before {
+		if view, err = s.viewFor(q); err == nil && view == before {
 			return b, readErr
 		}
 	}

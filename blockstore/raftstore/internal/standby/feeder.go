@@ -21,12 +21,6 @@ import (
 // address stands for the standby among the sources of a repair. It is no host:port.
 const address = "the standby"
 
-// Parts is what a node offers to dfs's own packages.
-type Parts struct {
-	Auditor  *replsync.Auditor
-	Standbys standbyfeed.Source
-}
-
 // Node is what a Feeder needs of the node's replica.
 type Node struct {
 	Applier *applier.Applier

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
@@ -40,7 +41,7 @@ type Config struct {
 	Dir  string
 	Lock func(dir string) (*os.File, error)
 	// OpenDevice opens the block files, which the caller closes after Serve. It creates those of a draft.
-	OpenDevice     func(owner *identity.Record, isDraft bool) (replsync.Device, error)
+	OpenDevice     func(owner *identity.Record, isDraft bool) (blockstore.Device, error)
 	Logger         *slog.Logger
 	SnapshotLogger hclog.Logger
 }
@@ -63,7 +64,7 @@ type replica struct {
 	isDraft  bool
 	logBytes int64
 	record   *identity.Record
-	dev      replsync.Device
+	dev      blockstore.Device
 	stores   *raftlog.Stores
 	applier  *applier.Applier
 	sync     *replsync.Replica

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
@@ -75,7 +75,7 @@ func (r *replica) rereadLog() error {
 
 // savingDevice also wants checkpoints while the log is damaged.
 type savingDevice struct {
-	replsync.Device
+	blockstore.Device
 	isLogDamaged *atomic.Bool
 }
 

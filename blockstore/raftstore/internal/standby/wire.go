@@ -52,7 +52,7 @@ type Status struct {
 	UsedBytes uint64
 }
 
-// StacksRequest is for replsync.LayerFetcher.FetchStacks.
+// StacksRequest is for replsync.Fetcher.FetchStacks.
 type StacksRequest struct {
 	After *blockstore.ChunkID
 	Limit int
