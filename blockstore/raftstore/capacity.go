@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -192,38 +193,22 @@ func (c *capacity) measureCapacity(ctx context.Context) (blocks uint64, all bool
 	}
 	members, term := c.view.Members(), c.view.Leadership().Term
 	now := c.disk.space()
-	list := []PeerUsage{own}
+	store := space.Store{Capacity: now.CapacityBlocks, Used: now.UsedBlocks}
+	offers := []uint64{own.Offer}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range members {
 		if u, known := c.usage[m.Incarnation]; known && c.term == term {
-			u.Offer = space.Store{Capacity: now.CapacityBlocks, Used: now.UsedBlocks}.CurrentOffer(u.Offer, u.OfferMax)
-			list = append(list, u)
+			offers = append(offers, store.CurrentOffer(u.Offer, u.OfferMax))
 		}
 	}
-	return max(1, capacityOf(list)), len(list) == len(members)
+	return max(1, slices.Min(offers)), len(offers) == len(members)
 }
 
 // logToCome is by how much the log may grow yet. What is kept for followers does not count: it goes when space gets short.
 func (c *capacity) logToCome() uint64 {
 	most := c.disk.limits.CheckpointBytes + c.disk.limits.TrailingBytes + logSlack
 	return uint64(max(0, most-c.retention.stores.Entries.DiskBytes()))
-}
-
-// capacityOf returns the blocks that the smallest replica admits. Replicas on one file system share its free space.
-func capacityOf(list []PeerUsage) uint64 {
-	sharers := make(map[string]uint64)
-	for _, u := range list {
-		sharers[u.FSID]++
-	}
-	var least uint64
-	for i, u := range list {
-		offer := cmp.Or(u.Offer, space.LegacyOffer(u.Used, u.Free/sharers[u.FSID], u.LogToCome, wal.BlockSize))
-		if i == 0 || offer < least {
-			least = offer
-		}
-	}
-	return least
 }
 
 // ServeUsage serves PeerFetcher.Usage.

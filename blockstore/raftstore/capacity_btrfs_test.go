@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"dfs/internal/testing/smalldisk"
-	"dfs/wal"
 )
 
 func TestSubvolumesShareFreeSpace(t *testing.T) {
 	shared, other := smalldisk.Btrfs(t, "200M"), smalldisk.Btrfs(t, "200M")
-	var nodes []PeerUsage
+	ids := map[string]string{}
 	for name, disk := range map[string]string{"a": shared, "b": shared, "c": shared, "d": other} {
 		dir := filepath.Join(disk, name)
 		smalldisk.Run(t, "btrfs", "subvolume", "create", dir)
@@ -18,9 +17,9 @@ func TestSubvolumesShareFreeSpace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, PeerUsage{Free: 3000 * wal.BlockSize, FSID: id})
+		ids[name] = id
 	}
-	if got := capacityOf(nodes); got != 900 {
-		t.Errorf("a capacity of %d blocks, want 90%% of a third of 3000", got)
+	if ids["a"] != ids["b"] || ids["a"] != ids["c"] || ids["a"] == ids["d"] {
+		t.Errorf("only a, b and c share a file system, but the ids are %q", ids)
 	}
 }

@@ -845,22 +845,6 @@ func testCheckpointCutsTheLogByBytes(t *testing.T) {
 }
 
 func TestCapacity(t *testing.T) {
-	const gib = 1 << 30
-	for _, tc := range []struct {
-		list []PeerUsage
-		want uint64
-	}{
-		{nil, 0},
-		{[]PeerUsage{{Used: 0, Free: 10 * gib, FSID: "x"}}, 10 * gib},
-		{[]PeerUsage{{Used: 0, Free: 10 * gib, FSID: "x"}, {Used: 0, Free: 4 * gib, FSID: "y"}}, 4 * gib},
-		{[]PeerUsage{{Used: gib, Free: 9 * gib, FSID: "x"}, {Used: gib, Free: 9 * gib, FSID: "x"}, {Used: gib, Free: 9 * gib, FSID: "x"}}, 4 * gib},
-		{[]PeerUsage{{Used: gib, Free: 9 * gib, FSID: "x", LogToCome: 2 * gib}}, 8 * gib},
-		{[]PeerUsage{{Free: 2 * gib, FSID: "x", LogToCome: 9 * gib}, {Free: 2 * gib, FSID: "x"}}, gib / 2},
-	} {
-		if got, want := capacityOf(tc.list), tc.want/wal.BlockSize/10*9; got != want {
-			t.Errorf("%v: %d blocks, want %d", tc.list, got, want)
-		}
-	}
 	c := newCluster(t, "a", "b", "c")
 	c.startAll()
 	// The first capacity may be set before the leader knows that the members share its disk.

@@ -53,12 +53,12 @@ type Status struct {
 	Net     mux.Stats
 	Failure string // why this replica stopped, "" if it works
 
-	Version           string // of the node's binary; the first release reports none
+	Version           string // of the node's binary
 	SupportedFeatures blockstore.Features
 	ActiveFeatures    blockstore.Features // as far as this node has applied the log
 
-	Disk               *DiskStatus `json:",omitempty"` // releases up to 0.3 report none
-	Stats              *Stats      `json:",omitempty"` // the first release reports none
+	Disk               *DiskStatus `json:",omitempty"`
+	Stats              *Stats      `json:",omitempty"`
 	CertificateExpires time.Time   `json:",omitzero"`  // set by the host of a node that uses TLS
 	Clock              time.Time   `json:",omitzero"`  // the node's time when it began this report
 	Shutdown           string      `json:",omitempty"` // of the machine: "begun", then "waiting" for mounts; set by the host

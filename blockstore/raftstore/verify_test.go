@@ -216,7 +216,6 @@ func TestLeaderStaysIfOneFollowerRefuses(t *testing.T) {
 	}
 }
 
-// A leader of release 0.6 gives way by the same complaints.
 func TestLeaderGivesWayIfAMajorityRefuses(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		c := startFlipping(t, "abc")

@@ -90,9 +90,3 @@ func EstimateOffer(usedBytes, freeBytes uint64) uint64 {
 	replica := Replica{Blocks: int64(usedBytes), Stored: int64(usedBytes), LogMax: defaultLogMax}
 	return uint64(FileSystem{Replica: replica, Free: int64(freeBytes)}.Divide().Capacity)
 }
-
-// LegacyOffer stands in for a member up to release 0.3, which makes no offer: 90% of what it can hold, in units of
-// unitBytes. The reserve for the log and the double-write area takes at most half of the free bytes.
-func LegacyOffer(used, free, reserve, unitBytes uint64) uint64 {
-	return (used + free - min(reserve, free/2)) / unitBytes / 10 * 9
-}

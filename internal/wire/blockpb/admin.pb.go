@@ -852,15 +852,14 @@ func (x *CatchUpProgress) GetLastError() string {
 }
 
 type ChunkHashesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Hold  bool                   `protobuf:"varint,1,opt,name=hold,proto3" json:"hold,omitempty"`   // hold this node's apply still meanwhile (a follower only)
-	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // with hold: at this index; 0: where it is
-	// Releases up to 0.6 ignore the rest.
-	After         *ChunkID   `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32     `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                                // of the chunks that are walked; 0: none
-	Only          []*ChunkID `protobuf:"bytes,5,rep,name=only,proto3" json:"only,omitempty"`                                   // these chunks, in place of a walk
-	MinApplied    uint64     `protobuf:"varint,6,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`    // that the node waits for
-	SkipDamaged   bool       `protobuf:"varint,7,opt,name=skip_damaged,json=skipDamaged,proto3" json:"skip_damaged,omitempty"` // a block without a good copy is no error
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hold          bool                   `protobuf:"varint,1,opt,name=hold,proto3" json:"hold,omitempty"`   // hold this node's apply still meanwhile (a follower only)
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // with hold: at this index; 0: where it is
+	After         *ChunkID               `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                                // of the chunks that are walked; 0: none
+	Only          []*ChunkID             `protobuf:"bytes,5,rep,name=only,proto3" json:"only,omitempty"`                                   // these chunks, in place of a walk
+	MinApplied    uint64                 `protobuf:"varint,6,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`    // that the node waits for
+	SkipDamaged   bool                   `protobuf:"varint,7,opt,name=skip_damaged,json=skipDamaged,proto3" json:"skip_damaged,omitempty"` // a block without a good copy is no error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

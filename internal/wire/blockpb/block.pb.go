@@ -148,7 +148,7 @@ type ReadRequest struct {
 	MinIndex      uint64                 `protobuf:"varint,2,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	WaitMillis    uint32                 `protobuf:"varint,3,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // how long to wait for min_index
 	View          uint64                 `protobuf:"varint,4,opt,name=view,proto3" json:"view,omitempty"`                               // a snapshot's log index; 0: the live store
-	Packed        bool                   `protobuf:"varint,5,opt,name=packed,proto3" json:"packed,omitempty"`                           // asks for ReadResponse.packed; an older node ignores it
+	Packed        bool                   `protobuf:"varint,5,opt,name=packed,proto3" json:"packed,omitempty"`                           // asks for ReadResponse.packed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

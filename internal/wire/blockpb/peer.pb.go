@@ -139,7 +139,7 @@ type FetchChunksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         *ChunkID               `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
 	Max           uint32                 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
-	Stacks        bool                   `protobuf:"varint,3,opt,name=stacks,proto3" json:"stacks,omitempty"` // include the chunks that only snapshots contain
+	Stacks        bool                   `protobuf:"varint,3,opt,name=stacks,proto3" json:"stacks,omitempty"` // always set; 0.8 then includes the chunks that only snapshots contain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,7 +530,7 @@ type FetchBlockRequest struct {
 	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
 	Block         uint64                 `protobuf:"varint,2,opt,name=block,proto3" json:"block,omitempty"`
 	MinApplied    uint64                 `protobuf:"varint,3,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
-	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // absent: the live view
+	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // always set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -658,7 +658,7 @@ type FetchSuspectRequest struct {
 	Vdisk         uint64                 `protobuf:"varint,1,opt,name=vdisk,proto3" json:"vdisk,omitempty"`
 	Block         uint64                 `protobuf:"varint,2,opt,name=block,proto3" json:"block,omitempty"`
 	MinApplied    uint64                 `protobuf:"varint,3,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
-	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // absent: the live view
+	Version       *BlockVersion          `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // always set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -912,7 +912,7 @@ type UsageResponse struct {
 	Fsid              string                 `protobuf:"bytes,3,opt,name=fsid,proto3" json:"fsid,omitempty"`                                                     // names the host file system
 	LogToComeBytes    uint64                 `protobuf:"varint,4,opt,name=log_to_come_bytes,json=logToComeBytes,proto3" json:"log_to_come_bytes,omitempty"`      // of the free bytes: what the log may yet take
 	UnreclaimedBlocks uint64                 `protobuf:"varint,5,opt,name=unreclaimed_blocks,json=unreclaimedBlocks,proto3" json:"unreclaimed_blocks,omitempty"` // of deleted snapshots
-	OfferBlocks       uint64                 `protobuf:"varint,6,opt,name=offer_blocks,json=offerBlocks,proto3" json:"offer_blocks,omitempty"`                   // the capacity that the replica has room for; 0: work it out from the fields above
+	OfferBlocks       uint64                 `protobuf:"varint,6,opt,name=offer_blocks,json=offerBlocks,proto3" json:"offer_blocks,omitempty"`                   // the capacity that the replica has room for
 	OfferMaxBlocks    uint64                 `protobuf:"varint,7,opt,name=offer_max_blocks,json=offerMaxBlocks,proto3" json:"offer_max_blocks,omitempty"`        // what that can grow to while its pool disks take no more
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache

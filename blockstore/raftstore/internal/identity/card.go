@@ -21,7 +21,7 @@ type Card struct {
 	List string `json:"list,omitempty"`
 	// Founders is set by a founder, unless the list is too long for a card.
 	Founders []Founder `json:"founders,omitempty"`
-	// Version and Features describe the node's binary. The first release announces neither.
+	// Version and Features describe the node's binary.
 	Version  string              `json:"version,omitempty"`
 	Features blockstore.Features `json:"features,omitempty"`
 	// Founding is Discovery.Founding while the node waits to found a cluster, and Record.Features afterwards.

@@ -42,7 +42,7 @@ type Record struct {
 	Incarnation Incarnation       `json:"incarnation"`
 	Cluster     string            `json:"cluster,omitempty"` // the cluster id in hex; "" while there is none
 	Founders    []Founder         `json:"founders,omitempty"`
-	// Features is set on a founder: what the cluster starts with. The first release ignores it.
+	// Features is set on a founder: what the cluster starts with.
 	Features blockstore.Features `json:"features,omitempty"`
 	// Lives says that the directory may hold acknowledged entries or votes, so it must not run without its stores.
 	Lives bool `json:"lives,omitempty"`

@@ -22,7 +22,7 @@ const (
 	failedTestsMin = 2
 	failedForMin   = 6 * time.Second
 	// complaintPrefix and a pathFault replace the sender's address in the reply to a heartbeat. Raft does not read
-	// that field, so an older leader ignores a complaint.
+	// that field.
 	complaintPrefix = "dfs-complaint/1 "
 )
 

@@ -35,8 +35,8 @@ func findDamage(req *raft.AppendEntriesRequest) (uint64, error) {
 	return 0, nil
 }
 
-// verifyRequest is a follower's check of the entries that it is to store. It complains until sound ones arrive, because
-// a leader of release 0.6 understands only that.
+// verifyRequest is a follower's check of the entries that it is to store. It complains until sound ones arrive, so that
+// a leader gives way if a majority refuses its entries.
 func (t *Transport) verifyRequest(req *raft.AppendEntriesRequest) error {
 	if len(req.Entries) == 0 {
 		return nil

@@ -21,9 +21,9 @@
 //
 //	Own frames for entries (appendWire)
 //	  assumes  AppendEntriesRequest and its reply have no fields that the frames lack
-//	  safe     raft receives the same request; an older peer gets it through raft's transport
+//	  safe     raft receives the same request
 //	  gains    a quarter of the leader's CPU time per GiB written
-//	  test     raftnet.TestFramesCoverRaftsFields, TestEntriesReachOlderNodes
+//	  test     raftnet.TestFramesCoverRaftsFields, TestEntriesTakeTheWire
 //
 //	Entries are sent while the leader writes them (earlyAppends)
 //	  assumes  StoreLogs runs on the main goroutine, and raft sends those entries next

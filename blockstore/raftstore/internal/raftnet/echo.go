@@ -9,13 +9,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
 )
 
 // An echo tests the path to a member with one full packet in each direction. It is a request on the append wire that
 // has the term 0 and no entries, and whose id is the padding. The member returns the padding without asking raft, so
-// its disk plays no part. An older member's raft refuses the request, which tests one direction.
+// its disk plays no part.
 
 const (
 	// echoTimeoutMin is the least time for a dial, and again for an echo. TCP sends three SYNs in that time.
@@ -110,9 +109,6 @@ func (p *path) test(ctx context.Context) pathFault {
 
 func (p *path) dial(ctx context.Context) (*appendConn, pathFault) {
 	conn, err := p.stream.dialWithin(ctx, p.target, p.timeout)
-	if errors.Is(err, errors.KindTooNew) { // the member has replied, but lacks the wire
-		return nil, noFault
-	}
 	if err != nil {
 		return nil, faultOf(err)
 	}

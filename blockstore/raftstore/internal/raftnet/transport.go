@@ -132,8 +132,7 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 // Consumer returns the requests from both raft's transport and the append wire.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.wire.inbox.rpcs }
 
-// AppendEntries sends entries over the append wire. Requests without entries, and those to an older node, use raft's
-// transport.
+// AppendEntries sends entries over the append wire. Requests without entries use raft's transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	if t.giveWay.hasEnded(args.Term) {

@@ -25,8 +25,6 @@ const (
 	requestTimeMax = time.Hour
 	// appendConnsMax bounds the connections that are served.
 	appendConnsMax = 64
-	// olderFor is how long a node that refused the wire's greeting as too new is not asked again.
-	olderFor = time.Minute
 	// appendReadBytes is the read buffer for heads and bodies. Large entries bypass it.
 	appendReadBytes = 16 << 10
 	// lingerBytesMax is the largest request after which a follower lingers. A small one usually comes from an fsync,
@@ -48,14 +46,13 @@ type appendWire struct {
 	wg      sync.WaitGroup
 	slots   chan struct{} // one for each served connection
 
-	mu    sync.Mutex
-	idle  map[raft.ServerAddress]*appendConn // at most one per target
-	older map[raft.ServerAddress]time.Time   // until when a node that lacks the wire is not asked again
+	mu   sync.Mutex
+	idle map[raft.ServerAddress]*appendConn // at most one per target
 }
 
 func newAppendWire(s *stream, in *inbox, log *slog.Logger) *appendWire {
 	return &appendWire{stream: s, inbox: in, timeout: in.timeout, log: log, slots: make(chan struct{}, appendConnsMax),
-		idle: map[raft.ServerAddress]*appendConn{}, older: map[raft.ServerAddress]time.Time{}}
+		idle: map[raft.ServerAddress]*appendConn{}}
 }
 
 // start serves the wire's connections, and forwards the requests of raft's own transport to the inbox.
@@ -100,9 +97,9 @@ func newAppendConn(conn net.Conn) *appendConn {
 		watchdog: newWatchdog(conn, link.Outbound)}
 }
 
-// send sends a request and waits for the reply. If done is false the request must use raft's transport, because the
-// target is older or no frame can hold the request. An error is either the peer's, or that of the connection, which is
-// then closed. A request that fails on a stale connection is sent once more.
+// send sends a request and waits for the reply. If done is false the request must use raft's transport, because no
+// frame can hold it. An error is either the peer's, or that of the connection, which is then closed. A request that
+// fails on a stale connection is sent once more.
 func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (done bool, err error) {
 	for range 2 {
@@ -118,8 +115,8 @@ func (w *appendWire) send(target raft.ServerAddress, args *raft.AppendEntriesReq
 func (w *appendWire) attempt(target raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (done, stale bool, err error) {
 	c, reused, err := w.take(target)
-	if c == nil {
-		return err != nil, false, err
+	if err != nil {
+		return true, false, err
 	}
 	var size int
 	var ok bool
@@ -164,33 +161,19 @@ func (c *appendConn) exchange(size int, patience time.Duration,
 	return readReply(c.r, resp)
 }
 
-// take returns an idle or new connection to target. It returns nil without an error if target lacks the wire.
+// take returns an idle or new connection to target.
 func (w *appendWire) take(target raft.ServerAddress) (c *appendConn, reused bool, err error) {
 	w.mu.Lock()
-	until := w.older[target]
 	c = w.idle[target]
 	delete(w.idle, target)
 	w.mu.Unlock()
 	if c != nil {
 		return c, true, nil
 	}
-	if time.Now().Before(until) {
-		return nil, false, nil
-	}
 	conn, err := w.stream.Dial(target, w.timeout)
-	if errors.Is(err, errors.KindTooNew) {
-		w.log.Info("a member runs an older binary; its entries go the older way", "target", target)
-		w.mu.Lock()
-		w.older[target] = time.Now().Add(olderFor)
-		w.mu.Unlock()
-		return nil, false, nil
-	}
 	if err != nil {
 		return nil, false, err
 	}
-	w.mu.Lock()
-	delete(w.older, target)
-	w.mu.Unlock()
 	return newAppendConn(conn), false, nil
 }
 
