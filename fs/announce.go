@@ -14,7 +14,7 @@ func (at entryAt) place() feed.Place { return feed.Place{Dir: at.dir, Name: at.n
 // announce queues a notice, unless that is about an upload under a share's temporary name.
 func (ss *session) announce(n feed.Notice) {
 	if isUpload := n.Type == syscall.S_IFREG && n.At.IsTemporary(); !isUpload {
-		ss.be.Outbox.Add(n)
+		ss.outbox.Add(n)
 	}
 }
 
@@ -66,7 +66,7 @@ var namelessGap = feed.NewGap("a file has changed whose name its writer does not
 
 // announceChange announces a Modify or an Attrib of n, which is loaded.
 func (ss *session) announceChange(kind feed.Kind, n *node) {
-	if !ss.be.Outbox.IsOn() {
+	if !ss.outbox.IsOn() {
 		return
 	}
 	in, at := n.in.Load(), n.at.Load()
@@ -94,8 +94,7 @@ func (ss *session) announceSetAttr(n *node, a SetAttr) {
 	}
 }
 
-// For dfs's own packages: SetEnding says why the handle will be released. The default is feed.Closed. It is a call of
-// its own, so that another program's wrapper of Release still sees each release.
+// SetEnding implements KernelFS.
 func (s *Server) SetEnding(id Handle, ending feed.Ending) {
 	if h, err := s.handles.get(id); err == nil {
 		h.mu.Lock()

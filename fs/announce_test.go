@@ -20,13 +20,13 @@ func (m *mount) subscribe() {
 	outbox := feed.NewOutbox(func() {})
 	outbox.Obey(1)
 	synctest.Wait()
-	m.cur.Load().be.Outbox = outbox
+	m.cur.Load().outbox = outbox
 }
 
 // announced checks and returns the notices since its last call.
 func (m *mount) announced(want ...string) []feed.Notice {
 	m.t.Helper()
-	notices := m.cur.Load().be.Outbox.TakeAll()
+	notices := m.cur.Load().outbox.TakeAll()
 	var got []string
 	for _, n := range notices {
 		if !n.IsValid() {

@@ -10,7 +10,7 @@ import (
 // passes on to the next session.
 
 // inContact reports whether the session accepts changes. The fewer it accepts in a dropout, the fewer a fence can catch.
-func (ss *session) inContact() bool { return ss.be.Away == nil || ss.be.Away.InContact() }
+func (ss *session) inContact() bool { return ss.away == nil || ss.away.InContact() }
 
 // awaitContact waits until the session accepts changes. Nothing may be pinned.
 func (ss *session) awaitContact(ctx context.Context) error {
@@ -19,7 +19,7 @@ func (ss *session) awaitContact(ctx context.Context) error {
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	return ss.waited(ctx, ss.be.Away.AwaitContact(bctx), "waiting for the link to the cluster")
+	return ss.waited(ctx, ss.away.AwaitContact(bctx), "waiting for the link to the cluster")
 }
 
 // answerEntry is answer for a change that returns e. After a lapse the kernel must not cache e, because it would get the

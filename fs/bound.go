@@ -29,7 +29,7 @@ func (ss *session) boundTransfer(ctx context.Context, moving func(progress.Link)
 	if ss.s.opts.QuorumWait < 0 || boundAlready {
 		return ctx, func() {}
 	}
-	b := &boundContext{Context: ctx, end: time.Now().Add(ss.s.opts.QuorumWait), link: ss.s.link, moving: moving}
+	b := &boundContext{Context: ctx, end: time.Now().Add(ss.s.opts.QuorumWait), link: ss.s.opts.Link, moving: moving}
 	return b, b.cancel
 }
 

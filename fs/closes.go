@@ -53,7 +53,9 @@ func (c *thinCloses) expect(owners []lockOwner) {
 // DrainCloses returns when the closed descriptors of a file have released their flocks and OFD locks, or when ctx ends.
 // The lock service asks for that before it refuses somebody a lock.
 func (s *Server) DrainCloses(ctx context.Context, id lockserver.LockID) {
-	s.calls.drainReleases(ctx, Ino(id))
+	if inv := s.opts.Invalidator; inv != nil {
+		inv.DrainReleases(ctx, Ino(id))
+	}
 	ss := s.cur.Load()
 	if ss == nil {
 		return

@@ -20,7 +20,7 @@ import (
 // tail of a truncated one. Any other unlinked file may be open in a process that has lost its session and is about
 // to claim the file under a new one. Such a file is freed when two rounds, Options.OrphanInterval apart, find it
 // open nowhere. A list stays with its retired writer until all of it is done, so a Collector can stop at any time.
-// What an absent mount has locked waits for a later round, and so do the unlinked files on a kept list (Equipment.Kept).
+// What an absent mount has locked waits for a later round, and so do the unlinked files on a kept list (Options.Kept).
 //
 // The zero value is ready. A Collector is not safe for concurrent use.
 type Collector struct {
@@ -62,7 +62,7 @@ func (c *Collector) Round(ctx context.Context, s *Server, be Backend) (damaged e
 // collectList frees what it may of one list, and deletes the list once nothing on it has to wait.
 func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.WriterID) (damaged error) {
 	id := lockserver.LockOrphans + lockserver.LockID(w)
-	isKept := ss.s.kept != nil && slices.Contains(ss.s.kept.Writers(), uint64(w))
+	isKept := ss.s.opts.Kept != nil && slices.Contains(ss.s.opts.Kept.Writers(), uint64(w))
 	listCtx := ctx
 	ctx = away.Optional(ctx)
 	if !isKept { // an optional request for a kept list would be declined

@@ -9,18 +9,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
 // collect runs one round of c under a session of its own, which must leave no orphan list.
 func (w *world) collect(c *Collector) {
 	w.t.Helper()
-	s, err := New(Options{})
+	s, err := New(Options{Kept: w.kept})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	s.Equip(fsparts.Equipment{Kept: w.kept})
 	m := &mount{Server: s, t: w.t, store: w.disk.Open()}
 	m.clerk = w.locks.NewClerk(m.store, s)
 	m.log, err = wal.NewWriter(m.store, wal.Options{})

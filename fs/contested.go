@@ -18,7 +18,7 @@ const (
 
 // paceCreate precedes a create in dir. The caller holds no inode's lock.
 func (ss *session) paceCreate(ctx context.Context, dir uint64) error {
-	if !progress.IsFar(ss.s.link) {
+	if !progress.IsFar(ss.s.opts.Link) {
 		return nil
 	}
 	n := ss.node(dir)

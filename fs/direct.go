@@ -12,8 +12,6 @@ import (
 // Package direct describes a bulk write. This file prepares one for tx.submit, and move.go has the calls from the mover.
 
 // DirectWrites describes the live session's writes to the pool.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.Sessions.
 func (s *Server) DirectWrites() direct.Stats {
 	if ss := s.cur.Load(); ss != nil {
 		return ss.queue.Stats()

@@ -110,7 +110,7 @@
 // # Recovery
 //
 // A file server needs no disk of its own, except for SaveUnsent. When its session was ended it drops its caches, tells
-// the loss, and goes on with the next Backend that Attach gives it; open files stay open. With Equipment.Rescue it then saves
+// the loss, and goes on with the next Backend that Attach gives it; open files stay open. With Options.Rescue it then saves
 // the files that have lost contents or a name: see internal/rescue. What a dead one left (unlinked files,
 // truncations in steps) stands in its orphan list, which any other adopts or a Collector frees.
 package fs

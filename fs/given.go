@@ -10,8 +10,8 @@ import (
 	"dfs/internal/base/retry"
 )
 
-// Inode numbers are given out in rising order, and never again. A released leader ends the session that asks for the lock of an inode
-// that never was. Most numbers come from a directory or an inode; others are looked at here before they are used:
+// Inode numbers are given out in rising order, and never again. A lock can be had only for an inode that was
+// allocated. Most numbers come from a directory or an inode; others are looked at here before they are used:
 // those that a thin client names.
 type given struct {
 	upTo atomic.Uint64 // the greatest number of which it is known

@@ -14,7 +14,6 @@ import (
 	"dfs/internal/base/progress"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
@@ -80,12 +79,10 @@ func (w *world) mount(o Options) *mount {
 	if o.Pool == nil {
 		o.Pool = w.disk.PoolClient
 	}
+	o.Link = w.link
 	s, err := New(o)
 	if err != nil {
 		w.t.Fatal(err)
-	}
-	if w.link != nil {
-		s.Equip(fsparts.Equipment{Link: w.link})
 	}
 	m := &mount{Server: s, t: w.t}
 	w.attach(m)
@@ -244,12 +241,13 @@ func (m *mount) decorate(be Backend) {
 		m.must(err)
 		ss.inodes.Return(ino)
 	}
-	ss.be = adaptBackend(be)
+	ss.be = be
 }
 
 // usualKernel completes a fake Invalidator, so that the Server takes the paths of a mount.
 type usualKernel struct{}
 
-func (usualKernel) Knows(Ino) bool              { return true }
-func (usualKernel) MapsDirect() bool            { return true }
-func (usualKernel) RaiseSizeNoWait(Ino, uint64) {}
+func (usualKernel) Knows(Ino) bool                     { return true }
+func (usualKernel) MapsDirect() bool                   { return true }
+func (usualKernel) RaiseSize(Ino, uint64)              {}
+func (usualKernel) DrainReleases(context.Context, Ino) {}

@@ -9,13 +9,11 @@ import (
 
 // KeepInStore sets or clears the flag that keeps a file out of the pool, and that a directory passes on to new inodes.
 // Setting it also moves a file's data back. No time stamp changes.
-//
-// Deprecated: for dfs's own use. Programs run dfs pool keep.
 func (s *Server) KeepInStore(ctx context.Context, ino Ino, keep bool) error {
 	return s.do(ctx, func(ss *session) error {
 		bctx, cancel := ss.bound(ctx)
 		defer cancel()
-		if err := ss.mover.Require(bctx); err != nil { // released file servers refuse the flag
+		if err := ss.mover.Require(bctx); err != nil { // the flag belongs to the format of the pool
 			return ss.waited(ctx, err, "asking for the pool's space")
 		}
 		for k := (keeping{ss: ss, keep: keep}); !k.done; {

@@ -20,19 +20,31 @@ func (k kernelInvalidator) DropNames(dir uint64)             { k.inv.DropNames(I
 
 func (s *Server) initKernel() {
 	s.kernel.PageSize, s.kernel.MayDirty = pagecoherence.PageSize(s.opts.PageBytes), s.handles.mayDirty
-	if inv := s.opts.Invalidator; inv != nil {
+	s.kernel.IsOpen = s.handles.isOpen
+	inv := s.opts.Invalidator
+	if inv != nil {
 		s.kernel.Invalidator = kernelInvalidator{inv}
 	}
-	s.kernel.RaiseSize, s.kernel.IsOpen = s.calls.raiseSize, s.handles.isOpen
+	s.kernel.RaiseSize = func(ino, size uint64) bool {
+		if inv != nil {
+			inv.RaiseSize(Ino(ino), size)
+		}
+		return inv != nil
+	}
 	// Without a lease the request may be repeated in the next session, and the kernel must accept that reply.
-	s.kernel.DiscardReplies = func(ino uint64) bool { return s.LeaseLeft() > 0 && s.calls.discardReplies(Ino(ino)) }
+	s.kernel.DiscardReplies = func(ino uint64) bool { return inv != nil && s.LeaseLeft() > 0 && inv.Knows(Ino(ino)) }
+}
+
+// mapsDirect is Invalidator.MapsDirect. Without a kernel nothing is mapped.
+func (s *Server) mapsDirect() bool {
+	return s.opts.Invalidator == nil || s.opts.Invalidator.MapsDirect()
 }
 
 func permissionsOf(in *layout.Inode) pagecoherence.Permissions {
 	return pagecoherence.Permissions{Mode: in.Mode, UID: in.UID, GID: in.GID}
 }
 
-// Shrunk implements ShrinkWatcher.
+// Shrunk implements KernelFS.
 func (s *Server) Shrunk(ino Ino) bool {
 	ss := s.cur.Load()
 	if ss == nil {

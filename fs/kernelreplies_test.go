@@ -39,7 +39,7 @@ type replyKernel struct {
 func (*replyKernel) DropAttr(Ino)  {}
 func (*replyKernel) DropNames(Ino) {}
 
-func (k *replyKernel) RaiseSizeNoWait(_ Ino, size uint64) {
+func (k *replyKernel) RaiseSize(_ Ino, size uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.raised = append(k.raised, size)
@@ -411,22 +411,4 @@ func TestFillOvertakesAWriteBeyondTheEnd(t *testing.T) {
 			})
 		})
 	}
-}
-
-// waitingRaiser is a SizeRaiser as it was released: it waits for the READ that has the last page locked.
-type waitingRaiser struct {
-	Invalidator
-	unlocked chan struct{}
-}
-
-func (k waitingRaiser) RaiseSize(Ino, uint64) { <-k.unlocked }
-
-func TestReleasedSizeRaiserCannotBlockAFill(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k := waitingRaiser{unlocked: make(chan struct{})}
-		defer close(k.unlocked)
-		if !adaptInvalidator(k).raiseSize(1, 10) {
-			t.Error("the size does not count as raised")
-		}
-	})
 }

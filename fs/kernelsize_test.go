@@ -13,9 +13,9 @@ type sizeKernel struct {
 	invalidations int
 }
 
-func (k *sizeKernel) RaiseSizeNoWait(_ Ino, size uint64) { k.raised = append(k.raised, size) }
-func (k *sizeKernel) DropData(Ino, uint64, uint64)       { k.invalidations++ }
-func (k *sizeKernel) DropNames(Ino)                      {}
+func (k *sizeKernel) RaiseSize(_ Ino, size uint64) { k.raised = append(k.raised, size) }
+func (k *sizeKernel) DropData(Ino, uint64, uint64) { k.invalidations++ }
+func (k *sizeKernel) DropNames(Ino)                {}
 
 func (k *sizeKernel) DropAttr(ino Ino) {
 	if ino != RootIno {

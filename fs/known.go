@@ -99,7 +99,7 @@ func (s *Server) inUse(ino uint64) bool { return s.handles.isOpen(ino) || s.know
 // unknown asks the kernel about an inode that it has not forgotten, as it never does one that it did not know: its name
 // led elsewhere for it. Such a one is taken for forgotten.
 func (s *Server) unknown(ino uint64) bool {
-	if s.handles.isOpen(ino) || s.calls.knows(Ino(ino)) {
+	if inv := s.opts.Invalidator; inv == nil || s.handles.isOpen(ino) || inv.Knows(Ino(ino)) {
 		return false
 	}
 	s.known.endWait(ino)

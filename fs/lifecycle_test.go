@@ -12,7 +12,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -21,9 +20,9 @@ import (
 func startingSession(t *testing.T, unsentDir string) (*session, chan error) {
 	w := newWorld(t, 1<<10)
 	ends := make(chan error, 8)
-	s := expect.Value(New(Options{CacheBlocks: 1024, SessionEnded: func(cause error) { ends <- cause }}))
 	unsent := &away.UnsentOptions{SaveTo: unsentDir, Cluster: func() string { return "home" }}
-	s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Unsent: unsent}})
+	s := expect.Value(New(Options{CacheBlocks: 1024, SessionEnded: func(cause error) { ends <- cause },
+		Rescue: &away.RescueOptions{Unsent: unsent}}))
 	store := w.disk.Open()
 	log := expect.Value(wal.NewWriter(store, wal.Options{}))
 	ss, _, err := s.begin(Backend{Store: store, Clerk: w.locks.NewClerk(store, s), Log: log})

@@ -156,7 +156,7 @@ func (ss *session) entryError(ctx context.Context, at entryAt, err error) error 
 	return errors.New(errors.KindCorrupt, "the entry %q of directory %d is damaged: %v; run dfs fsck", at.name, at.dir, err)
 }
 
-// HoldNames implements NameHolder.
+// HoldNames implements KernelFS.
 func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(), err error) {
 	dirs := []uint64{uint64(dir), uint64(other)}
 	err = s.do(ctx, func(ss *session) (err error) {

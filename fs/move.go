@@ -28,8 +28,6 @@ func (s *Server) EndGrants() error {
 
 // MovePieces moves pieces to the pool, and skips those that may not move or that change meanwhile. With rewrite, pieces
 // that are in the pool already get new slots.
-//
-// Deprecated: for dfs's own use. The cluster moves data by itself.
 func (s *Server) MovePieces(ctx context.Context, pieces []slot.Owner, rewrite bool) error {
 	return s.do(ctx, func(ss *session) error { return ss.mover.Move(ctx, pieces, rewrite) })
 }
@@ -41,7 +39,7 @@ var _ mover.Host = moverHost{}
 
 func (h moverHost) Flush(ctx context.Context) error { return h.ss.drain(ctx, 0) }
 func (h moverHost) Go(f func(context.Context))      { h.ss.spawn(f) }
-func (h moverHost) Link() progress.Link             { return h.ss.s.link }
+func (h moverHost) Link() progress.Link             { return h.ss.s.opts.Link }
 
 func (h moverHost) StoreSpace(ctx context.Context) (space.Store, error) {
 	sp, err := h.ss.be.Store.Space(ctx)
@@ -69,7 +67,7 @@ func (f movingFiles) Commit(events table.Events) error {
 // ifMovable calls step with the file locked, unless the file is gone or must stay as it is. An optional move also skips a
 // file that an absent mount has locked.
 func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in *layout.Inode) error) error {
-	skips := f.ss.s.skips
+	skips := f.ss.s.opts.Skips
 	maySkip := skips != nil && away.IsOptional(ctx)
 	if maySkip && skips.IsSkipped(u.ino) {
 		return nil

@@ -162,7 +162,7 @@ func (ss *session) put(n *node) {
 				// The lock would only displace that of a file which still exists. A restore can bring the inode back, and no
 				// revoke would then drop its emptied map pages.
 				v.data.Invalidate()
-				ss.be.Own.Discard(v.ino, t.floor)
+				ss.be.Clerk.Discard(v.ino, t.floor)
 			} else if in != nil && v.kernel.AttrsOnly() {
 				t.attrsOnly.add(v.ino)
 			}

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"os"
 	"time"
@@ -10,8 +11,11 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/progress"
 	"dfs/internal/pool"
+	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/quota"
+	"dfs/internal/vocab/selfcheck"
 )
 
 const blockSize = layout.BlockSize
@@ -28,7 +32,7 @@ type Options struct {
 	// CacheInodes bounds the decoded inodes kept beside it (default 16384), open files not counted.
 	CacheInodes int
 	// ReadAheadBytes is the greatest read-ahead of one sequential reader (default 4 MiB; negative: none).
-	// On dfs's own mounts, a far link may raise the default to 16 MiB.
+	// A far Link may raise the default to 16 MiB.
 	ReadAheadBytes int
 	// QuorumWait bounds every wait for the cluster in one call; then EIO (default 60 s; negative: for ever).
 	QuorumWait time.Duration
@@ -49,14 +53,32 @@ type Options struct {
 	// SessionEnded, if not nil, is called (on a goroutine of its own) when the session was ended for good:
 	// open a new one and call Server.Attach.
 	SessionEnded func(cause error)
-	// Pool is for dfs's own use. It returns a session's client of the pool. Without it, pooled data cannot be read.
+	// Pool returns a session's client of the pool. Without it, pooled data cannot be read.
 	Pool func(blockstore.Session) pool.Client
-	// Quotas is for dfs's own use. Without it, changes are charged to quotas but never refused.
+	// Quotas returns a session's client of the quotas. Without it, changes are charged to quotas but never refused.
 	Quotas func(blockstore.Session) quota.Leader
+	// Link is the link to the nodes (default: one that is near and fast).
+	Link progress.Link
+	// Failed, if not nil, learns of a failed check.
+	Failed selfcheck.Reporter
+	// Rescue, if not nil, makes the server save the files whose changes end with a session.
+	Rescue *away.RescueOptions
+	// Kept, if not nil, makes a Collector leave the files on these lists that a process may have open.
+	Kept away.KeptOrphans
+	// Skips, if not nil, serves the calls of MovePieces whose context is away.Optional.
+	Skips Skips
+	// Writable, if not nil, may refuse each change: with KindAgain for the moment, or with KindReadOnly.
+	Writable func(ctx context.Context) error
 	// Now is the clock for time stamps (default time.Now).
 	Now func() time.Time
 	// Logger; nil discards.
 	Logger *slog.Logger
+}
+
+// Skips is the set of files that are not moved to the pool, because an absent mount has locked them.
+type Skips interface {
+	IsSkipped(ino uint64) bool
+	Skip(inos ...uint64)
 }
 
 // Validate fills in the defaults and refuses what makes no sense (KindInvalid).
@@ -83,6 +105,7 @@ func (o *Options) Validate() error {
 	if o.PageBytes < blockSize || o.PageBytes&(o.PageBytes-1) != 0 {
 		return errors.New(errors.KindInvalid, "fs: PageBytes %d is not a power of two from %d on", o.PageBytes, blockSize)
 	}
+	o.Link = cmp.Or[progress.Link](o.Link, progress.FixedLink{})
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -23,9 +23,9 @@ func (k *gapKernel) DropData(Ino, uint64, uint64) {
 	launder()
 	k.launder <- func() {}
 }
-func (*gapKernel) DropAttr(Ino)                {}
-func (*gapKernel) DropNames(Ino)               {}
-func (*gapKernel) RaiseSizeNoWait(Ino, uint64) {}
+func (*gapKernel) DropAttr(Ino)          {}
+func (*gapKernel) DropNames(Ino)         {}
+func (*gapKernel) RaiseSize(Ino, uint64) {}
 
 // gapScene is a file that the kernel knows as "old,", and to which a rival has added "added,".
 type gapScene struct {

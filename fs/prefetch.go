@@ -30,8 +30,8 @@ func (s prefetchSource) Put(n prefetch.Node)                { s.ss.put(n.(*node)
 func (s prefetchSource) PeekInode(ino uint64) *layout.Inode { return s.ss.nodes.peekInode(ino) }
 func (s prefetchSource) IsReading() bool                    { return s.ss.reader.waiting.Load() > 0 }
 func (s prefetchSource) MinIndex(n prefetch.Node) uint64    { return s.ss.minIndex(n.LockID()) }
-func (s prefetchSource) Clerk() prefetch.Clerk              { return s.ss.be.Clerk }
-func (s prefetchSource) Link() progress.Link                { return s.ss.s.link }
+func (s prefetchSource) Clerk() lockserver.Clerk            { return s.ss.be.Clerk }
+func (s prefetchSource) Link() progress.Link                { return s.ss.s.opts.Link }
 
 func (s prefetchSource) IfIdle(n prefetch.Node, f func()) {
 	s.ss.ifIdle(n.(*node), lockserver.Shared, f)
@@ -91,7 +91,7 @@ func (ss *session) prefillInodes() {
 func (ss *session) prefetchForUpdate(in *layout.Inode, flags uint32) {
 	isUpdate := flags&(syscall.O_ACCMODE|syscall.O_TRUNC) == syscall.O_RDWR && in.IsRegular()
 	if isUpdate && contents.DataBlocks(in) > 0 && ss.prefetch.Rules().PreparesChanges {
-		ss.be.Own.ExpectFileLocks(in.Ino)
+		ss.be.Clerk.ExpectFileLocks(in.Ino)
 		ss.prefetch.Header(in)
 	}
 }

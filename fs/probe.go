@@ -12,7 +12,7 @@ import (
 // This file has the reads of a mount's replay. They check no permission and prefetch nothing. An event is
 // not worth ending an absence, so they may fail with away.ErrDeclined.
 
-// For dfs's own packages: ProbeName returns the inode behind a name, or 0 if the name or its directory is gone. Unlike
+// ProbeName returns the inode behind a name, or 0 if the name or its directory is gone. Unlike
 // Lookup, it leaves that inode's lock with its writer.
 func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err error) {
 	err = s.query(ctx, func(ss *session) error {
@@ -32,7 +32,7 @@ func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err err
 	return ino, err
 }
 
-// For dfs's own packages: ProbeAttr returns an inode's attributes. The kernel may take them from the reply to the
+// ProbeAttr returns an inode's attributes. The kernel may take them from the reply to the
 // request of ctx, without a timeout. Errors: KindStale.
 func (s *Server) ProbeAttr(ctx context.Context, q feed.AttrQuery) (Attr, error) {
 	ctx = away.Optional(ctx)

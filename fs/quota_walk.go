@@ -18,8 +18,6 @@ const (
 )
 
 // QuotaDepth counts the quotas from dir up to the root, as if planned had one too.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, err error) {
 	err = s.do(ctx, func(ss *session) error {
 		depth = 0
@@ -34,8 +32,6 @@ func (s *Server) QuotaDepth(ctx context.Context, dir, planned Ino) (depth int, e
 }
 
 // SetQuota sets a directory's limit, or removes the quota if the limit is zero. The cluster must have activated quotas.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) SetQuota(ctx context.Context, dir Ino, limit quota.Amount) error {
 	return s.do(ctx, func(ss *session) error {
 		return quotaDir{ss, uint64(dir)}.editLabel(ctx, func(in *layout.Inode) { relabel(in, in.Quota.Within, limit) })
@@ -94,8 +90,6 @@ func (d quotaDir) ascend(ctx context.Context, visit func(*layout.Inode) bool) er
 }
 
 // WalkQuota passes a directory's tree on to all below, and skips what earlier walks finished.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.SetQuota.
 func (s *Server) WalkQuota(ctx context.Context, dir Ino) error {
 	return s.do(ctx, func(ss *session) error {
 		walk := labelWalk{dir: quotaDir{ss, uint64(dir)}, top: true}

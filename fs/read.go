@@ -16,7 +16,7 @@ func (s *Server) Read(ctx context.Context, id Handle, dst []byte, off uint64) (i
 	return s.ReadIO(ctx, id, dst, off, IOPages)
 }
 
-// ReadIO implements KernelIO.
+// ReadIO implements KernelFS.
 func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, kind IOKind) (int, error) {
 	h, err := s.handles.get(id)
 	if err != nil {

@@ -22,7 +22,7 @@ func withReaderBehind(t *testing.T, link progress.Link, test func(*testing.T, *p
 		f.wantPooled(16 * pieceBytes / blockSize)
 		reader := f.elsewhere()
 		synctest.Wait()
-		reader.link = link
+		reader.opts.Link = link
 		test(t, reader)
 	})
 }

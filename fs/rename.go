@@ -53,7 +53,7 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 	return s.do(ctx, func(ss *session) (err error) {
 		r := renaming{c: c, dir: uint64(dir), name: name, newDir: uint64(newDir), newName: newName,
 			noReplace: flags&renameNoReplace != 0, exch: flags&renameExchange != 0}
-		r.hasWaited = ss != live && ss.be.Away != nil
+		r.hasWaited = ss != live && ss.away != nil
 		if flags&renameWhiteout != 0 {
 			if r.whiteout, err = ss.newInode(ctx); err != nil {
 				return err

@@ -13,7 +13,7 @@ import (
 	"dfs/internal/vocab/fsparts"
 )
 
-// For dfs's own packages: Recovery returns the operations that bring lost contents back.
+// Recovery returns the operations that bring lost contents back.
 func (s *Server) Recovery() fsparts.Recovery { return serverRecovery{s} }
 
 type serverRecovery struct{ *Server }

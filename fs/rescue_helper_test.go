@@ -14,7 +14,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 	"dfs/wal"
 )
 
@@ -101,11 +100,12 @@ func newLaptop(w *world, o Options) *laptop {
 	l := &laptop{w: w, logs: &lockedBuffer{}}
 	o.Logger, o.Pool, o.PageBytes = slog.New(slog.NewTextHandler(l.logs, nil)), w.disk.PoolClient, blockSize
 	o.OrphanInterval, o.ReserveBatch = time.Second, 64
+	o.Rescue = &away.RescueOptions{Host: "laptop"}
 	s, err := New(o)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	l.Rescue = s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop"}})
+	l.Rescue = s.Rescuer()
 	l.mount = &mount{Server: s, t: w.t}
 	l.resume(-1, 0)
 	return l

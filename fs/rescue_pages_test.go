@@ -13,7 +13,6 @@ import (
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 )
 
 // dirtyKernel has the dirty pages of one file. An invalidation writes them back one at a time, as fuse_launder_folio does.
@@ -33,9 +32,9 @@ func (k *dirtyKernel) DropData(_ Ino, _, length uint64) {
 		(<-k.dirty)()
 	}
 }
-func (*dirtyKernel) DropAttr(Ino)                {}
-func (*dirtyKernel) DropNames(Ino)               {}
-func (*dirtyKernel) RaiseSizeNoWait(Ino, uint64) {}
+func (*dirtyKernel) DropAttr(Ino)          {}
+func (*dirtyKernel) DropNames(Ino)         {}
+func (*dirtyKernel) RaiseSize(Ino, uint64) {}
 
 // cuttableAway is a fakeAway whose link may be cut while a session runs.
 type cuttableAway struct {
@@ -71,10 +70,10 @@ func playMapping(t *testing.T, content string, script func(t *testing.T, s *mapp
 		s := &mappingScene{laptop: &laptop{w: d.w, logs: &lockedBuffer{}}, disk: d, results: make(chan error, 100)}
 		s.kernel = &dirtyKernel{dirty: make(chan func(), 100), busy: make(chan struct{}, 1)}
 		s.away = &cuttableAway{fakeAway: fakeAway{onReclaim: func() {}}}
-		server := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(s.logs, nil)), Pool: d.w.disk.PoolClient,
-			PageBytes: blockSize, ReserveBatch: 64, Invalidator: s.kernel}))
 		saving := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return "home" }}
-		s.Rescue = server.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop", Unsent: saving}})
+		server := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(s.logs, nil)), Pool: d.w.disk.PoolClient,
+			PageBytes: blockSize, ReserveBatch: 64, Invalidator: s.kernel, Rescue: &away.RescueOptions{Host: "laptop", Unsent: saving}}))
+		s.Rescue = server.Rescuer()
 		s.mount = &mount{Server: server, t: t}
 		s.open()
 		s.ino = s.saveAs(alice, RootIno, "db", content)

@@ -15,7 +15,7 @@ import (
 // reservation is a session's room in the store. It asks the cluster when the stocks lack something.
 type reservation struct {
 	stock.Stocks
-	be    *completeBackend
+	be    *Backend
 	waits clusterWaits
 	log   *slog.Logger
 }

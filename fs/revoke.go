@@ -10,8 +10,6 @@ import (
 	"dfs/wal"
 )
 
-var _ lockserver.RevokePreparer = (*Server)(nil)
-
 // A revoke takes no lock of the cluster and no ilock. Package pagecoherence has the diagram. The steps:
 //
 //  1. PrepareRevoke, while pins are still handed out: pause the streams and let their delayed writes reach the pool.
@@ -134,7 +132,7 @@ func (s *Server) LeaseExpired() {
 	s.log.Warn("caches are suspended until the lease is renewed")
 }
 
-// VoidKernel implements KernelVoider.
+// VoidKernel implements KernelFS.
 func (s *Server) VoidKernel() {
 	if ss := s.cur.Load(); ss != nil {
 		ss.voidKernel(s.handles.inodes(), 0)

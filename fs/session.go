@@ -13,13 +13,18 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
 )
 
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
 // locking, loading, transactions and waiting for the cluster. Each other mechanism is a field with a type of its own.
 type session struct {
 	s  *Server
-	be completeBackend
+	be Backend
+
+	outbox *feed.Outbox // nil if the clerk announces nothing
+	away   away.Clerk   // nil if the session may not be absent
 
 	number uint64 // see overtaken.Tracker.Session
 
@@ -50,7 +55,7 @@ type session struct {
 	mover  *mover.Mover
 	queue  *direct.Queue // is be.Log
 
-	journal  *rescue.Journal // nil without Equipment.Rescue
+	journal  *rescue.Journal // nil without Options.Rescue
 	lostKept sync.Once       // see keepLost
 
 	reaper   reaper
@@ -63,7 +68,7 @@ type session struct {
 }
 
 func newSession(s *Server, be Backend) *session {
-	ss := &session{s: s, be: adaptBackend(be), number: s.overtaken.Session()}
+	ss := &session{s: s, be: be, outbox: be.Clerk.Outbox(), away: be.Clerk.Away(), number: s.overtaken.Session()}
 	ss.ctx, ss.cancel = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
 	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}
@@ -76,7 +81,7 @@ func newSession(s *Server, be Backend) *session {
 	}
 	ss.mover = mover.New(movingFiles{ss}, moverHost{ss}, ss.reader.pool, s.log)
 	ss.queue = direct.New(ss.ctx, direct.Options{
-		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.link, Go: ss.spawn,
+		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.opts.Link, Go: ss.spawn,
 		CacheBytes: int64(s.opts.CacheBlocks) * blockSize, FailCheck: ss.failCheck, HasFailedCheck: ss.hasFailedCheck.Load,
 	})
 	ss.be.Log = ss.queue
@@ -97,8 +102,8 @@ func newSession(s *Server, be Backend) *session {
 	ss.sweeper.ss = ss
 	ss.prefetch = newPrefetcher(ss)
 	ss.replies.ss = ss
-	if ss.be.Away != nil {
-		ss.be.Away.OnLapse(ss.flushLapsed)
+	if ss.away != nil {
+		ss.away.OnLapse(ss.flushLapsed)
 	}
 	return ss
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // overRoot is a Task with every capability over what is root's.
-type overRoot struct{}
+type overRoot struct{ Task }
 
 func (overRoot) Capable(_ int, uid, _ uint32) bool { return uid == 0 }
 func (overRoot) Groups() []uint32                  { return nil }

@@ -16,7 +16,7 @@ import (
 
 // blockReader reads from the store and the pool, past the cache. Each read gives way to a lasting revoke: see patience.go.
 type blockReader struct {
-	be     *completeBackend
+	be     *Backend
 	pool   pool.Client // nil without Options.Pool
 	wanted *wanted
 	waits  clusterWaits

@@ -7,7 +7,7 @@ import (
 
 // This file has the steps of a sync of the whole mount.
 
-// For dfs's own packages: WriteBackMappings makes the kernel send the pages that shared mappings have changed.
+// WriteBackMappings makes the kernel send the pages that shared mappings have changed.
 //
 // An fsync of the root writes no file's pages back, and sync(2) only starts that (SB_I_NO_DATA_INTEGRITY). FUSE shows
 // neither mappings nor dirty pages, and its only way to ask for a write-back is an invalidation. So each file that
@@ -33,7 +33,7 @@ func (s *Server) WriteBackMappings(ctx context.Context) error {
 	return s.await(ctx, done, "waiting for the write-back of mappings")
 }
 
-// For dfs's own packages: FlushMount is SyncMount without the report of an earlier loss.
+// FlushMount is SyncMount without the report of an earlier loss.
 func (s *Server) FlushMount(ctx context.Context) error {
 	if err := s.awaitDeferred(ctx); err != nil {
 		return err
@@ -44,7 +44,7 @@ func (s *Server) FlushMount(ctx context.Context) error {
 	return nil
 }
 
-// For dfs's own packages: ReportLoss fails if an ended session has lost changes, and no sync has reported that yet.
+// ReportLoss fails if an ended session has lost changes, and no sync has reported that yet.
 // The report stays due unless isDelivered returns true.
 func (s *Server) ReportLoss(isDelivered func() bool) error {
 	s.untold.mu.Lock()

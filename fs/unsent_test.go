@@ -13,7 +13,6 @@ import (
 	"dfs/internal/base/hostfile/unsent"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 )
 
 // laptopDisk is the state directory of a laptop, which outlasts its mounts.
@@ -31,11 +30,11 @@ func withLaptopDisk(t *testing.T, test func(*testing.T, laptopDisk)) {
 // boot starts a mount whose link is cut after some records. A negative number leaves it whole.
 func (d laptopDisk) boot(cluster string, records int) *laptop {
 	l := &laptop{w: d.w, logs: &lockedBuffer{}}
-	s := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(l.logs, nil)), Pool: d.w.disk.PoolClient,
-		PageBytes: blockSize, ReserveBatch: 64}))
 	unsent := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return cluster },
 		Encrypts: func() bool { return d.encrypts }}
-	l.Rescue = s.Equip(fsparts.Equipment{Rescue: &away.RescueOptions{Host: "laptop", Unsent: unsent}})
+	s := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(l.logs, nil)), Pool: d.w.disk.PoolClient,
+		PageBytes: blockSize, ReserveBatch: 64, Rescue: &away.RescueOptions{Host: "laptop", Unsent: unsent}}))
+	l.Rescue = s.Rescuer()
 	l.mount = &mount{Server: s, t: d.w.t}
 	l.resume(records, 0)
 	return l

@@ -27,7 +27,7 @@ func newFlipTree(t *testing.T) *flipTree {
 	w := newWorld(t, 1<<20)
 	w.disk.EnablePool(1 << 20)
 	f := &flipTree{laptop: newLaptop(w, Options{})}
-	f.reporter = func(selfcheck.Failure) { f.reports.Add(1) }
+	f.opts.Failed = func(selfcheck.Failure) { f.reports.Add(1) }
 	f.wide = f.mkdirAs(root, RootIno, "wide", 0o755)
 	for i := range 20 {
 		f.saveAs(root, f.wide, wideName(i), "x")

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"dfs/internal/vocab/feed"
 )
 
 // Ino is an inode number. It never names another file, so there are no generations. A removed regular
@@ -34,7 +36,7 @@ type Caller struct {
 	// bits) itself: for thin clients. Under a kernel mount with
 	// default_permissions the kernel has done so, but for who owns a file, which it may know from before another mount changed that.
 	Check bool
-	// Holds: it holds directories (NameHolder), so a Lookup waits for no lock that it can do without.
+	// Holds: it holds directories (KernelFS.HoldNames), so a Lookup waits for no lock that it can do without.
 	Holds bool
 	// Reopens: an Open is of what a thin client has had open through another server. The owner may, as he may change the mode: it may be a new
 	// file's, which its maker opened whatever that says.
@@ -51,6 +53,10 @@ type Task interface {
 	Capable(capability int, uid, gid uint32) bool
 	// Groups lists its supplementary groups; none if they cannot be told.
 	Groups() []uint32
+	// Creates reports whether it waits in a call that would make a directory entry with this name.
+	Creates(name string) bool
+	// ReadsAll reports whether it certainly has a capability to read what is uid's and gid's.
+	ReadsAll(uid, gid uint32) bool
 }
 
 // Attr is what stat tells.
@@ -105,13 +111,6 @@ const (
 	// IOWriteBack: a Write of dirty pages of a mapping.
 	IOWriteBack
 )
-
-// KernelIO is a FileSystem that wants to know what the kernel does. Its other Read and Write are IOPages where there is a kernel.
-type KernelIO interface {
-	ReadIO(ctx context.Context, h Handle, dst []byte, off uint64, kind IOKind) (int, error)
-	// WriteIO is WriteAs.
-	WriteIO(ctx context.Context, h Handle, data []byte, off uint64, kind IOKind, killPriv, atEnd bool) (at uint64, err error)
-}
 
 // ShortWrite is the error of a write whose first Done bytes, one at least, are written, like those of any other write. What Cause says
 // is true of the rest: so the caller goes on behind them, and does not repeat them.
@@ -253,6 +252,33 @@ type FileSystem interface {
 	LeaseLeft() time.Duration
 }
 
+// KernelFS is a FileSystem with the calls that only a kernel's mount makes.
+type KernelFS interface {
+	FileSystem
+	// ReadIO is Read, and says what the kernel does with its pages. Read and Write are IOPages where there is a kernel.
+	ReadIO(ctx context.Context, h Handle, dst []byte, off uint64, kind IOKind) (int, error)
+	// WriteIO is the same for WriteAs.
+	WriteIO(ctx context.Context, h Handle, data []byte, off uint64, kind IOKind, killPriv, atEnd bool) (at uint64, err error)
+	// Shrunk reports, after a Read that ended early, whether the kernel may take the file for longer.
+	Shrunk(ino Ino) bool
+	// HoldNames keeps other file servers from changing the names in two directories, which may be the same, until release
+	// is called, once. That must be soon, whatever else happens: the caller's own changes of them may wait for it, too.
+	// release is nil if nothing is held.
+	HoldNames(ctx context.Context, dir, other Ino) (release func(), err error)
+	// VoidKernel has the Invalidator drop all that the kernel may have been told. It returns at once and goes on in the
+	// background. It is called when the machine was suspended: the lease went on, the kernel's timeouts did not.
+	VoidKernel()
+	// Given checks an inode number from outside. It must precede any other call that names that number.
+	Given(ctx context.Context, ino Ino) error
+	// SetEnding says why the handle will be released. The default is feed.Closed.
+	SetEnding(h Handle, ending feed.Ending)
+	// SyncMount is an fsync of the root without a handle. It reports data that was lost earlier, and flushes. With nothing
+	// to flush it does not wait.
+	SyncMount(ctx context.Context) error
+	// StatFSAt is StatFS within the quotas around an inode.
+	StatFSAt(ctx context.Context, c *Caller, ino Ino) (StatFS, error)
+}
+
 // Invalidator drops what a kernel has cached. The FUSE adapter implements it;
 // the file server calls it while a lock is being revoked. None of its methods
 // waits for an operation that waits for the lock being revoked.
@@ -266,29 +292,16 @@ type Invalidator interface {
 	// DropNames makes the kernel look up every name of dir again. It returns when no name of dir
 	// that was handed out is still valid.
 	DropNames(dir Ino)
+	// Knows reports whether the kernel has the inode, and never waits. It asks by invalidating the inode's attributes, so
+	// the kernel also discards those of the replies in flight.
+	Knows(ino Ino) bool
+	// RaiseSize makes the kernel's size of a regular file at least size, which is not 0. It changes no cached data, and
+	// returns as soon as the size is raised, even while the file's last page is locked.
+	RaiseSize(ino Ino, size uint64)
+	// MapsDirect reports whether the kernel can map a file shared that is open past its page cache (OpenInfo.DirectIO), and
+	// keeps mappings coherent with what is written so. If not, only descriptors to append are opened like that: through the
+	// cache those could write in the wrong place.
+	MapsDirect() bool
+	// DrainReleases waits for the Releases of a file that the kernel has queued, or until ctx ends.
+	DrainReleases(ctx context.Context, ino Ino)
 }
-
-// Knower is an Invalidator that can tell whether its kernel has an inode ino. Knows never waits. It asks by invalidating the
-// inode's attributes, so the kernel also discards those of the replies in flight.
-type Knower interface{ Knows(ino Ino) bool }
-
-// SizeRaiser is an Invalidator that can make its kernel's size of a regular file at least size, which is not 0. RaiseSize
-// changes no cached data. It waits for the requests that have the file's last page locked.
-type SizeRaiser interface{ RaiseSize(ino Ino, size uint64) }
-
-// ShrinkWatcher is a FileSystem that knows, after a Read that ended early, whether its kernel may take the file for longer.
-type ShrinkWatcher interface{ Shrunk(ino Ino) bool }
-
-// DirectMapper is an Invalidator whose kernel may be unable to map a file shared that is open past its page cache (OpenInfo.DirectIO),
-// and to keep mappings coherent with what is written so. Where it is, only descriptors to append are opened like that: through the cache those could write in the wrong place.
-type DirectMapper interface{ MapsDirect() bool }
-
-// NameHolder is a FileSystem that can keep other file servers from changing the names in two directories, which may be the same, until release is called, once. That must be soon,
-// whatever else happens: the caller's own changes of them may wait for it, too.
-type NameHolder interface {
-	HoldNames(ctx context.Context, dir, other Ino) (release func(), err error)
-}
-
-// KernelVoider is a FileSystem that can have its Invalidator drop all that a kernel may have been told. VoidKernel returns at once
-// and goes on in the background. It is called when the machine was suspended: the lease went on, the kernel's timeouts did not.
-type KernelVoider interface{ VoidKernel() }

@@ -119,9 +119,12 @@ func TestOldPagesStayOut(t *testing.T) {
 }
 
 // slowDrop is an Invalidator that runs a function in DropData.
-type slowDrop func(Ino)
+type slowDrop struct {
+	usualKernel
+	run func(Ino)
+}
 
-func (f slowDrop) DropData(ino Ino, _, _ uint64) { f(ino) }
+func (f slowDrop) DropData(ino Ino, _, _ uint64) { f.run(ino) }
 func (slowDrop) DropAttr(Ino)                    {}
 func (slowDrop) DropNames(Ino)                   {}
 
@@ -138,13 +141,13 @@ func TestNewPagesGoIn(t *testing.T) {
 	}
 	drops, stuck := make(chan error, 100), make(chan struct{})
 	defer close(stuck)
-	a = w.mount(Options{Invalidator: slowDrop(func(of Ino) {
+	a = w.mount(Options{Invalidator: slowDrop{run: func(of Ino) {
 		if of != ino {
 			<-stuck
 			return
 		}
 		drops <- writeBack()
-	})})
+	}}})
 	for i := range 20 {
 		a.create(RootIno, fmt.Sprint("other", i))
 	}
@@ -206,11 +209,14 @@ func TestVoidMapped(t *testing.T) {
 }
 
 // onDropNames is an Invalidator that tells of directories alone.
-type onDropNames func(dir Ino)
+type onDropNames struct {
+	usualKernel
+	run func(dir Ino)
+}
 
 func (onDropNames) DropData(Ino, uint64, uint64) {}
 func (onDropNames) DropAttr(Ino)                 {}
-func (f onDropNames) DropNames(dir Ino)          { f(dir) }
+func (f onDropNames) DropNames(dir Ino)          { f.run(dir) }
 
 // TestRenamedUnderARevoke: a name that is renamed while those of its directory are dropped is dropped after them, before the lock goes.
 func TestRenamedUnderARevoke(t *testing.T) {
@@ -218,11 +224,11 @@ func TestRenamedUnderARevoke(t *testing.T) {
 	b := w.mount(Options{})
 	var a *mount
 	var drops atomic.Int32
-	a = w.mount(Options{Invalidator: onDropNames(func(Ino) {
+	a = w.mount(Options{Invalidator: onDropNames{run: func(Ino) {
 		if drops.Add(1) == 1 {
 			want(t, "the rename", a.Rename(ctx, kernelCaller, RootIno, "old", RootIno, "new", 0), 0)
 		}
-	})})
+	}}})
 	a.create(RootIno, "old")
 	b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: lockserver.LockID(RootIno), Mode: lockserver.Exclusive}))
 	b.clerk.Unpin(lockserver.LockID(RootIno))

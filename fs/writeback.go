@@ -139,7 +139,7 @@ func (s *Server) writeBackFailed(b writeBack) {
 // tryDefer queues a copy of b, if its session may be absent and still holds the file's lock.
 func (s *Server) tryDefer(b writeBack) bool {
 	ss, d := b.how.sentUnder, &s.deferred
-	if ss == nil || ss.be.Away == nil || b.h.fail() != nil {
+	if ss == nil || ss.away == nil || b.h.fail() != nil {
 		return false
 	}
 	d.mu.Lock()

@@ -16,7 +16,7 @@ func (c *conn) DropAttr(ino fs.Ino) { c.cache.DropAttr(uint64(ino)) }
 // DropNames implements fs.Invalidator.
 func (c *conn) DropNames(dir fs.Ino) { c.cache.DropNames(uint64(dir)) }
 
-// Knows implements fs.Knower.
+// Knows implements fs.Invalidator.
 func (c *conn) Knows(ino fs.Ino) bool { return c.cache.Knows(uint64(ino)) }
 
 // busy reports whether a request is under way whose task may hold the kernel's lock of the directory.

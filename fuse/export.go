@@ -1,18 +1,11 @@
 package fuse
 
 import (
-	"context"
-
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
 )
-
-// inodeChecker is a file system that must see an inode number from outside before any other call names that number.
-type inodeChecker interface {
-	Given(ctx context.Context, ino fs.Ino) error
-}
 
 // lookupByHandle answers the LOOKUP of "." or "..", which the kernel sends only to resolve a file handle whose inode
 // it has evicted (fuse_get_dentry, fuse_get_parent). No other file gets its number, so that identifies the file.
@@ -36,7 +29,7 @@ func (c *conn) lookupByHandle(r *inflight, name string, out *gofuse.EntryOut) go
 // A file without a name is stale, as on ext4.
 func (c *conn) inodeOfHandle(r *inflight) (fs.Entry, error) {
 	ino := fs.Ino(r.ino)
-	// Asking for the lock of a number that was never allocated ends the session. Nodes check a thin mount's numbers.
+	// The number may never have been allocated. Nodes check a thin mount's numbers.
 	if err := c.fs.Given(r, ino); err != nil {
 		return fs.Entry{}, err
 	}

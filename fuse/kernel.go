@@ -89,5 +89,5 @@ func (c *conn) adapt(o offer) {
 	}
 }
 
-// MapsDirect implements fs.DirectMapper.
+// MapsDirect implements fs.Invalidator.
 func (c *conn) MapsDirect() bool { return c.mapsDirect }

@@ -18,14 +18,13 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/testing/machine"
 )
 
 // fakeFS is a file system of one directory whose files are there when asked for; the size of a file, and which
 // inode a name leads to, is its version. Its locks are real enough: an answer is computed under mu shared.
 type fakeFS struct {
-	seam.FileSystem
+	fs.KernelFS
 	mu      sync.RWMutex
 	noting  bool
 	version uint64
@@ -97,7 +96,7 @@ func (f *fakeFS) revoke(drop func()) {
 
 func mountFake(t *testing.T, f *fakeFS) *Mount { return mountFakeWith(t, f, Options{}) }
 
-func mountFakeWith(t *testing.T, f fs.FileSystem, o Options) *Mount {
+func mountFakeWith(t *testing.T, f fs.KernelFS, o Options) *Mount {
 	t.Helper()
 	machine.Need(t, machine.FUSE)
 	o.Source, o.Logger = "fake", slog.New(slog.DiscardHandler)

@@ -12,9 +12,6 @@ import (
 
 // This file tells package replay what the kernel has. replay_requests.go answers the helper.
 
-// For dfs's own packages: SetReplay turns the replay on, unless opt is nil.
-func (o *Options) SetReplay(opt *replay.Options) { o.replay = opt }
-
 // replaying is a connection's replay. Its zero value is off, and does nothing.
 type replaying struct{ *replay.Replayer }
 
@@ -22,7 +19,7 @@ func (p replaying) isOn() bool { return p.Replayer != nil }
 
 // startReplay must precede the first request.
 func (m *Mount) startReplay(ctx context.Context) {
-	if opt := m.conn.opt.replay; opt != nil {
+	if opt := m.conn.opt.Replay; opt != nil {
 		m.conn.replay.Replayer = replay.New(*opt, replayKernel{m.conn.cache, m.id})
 		m.loop.stage = m.conn.stage
 		go m.conn.replay.Run(ctx)

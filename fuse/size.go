@@ -20,13 +20,10 @@ const (
 	unseenRaiseWait = 20 * time.Millisecond
 )
 
-// RaiseSize implements fs.SizeRaiser.
-func (c *conn) RaiseSize(ino fs.Ino, size uint64) { c.RaiseSizeNoWait(ino, size) }
-
-// RaiseSizeNoWait returns as soon as the kernel's size of a file is at least size. The notification may go on to wait for
+// RaiseSize returns as soon as the kernel's size of a file is at least size. The notification may go on to wait for
 // the file's last page, which the caller's own READ may have locked. So a thread of its own sends it. That thread blocks
 // only after the size has been raised.
-func (c *conn) RaiseSizeNoWait(ino fs.Ino, size uint64) {
+func (c *conn) RaiseSize(ino fs.Ino, size uint64) {
 	started, ended := make(chan procfs.Task, 1), make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -53,7 +53,7 @@ func TestRaiseSizeDuringARead(t *testing.T) {
 	f.mu.Lock()
 	f.version = 15
 	f.mu.Unlock()
-	m.conn.RaiseSizeNoWait(1007, 15)
+	m.conn.RaiseSize(1007, 15)
 	var st unix.Statx_t
 	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_SIZE, &st); err != nil || st.Size != 15 {
 		t.Errorf("the kernel's size is %d (%v), want 15", st.Size, err)

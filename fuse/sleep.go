@@ -81,7 +81,7 @@ func (b *waitBudget) enforce(r *inflight) {
 	}
 }
 
-// For dfs's own packages: PrepareForSleep flushes, and returns when no request waits or the notice's delay has passed.
+// PrepareForSleep flushes, and returns when no request waits or the notice's delay has passed.
 // Waits then stay limited until the machine wakes up or ctx ends.
 func (m *Mount) PrepareForSleep(ctx context.Context, notice sleep.Notice) {
 	m.conn.prepareForSleep(ctx, notice.Delay)

@@ -51,7 +51,7 @@ func TestAttributesInASnapshotExpireSoon(t *testing.T) {
 }
 
 // replyTimeouts returns the timeout of each kind of reply that the kernel caches.
-func replyTimeouts(t *testing.T, f fs.FileSystem) map[string]time.Duration {
+func replyTimeouts(t *testing.T, f fs.KernelFS) map[string]time.Duration {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	c := newConn(f, newNotifier(-1, log), Options{Logger: log, clock: boottime.Now})

@@ -41,7 +41,7 @@ func (c *fakeCluster) laptop(predecessor away.Predecessor) *client {
 	clerk, err := NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()})
 	expect.NoError(c.t, err)
 	k.SessionClerk = clerk
-	clerk.ForFileServer().AllowAbsence(predecessor)
+	clerk.AllowAbsence(predecessor)
 	expect.NoError(c.t, clerk.Start(c.t.Context()))
 	c.t.Cleanup(clerk.abandon)
 	return k
@@ -163,7 +163,7 @@ func TestLapsedSessionSendsItsRecordsAndEnds(t *testing.T) {
 				a.must(1, Exclusive)
 				a.must(2, Shared)
 				var isWritten atomic.Bool
-				a.ForFileServer().Away().OnLapse(func(context.Context) error {
+				a.Away().OnLapse(func(context.Context) error {
 					time.Sleep(3 * testLease) // a slow link
 					_, err := c.write(a.Session(), a.Epoch(), 1)
 					isWritten.Store(err == nil && a.LeaseLeft() <= 0)
@@ -172,7 +172,7 @@ func TestLapsedSessionSendsItsRecordsAndEnds(t *testing.T) {
 				a.leaveFor(pastLease)
 				cause(c.client(ClerkOptions{}))
 				a.comeBack()
-				if a.ForFileServer().Away().InContact() || a.LeaseLeft() > 0 {
+				if a.Away().InContact() || a.LeaseLeft() > 0 {
 					t.Error("a lapsed session may use its caches")
 				}
 				time.Sleep(3 * testLease)
@@ -270,26 +270,6 @@ func TestNewLeaderTakesASessionThatLostNothing(t *testing.T) {
 	})
 }
 
-func TestExpiredSessionDistrustsAReleasedLeader(t *testing.T) {
-	for gap, resumes := range map[time.Duration]bool{3 * time.Second: true, pastLease: false} {
-		simAway(t, 1, func(t *testing.T, c *fakeCluster) {
-			a := c.laptop(away.Predecessor{})
-			a.leaveFor(gap)
-			a.link.set(func(k *link) {
-				k.onDown = func(m *ServerMsg) bool {
-					m.away = away.ServerPart{}
-					return true
-				}
-			})
-			if a.comeBack(); resumes {
-				a.wantResumed()
-			} else {
-				a.wantEnded()
-			}
-		})
-	}
-}
-
 func TestOptionalRequestEndsNoAbsence(t *testing.T) {
 	simAway(t, 1, func(t *testing.T, c *fakeCluster) {
 		a, rival := c.laptop(away.Predecessor{}), c.client(ClerkOptions{})
@@ -342,18 +322,18 @@ func TestNoChangesAfterASilence(t *testing.T) {
 	simAway(t, 1, func(t *testing.T, c *fakeCluster) {
 		a := c.laptop(away.Predecessor{})
 		for range 100 {
-			if time.Sleep(70 * time.Millisecond); !a.ForFileServer().Away().InContact() {
+			if time.Sleep(70 * time.Millisecond); !a.Away().InContact() {
 				t.Fatal("no contact over a good link")
 			}
 		}
 		a.leaveFor(away.SilenceMax)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := a.ForFileServer().Away().AwaitContact(ctx); !errors.Is(err, errors.KindTimeout) || a.LeaseLeft() <= 0 {
+		if err := a.Away().AwaitContact(ctx); !errors.Is(err, errors.KindTimeout) || a.LeaseLeft() <= 0 {
 			t.Errorf("in the gap: %v, lease %v", err, a.LeaseLeft())
 		}
 		a.link.set(func(k *link) { k.cut = false })
-		expect.NoError(t, a.ForFileServer().Away().AwaitContact(t.Context()))
+		expect.NoError(t, a.Away().AwaitContact(t.Context()))
 	})
 }
 
@@ -377,7 +357,7 @@ func TestWhatEndsAnAbsence(t *testing.T) {
 		"eviction": func(c *fakeCluster, a *client) {
 			expect.NoError(c.t, c.nodes[0].server.Inspector().Evict(c.t.Context(), uint64(a.Session().Writer), "root"))
 		},
-		"successor": func(c *fakeCluster, a *client) { c.laptop(a.ForFileServer().Away().AsPredecessor()) },
+		"successor": func(c *fakeCluster, a *client) { c.laptop(a.Away().AsPredecessor()) },
 		"dead process": func(c *fakeCluster, a *client) {
 			expect.NoError(c.t, EndDead(c.t.Context(), &link{c: c}, a.Session()))
 		},

@@ -16,7 +16,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/lockstate"
 )
 
 // Transport finds the leader and opens a stream to it. The stream ends with
@@ -32,10 +31,7 @@ type ClientStream interface {
 	Recv() (*ServerMsg, error)
 	// Close gives the stream up; why is nil or what was wrong with it.
 	Close(why error)
-}
-
-// Mover is a ClientStream that can tell whether it leads to the leader still. It may wait, until ctx ends at the latest.
-type Mover interface {
+	// Moved reports whether another node leads by now. It may wait, until ctx ends at the latest.
 	Moved(ctx context.Context) bool
 }
 
@@ -43,7 +39,7 @@ type Mover interface {
 type ClerkOptions struct {
 	Name string        // for people: host and mount point
 	TTL  time.Duration // the lease asked for; 0: the server's default
-	// Holder may be set later by SetHolder, but before the first Acquire.
+	// Holder may be set later by SetHolder, but before the first Acquire. Default IdleHolder.
 	Holder Holder
 	// OnEpoch is called with each new epoch when the session has been attached to it and before it
 	// claims its locks there: from then on records must carry it. May be set later by SetOnEpoch.
@@ -61,6 +57,8 @@ type ClerkOptions struct {
 	// session gets some work done with each hand-over, and up to 5 times as long where hand-overs are slow (see linger); one that
 	// is not in use is given up at once. Default 10ms.
 	MinHold time.Duration
+	// Link is the link to the nodes, which the time-outs follow. Default: one that is near and fast.
+	Link progress.Link
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock  func() time.Duration
 	Logger *slog.Logger
@@ -73,6 +71,8 @@ func (o *ClerkOptions) Validate() error {
 	o.LocksMax = cmp.Or(o.LocksMax, 200_000)
 	o.DeadlockAfter = cmp.Or(o.DeadlockAfter, 10*time.Second)
 	o.MinHold = cmp.Or(o.MinHold, 10*time.Millisecond)
+	o.Holder = cmp.Or[Holder](o.Holder, IdleHolder{})
+	o.Link = cmp.Or[progress.Link](o.Link, progress.FixedLink{})
 	if o.Clock == nil {
 		o.Clock = boottime.Now
 	}
@@ -98,7 +98,6 @@ func (o *ClerkOptions) Validate() error {
 type SessionClerk struct {
 	o    ClerkOptions
 	t    Transport
-	link progress.Link
 	stop context.CancelFunc
 	ctx  context.Context // ends with Close or the session
 	wg   sync.WaitGroup
@@ -109,7 +108,7 @@ type SessionClerk struct {
 	leaseEnd atomic.Int64 // by Clock; 0: none
 
 	mu         sync.Mutex
-	holder     *completeHolder
+	holder     Holder
 	onEpoch    func(blockstore.Epoch)
 	ses        blockstore.Session
 	ttl        time.Duration
@@ -160,8 +159,7 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	c := &SessionClerk{o: o, t: t, holder: adaptHolder(o.Holder), onEpoch: o.OnEpoch, wake: make(chan struct{}, 1),
-		link: progress.FixedLink{}, done: make(chan struct{})}
+	c := &SessionClerk{o: o, t: t, holder: o.Holder, onEpoch: o.OnEpoch, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if _, err := rand.Read(c.ses.Token[:]); err != nil {
 		return nil, errors.New(errors.KindIO, "no random numbers for the session's token: %w", err)
 	}
@@ -176,16 +174,11 @@ func NewClerk(t Transport, o ClerkOptions) (*SessionClerk, error) {
 
 var _ Clerk = (*SessionClerk)(nil)
 
-// For dfs's own packages: ForFileServer returns the calls that only dfs's file server makes.
-func (c *SessionClerk) ForFileServer() lockstate.Clerk { return fileServerClerk{c} }
-
-type fileServerClerk struct{ *SessionClerk }
-
 // SetHolder sets the holder; before the first Acquire.
 func (c *SessionClerk) SetHolder(h Holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.holder = adaptHolder(h)
+	c.holder = h
 }
 
 // SetOnEpoch sets the callback for epochs and calls it with the current one, if any.

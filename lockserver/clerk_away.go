@@ -17,27 +17,29 @@ import (
 type clerkAway struct {
 	isAllowed   bool
 	predecessor away.Predecessor
-	mayLapse    bool // the last leader knows absence
 	hasLapsed   bool
 	flush       func(context.Context) error // may be nil
 
 	heardUntil atomic.Int64 // by Clock: away.SilenceMax after the leader's last message
 }
 
-func (c fileServerClerk) AllowAbsence(p away.Predecessor) {
+// AllowAbsence lets the session outlast its lease. It must precede Start. p is the same mount's previous session, or
+// zero. The leader ends that session's absence.
+func (c *SessionClerk) AllowAbsence(p away.Predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.away.isAllowed = true
 	c.away.predecessor = p
 }
 
-func (c fileServerClerk) Away() away.Clerk {
+// Away implements Clerk.
+func (c *SessionClerk) Away() away.Clerk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.away.isAllowed {
 		return nil
 	}
-	return awayClerk{c.SessionClerk}
+	return awayClerk{c}
 }
 
 // awayClerk implements away.Clerk.
@@ -62,8 +64,7 @@ func (c *SessionClerk) helloPart() away.ClientPart {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.away.predecessor
-	return away.ClientPart{MayBeAbsent: c.away.isAllowed, KnowsUnallocated: true,
-		Predecessor: away.Predecessor{Writer: p.Writer, Token: p.Token}}
+	return away.ClientPart{MayBeAbsent: c.away.isAllowed, Predecessor: away.Predecessor{Writer: p.Writer, Token: p.Token}}
 }
 
 // heardLocked notes a message of a leader that has accepted the claims.
@@ -74,15 +75,10 @@ func (c *SessionClerk) heardLocked() {
 	}
 }
 
-// welcomedLocked learns whether the session has lapsed. A released leader ignores the mark of the leader before it,
-// so a session whose lease has expired must then assume that there is one.
-func (c *SessionClerk) welcomedLocked(welcome away.ServerPart) {
-	a := &c.away
-	hasExpired := c.leaseEnd.Load() != 0 && c.LeaseLeft() <= 0
-	mayBeMarked := a.mayLapse && !welcome.KnowsAbsence && hasExpired
-	a.mayLapse = a.isAllowed && welcome.KnowsAbsence
-	if !a.hasLapsed && (welcome.Lapsed || mayBeMarked) {
-		a.hasLapsed = true
+// lapsedLocked begins to end a session whose welcome says that it has lapsed.
+func (c *SessionClerk) lapsedLocked() {
+	if !c.away.hasLapsed {
+		c.away.hasLapsed = true
 		c.wg.Go(c.endLapsed)
 	}
 }

@@ -1,29 +1,11 @@
 package lockserver
 
 import (
-	"context"
 	"time"
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/retry"
 )
-
-// Syncer may be implemented by a Holder too. SyncAll returns nil once every operation that had returned before the call
-// is durable. The clerk calls it for Server.Barrier, and retries after an error. A Holder that buffers no changes needs
-// no Syncer.
-type Syncer interface {
-	SyncAll(ctx context.Context) error
-}
-
-// reserver is a Holder that reserves blocks ahead of need.
-type reserver interface {
-	ReturnReservation(ctx context.Context) error
-}
-
-// grantee is a Holder that writes to the pool. The flush that follows EndGrants makes the end of all its grants durable.
-type grantee interface {
-	EndGrants() error
-}
 
 // syncRetryPause is the time between two attempts to flush for a barrier.
 const syncRetryPause = 100 * time.Millisecond

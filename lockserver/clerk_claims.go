@@ -132,3 +132,6 @@ func (c *SessionClerk) claimed(k *connection, m *ServerMsg) error {
 	c.o.Logger.Info("connected to the lock service", "session", c.ses.Writer, "epoch", c.epoch, "claims", m.Claimed.Count)
 	return nil
 }
+
+// sendsSlowly reports whether the claims may still be on their way. Those of 200,000 locks take over a megabyte.
+func (c *SessionClerk) sendsSlowly() bool { return c.o.Link.Sending() && c.o.Link.Slow() }

@@ -10,13 +10,6 @@ import (
 	"dfs/internal/vocab/selfcheck"
 )
 
-// OrphanReporter may be implemented by a Holder too: Close asks it, after everything has been
-// given up, whether the session's orphan list may hold anything. If not, nobody has to look
-// for it after the writer is closed.
-type OrphanReporter interface {
-	OrphansLeft() bool
-}
-
 // Close gives everything back through the holder, lets the lease go, and has
 // the writer closed. Inodes held by their range alone are not asked for one by one:
 // the file server flushes everything before. If ctx ends first, the
@@ -53,7 +46,8 @@ func (c *SessionClerk) Close(ctx context.Context) error {
 	return err
 }
 
-func (c fileServerClerk) Abort(failure selfcheck.Failure) {
+// Abort implements Clerk.
+func (c *SessionClerk) Abort(failure selfcheck.Failure) {
 	c.mu.Lock()
 	c.finishLocked(errors.New(errors.KindSessionEnded, "session %d has failed a check of its %s", c.ses.Writer, failure.Check))
 	c.mu.Unlock()

@@ -12,13 +12,12 @@ import (
 	"dfs/internal/base/loglimit"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/feed"
 )
 
 // connection is one stream as the clerk uses it. attached, claims and prefetch are
 // guarded by SessionClerk.mu.
 type connection struct {
-	stream   completeStream
+	stream   ClientStream
 	opening  *opening // nil unless the session is new
 	attached bool     // its claims are accepted
 	claims   []LockID
@@ -94,14 +93,14 @@ func (c *SessionClerk) connect(patience time.Duration) (attached bool, err error
 	defer cancel()
 	k := &connection{moved: make(chan bool, 1)}
 	isExcused := func() bool { return k.settling.Load() || c.sendsSlowly() }
-	deadline, cancelDeadline := progress.WithTimeoutWhile(ctx, patience+c.link.Slack(), isExcused)
+	deadline, cancelDeadline := progress.WithTimeoutWhile(ctx, patience+c.o.Link.Slack(), isExcused)
 	defer cancelDeadline()
 	disarmDeadline := context.AfterFunc(deadline, cancel)
 	stream, err := c.t.Dial(ctx)
 	if err != nil {
 		return false, err
 	}
-	k.stream, k.begun = adaptStream(stream), time.Now()
+	k.stream, k.begun = stream, time.Now()
 	defer func() { stream.Close(err) }()
 	if err = c.attach(k); err != nil {
 		return false, err
@@ -142,7 +141,7 @@ func (c *SessionClerk) attach(k *connection) error {
 	h := newHello(c.Session())
 	h.Name, h.TTL = c.o.Name, c.o.TTL
 	c.outbox.Obey(0) // until this leader demands notices; it publishes a gap for the time between
-	first := &ClientMsg{Hello: h, announcement: feed.Announcement{Supported: true}, away: c.helloPart()}
+	first := &ClientMsg{Hello: h, Away: c.helloPart()}
 	if err := k.stream.Send(first); err != nil {
 		return err
 	}
@@ -163,10 +162,12 @@ func (c *SessionClerk) attach(k *connection) error {
 		c.epoch, c.newest = m.Epoch, 0
 	}
 	c.ses.Writer, c.ttl = w.Writer, w.TTL
-	c.conn, k.prefetch.offered = k, w.Prefetch
+	c.conn = k
 	c.out = ClientMsg{}
 	clear(c.lease.sent)
-	c.welcomedLocked(m.away)
+	if m.Away.Lapsed {
+		c.lapsedLocked()
+	}
 	onEpoch := c.onEpoch
 	c.mu.Unlock()
 	k.hear()
@@ -230,10 +231,10 @@ func (c *SessionClerk) take(k *connection, m *ServerMsg) {
 	for _, r := range m.Revokes {
 		c.revokeLocked(r)
 	}
-	for _, id := range m.away.Declined {
+	for _, id := range m.Away.Declined {
 		c.declinedLocked(LockID(id))
 	}
-	c.unallocatedLocked(m.away.Unallocated)
+	c.unallocatedLocked(m.Away.Unallocated)
 	k.prefetch.finish(m.Prefetched)
 	for _, f := range m.Files {
 		if f.Drain != 0 {
@@ -271,7 +272,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		}
 		awake = now
 		silence := k.silence()
-		if silence > c.o.SilenceMax && silence > c.o.SilenceMax+c.link.Slack() && !k.settling.Load() {
+		if silence > c.o.SilenceMax && silence > c.o.SilenceMax+c.o.Link.Slack() && !k.settling.Load() {
 			return errors.New(errors.KindUnavailable, "the lock service has not replied for %v", c.o.SilenceMax)
 		}
 		if err := c.stillLeads(ctx, k, patience); err != nil {
@@ -284,7 +285,7 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 		if err := c.announce(k.stream, m); err != nil {
 			return err
 		}
-		if err := sendClientPieces(k.stream.ClientStream, m); err != nil {
+		if err := sendClientPieces(k.stream, m); err != nil {
 			return err
 		}
 		select {
@@ -298,14 +299,14 @@ func (c *SessionClerk) sender(ctx context.Context, k *connection) error {
 }
 
 // stillLeads is an error if the stream should be given up because the server answers on it, but has not renewed the lease for longer than
-// patience: it may have been deposed without knowing. If it can be asked whether another node leads by now, a leader that is merely slow to
+// patience: it may have been deposed without knowing. Unless another node leads by now, a leader that is merely slow to
 // prove itself is kept: a new stream to it would have to wait for the same. But for so long only, then anything is worth a try.
 func (c *SessionClerk) stillLeads(ctx context.Context, k *connection, patience time.Duration) error {
 	since := k.unrenewed()
 	if since <= patience || k.settling.Load() {
 		return nil
 	}
-	if since <= k.stream.patienceFactor*patience {
+	if since <= unrenewedMax*patience {
 		select {
 		case moved := <-k.moved:
 			k.asking = false
@@ -354,7 +355,7 @@ func sendClientPieces(stream ClientStream, m *ClientMsg) error {
 		piece.Releases, m.Releases = split(m.Releases)
 		if len(m.Releases) == 0 {
 			piece.Acquires, m.Acquires = split(m.Acquires)
-			piece.away.Optional, m.away.Optional = split(m.away.Optional)
+			piece.Away.Optional, m.Away.Optional = split(m.Away.Optional)
 			piece.Files, m.Files = split(m.Files)
 			piece.Reads, m.Reads = split(m.Reads)
 		}

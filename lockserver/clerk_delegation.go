@@ -44,7 +44,7 @@ func (c *SessionClerk) wantsDelegationLocked(use *fileUse) bool {
 		return time.Now().After(use.quietUntil)
 	}
 	wasContested := !use.quietUntil.IsZero()
-	return !wasContested && time.Now().After(c.files.noEarlyUntil) && progress.IsFar(c.link)
+	return !wasContested && time.Now().After(c.files.noEarlyUntil) && progress.IsFar(c.o.Link)
 }
 
 func (c *SessionClerk) requestDelegationLocked(id LockID, use *fileUse) {
@@ -55,7 +55,8 @@ func (c *SessionClerk) requestDelegationLocked(id LockID, use *fileUse) {
 	}
 }
 
-func (c fileServerClerk) ExpectFileLocks(ino uint64) {
+// ExpectFileLocks implements Clerk.
+func (c *SessionClerk) ExpectFileLocks(ino uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.refusedLocked() != nil || c.conn == nil || !c.conn.attached {
@@ -72,7 +73,7 @@ func (c *SessionClerk) returnIdleDelegations() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, use := range c.files.uses {
-		if use.delegated && use.isEarly() && time.Since(use.lastRequest) >= earlyIdleTime+earlyIdleTrips*c.link.RoundTrip() {
+		if use.delegated && use.isEarly() && time.Since(use.lastRequest) >= earlyIdleTime+earlyIdleTrips*c.o.Link.RoundTrip() {
 			use.ref, use.delegated = 0, false
 			c.sendFileLocked(FileRequest{Op: fileReturn, ID: id})
 		}

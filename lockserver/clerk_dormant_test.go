@@ -125,7 +125,7 @@ func TestDiscardReleasesIdleLocksWithoutRevoke(t *testing.T) {
 		}
 		index := c.bump()
 		for _, ino := range []uint64{idle, pinned, unheld} {
-			a.ForFileServer().Discard(ino, index)
+			a.Discard(ino, index)
 		}
 		if a.Held(idle) != None || a.Held(pinned) != Exclusive {
 			t.Errorf("the idle lock has mode %d, the pinned one mode %d", a.Held(idle), a.Held(pinned))

@@ -4,12 +4,6 @@ import "context"
 
 // This file is the clerk's side of draining closes. table_drain.go has the protocol.
 
-// closeDrainer is a Holder that learns of a close only after it has returned. DrainCloses returns when the descriptors of
-// the file that were closed before the call have released their file locks, or when ctx ends.
-type closeDrainer interface {
-	DrainCloses(ctx context.Context, id LockID)
-}
-
 // drainLocked answers the leader's question in the background. Its number is valid only on its connection.
 func (c *SessionClerk) drainLocked(k *connection, question FileReply) {
 	h := c.holder

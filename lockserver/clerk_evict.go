@@ -52,7 +52,7 @@ func (c *SessionClerk) evictExcess() {
 }
 
 // Discard keeps a lock that is in use. It also keeps one of an own range, which takes no memory.
-func (c fileServerClerk) Discard(ino, index uint64) {
+func (c *SessionClerk) Discard(ino, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := c.table.find(LockID(ino))

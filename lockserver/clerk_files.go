@@ -252,7 +252,7 @@ func (c *SessionClerk) TestFileLock(ctx context.Context, id LockID, l FileLock) 
 	return r.Lock, err
 }
 
-// HoldsFileLock implements FileLockKnower.
+// HoldsFileLock implements Clerk.
 func (c *SessionClerk) HoldsFileLock(id LockID, owner uint64, flock bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

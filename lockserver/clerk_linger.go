@@ -80,8 +80,8 @@ func (c *SessionClerk) leastHold(l *clerkLock) time.Duration {
 	switch part := l.waited / waitedPart; {
 	case l.mode != Exclusive:
 		return 0
-	case progress.IsFar(c.link) && l.to == None:
-		return min(farHoldTrips*c.link.RoundTrip(), farHoldMax)
+	case progress.IsFar(c.o.Link) && l.to == None:
+		return min(farHoldTrips*c.o.Link.RoundTrip(), farHoldMax)
 	case part < lingerStep:
 		return 0
 	default:

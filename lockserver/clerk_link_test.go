@@ -10,8 +10,7 @@ import (
 )
 
 func startOver(t *testing.T, over progress.Link, to Transport) *SessionClerk {
-	clerk := expect.Value(NewClerk(to, ClerkOptions{Holder: &fakeHolder{open: map[LockID]bool{}}, Clock: simClock()}))
-	clerk.SetLink(over)
+	clerk := expect.Value(NewClerk(to, ClerkOptions{Holder: &fakeHolder{open: map[LockID]bool{}}, Clock: simClock(), Link: over}))
 	expect.NoError(t, clerk.Start(t.Context()))
 	return clerk
 }

@@ -239,7 +239,7 @@ func (c *SessionClerk) askLocked(l *clerkLock, mode Mode, optional bool) {
 	l.asked = mode
 	c.report.noteRequest(l.id)
 	if optional {
-		c.out.away.SetOptional(len(c.out.Acquires))
+		c.out.Away.SetOptional(len(c.out.Acquires))
 	}
 	c.out.Acquires = append(c.out.Acquires, Request{l.id, mode})
 	c.readAlongLocked(l)

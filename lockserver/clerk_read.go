@@ -25,17 +25,10 @@ type Brought struct {
 	Blocks []blockstore.ReadResult // of each span
 }
 
-// ReadingClerk is implemented by a Clerk that can bring blocks along with a lock.
-type ReadingClerk interface {
-	// AcquireReading is Acquire of one lock. If that had to be waited for, it may return the blocks of these spans (at most FirstReadMax in all), read
-	// after the grant. Operations of this session that were pinned by the same grant may have changed them since.
-	AcquireReading(ctx context.Context, r Request, spans ...blockstore.ReadSpan) (*Brought, error)
-}
-
 // FirstReadMax bounds the blocks of one FirstRead.
 const FirstReadMax = 16
 
-// AcquireReading implements ReadingClerk.
+// AcquireReading implements Clerk.
 func (c *SessionClerk) AcquireReading(ctx context.Context, r Request, spans ...blockstore.ReadSpan) (*Brought, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -89,7 +89,7 @@ func (c *SessionClerk) nextReport(now time.Time) *lockstate.Report {
 	ids, source, opened := c.report.wanted(), c.report.source, c.report.opened
 	c.mu.Unlock()
 
-	report := &lockstate.Report{Transferring: c.link.Busy()}
+	report := &lockstate.Report{Transferring: c.o.Link.Busy()}
 	for _, id := range ids {
 		want := lockstate.Want{Lock: uint64(id)}
 		if source != nil && !id.Fixed() {

@@ -653,16 +653,6 @@ func TestLying(t *testing.T) {
 			b := c.client(ClerkOptions{})
 			b.lock(time.Second, Request{1, Exclusive})
 		},
-		"inode never given out, from a released client": func(c *fakeCluster, k *client) {
-			k.link.set(func(l *link) {
-				l.onUp = func(m *ClientMsg) bool {
-					m.away.KnowsUnallocated = false
-					return true
-				}
-			})
-			c.breakStream(k)
-			k.lock(time.Second, Request{1 << 40, Shared})
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim(t, 1, func(t *testing.T, c *fakeCluster) {

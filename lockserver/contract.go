@@ -23,6 +23,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/selfcheck"
 )
 
 // LockID names a lock: an inode number, or one of the fixed names below.
@@ -79,6 +82,12 @@ type Clerk interface {
 	// other within one session: a file server orders its own operations by locks of its own.
 	// Errors: KindTimeout, KindInterrupted, KindSessionEnded, KindDeadlock; KindStale for an inode that was never allocated.
 	Acquire(ctx context.Context, reqs ...Request) error
+	// AcquireReading is Acquire of one lock. If that had to be waited for, it may return the blocks of these spans (at
+	// most FirstReadMax in all), read after the grant. Operations of this session that were pinned by the same grant may
+	// have changed them since.
+	AcquireReading(ctx context.Context, r Request, spans ...blockstore.ReadSpan) (*Brought, error)
+	// Prefetch takes those of the inode locks that cost no revoke and no wait. It pins nothing.
+	Prefetch(ctx context.Context, mode Mode, ids []LockID)
 	// TryAcquire pins the lock if it is held already in that mode and not being revoked,
 	// without any message or waiting.
 	TryAcquire(req Request) bool
@@ -105,6 +114,9 @@ type Clerk interface {
 	// GiveBack lets a lock go that nobody has asked for: through Holder.Revoke, once no pin is left. The next
 	// Acquire gets a new grant, and with it what is true by then (OpenElsewhere). It returns when the lock has been let go.
 	GiveBack(ctx context.Context, id LockID) error
+	// Discard releases the lock of a freed inode without a revoke or a wait. index is at least that of the inode's last
+	// change. The caller caches nothing of the inode that could change, and does not have it open.
+	Discard(ino, index uint64)
 	// Session names the writer.
 	Session() blockstore.Session
 	// Epoch is the epoch to which the session was attached last.
@@ -119,13 +131,20 @@ type Clerk interface {
 	TestFileLock(ctx context.Context, id LockID, l FileLock) (FileLock, error)
 	// ReleaseFileLocks lets go every lock of owner on inode id: flocks if flock is set, else POSIX locks.
 	ReleaseFileLocks(id LockID, owner uint64, flock bool)
+	// HoldsFileLock reports whether owner holds a POSIX lock (or a flock) of inode id.
+	HoldsFileLock(id LockID, owner uint64, flock bool) bool
+	// ExpectFileLocks asks for a file's early delegation, because a program has opened the file to update it in place, as
+	// a database does. It takes nothing from another session, and does not wait.
+	ExpectFileLocks(ino uint64)
+	// Outbox returns the queue for the file server's notices, or nil if the clerk announces nothing.
+	Outbox() *feed.Outbox
+	// Away returns nil unless the session may be absent.
+	Away() away.Clerk
+	// Abort ends the session as a crash would, and tells neither the holder nor the leader. So the locks stay until the
+	// lease is over, and with it all that a kernel has cached.
+	Abort(failure selfcheck.Failure)
 	// Close flushes through Holder.Revoke whatever is held, releases it, and closes the writer.
 	Close(ctx context.Context) error
-}
-
-// FileLockKnower may be implemented by a Clerk too: it tells whether an owner holds a POSIX lock (or a flock) of inode id.
-type FileLockKnower interface {
-	HoldsFileLock(id LockID, owner uint64, flock bool) bool
 }
 
 // FileLockType is the kind of a file lock, numbered as in package fs.
@@ -148,19 +167,15 @@ type FileLock struct {
 	Flock      bool
 }
 
-// RevokePreparer may be implemented by a Holder too. PrepareRevoke is called
-// before Revoke for the same id and mode, while pins are still given out as if there
-// were no revoke: in it the holder can drop what the kernel has cached even
-// though that waits for requests under way, and those need pins. It runs at most once per revoke, must return in
-// bounded time, and Revoke follows when it has returned and all pins are gone.
-type RevokePreparer interface {
-	PrepareRevoke(id LockID, to Mode)
-}
-
 // Holder is what a file server does for its clerk. The clerk calls with no
 // lock of its own held, from goroutines of its own; none of these may call
 // Acquire or wait for anything that could wait for another revoke.
 type Holder interface {
+	// PrepareRevoke is called before Revoke for the same id and mode, while pins are still given out as if there were no
+	// revoke: in it the holder can drop what the kernel has cached even though that waits for requests under way, and
+	// those need pins. It runs at most once per revoke, must return in bounded time, and Revoke follows when it has
+	// returned and all pins are gone.
+	PrepareRevoke(id LockID, to Mode)
 	// Revoke gives id up down to mode `to` (None or Shared). It is called when no pin
 	// is left and no new pin of a mode above `to` is given out until it returns. It commits the dirty state of that
 	// inode, drops or downgrades cached copies (the kernel's too) and returns the
@@ -174,4 +189,47 @@ type Holder interface {
 	// caches are void, and a new session is to be opened. Dirty data can no longer be applied: the holder
 	// reports that, and may rescue the data as new files under the next session.
 	SessionEnded(cause error)
+	// OrphansLeft reports whether the session's orphan list may hold anything. Close asks after everything has been given
+	// up. If the list is empty, nobody has to look for it after the writer is closed.
+	OrphansLeft() bool
+	// SyncAll returns nil once every operation that had returned before the call is durable. The clerk calls it for
+	// Server.Barrier, and retries after an error.
+	SyncAll(ctx context.Context) error
+	// ReturnReservation gives back the blocks that were reserved ahead of need.
+	ReturnReservation(ctx context.Context) error
+	// EndGrants ends all grants of pool slots. The SyncAll that follows makes that durable.
+	EndGrants() error
+	// DrainCloses returns when the descriptors of the file that were closed before the call have released their file
+	// locks, or when ctx ends.
+	DrainCloses(ctx context.Context, id LockID)
 }
+
+// IdleHolder is the Holder of a session that caches, buffers and reserves nothing.
+type IdleHolder struct{}
+
+// PrepareRevoke does nothing.
+func (IdleHolder) PrepareRevoke(LockID, Mode) {}
+
+// Revoke gives the lock up at once.
+func (IdleHolder) Revoke(LockID, Mode) (index uint64, open bool, err error) { return 0, false, nil }
+
+// LeaseExpired does nothing.
+func (IdleHolder) LeaseExpired() {}
+
+// SessionEnded does nothing.
+func (IdleHolder) SessionEnded(error) {}
+
+// OrphansLeft is false.
+func (IdleHolder) OrphansLeft() bool { return false }
+
+// SyncAll does nothing.
+func (IdleHolder) SyncAll(context.Context) error { return nil }
+
+// ReturnReservation does nothing.
+func (IdleHolder) ReturnReservation(context.Context) error { return nil }
+
+// EndGrants does nothing.
+func (IdleHolder) EndGrants() error { return nil }
+
+// DrainCloses does nothing.
+func (IdleHolder) DrainCloses(context.Context, LockID) {}

@@ -370,6 +370,7 @@ func (e serverEnd) Send(m *ServerMsg) error {
 
 // fakeHolder answers revokes with what the test says.
 type fakeHolder struct {
+	IdleHolder
 	mu       sync.Mutex
 	index    func(id LockID) uint64
 	open     map[LockID]bool
@@ -404,9 +405,6 @@ func (h *fakeHolder) PrepareRevoke(id LockID, to Mode) {
 		h.prepare(id, to)
 	}
 }
-
-func (h *fakeHolder) SyncAll(context.Context) error           { return nil }
-func (h *fakeHolder) ReturnReservation(context.Context) error { return nil }
 
 func (h *fakeHolder) OrphansLeft() bool { return h.orphans }
 func (h *fakeHolder) LeaseExpired()     { h.mu.Lock(); h.expired++; h.mu.Unlock() }

@@ -42,9 +42,9 @@ func (c *fakeCluster) laptopAt(distance time.Duration) *countingClient {
 		}
 		return true
 	}
-	k.SessionClerk = expect.Value(NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock()}))
-	k.SetLink(progress.FixedLink{Distance: distance})
-	k.ForFileServer().AllowAbsence(away.Predecessor{})
+	k.SessionClerk = expect.Value(NewClerk(k.link, ClerkOptions{Holder: k.h, Clock: simClock(),
+		Link: progress.FixedLink{Distance: distance}}))
+	k.AllowAbsence(away.Predecessor{})
 	expect.NoError(c.t, k.Start(c.t.Context()))
 	c.t.Cleanup(k.abandon)
 	return k
@@ -59,7 +59,7 @@ func TestEarlyDelegationCostsOneTrip(t *testing.T) {
 			for round := range 3 {
 				time.Sleep(pastIdle)
 				if isExpected {
-					a.ForFileServer().ExpectFileLocks(7)
+					a.ExpectFileLocks(7)
 					synctest.Wait()
 				}
 				setFileLocks(t, a.client, 7, writeLock, noLock, writeLock)
@@ -80,7 +80,7 @@ func TestEarlyDelegationIsReturnedBeforeAnAbsence(t *testing.T) {
 		a, rival := c.laptopAt(farTrip), c.client(ClerkOptions{})
 		kept := fileLock(1, 20, 29, FileWrite)
 		setFileLocks(t, a.client, 7, writeLock, noLock, kept)
-		a.ForFileServer().ExpectFileLocks(8)
+		a.ExpectFileLocks(8)
 		time.Sleep(pastIdle)
 		a.leaveFor(0)
 		if rival.isFree(7, kept) {

@@ -46,7 +46,7 @@ func newHello(session blockstore.Session) *Hello {
 // announced records what a session's Hello says about its binary. The session must be in the table.
 func (t *Table) announced(id blockstore.WriterID, first *ClientMsg) {
 	h := first.Hello
-	t.sessions[id].feed = sessionFeed{isTooOld: !first.announcement.Supported, isNew: h.Writer == 0}
+	t.sessions[id].feed = sessionFeed{isNew: h.Writer == 0}
 	t.sessions[id].version, t.sessions[id].features = version.OfPeer(h.Version), h.Features
 	t.sessions[id].drains.isSupported = h.DrainsCloses
 }

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
 )
@@ -25,7 +24,7 @@ func subscribe(t *testing.T, s *Server) subscriber {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
 	queue := feed.NewQueue("full")
-	ctx, err := s.ForNode().Subscribe(ctx, queue)
+	ctx, err := s.Subscribe(ctx, queue)
 	if err != nil {
 		t.Error(err)
 	}
@@ -62,7 +61,7 @@ func TestFeedSendsOnlyForSubscribers(t *testing.T) {
 		a := c.client(ClerkOptions{})
 		var sent atomic.Int32
 		count := func(m *ClientMsg) bool {
-			sent.Add(int32(len(m.announcement.Notices)))
+			sent.Add(int32(len(m.Announcement.Notices)))
 			return true
 		}
 		a.link.set(func(k *link) { k.onUp = count })
@@ -165,7 +164,7 @@ func TestFeedGapFollowsALateSession(t *testing.T) {
 func TestFeedEndsWithItsLeader(t *testing.T) {
 	withFeed(t, func(t *testing.T, c *fakeCluster, a *client, s subscriber) {
 		next := c.nodes[1].server
-		if _, err := next.ForNode().Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
+		if _, err := next.Subscribe(t.Context(), s.queue); !errors.Is(err, errors.KindNotLeader) {
 			t.Errorf("a follower: %v", err)
 		}
 		c.elect(c.nodes[1])
@@ -180,37 +179,13 @@ func TestFeedEndsWithItsLeader(t *testing.T) {
 	})
 }
 
-func TestFeedNamesAnOldSessionAndDoesNotWait(t *testing.T) {
-	sim(t, 1, func(t *testing.T, c *fakeCluster) {
-		old, _ := c.client(ClerkOptions{}), c.client(ClerkOptions{})
-		withoutFeed := func(m *ClientMsg) bool {
-			m.announcement = feed.Announcement{}
-			return true
-		}
-		old.link.set(func(k *link) { k.onUp = withoutFeed })
-		c.breakStreams()
-		start := time.Now()
-		s := subscribe(t, c.nodes[0].server)
-		list, err := c.nodes[0].server.Inspector().Sessions(0)
-		if len(list) != 2 || time.Since(start) >= obeyWait {
-			t.Fatalf("after %v: %v, %v", time.Since(start), list, err)
-		}
-		for _, info := range list {
-			if info.CannotAnnounce != (blockstore.WriterID(info.ID) == old.Session().Writer) {
-				t.Errorf("listed: %+v", info)
-			}
-		}
-		s.want()
-	})
-}
-
 func TestFeedLimitsItsSubscribers(t *testing.T) {
 	withFeed(t, func(t *testing.T, c *fakeCluster, _ *client, s subscriber) {
 		server := c.nodes[0].server
 		for range subscribersMax - 1 {
 			subscribe(t, server)
 		}
-		if _, err := server.ForNode().Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
+		if _, err := server.Subscribe(t.Context(), feed.NewQueue("")); !errors.Is(err, errors.KindBusy) {
 			t.Errorf("beyond the limit: %v", err)
 		}
 		s.leave()

@@ -35,7 +35,8 @@ func (t *Table) guardsKeptList(now time.Time, id LockID) bool {
 	})
 }
 
-func (s nodeServer) KeptOrphans() away.KeptOrphans { return keptOrphans{s.Server} }
+// KeptOrphans returns the lists that this node keeps while it leads.
+func (s *Server) KeptOrphans() away.KeptOrphans { return keptOrphans{s} }
 
 type keptOrphans struct{ s *Server }
 

@@ -19,7 +19,7 @@ func TestFencedSessionKeepsItsOrphans(t *testing.T) {
 		a.leaveFor(pastLease)
 		b := c.client(ClerkOptions{})
 		b.getsPromptly(1, Exclusive)
-		writer, kept := a.Session().Writer, c.lead.server.ForNode().KeptOrphans()
+		writer, kept := a.Session().Writer, c.lead.server.KeptOrphans()
 		adopt := func() error {
 			return b.Acquire(away.Optional(t.Context()), Request{LockOrphans + LockID(writer), Exclusive})
 		}

@@ -18,11 +18,11 @@ type Hello struct {
 	Name   string        // open: for people
 	TTL    time.Duration // open: the lease asked for
 
-	// The client's binary. The first release announces neither.
+	// The client's binary.
 	Version  string
 	Features blockstore.Features
 
-	DrainsCloses bool // the client answers a FileReply with Drain
+	DrainsCloses bool // the client answers a FileReply with Drain; one of 0.8 does not
 }
 
 // Claim tells one lock at an attach: held in Mode, or (Mode None, Open) let go while
@@ -112,14 +112,11 @@ type ClientMsg struct {
 	Synced    uint64            // the newest Sync that was served, 0 none
 	Report    *lockstate.Report // for operators; only beside a KeepAlive
 
-	Prefetches []Prefetch // only to a leader whose Welcome offers them
+	Prefetches []Prefetch
 
-	announcement feed.Announcement
-	away         away.ClientPart
+	Announcement feed.Announcement
+	Away         away.ClientPart
 }
-
-// For dfs's own packages: Parts returns what m says about the feed and about absence, to be read or set.
-func (m *ClientMsg) Parts() (*feed.Announcement, *away.ClientPart) { return &m.announcement, &m.away }
 
 // Prefetch asks for those of the locks that can be granted without a revoke or a wait.
 type Prefetch struct {
@@ -139,8 +136,6 @@ type End struct {
 type Welcome struct {
 	Writer blockstore.WriterID
 	TTL    time.Duration
-
-	Prefetch bool // the leader serves ClientMsg.Prefetches
 }
 
 // Claimed accepts claims: the claims with a mode have become, in their order, the Count
@@ -184,13 +179,9 @@ type ServerMsg struct {
 
 	Prefetched uint64 // the newest Prefetch whose grants have all been sent, 0 none
 
-	demand feed.Demand
-	away   away.ServerPart
+	Demand feed.Demand // for notices; 0 if there is no news
+	Away   away.ServerPart
 }
-
-// For dfs's own packages: Parts returns the leader's demand for notices, which is 0 if m has none, and what m says
-// about absence. Both are to be read or set.
-func (m *ServerMsg) Parts() (*feed.Demand, *away.ServerPart) { return &m.demand, &m.away }
 
 // Limits of one message; a stream that sends more is refused.
 const (
@@ -200,7 +191,7 @@ const (
 
 func (m *ClientMsg) validate() error {
 	items := len(m.Releases) + len(m.Acquires) + len(m.Files) + len(m.Reads)
-	items += len(m.announcement.Notices)
+	items += len(m.Announcement.Notices)
 	if c := m.Claims; c != nil {
 		items += len(c.Locks) + len(c.Given) + len(c.Files)
 	}

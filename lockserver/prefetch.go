@@ -11,7 +11,7 @@ import (
 // Prefetch takes those of the inode locks that no other session holds in a conflicting mode or waits for. It causes no
 // revoke, and pins nothing: Held and TryAcquire show what it got. The ids may name inodes that were never allocated.
 // It returns when the leader has replied, the connection has broken, or ctx has ended. It takes nothing while the
-// session is not attached, or if the leader's version does not serve prefetches.
+// session is not attached.
 func (c *SessionClerk) Prefetch(ctx context.Context, mode Mode, ids []LockID) {
 	done := c.requestPrefetch(mode, ids)
 	if done == nil {
@@ -29,7 +29,7 @@ func (c *SessionClerk) requestPrefetch(mode Mode, ids []LockID) <-chan struct{} 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.conn
-	if k == nil || !k.attached || !k.prefetch.offered || len(k.prefetch.pending) >= prefetchesMax || c.refusedLocked() != nil {
+	if k == nil || !k.attached || len(k.prefetch.pending) >= prefetchesMax || c.refusedLocked() != nil {
 		return nil
 	}
 	var missing []LockID
@@ -55,7 +55,6 @@ const prefetchesMax = 64
 
 // prefetchState tracks the prefetches of one connection. The leader replies to them in order.
 type prefetchState struct {
-	offered bool            // by the leader's Welcome
 	sent    uint64          // the number of the newest one
 	pending []chan struct{} // of those without a reply, oldest first
 }

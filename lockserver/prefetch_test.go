@@ -54,19 +54,6 @@ func TestPrefetchStopsAtTheLimit(t *testing.T) {
 	})
 }
 
-// The first release ignores prefetches, so a clerk must not wait for its reply.
-func TestPrefetchFromOlderLeader(t *testing.T) {
-	sim(t, 1, func(t *testing.T, c *fakeCluster) {
-		a := c.client(ClerkOptions{})
-		a.mu.Lock()
-		a.conn.prefetch.offered = false
-		a.mu.Unlock()
-		if a.requestPrefetch(Shared, []LockID{1}) != nil {
-			t.Error("a prefetch was sent to a leader that does not offer them")
-		}
-	})
-}
-
 func TestPrefetchEndsWithItsConnection(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
 		a := c.client(ClerkOptions{})

@@ -70,8 +70,8 @@ func (c *fakeCluster) wantReclaimed(a, rival *client, want ...away.FileOwner) {
 
 func (c *fakeCluster) wantHeldByNext(a, rival *client, want ...away.FileOwner) {
 	c.t.Helper()
-	next := c.laptop(a.ForFileServer().Away().AsPredecessor())
-	got, _ := next.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners)
+	next := c.laptop(a.Away().AsPredecessor())
+	got, _ := next.Away().Reclaim(c.t.Context(), bothOwners)
 	isHeld := map[away.FileOwner]bool{
 		rangeOwner: !rival.isFree(rangedFile, fileLock(1, 20, 20, FileWrite)),
 		flockOwner: !rival.isFree(flockedFile, wholeFlock),
@@ -170,12 +170,12 @@ func (c *fakeCluster) successorThatEndsInReclaim(rival *client, drop func(k *lin
 	a.leaveFor(pastLease)
 	rival.getsPromptly(unrelatedInode, Shared)
 	a.comeBack()
-	successor := c.laptop(a.ForFileServer().Away().AsPredecessor())
+	successor := c.laptop(a.Away().AsPredecessor())
 	successor.must(unrelatedInode, Exclusive)
 	successor.link.set(drop)
 	var reclaiming sync.WaitGroup
 	reclaiming.Go(func() {
-		if got, hasEnded := successor.ForFileServer().Away().Reclaim(c.t.Context(), bothOwners); len(got) > 0 || !hasEnded {
+		if got, hasEnded := successor.Away().Reclaim(c.t.Context(), bothOwners); len(got) > 0 || !hasEnded {
 			c.t.Errorf("without replies it has reclaimed %+v, ended %v", got, hasEnded)
 		}
 	})
@@ -262,9 +262,9 @@ func TestReclaimNeedsThePredecessorsTokenAndLocks(t *testing.T) {
 			a.leaveFor(pastLease)
 			c.client(ClerkOptions{}).getsPromptly(unrelatedInode, Shared)
 			a.comeBack()
-			predecessor := a.ForFileServer().Away().AsPredecessor()
+			predecessor := a.Away().AsPredecessor()
 			forge(&predecessor)
-			if got, _ := c.laptop(predecessor).ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
+			if got, _ := c.laptop(predecessor).Away().Reclaim(t.Context(), bothOwners); len(got) > 0 {
 				t.Errorf("with another %s it has reclaimed %+v", name, got)
 			}
 		})
@@ -292,8 +292,8 @@ func TestReclaimBeforeTheClerkKnowsOfItsEnd(t *testing.T) {
 		a := c.lockingLaptop()
 		a.leaveFor(pastLease)
 		c.laptop(away.Predecessor{}).getsPromptly(unrelatedInode, Shared)
-		next := c.laptop(a.ForFileServer().Away().AsPredecessor())
-		if got, _ := next.ForFileServer().Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
+		next := c.laptop(a.Away().AsPredecessor())
+		if got, _ := next.Away().Reclaim(t.Context(), bothOwners); len(got) != len(bothOwners) {
 			t.Errorf("reclaimed %+v, want %+v", got, bothOwners)
 		}
 	})

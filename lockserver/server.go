@@ -202,22 +202,6 @@ func (s *Server) begin(ctx context.Context, epoch blockstore.Epoch) (index uint6
 	}
 }
 
-// EndSession ends a session early, for an operator: it is renewed no more, waited out,
-// then fenced. It returns when that has begun.
-func (s *Server) EndSession(id blockstore.WriterID, why string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.reign == nil {
-		return errNotLeader()
-	}
-	if !s.reign.table.Has(id) {
-		return errors.New(errors.KindDeadWriter, "there is no session %d", id)
-	}
-	s.reign.table.End(id, why)
-	s.reign.flush()
-	return nil
-}
-
 // Stats is what the server shows of itself.
 type Stats struct {
 	Leading      bool

@@ -27,13 +27,14 @@ type reignFeed struct {
 
 // sessionFeed is what the leader knows of a session's notices, since the session's last hello.
 type sessionFeed struct {
-	isTooOld   bool
 	isNew      bool        // the hello has opened the session, which therefore has changed nothing yet
 	obeyed     feed.Demand // if this is the reign's demand, the session announces every change
 	isComplete bool        // the session has sent its last notice, or its gap is published
 }
 
-func (s nodeServer) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
+// Subscribe fills q until ctx or the leadership ends, which ends the returned context. It returns once each later
+// change will have a notice or a gap.
+func (s *Server) Subscribe(ctx context.Context, q *feed.Queue) (context.Context, error) {
 	r, err := s.addSubscriber(q)
 	if err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func (r *reign) updateDemand() {
 
 func (r *reign) allObey() bool {
 	for _, s := range r.table.sessions {
-		if !s.over && !s.isAbsent() && !s.feed.isTooOld && s.feed.obeyed != r.feed.demand {
+		if !s.over && !s.isAbsent() && s.feed.obeyed != r.feed.demand {
 			return false
 		}
 	}
@@ -129,14 +130,14 @@ func (st *serverStream) claimedSession() *session {
 
 func (st *serverStream) sendDemand() {
 	s := st.claimedSession()
-	if s == nil || s.feed.isTooOld {
+	if s == nil {
 		return
 	}
 	if s.feed.isNew { // it gets this demand before its first lease
 		s.feed.isNew = false
 		s.feed.obeyed = st.r.feed.demand
 	}
-	st.out.demand = st.r.feed.demand
+	st.out.Demand = st.r.feed.demand
 	st.queued()
 }
 
@@ -165,7 +166,7 @@ func (st *serverStream) takeAnnouncement(a feed.Announcement) {
 // noteEnd takes a session's End. One without claims comes from EndDead, for a process that has crashed.
 func (st *serverStream) noteEnd() {
 	if s := st.claimedSession(); s != nil {
-		s.feed.isComplete = s.feed.isTooOld || s.feed.obeyed == st.r.feed.demand
+		s.feed.isComplete = s.feed.obeyed == st.r.feed.demand
 	}
 }
 

@@ -8,16 +8,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/lockstate"
 )
 
-// For dfs's own packages: ForNode returns the calls that only dfs's node makes.
-func (s *Server) ForNode() lockstate.Leader { return nodeServer{s} }
-
-type nodeServer struct{ *Server }
-
-// FenceAbsent calls need.Choose with nothing locked.
-func (s nodeServer) FenceAbsent(ctx context.Context, need away.Need) (bool, error) {
+// FenceAbsent implements away.Fencer. It calls need.Choose with nothing locked.
+func (s *Server) FenceAbsent(ctx context.Context, need away.Need) (bool, error) {
 	r, absent := s.absentWriters()
 	if r == nil {
 		return false, errNotLeader()

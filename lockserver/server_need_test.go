@@ -27,7 +27,7 @@ func TestANeedFencesOnlyTheAbsentSessionsThatItChooses(t *testing.T) {
 			return []uint64{writer(oldest), writer(returning), writer(present)}
 		}
 		server := c.nodes[0].server
-		hasChosen, err := server.ForNode().FenceAbsent(t.Context(), away.Need{Of: "a test", Choose: choose})
+		hasChosen, err := server.FenceAbsent(t.Context(), away.Need{Of: "a test", Choose: choose})
 		expect.NoError(t, err)
 		left, err := server.Sessions()
 		expect.NoError(t, err)

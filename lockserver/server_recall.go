@@ -35,8 +35,6 @@ func (s *Server) Recall(ctx context.Context) error {
 }
 
 // RecallFrom is a Recall from the given writers, for which all other sessions flush too.
-//
-// Deprecated: for dfs's own use. Programs call Recall.
 func (s *Server) RecallFrom(ctx context.Context, writers map[uint64]bool) error {
 	return s.recall(ctx, func(session *session, number uint64) bool {
 		recalled := writers[uint64(session.id)]

@@ -99,7 +99,7 @@ func (r *reign) flush() {
 		case o.File != nil:
 			st.out.Files = append(st.out.Files, *o.File)
 		case o.declined != nil:
-			st.out.away.Declined = append(st.out.away.Declined, uint64(*o.declined))
+			st.out.Away.Declined = append(st.out.Away.Declined, uint64(*o.declined))
 		case o.Close != nil:
 			r.log.Log(r.ctx, o.closeLevel(), "ending a session", "session", o.Session, "cause", o.Close)
 			st.close(o.Close)

@@ -30,8 +30,6 @@ type serverStream struct {
 	wake   chan struct{}
 	over   chan struct{} // closed with the stream
 
-	knowsUnallocated bool // by its hello
-
 	out     ServerMsg                        // collects what is to be sent next
 	reads   map[LockID][]blockstore.ReadSpan // asked for along with locks that are not granted yet
 	bring   []granted                        // to go with out
@@ -165,17 +163,17 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 		return nil, nil, err
 	}
 	r.table.announced(writer, first)
-	r.table.noteHello(writer, h.Token, first.away)
+	r.table.noteHello(writer, h.Token, first.Away)
 	if old := r.streams[writer]; old != nil {
 		old.close(errors.New(errors.KindUnavailable, "session %d has reconnected", writer))
 	}
 	st := &serverStream{r: r, number: r.lastStream, writer: writer, token: h.Token, wake: make(chan struct{}, 1), over: make(chan struct{}),
-		reads: map[LockID][]blockstore.ReadSpan{}, knowsUnallocated: first.away.KnowsUnallocated}
+		reads: map[LockID][]blockstore.ReadSpan{}}
 	st.out.Epoch = r.epoch
 	r.streams[writer] = st
 	r.flush()
-	part := away.ServerPart{KnowsAbsence: true, Lapsed: r.table.sessions[writer].absence.lapse == lapsed}
-	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl, Prefetch: true}, away: part}, nil
+	part := away.ServerPart{Lapsed: r.table.sessions[writer].absence.lapse == lapsed}
+	return st, &ServerMsg{Epoch: r.epoch, Welcome: &Welcome{Writer: writer, TTL: ttl}, Away: part}, nil
 }
 
 // hello waits for a stream's first message, not for ever.
@@ -268,7 +266,7 @@ func (s *Server) handle(ctx context.Context, st *serverStream, m *ClientMsg) err
 func (st *serverStream) take(now time.Time, m *ClientMsg) error {
 	r := st.r
 	m = st.refuseUnallocated(now, m)
-	if why := r.suspicious(now, m); why != "" {
+	if why := r.suspicious(m); why != "" {
 		r.table.End(st.writer, fmt.Sprintf("protocol violation: session %d %s", st.writer, why))
 		r.flush()
 		return st.err
@@ -283,7 +281,7 @@ func (st *serverStream) take(now time.Time, m *ClientMsg) error {
 		st.requestSync()
 		st.sendDemand()
 	}
-	st.takeAnnouncement(m.announcement)
+	st.takeAnnouncement(m.Announcement)
 	if m.Synced != 0 {
 		st.noteSynced(m.Synced)
 	}
@@ -295,7 +293,7 @@ func (st *serverStream) take(now time.Time, m *ClientMsg) error {
 	}
 	st.wants(m.Reads)
 	r.table.Release(now, st.writer, st.number, m.Releases)
-	r.table.acquire(now, st.writer, st.number, m.Acquires, m.away)
+	r.table.acquire(now, st.writer, st.number, m.Acquires, m.Away)
 	r.table.Files(st.writer, st.number, m.Files)
 	for _, p := range m.Prefetches {
 		r.table.prefetch(now, st.writer, st.number, p, LockID(r.nextInode))
@@ -313,8 +311,8 @@ func (st *serverStream) take(now time.Time, m *ClientMsg) error {
 }
 
 // suspicious tells what in a message only a defective or lying client can say:
-// an index that was never given to anybody. It also tells of a request that refuseUnallocated could not refuse.
-func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
+// an index that was never given to anybody.
+func (r *reign) suspicious(m *ClientMsg) string {
 	newest := uint64(0)
 	for i := range m.Releases {
 		newest = max(newest, m.Releases[i].Index)
@@ -326,11 +324,6 @@ func (r *reign) suspicious(now time.Time, m *ClientMsg) string {
 		r.s.p.View(func(_ *blockstore.State, applied uint64) { r.applied = max(r.applied, applied) })
 		if newest > r.applied {
 			return fmt.Sprintf("reported index %d, which has not been applied", newest)
-		}
-	}
-	for _, a := range m.Acquires {
-		if r.isUnallocated(now, a.ID) {
-			return fmt.Sprintf("requested the lock on inode %d, which was never allocated", a.ID)
 		}
 	}
 	return ""
@@ -386,16 +379,16 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 		piece.Grants, m.Grants = split(m.Grants)
 		more := len(m.Grants) > 0
 		if more {
-			piece.Revokes, piece.Files, piece.Prefetched, piece.away.Declined = nil, nil, 0, nil
-			piece.away.Unallocated = nil
+			piece.Revokes, piece.Files, piece.Prefetched, piece.Away.Declined = nil, nil, 0, nil
+			piece.Away.Unallocated = nil
 		} else {
 			piece.Revokes, m.Revokes = split(m.Revokes)
 			piece.Files, m.Files = split(m.Files)
-			piece.away.Declined, m.away.Declined = split(m.away.Declined)
-			piece.away.Unallocated, m.away.Unallocated = split(m.away.Unallocated)
+			piece.Away.Declined, m.Away.Declined = split(m.Away.Declined)
+			piece.Away.Unallocated, m.Away.Unallocated = split(m.Away.Unallocated)
 			more = m.items() > 0
 		}
-		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || piece.demand != 0
+		hasNumber := piece.Seen+piece.Renewed+piece.Sync+piece.Prefetched > 0 || piece.Demand != 0
 		if piece.Claimed != nil || hasNumber || piece.items() > 0 {
 			if err := stream.Send(&piece); err != nil {
 				return err
@@ -410,7 +403,7 @@ func sendPieces(stream ServerStream, m *ServerMsg) error {
 
 // items counts what sendPieces may have to split.
 func (m *ServerMsg) items() int {
-	return len(m.Grants) + len(m.Revokes) + len(m.Files) + len(m.away.Declined) + len(m.away.Unallocated)
+	return len(m.Grants) + len(m.Revokes) + len(m.Files) + len(m.Away.Declined) + len(m.Away.Unallocated)
 }
 
 func split[T any](items []T) (piece, rest []T) {

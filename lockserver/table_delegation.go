@@ -14,7 +14,7 @@ import (
 //  2. The clerk sends fileReturn behind its remaining requests.
 //  3. The table serves the deferred requests.
 //
-// A session's claims and its end also end its delegations. The first release refuses both requests as invalid.
+// A session's claims and its end also end its delegations.
 const (
 	fileDelegate FileOp = FileCancel + 1 + iota
 	fileReturn          // has no reply

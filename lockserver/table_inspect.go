@@ -142,7 +142,6 @@ func (t *Table) listSessions(now time.Time, after blockstore.WriterID) []locksta
 			continue
 		}
 		info := lockstate.Session{Client: s.client(now), Version: s.version, Lease: s.ttl, Locks: len(s.locks), Usage: s.label.usage}
-		info.CannotAnnounce = s.feed.isTooOld && s.claims == nil // EndDead sends no claims
 		if info.Usage != nil {
 			info.UsageAge = now.Sub(s.label.reported)
 		}

@@ -10,8 +10,7 @@ import (
 )
 
 // A damaged directory can make a sound client ask for an inode that was never allocated. That lock cannot be granted:
-// the session that later gets the inode's range holds it without asking. So the leader refuses the request. A released
-// client would wait for ever instead, so its session is ended.
+// the session that later gets the inode's range holds it without asking. So the leader refuses the request.
 
 func (r *reign) isUnallocated(now time.Time, id LockID) bool {
 	if uint64(id) < r.nextInode || uint64(id) >= blockstore.InodeMax {
@@ -24,20 +23,20 @@ func (r *reign) isUnallocated(now time.Time, id LockID) bool {
 // refuseUnallocated queues the refusals for m, and returns the rest of m. The caller holds Server.mu.
 func (st *serverStream) refuseUnallocated(now time.Time, m *ClientMsg) *ClientMsg {
 	isUnallocated := func(a Request) bool { return st.r.isUnallocated(now, a.ID) }
-	if !st.knowsUnallocated || !slices.ContainsFunc(m.Acquires, isUnallocated) {
+	if !slices.ContainsFunc(m.Acquires, isUnallocated) {
 		return m
 	}
 	isRefused := func(id LockID) bool { return uint64(id) >= st.r.nextInode && uint64(id) < blockstore.InodeMax }
 	rest := *m
-	rest.Acquires, rest.away.Optional = nil, nil
+	rest.Acquires, rest.Away.Optional = nil, nil
 	rest.Reads = slices.DeleteFunc(slices.Clone(m.Reads), func(f FirstRead) bool { return isRefused(f.ID) })
 	for i, a := range m.Acquires {
 		if isRefused(a.ID) {
-			st.out.away.Unallocated = append(st.out.away.Unallocated, uint64(a.ID))
+			st.out.Away.Unallocated = append(st.out.Away.Unallocated, uint64(a.ID))
 			continue
 		}
-		if m.away.IsOptional(i) {
-			rest.away.SetOptional(len(rest.Acquires))
+		if m.Away.IsOptional(i) {
+			rest.Away.SetOptional(len(rest.Acquires))
 		}
 		rest.Acquires = append(rest.Acquires, a)
 	}

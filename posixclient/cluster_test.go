@@ -8,6 +8,7 @@ import (
 
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/filetest"
 )
 
 // refusal is the error of a dial to nodes of two clusters. A node that answers a fifth of a second after the others is not waited for, and so not
@@ -41,7 +42,7 @@ func TestTwoClusters(t *testing.T) {
 		t.Errorf("a client of two clusters: %v", err)
 	}
 	err = refusal(func() error {
-		r, err := filerpc.DialRemote(ctx, addrs, 30*time.Second)
+		r, err := filetest.Dial(ctx, addrs, 30*time.Second)
 		if err == nil {
 			_ = r.Close(ctx)
 		}

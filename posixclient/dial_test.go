@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"testing"
-	"time"
 
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -27,9 +26,6 @@ func TestDialTakesTheDefaultPort(t *testing.T) {
 	client, err := Dial(t.Context(), []string{host}, Options{Config: config.None})
 	must(t, err)
 	must(t, client.Close())
-	remote, err := filerpc.DialRemote(t.Context(), []string{host}, time.Minute)
-	must(t, err)
-	must(t, remote.Close(t.Context()))
 
 	_, err = Dial(t.Context(), []string{host + "/photos"}, Options{Config: config.None})
 	expect.Error(t, err, errors.KindInvalid, "holds a path")

@@ -8,13 +8,14 @@ import (
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/filetest"
 )
 
 // TestCopyFromGoneFile: a file that is gone, as the node that had it open was cut off, costs a file that is open beside it nothing: not its lock either.
 func TestCopyFromGoneFile(t *testing.T) {
 	w := newWorld(t, 2, filerpc.Options{})
 	node, other := w.nodes[0], w.nodes[1]
-	r, err := filerpc.DialRemote(t.Context(), []string{node.addr}, 10*time.Second)
+	r, err := filetest.Dial(t.Context(), []string{node.addr}, 10*time.Second)
 	must(t, err)
 	defer r.Close(t.Context())
 	var fds [2]dfsfs.Handle

@@ -12,6 +12,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
 )
 
@@ -26,7 +27,7 @@ func brokenOffUpgrade(t *testing.T, another bool) {
 	w := newWorld(t, 1, filerpc.Options{})
 	f := open(t, w.client(), "/f", os.O_RDWR|os.O_CREATE)
 	remote := func() (*filerpc.Remote, dfsfs.Handle) {
-		r, err := filerpc.DialRemote(t.Context(), w.addrs(), 10*time.Second)
+		r, err := filetest.Dial(t.Context(), w.addrs(), 10*time.Second)
 		must(t, err)
 		t.Cleanup(func() { _ = r.Close(context.Background()) })
 		h, _, err := r.Open(t.Context(), nil, dfsfs.Ino(f.Ino()), uint32(os.O_RDWR))
@@ -89,7 +90,7 @@ func TestLockLetGoThroughAnotherDescriptor(t *testing.T) {
 	} {
 		w := newWorld(t, 2, filerpc.Options{})
 		f := open(t, w.client(), "/f", os.O_RDWR|os.O_CREATE)
-		r, err := filerpc.DialRemote(t.Context(), w.addrs(), 10*time.Second)
+		r, err := filetest.Dial(t.Context(), w.addrs(), 10*time.Second)
 		must(t, err)
 		defer r.Close(t.Context())
 		var used atomic.Pointer[testNode] // which node that is, its first answer decided
@@ -115,7 +116,7 @@ func TestLockAfterWhatWasLeft(t *testing.T) {
 	w, ctx := newWorld(t, 2, filerpc.Options{}), t.Context()
 	first, second := w.nodes[0], w.nodes[1]
 	second.kill()
-	r, err := filerpc.DialRemote(ctx, w.addrs(), 10*time.Second)
+	r, err := filetest.Dial(ctx, w.addrs(), 10*time.Second)
 	must(t, err)
 	defer r.Close(ctx)
 	openFile := func() dfsfs.Handle {

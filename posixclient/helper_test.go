@@ -19,6 +19,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
@@ -69,7 +70,7 @@ func (w *world) add(opt filerpc.Options) *testNode {
 	w.t.Helper()
 	s, err := dfsfs.New(dfsfs.Options{OrphanInterval: -1})
 	w.must(err)
-	n := &testNode{files: s, hook: hooked{FileSystem: s}}
+	n := &testNode{files: s, hook: hooked{FileSystem: filetest.WithoutSnapshots(s)}}
 	w.session(n)
 	if opt.Open == nil {
 		opt.Open = func(context.Context) (filerpc.FileSystem, error) { return &n.hook, nil }

@@ -8,6 +8,7 @@ import (
 
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
+	"dfs/internal/testing/filetest"
 )
 
 // TestLockWaitOutlivesItsNode: who has waited for a file lock for longer than a search for a node may take waits on when the node fails.
@@ -17,7 +18,7 @@ func TestLockWaitOutlivesItsNode(t *testing.T) {
 	w := newWorld(t, 2, filerpc.Options{Grace: 10 * time.Millisecond})
 	f := open(t, w.client(), "/f", os.O_RDWR|os.O_CREATE)
 	remote := func(n *testNode, then ...string) (*filerpc.Remote, dfsfs.Handle) {
-		r, err := filerpc.DialRemote(t.Context(), append([]string{n.addr}, then...), search)
+		r, err := filetest.Dial(t.Context(), append([]string{n.addr}, then...), search)
 		must(t, err)
 		t.Cleanup(func() { _ = r.Close(t.Context()) })
 		h, _, err := r.Open(t.Context(), nil, dfsfs.Ino(f.Ino()), uint32(os.O_RDWR))
@@ -47,7 +48,7 @@ func TestLockWaitOutlivesItsNode(t *testing.T) {
 func TestManyLockWaits(t *testing.T) {
 	w := newWorld(t, 1, filerpc.Options{})
 	f := open(t, w.client(), "/f", os.O_RDWR|os.O_CREATE)
-	r, err := filerpc.DialRemote(t.Context(), w.addrs(), 10*time.Second)
+	r, err := filetest.Dial(t.Context(), w.addrs(), 10*time.Second)
 	must(t, err)
 	defer r.Close(t.Context())
 	h, _, err := r.Open(t.Context(), nil, dfsfs.Ino(f.Ino()), uint32(os.O_RDWR))

@@ -13,6 +13,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
@@ -33,7 +34,7 @@ func TestMain(m *testing.M) {
 	addrs = []string{listener.Addr().String()}
 
 	server := grpc.NewServer(cluster.ServerOptions(nil)...)
-	filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return files, nil }}).Register(server)
+	filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(files), nil }}).Register(server)
 	go func() { check(server.Serve(listener)) }()
 	m.Run()
 }

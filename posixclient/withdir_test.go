@@ -24,7 +24,7 @@ func (c *lookupCounter) Lookup(ctx context.Context, who *dfsfs.Caller, dir dfsfs
 func TestWithDirSavesLookups(t *testing.T) {
 	w := newWorld(t, 0, filerpc.Options{})
 	counter := &lookupCounter{}
-	counter.FileSystem = w.add(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return counter, nil }}).files
+	counter.FileSystem = w.add(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return counter, nil }}).hook.FileSystem
 	c := w.client()
 	must(t, c.MkdirAll("/a/b/c", 0o755))
 	in, err := c.WithDir("/a/b/c/")

@@ -85,7 +85,7 @@ func newServe9PCommand() *cobra.Command {
 		return nil
 	}
 	run := func(ctx context.Context) (err error) {
-		remote, err := new(filerpc.Remote).Dial(ctx, s.target.Addrs, s.wait, s.target.Dial, s.connOptions())
+		remote, err := filerpc.Dial(ctx, s.target.Addrs, s.wait, s.target.Dial, s.connOptions())
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package filerpc
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -17,8 +16,10 @@ import (
 	"dfs/internal/wire/filepb"
 )
 
-// Holdable is a replica that can be held still. raftstore.Node implements it.
+// Holdable is a replica that can be held still, and serves snapshots. raftstore.Node implements it.
 type Holdable interface {
+	blockstore.SnapshotReplica
+	WaitApplied(ctx context.Context, index uint64) error
 	// HoldApply stops the replica at an index until release; the hold may end by itself (see Held).
 	HoldApply(ctx context.Context) (index uint64, release func(), err error)
 	Held() bool
@@ -28,17 +29,16 @@ type Holdable interface {
 // Checker implements filepb.CheckerServer on one replica.
 type Checker struct {
 	filepb.UnimplementedCheckerServer
-	replica   Holdable
-	snapshots snapshotHolder
-	device    blockstore.Device
-	peers     *cluster.Cluster // may be nil
+	replica Holdable
+	device  blockstore.Device
+	peers   *cluster.Cluster // may be nil
 }
 
 var _ filepb.CheckerServer = (*Checker)(nil)
 
 // NewChecker makes the check service of a node.
 func NewChecker(replica Holdable, device blockstore.Device) *Checker {
-	return &Checker{replica: replica, snapshots: snapshotsOf(replica), device: device}
+	return &Checker{replica: replica, device: device}
 }
 
 // Register adds the service to a gRPC server.
@@ -68,27 +68,12 @@ func (c *Checker) Fsck(request *filepb.FsckRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return err
 	}
-	if isOldClient := !request.GetLosses(); isOldClient {
-		report.Repairs = forOldClient(report.Repairs)
+	if err := sendLosses(stream.Send, report.Losses); err != nil {
+		return err
 	}
 	last := reportToWire(index, report)
-	if request.GetLosses() {
-		if err := sendLosses(stream.Send, report.Losses); err != nil {
-			return err
-		}
-		last.AllLosses = true
-	}
+	last.AllLosses = true
 	return stream.Send(&filepb.FsckResponse{Report: last})
-}
-
-// forOldClient holds back the actions that release 0.6 lacks, as long as there are others. That release stops at the
-// first unknown action, and asks for a newer dfs.
-func forOldClient(repairs []fsck.Repair) []fsck.Repair {
-	known := slices.DeleteFunc(slices.Clone(repairs), func(r fsck.Repair) bool { return r.Action > fsck.MoveCharge })
-	if len(known) == 0 {
-		return repairs
-	}
-	return known
 }
 
 // checkHeld checks the live view while the replica applies nothing.

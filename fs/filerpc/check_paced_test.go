@@ -16,7 +16,7 @@ import (
 
 // restoringReplica takes a millisecond for each read, and returns the mark of a restore.
 type restoringReplica struct {
-	snapshotHolder
+	Holdable
 	blockstore.LocalReader
 }
 
@@ -28,7 +28,7 @@ func (restoringReplica) ReadLocal(context.Context, []wal.Span, uint64) ([]blocks
 }
 
 func TestPacedCheckSkipsARestore(t *testing.T) {
-	_, err := (&Checker{snapshots: restoringReplica{}}).CheckPaced(t.Context(), 5, pace.Start())
+	_, err := (&Checker{replica: restoringReplica{}}).CheckPaced(t.Context(), 5, pace.Start())
 	expect.Error(t, err, errors.KindNotSupported, "restore")
 }
 

@@ -9,8 +9,6 @@ import (
 )
 
 // WithPool lets the checks of snapshots ask the pool's disks, and returns c.
-//
-// Deprecated: for dfs's own use. Programs call admin.Client.FsckSnapshot.
 func (c *Checker) WithPool(peers *cluster.Cluster) *Checker {
 	c.peers = peers
 	return c

@@ -15,17 +15,11 @@ import (
 // snapshotWait is how long a replica that is behind may take to reach the snapshot.
 const snapshotWait = time.Minute
 
-// snapshotHolder is a replica that serves snapshots.
-type snapshotHolder interface {
-	blockstore.SnapshotReplica
-	WaitApplied(ctx context.Context, index uint64) error
-}
-
 // checkSnapshot checks a snapshot while the replica goes on applying.
 func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsck.Options) (*fsck.Report, error) {
 	waiting, cancel := context.WithTimeout(ctx, snapshotWait)
 	defer cancel()
-	if err := c.snapshots.WaitApplied(waiting, uint64(view)); err != nil {
+	if err := c.replica.WaitApplied(waiting, uint64(view)); err != nil {
 		return nil, err
 	}
 	var snapshots []blockstore.Snapshot
@@ -43,7 +37,7 @@ func (c *Checker) checkSnapshot(ctx context.Context, view blockstore.View, o fsc
 		defer disks.Close()
 		o.Pool.Disks = disks
 	}
-	return fsck.Check(ctx, &snapshotBlocks{replica: c.snapshots, local: c.snapshots.LocalAt(view), view: view}, o)
+	return fsck.Check(ctx, &snapshotBlocks{replica: c.replica, local: c.replica.LocalAt(view), view: view}, o)
 }
 
 // snapshotBlocks is the fsck.Reader of a snapshot. Like any read, it repairs a damaged block from another replica.

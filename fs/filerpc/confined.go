@@ -36,8 +36,9 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 		return nil, err
 	}
 	view := blockstore.View(caller.GetView())
-	if f, err = s.inView(f, view); err != nil || !untrusted {
-		return f, err
+	f = inView(f, view)
+	if !untrusted {
+		return f, nil
 	}
 	var below fs.FileSystem = f
 	if account.IsIdentity(id) {

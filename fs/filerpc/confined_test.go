@@ -24,6 +24,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 )
@@ -103,7 +104,7 @@ func listen(t *testing.T, rpc *filerpc.Server, id pki.Identity) (addr string, st
 }
 
 func dialRemote(t *testing.T, addrs ...string) *filerpc.Remote {
-	r, err := filerpc.DialRemote(ctx, addrs, 30*time.Second)
+	r, err := filetest.Dial(ctx, addrs, 30*time.Second)
 	must(t, err)
 	t.Cleanup(func() { must(t, r.Close(ctx)) })
 	return r
@@ -296,7 +297,7 @@ func TestGuessedInodeNeedsSearchPermission(t *testing.T) {
 func TestConfinedFailover(t *testing.T) {
 	h := newHome(t)
 	second := filerpc.NewServer(filerpc.Options{Secret: sharedSecret, StopWait: time.Nanosecond, Logger: slog.New(slog.DiscardHandler),
-		Open: func(context.Context) (filerpc.FileSystem, error) { return h.files, nil }})
+		Open: func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(h.files), nil }})
 	t.Cleanup(second.Close)
 	firstAddr, stopFirst := listen(t, h.rpc, ann)
 	secondAddr, _ := listen(t, second, ann)

@@ -16,7 +16,9 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 )
@@ -137,7 +139,9 @@ func (f nodeFiles) Once(ctx context.Context, r fs.Request, do func(context.Conte
 func startLinked(t *testing.T, disk *fstest.Disk, locks *fstest.Locks) *linkedNode {
 	n := &linkedNode{listener: bufconn.Listen(1 << 20)}
 	n.service = serveOn(t, disk, locks, filerpc.Options{Identity: allow, StopWait: time.Millisecond,
-		Open: func(context.Context) (filerpc.FileSystem, error) { return nodeFiles{n.files, n}, nil }})
+		Open: func(context.Context) (filerpc.FileSystem, error) {
+			return filetest.WithoutSnapshots(nodeFiles{n.files, n}), nil
+		}})
 	n.server = grpc.NewServer(append(cluster.ServerOptions(nil), grpc.ChainStreamInterceptor(
 		func(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 			return handler(srv, nodeStream{ss, n})
@@ -175,8 +179,8 @@ func inGapWorld(t *testing.T, name string, test func(t *testing.T, w *gapWorld))
 
 func (w *gapWorld) connect() {
 	nodes := map[string]*linkedNode{"first:1": w.first, "other:1": w.other}
-	remote, err := filerpc.DialRemoteWith(ctx, []string{"first:1", "other:1"}, 2*time.Minute,
-		func(ctx context.Context, addr string) (net.Conn, error) { return nodes[addr].dial(ctx) })
+	remote, err := filerpc.Dial(ctx, []string{"first:1", "other:1"}, 2*time.Minute,
+		func(ctx context.Context, addr string) (net.Conn, error) { return nodes[addr].dial(ctx) }, fileconn.Unrestricted())
 	must(w.t, err)
 	w.t.Cleanup(func() { _ = remote.Close(ctx) })
 	w.Remote = remote

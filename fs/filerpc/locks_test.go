@@ -12,6 +12,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
 )
 
@@ -51,7 +52,9 @@ func TestLockUndoneBesideTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s *service
 		broken, breakOff := context.WithCancel(t.Context())
-		s = serve(t, filerpc.Options{Identity: allow, Open: func(context.Context) (filerpc.FileSystem, error) { return lateUndo{s.files, breakOff}, nil }})
+		s = serve(t, filerpc.Options{Identity: allow, Open: func(context.Context) (filerpc.FileSystem, error) {
+			return filetest.WithoutSnapshots(lateUndo{s.files, breakOff}), nil
+		}})
 		id := make([]byte, 16)
 		a := attachStream{ctx: t.Context(), attached: make(chan struct{})}
 		go func() { _ = s.rpc.Attach(&filepb.AttachRequest{Client: id}, a) }()
@@ -100,9 +103,9 @@ func TestUpgradeBrokenOff(t *testing.T) {
 		broken, breakOff := context.WithCancel(t.Context())
 		undone := make(chan struct{}, 10)
 		s = start(t, filerpc.Options{Identity: allow, Open: func(context.Context) (filerpc.FileSystem, error) {
-			return grantsLate{s.files, breakOff, undone}, nil
+			return filetest.WithoutSnapshots(grantsLate{s.files, breakOff, undone}), nil
 		}})
-		r, err := filerpc.DialRemote(ctx, []string{s.conn.Target()}, 5*time.Second)
+		r, err := filetest.Dial(ctx, []string{s.conn.Target()}, 5*time.Second)
 		must(t, err)
 		defer r.Close(ctx)
 		_, h, _, err := r.Create(ctx, nil, 1, "f", 0o600, syscall.O_RDWR)

@@ -14,7 +14,7 @@ import (
 // lookupsMax bounds how often LookupOpen looks a name up whose file is removed before it can be opened.
 const lookupsMax = 100
 
-// For dfs's own packages: LookupOpen implements filepb.FilesServer. With a Lookup and an Open, a client could never
+// LookupOpen implements filepb.FilesServer. With a Lookup and an Open, a client could never
 // open a file that others replace once in each round trip.
 func (s *Server) LookupOpen(ctx context.Context, r *filepb.MakeRequest) (*filepb.OpenResponse, error) {
 	wanted := wantedHandle(r)
@@ -38,7 +38,7 @@ func (s *Server) LookupOpen(ctx context.Context, r *filepb.MakeRequest) (*filepb
 }
 
 // lookupAndKeep is a Lookup that also opens the file for keeper, if it can. The caller may lack the permission to read,
-// for example, and a released node lacks LookupOpen.
+// for example.
 func (r *Remote) lookupAndKeep(ctx context.Context, req *filepb.NameRequest, keeper keepopen.Keeper) (fs.Entry, error) {
 	var attr *filepb.Attr
 	err := r.conn.Query(ctx, "lookup", func(ctx context.Context, a *fileconn.Attachment) error {

@@ -10,6 +10,7 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
@@ -81,7 +82,7 @@ func (o *outrun) Open(ctx context.Context, c *fs.Caller, ino fs.Ino, flags uint3
 
 func TestNodeLooksUpAgainUntilTheFileIsKept(t *testing.T) {
 	files := &outrun{Server: newHome(t).files}
-	open := func(context.Context) (filerpc.FileSystem, error) { return files, nil }
+	open := func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(files), nil }
 	h := &home{service: serve(t, filerpc.Options{Open: open, StopWait: 1})}
 	r := h.remote(admin)
 	for losses, isKept := range map[int64]bool{3: true, 1000: false} {

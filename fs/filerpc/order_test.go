@@ -10,6 +10,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
 )
 
@@ -27,7 +28,9 @@ func (f fullFor) Write(ctx context.Context, h fs.Handle, data []byte, off uint64
 func TestOrderedWritesDoNotWaitBehindAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s *service
-		open := func(context.Context) (filerpc.FileSystem, error) { return fullFor{s.files}, nil }
+		open := func(context.Context) (filerpc.FileSystem, error) {
+			return filetest.WithoutSnapshots(fullFor{s.files}), nil
+		}
 		s = serve(t, filerpc.Options{Identity: allow, Open: open})
 		id, stream := make([]byte, 16), attachStream{ctx: t.Context(), attached: make(chan struct{})}
 		go func() { _ = s.rpc.Attach(&filepb.AttachRequest{Client: id}, stream) }()

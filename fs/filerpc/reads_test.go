@@ -9,6 +9,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/net/answers"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
 	"dfs/lockserver"
 )
@@ -28,7 +29,9 @@ func (f countedReads) Read(ctx context.Context, h fs.Handle, dst []byte, off uin
 func TestReadsOfALockedFile(t *testing.T) {
 	var s *service
 	came := make(chan struct{}, 100)
-	s = start(t, filerpc.Options{Identity: allow, Open: func(context.Context) (filerpc.FileSystem, error) { return countedReads{s.files, came}, nil }})
+	s = start(t, filerpc.Options{Identity: allow, Open: func(context.Context) (filerpc.FileSystem, error) {
+		return filetest.WithoutSnapshots(countedReads{s.files, came}), nil
+	}})
 	id, _ := s.attach(1)
 	locked, err := s.create(id, as(0), "locked", 0o600)
 	must(t, err)

@@ -2,7 +2,6 @@ package filerpc
 
 import (
 	"context"
-	"net"
 	"sync"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lineage"
-	"dfs/internal/base/parse"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/filepb"
@@ -37,32 +35,17 @@ type Remote struct {
 
 var _ fs.FileSystem = (*Remote)(nil)
 
-// DialRemote connects to the file service of one of the nodes at addrs ("host[:port]"). wait bounds the search for a node that
-// answers, now and whenever one fails; not above 0: for ever. KindUnavailable if none answers, KindForeign if they are of several clusters.
-func DialRemote(ctx context.Context, addrs []string, wait time.Duration) (*Remote, error) {
-	return DialRemoteWith(ctx, addrs, wait, nil)
-}
-
-// DialRemoteWith is DialRemote with a function that opens the connections, such as TLS ones. With nil they are plain.
-func DialRemoteWith(ctx context.Context, addrs []string, wait time.Duration,
-	dial func(ctx context.Context, addr string) (net.Conn, error),
-) (*Remote, error) {
-	addrs, err := parse.WithPorts(addrs)
-	if err != nil {
-		return nil, err
-	}
-	return new(Remote).Dial(ctx, addrs, wait, dial, fileconn.Unrestricted())
-}
-
-// For dfs's own packages: Dial is DialRemoteWith with options. It connects r, which must be new, and returns it.
-func (r *Remote) Dial(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer,
-	opt fileconn.Options) (*Remote, error) {
+// Dial connects to the file service of one of the nodes at addrs ("host:port"). wait bounds the search for a node that
+// answers, now and whenever one fails; not above 0: for ever. With a nil dial the connections are plain.
+// KindUnavailable if no node answers, KindForeign if they are of several clusters.
+func Dial(ctx context.Context, addrs []string, wait time.Duration, dial cluster.Dialer, opt fileconn.Options) (*Remote, error) {
+	r := &Remote{table: map[fs.Handle]*remoteFile{}, locked: map[fs.Handle]*remoteFile{}}
 	opt.BeforeChange = r.checkLocks
 	conn, err := fileconn.DialWith(ctx, addrs, wait, dial, opt)
 	if err != nil {
 		return nil, err
 	}
-	r.conn, r.table, r.locked = conn, map[fs.Handle]*remoteFile{}, map[fs.Handle]*remoteFile{}
+	r.conn = conn
 	return r, nil
 }
 

@@ -30,6 +30,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fair"
 	"dfs/internal/net/answers"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/filepb"
 )
 
@@ -81,7 +82,9 @@ type Options struct {
 // FileSystem is what the service needs of a file server.
 type FileSystem interface {
 	fs.FileSystem
-	fs.Sessions
+	liveCalls
+	// StatFSAt is StatFS within the quotas around an inode.
+	StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error)
 }
 
 // Server implements filepb.FilesServer.
@@ -92,11 +95,10 @@ type Server struct {
 	answers *answers.Memory
 	tickets tickets
 
-	openMu    sync.Mutex
-	fs        FileSystem
-	snapshots snapshotSource // set once, with fs
-	opening   chan struct{}  // closed when the attempt to open the file system is over; nil: none is under way
-	openErr   error          // of the last attempt
+	openMu  sync.Mutex
+	fs      FileSystem
+	opening chan struct{} // closed when the attempt to open the file system is over; nil: none is under way
+	openErr error         // of the last attempt
 
 	mu      sync.Mutex
 	clients map[string]*client
@@ -253,7 +255,7 @@ func (s *Server) open(done chan struct{}) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 	if err == nil {
-		s.fs, s.snapshots = f, adaptSnapshots(f)
+		s.fs = f
 	}
 	s.openErr, s.opening = err, nil
 	close(done)
@@ -392,7 +394,7 @@ func (s *Server) release(open []*handle) {
 	defer cancel()
 	for _, h := range open {
 		if h.live() {
-			markAbandoned(s.fs, h.h)
+			s.fs.SetEnding(h.h, feed.Abandoned)
 		}
 		if err := s.closeHandle(ctx, h); err != nil {
 			s.opt.Logger.Warn("filerpc: closing a file of a client that is gone", "error", err)

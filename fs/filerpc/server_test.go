@@ -23,6 +23,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/filepb"
@@ -83,7 +84,7 @@ func serveOn(t *testing.T, disk *fstest.Disk, locks *fstest.Locks, opt filerpc.O
 	must(t, err)
 	must(t, s.files.Attach(ctx, fs.Backend{Store: store, Clerk: clerk, Log: log}))
 	if opt.Open == nil {
-		opt.Open = func(context.Context) (filerpc.FileSystem, error) { return s.files, nil }
+		opt.Open = func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(s.files), nil }
 	}
 	opt.Node, opt.Logger = "n", slog.New(slog.DiscardHandler)
 	s.rpc = filerpc.NewServer(opt)
@@ -317,7 +318,7 @@ func TestOpenAgain(t *testing.T) {
 		if tries++; tries == 1 {
 			return nil, errors.New(errors.KindUnavailable, "no leader")
 		}
-		return s.files, nil
+		return filetest.WithoutSnapshots(s.files), nil
 	}})
 	stream, err := s.Attach(ctx, &filepb.AttachRequest{Client: make([]byte, 16)})
 	must(t, err)
@@ -329,7 +330,7 @@ func TestOpenAgain(t *testing.T) {
 // TestCopyBetweenForgotten: a copy between two files that the node has forgotten, as the client was away, opens both again.
 func TestCopyBetweenForgotten(t *testing.T) {
 	s := start(t, filerpc.Options{Identity: allow})
-	r, err := filerpc.DialRemote(ctx, []string{s.conn.Target()}, time.Minute)
+	r, err := filetest.Dial(ctx, []string{s.conn.Target()}, time.Minute)
 	must(t, err)
 	defer r.Close(ctx)
 	var files [2]fs.Handle

@@ -5,11 +5,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/filepb"
 )
 
-// snapshotter is a FileSystem that can also serve snapshots.
-type snapshotter interface {
+// liveCalls are the calls of a FileSystem that go to the live one, whatever view a request has.
+type liveCalls interface {
+	fs.Sessions
+	// SetEnding says why a live handle will be released.
+	SetEnding(h fs.Handle, ending feed.Ending)
+	// Snapshots lists them, oldest first.
 	Snapshots(ctx context.Context) ([]blockstore.Snapshot, error)
 	// At returns the read-only file system of a snapshot. Its calls fail with KindStale if there is no such snapshot.
 	At(v blockstore.View) fs.FileSystem
@@ -18,16 +23,20 @@ type snapshotter interface {
 // snapshotFiles is the file system of a snapshot. Client sessions stay in the live file system.
 type snapshotFiles struct {
 	fs.FileSystem
-	fs.Sessions
+	liveCalls
+}
+
+// StatFSAt is StatFS, because only live files have quotas.
+func (f snapshotFiles) StatFSAt(ctx context.Context, _ *fs.Caller, _ fs.Ino) (fs.StatFS, error) {
+	return f.StatFS(ctx)
 }
 
 // inView returns the file system that a request with this view is about.
-func (s *Server) inView(live FileSystem, v blockstore.View) (FileSystem, error) {
+func inView(live FileSystem, v blockstore.View) FileSystem {
 	if v == blockstore.Live {
-		return live, nil
+		return live
 	}
-	files, err := s.snapshots.at(v)
-	return snapshotFiles{files, live}, err
+	return snapshotFiles{live.At(v), live}
 }
 
 // live reports whether the handle belongs to the live file system. The handles of snapshots are numbered separately.
@@ -42,10 +51,11 @@ func (h *handle) live() bool {
 
 // ListSnapshots implements filepb.FilesServer.
 func (s *Server) ListSnapshots(ctx context.Context, _ *filepb.Empty) (*filepb.SnapshotsResponse, error) {
-	if _, err := s.fileSystem(ctx); err != nil {
+	f, err := s.fileSystem(ctx)
+	if err != nil {
 		return nil, err
 	}
-	list, err := s.snapshots.list(ctx)
+	list, err := f.Snapshots(ctx)
 	if err != nil {
 		return nil, err
 	}

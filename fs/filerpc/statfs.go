@@ -6,7 +6,6 @@ import (
 
 	"dfs/fs"
 	"dfs/fs/layout"
-	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 
@@ -16,7 +15,7 @@ func (s *Server) StatFSAt(ctx context.Context, r *filepb.InodeRequest) (*filepb.
 	if err != nil {
 		return nil, err
 	}
-	st, err := statFSAt(ctx, f, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
+	st, err := f.StatFSAt(ctx, s.caller(ctx, r.GetCaller()), fs.Ino(r.GetIno()))
 	return statFSToWire(st), err
 }
 
@@ -30,7 +29,7 @@ func (c *confined) StatFSAt(ctx context.Context, who *fs.Caller, ino fs.Ino) (fs
 	if err != nil {
 		return fs.StatFS{}, err
 	}
-	return statFSAt(ctx, c.FileSystem, who, ino)
+	return c.FileSystem.StatFSAt(ctx, who, ino)
 }
 
 // checkSearch refuses a directory that the caller may not search.
@@ -46,9 +45,6 @@ func (c *confined) checkSearch(ctx context.Context, who *fs.Caller, ino fs.Ino) 
 func (r *Remote) StatFSAt(ctx context.Context, c *fs.Caller, ino fs.Ino) (fs.StatFS, error) {
 	request := &filepb.InodeRequest{Caller: r.caller(c), Ino: uint64(ino)}
 	st, err := fetch(ctx, r.conn.Query, "statfs", filepb.FilesClient.StatFSAt, request)
-	if errors.Is(err, errors.KindNotImpl) { // a cluster with an older node has no quotas
-		return r.StatFS(ctx)
-	}
 	return statFSFromWire(st), err
 }
 

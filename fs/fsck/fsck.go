@@ -59,9 +59,9 @@ type Options struct {
 	SkipData bool
 	// Progress, if set, is called now and then with the step and what has been done of it (in its own units).
 	Progress func(step string, done uint64)
-	// Pool is for dfs's own use.
+	// Pool says what the files' maps are compared with.
 	Pool PoolOptions
-	// Quotas is for dfs's own use. It is the state machine's ledger; nil: do not compare.
+	// Quotas is the state machine's ledger; nil: do not compare.
 	Quotas *quota.Ledger
 }
 

@@ -12,7 +12,7 @@ import (
 	"dfs/internal/pool/table"
 )
 
-// PoolOptions say what the maps are compared with. They are for dfs's own use.
+// PoolOptions say what the maps are compared with.
 type PoolOptions struct {
 	// Table is the pool's table, at ViewIndex or later. Nil: check only the maps themselves.
 	Table *table.Table

@@ -52,8 +52,8 @@ type Repair struct {
 	Dir        uint64
 	Name       string
 	Links      int64
-	Unreadable bool      // the block of Ino does not fit its checksum
-	Slot       slot.Info // for dfs's own use
+	Unreadable bool // the block of Ino does not fit its checksum
+	Slot       slot.Info
 
 	Type         uint32 // the S_IFMT bits in the entries of Ino; 0: it has none
 	Unlinked     bool   // Ino has no name, and is listed as unlinked

@@ -12,7 +12,7 @@ import (
 // The files correct*.go read damaged blocks for a repair. Where the decoders refuse a block for one bad field, these
 // methods derive that field from the others.
 
-// For dfs's own packages: Correct sets s to what a damaged superblock should be. It fails with KindTooNew or KindBusy if
+// Correct sets s to what a damaged superblock should be. It fails with KindTooNew or KindBusy if
 // the checksum confirms a newer format or an unfinished restore.
 func (s *Super) Correct(block correction.Block) error {
 	b, le := bytes.Clone(block), binary.LittleEndian
@@ -35,7 +35,7 @@ func (s *Super) Correct(block correction.Block) error {
 	return nil
 }
 
-// For dfs's own packages: Checker returns the calls that check and correct in.
+// Checker returns the calls that check and correct in.
 func (in *Inode) Checker() correction.Inode { return inodeChecker{in} }
 
 type inodeChecker struct{ *Inode }

@@ -194,23 +194,6 @@ func (d *Dir) Lookup(name string) (Entry, error) {
 	return d.entry(p).decode(), nil
 }
 
-// GreatestNear is the greatest inode number in the bucket of name: that of a sample of the names.
-func (d *Dir) GreatestNear(name string) (greatest uint64, err error) {
-	see := func(e entryView) bool {
-		greatest = max(greatest, e.ino())
-		return true
-	}
-	if d.inline() {
-		entriesOf(d.In.Inline, see)
-		return greatest, nil
-	}
-	err = d.eachBlock(bucketOf(d.base(name), d.In.Dir.Buckets), func(_ uint64, b bucketBlock) (bool, error) {
-		entriesOf(b.body(), see)
-		return true, nil
-	})
-	return greatest, err
-}
-
 // Replace makes name, which must be there, lead to another inode; its cookie stays.
 // KindNotExist, KindNameTooLong (nothing changed), KindCorrupt.
 func (d *Dir) Replace(name string, ino uint64, typ uint32) error {

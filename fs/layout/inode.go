@@ -120,9 +120,9 @@ type Inode struct {
 	Parent     uint64 // of a directory: where ".." leads
 	TrimFrom   uint64 // with FlagTruncating: first block to free
 	Dir        DirHeader
-	Quota      quota.Label // for dfs's own use
-	Inline     []byte      // with FlagInline; len(Inline) == Size for files and symlinks (until they are freed). Replace, never write in place.
-	xattrBytes []byte      // encoded entries; see xattr.go
+	Quota      quota.Label
+	Inline     []byte // with FlagInline; len(Inline) == Size for files and symlinks (until they are freed). Replace, never write in place.
+	xattrBytes []byte // encoded entries; see xattr.go
 }
 
 // IsDir reports whether the inode is a directory.

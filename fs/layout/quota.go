@@ -37,10 +37,10 @@ func labelFields(block []byte) quota.Label {
 	return quota.Label{Within: field(0), Limit: limit, Walk: field(3)}
 }
 
-// Tree is for dfs's own use. It returns the quota tree that is charged for the inode, or 0.
+// Tree returns the quota tree that is charged for the inode, or 0.
 func (in *Inode) Tree() uint64 { return in.Quota.Tree(in.Ino) }
 
-// Charge is for dfs's own use. It returns the inode's part in the ledger of quotas. in may be nil. The inode's own block
+// Charge returns the inode's part in the ledger of quotas. in may be nil. The inode's own block
 // counts and map pages do not, so a move to the pool changes nothing.
 func (in *Inode) Charge() quota.Inode {
 	if in == nil {

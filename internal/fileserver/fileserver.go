@@ -16,13 +16,11 @@ import (
 	"dfs/fuse"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/selfcheckrpc"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/history"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -46,7 +44,7 @@ type Options struct {
 	Node string
 	// TTL is the lease asked for; 0: the service's default (10 s).
 	TTL time.Duration
-	// FS are the file server's own settings; Invalidator, SessionEnded, Pool and Logger are set here.
+	// FS are the file server's own settings; Open sets those that tie it to the cluster, the kernel and the log.
 	FS fs.Options
 	// PendingBytesMax bounds dirty data; 0: the log's default.
 	PendingBytesMax int64
@@ -70,8 +68,6 @@ type Options struct {
 	Clock func() time.Duration
 
 	Logger *slog.Logger
-
-	job fsparts.Equipment // equips the server that withSession starts; withSession sets Failed itself
 }
 
 // FileServer is an fs.Server with its session, which it renews when it was lost.
@@ -119,11 +115,9 @@ type backend struct {
 // holder is the file server as one session's clerk sees it: what that clerk still does when the session is over must not
 // reach the session after it.
 type holder struct {
-	seam.Holder
+	lockserver.Holder
 	over atomic.Bool
 }
-
-var _ seam.Holder = (*holder)(nil)
 
 // PrepareRevoke passes on what a live session's clerk says.
 func (h *holder) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
@@ -185,16 +179,18 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 		default:
 		}
 	}
+	o.Link = cl.Link()
+	o.Failed = f.checks.Report
+	o.Writable = f.history.Writable
+	if opt.MayBeAbsent {
+		host, _ := os.Hostname() // it only labels the folders
+		o.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
+	}
 	if f.Server, err = fs.New(o); err != nil {
 		return nil, err
 	}
-	equipment := fsparts.Equipment{Link: cl.Link(), Failed: f.checks.Report, Writable: f.history.Writable}
-	if opt.MayBeAbsent {
-		host, _ := os.Hostname() // it only labels the folders
-		equipment.Rescue = &away.RescueOptions{Host: host, HeldBytesMax: opt.RescueBytesMax, Unsent: opt.Unsent}
-	}
-	f.Rescue = f.Equip(equipment)
-	if f.views, err = newViews(cl, f.Server, o, f.checks.Report, &f.history); err != nil {
+	f.Rescue = f.Rescuer()
+	if f.views, err = newViews(cl, f.Server, o, &f.history); err != nil {
 		return nil, err
 	}
 	if opt.SessionFile != "" {
@@ -218,7 +214,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, opt Options) (_ *FileServer,
 // SetKernel tells the file server of the kernel's mount that caches its answers. node returns the kernel's node id
 // for an inode.
 func (f *FileServer) SetKernel(m *fuse.Mount, node func(fs.Ino) fs.Ino) {
-	f.inval.to.Store(&kernel{seam.KernelOf(m.Invalidator()), node})
+	f.inval.to.Store(&kernel{m.Invalidator(), node})
 	if f.file == nil {
 		return
 	}
@@ -267,19 +263,18 @@ func (f *FileServer) attach(ctx context.Context) error {
 }
 
 // openBackend opens a session whose locks s holds. After an error nothing is left open.
-func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Options,
+func openBackend(ctx context.Context, cl *cluster.Cluster, s lockserver.Holder, opt Options,
 	predecessor away.Predecessor, seen *history.Tracker) (_ *backend, err error) {
 	b := &backend{holder: &holder{Holder: s}, history: seen}
 	b.end = b.abandon
 	locks := lockrpc.Options{Name: opt.Name, TTL: opt.TTL, Holder: b.holder, Clock: opt.Clock, LocksMax: opt.LocksMax,
-		Logger: opt.Logger}
-	locks.SetAdmit(b.admit)
+		Admit: b.admit, Logger: opt.Logger}
 	b.clerk, err = lockrpc.New(cl, locks)
 	if err != nil {
 		return nil, err
 	}
 	if opt.MayBeAbsent {
-		b.clerk.ForFileServer().AllowAbsence(predecessor)
+		b.clerk.AllowAbsence(predecessor)
 	}
 	if err := b.clerk.Start(ctx); err != nil {
 		return nil, err
@@ -306,7 +301,7 @@ func openBackend(ctx context.Context, cl *cluster.Cluster, s seam.Holder, opt Op
 	return b, nil
 }
 
-func (b *backend) parts() fs.Backend { return seam.Backend(b.store, b.clerk, b.log) }
+func (b *backend) parts() fs.Backend { return fs.Backend{Store: b.store, Clerk: b.clerk, Log: b.log} }
 
 // leave abandons a session that is over, in the background: its clerk may be in the midst of dropping what the kernel has, which waits for
 // requests that wait for the next session.
@@ -380,11 +375,11 @@ func (f *FileServer) awaitLeft(ctx context.Context) {
 // server was built; until then there is no kernel that caches anything.
 type lateInvalidator struct{ to atomic.Pointer[kernel] }
 
-var _ seam.Kernel = (*lateInvalidator)(nil)
+var _ fs.Invalidator = (*lateInvalidator)(nil)
 
 // kernel is a mount's kernel, with its node id for each inode.
 type kernel struct {
-	seam.Kernel
+	fs.Invalidator
 	node func(fs.Ino) fs.Ino
 }
 
@@ -404,9 +399,9 @@ func (l *lateInvalidator) MapsDirect() bool {
 	return to == nil || to.MapsDirect()
 }
 
-func (l *lateInvalidator) RaiseSizeNoWait(ino fs.Ino, size uint64) {
+func (l *lateInvalidator) RaiseSize(ino fs.Ino, size uint64) {
 	if to := l.to.Load(); to != nil {
-		to.RaiseSizeNoWait(to.node(ino), size)
+		to.RaiseSize(to.node(ino), size)
 	}
 }
 

@@ -4,11 +4,10 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/fileserver/seam"
 )
 
 // adapter is an Invalidator with all that a kernel's adapter can tell: no.
-type adapter struct{ seam.Kernel }
+type adapter struct{ fs.Invalidator }
 
 func (adapter) Knows(fs.Ino) bool { return false }
 func (adapter) MapsDirect() bool  { return false }
@@ -27,19 +26,19 @@ func TestLateInvalidator(t *testing.T) {
 
 // sizeRecorder is an Invalidator that records the sizes that it is asked to raise.
 type sizeRecorder struct {
-	seam.Kernel
+	fs.Invalidator
 	sizes map[fs.Ino]uint64
 }
 
-func (r sizeRecorder) RaiseSizeNoWait(ino fs.Ino, size uint64) { r.sizes[ino] = size }
+func (r sizeRecorder) RaiseSize(ino fs.Ino, size uint64) { r.sizes[ino] = size }
 
 // TestLateInvalidatorRaisesSize: RaiseSize reaches the kernel's adapter. Without it, reads end early.
 func TestLateInvalidatorRaisesSize(t *testing.T) {
 	var l lateInvalidator
-	l.RaiseSizeNoWait(1, 10)
+	l.RaiseSize(1, 10)
 	r := sizeRecorder{sizes: map[fs.Ino]uint64{}}
 	l.to.Store(&kernel{r, nextNode})
-	l.RaiseSizeNoWait(3, 30)
+	l.RaiseSize(3, 30)
 	if len(r.sizes) != 1 || r.sizes[4] != 30 {
 		t.Errorf("the adapter was asked for %v", r.sizes)
 	}

@@ -64,7 +64,7 @@ func (b *backend) admit(ctx context.Context, leader *grpc.ClientConn, err error)
 // leaveCurrent abandons the session that has ended, which becomes the next one's predecessor.
 func (f *FileServer) leaveCurrent() {
 	b := f.current()
-	if clerk := b.clerk.ForFileServer().Away(); clerk != nil {
+	if clerk := b.clerk.Away(); clerk != nil {
 		f.predecessor = clerk.AsPredecessor()
 	}
 	f.leave(b)

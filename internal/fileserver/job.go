@@ -46,7 +46,7 @@ func RunJob(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Log
 // withFiles runs a job on a file server of its own, without a kernel. The loss of the session fails the job.
 func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
 	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true, Quotas: quotaLeader(cl),
-		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid())}
+		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid()), Skips: opt.FS.Skips}
 	opt.LocksMax = jobLocksMax
 	defer dialPool(cl, &opt).Close()
 	_, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error {
@@ -68,15 +68,14 @@ func withSession(ctx context.Context, cl *cluster.Cluster, opt Options,
 	var server *fs.Server
 	opt.FS.Logger = opt.Logger
 	opt.FS.SessionEnded = func(error) { _ = server.Close(ctx) } // or its calls would wait for the next session
+	checks := selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
+	defer checks.Close()
+	var seen history.Tracker
+	opt.FS.Failed, opt.FS.Writable = checks.Report, seen.Writable
 	server, err := fs.New(opt.FS)
 	if err != nil {
 		return 0, err
 	}
-	checks := selfcheckrpc.Start(cl, selfcheckrpc.Options{Machine: opt.Node, Log: opt.Logger})
-	defer checks.Close()
-	var seen history.Tracker
-	opt.job.Failed, opt.job.Writable = checks.Report, seen.Writable
-	server.Equip(opt.job)
 	opening, cancel := context.WithTimeout(leading.Lifetime(ctx), closeWait)
 	defer cancel()
 	be, err := openBackend(opening, cl, server, opt, away.Predecessor{}, &seen)

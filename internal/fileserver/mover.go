@@ -18,7 +18,6 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 )
 
 const (
@@ -101,7 +100,7 @@ func NewMover(replica retiredSource, device backlog.Device, cl *cluster.Cluster,
 		return client.Space(ctx)
 	}
 	m.session = func(ctx context.Context, work func(*fs.Server) error) error {
-		return withFiles(ctx, cl, Options{Name: "pool mover", Node: node, Logger: log, job: fsparts.Equipment{Skips: m}}, work)
+		return withFiles(ctx, cl, Options{Name: "pool mover", Node: node, Logger: log, FS: fs.Options{Skips: m}}, work)
 	}
 	return m
 }

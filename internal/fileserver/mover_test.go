@@ -17,7 +17,6 @@ import (
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
 	"dfs/internal/testing/fstest"
-	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
@@ -50,8 +49,8 @@ func withMover(t *testing.T, test func(*testing.T, *movingCluster)) {
 		c.clerks = map[*fs.Server]*fstest.Clerk{}
 		c.pool = c.disk.EnablePool(1 << 20)
 		c.mover = NewMover(nil, c, nil, "", slog.New(slog.DiscardHandler))
-		c.files = c.open(locks, fs.Options{}, fsparts.Equipment{})
-		c.leader = c.open(locks, fs.Options{Pool: c.disk.PoolClient}, fsparts.Equipment{Skips: c.mover})
+		c.files = c.open(locks, fs.Options{})
+		c.leader = c.open(locks, fs.Options{Pool: c.disk.PoolClient, Skips: c.mover})
 		c.mover.state = func() (storeState, bool) {
 			_, records, used := c.disk.Counts()
 			space := blockstore.Space{CapacityBlocks: capacity, UsedBlocks: uint64(used) + c.held.Load()}
@@ -87,11 +86,10 @@ func (c *movingCluster) must(err error) {
 	}
 }
 
-func (c *movingCluster) open(locks *fstest.Locks, o fs.Options, e fsparts.Equipment) *fs.Server {
+func (c *movingCluster) open(locks *fstest.Locks, o fs.Options) *fs.Server {
 	o.OrphanInterval, o.ReserveBatch = -1, 16
 	s, err := fs.New(o)
 	c.must(err)
-	s.Equip(e)
 	store := c.disk.Open()
 	log, err := wal.NewWriter(store, wal.Options{})
 	c.must(err)

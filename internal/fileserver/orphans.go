@@ -11,7 +11,6 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/fsparts"
 )
 
 const (
@@ -39,7 +38,7 @@ func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOr
 		nextRound time.Time
 		hasFailed bool // the last round
 	)
-	opt := Options{Name: "orphan collector", Logger: log, job: fsparts.Equipment{Kept: kept}}
+	opt := Options{Name: "orphan collector", Logger: log, FS: fs.Options{Kept: kept}}
 	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace}
 	isNew := func(w blockstore.WriterID) bool {
 		_, found := slices.BinarySearch(visited, w)

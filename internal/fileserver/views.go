@@ -9,7 +9,6 @@ import (
 	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/history"
-	"dfs/internal/vocab/selfcheck"
 	"dfs/wal"
 )
 
@@ -17,8 +16,7 @@ import (
 const viewCacheDivisor = 4
 
 // newViews returns the snapshots of a file server that has the options o.
-func newViews(cl *cluster.Cluster, live *fs.Server, o fs.Options, failed selfcheck.Reporter, seen *history.Tracker,
-) (*snapview.Pool, error) {
+func newViews(cl *cluster.Cluster, live *fs.Server, o fs.Options, seen *history.Tracker) (*snapview.Pool, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
@@ -27,7 +25,7 @@ func newViews(cl *cluster.Cluster, live *fs.Server, o fs.Options, failed selfche
 		return nil, err
 	}
 	budget := int64(o.CacheBlocks) * wal.BlockSize / viewCacheDivisor
-	options := snapview.Options{Live: live, CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Failed: failed,
+	options := snapview.Options{Live: live, CacheBytes: budget, QuorumWait: o.QuorumWait, Slots: o.Pool, Failed: o.Failed,
 		Logger: o.Logger}
 	return snapview.NewPool(reader, options), nil
 }

@@ -30,7 +30,6 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
-	"dfs/internal/vocab/lockstate"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )
@@ -42,7 +41,7 @@ type group struct {
 	device  *device.Device
 	peers   *cluster.Cluster // connections to the members, this node included
 	replica *raftstore.Node
-	locks   lockService
+	locks   *lockserver.Server
 	issuer  *issuer.Issuer   // nil without a credentials directory
 	creds   *pki.Credentials // set with issuer
 
@@ -59,12 +58,6 @@ type group struct {
 	cancel       context.CancelFunc // of the background work; nil before start
 	stopStandbys func()             // likewise
 	wg           sync.WaitGroup
-}
-
-// lockService has all calls of the lock service.
-type lockService struct {
-	*lockserver.Server
-	lockstate.Leader
 }
 
 // openGroup opens the data directory and registers the group's services with h. After an error nothing stays open.
@@ -129,10 +122,9 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	options.Sessions = g
 	locks := opt.Locks
 	locks.Logger, locks.Read = g.log, g.replica.ReadLocal
-	if g.locks.Server, err = lockserver.NewServer(g.replica, locks); err != nil {
+	if g.locks, err = lockserver.NewServer(g.replica, locks); err != nil {
 		return err
 	}
-	g.locks.Leader = g.locks.ForNode()
 	options.Absent = reservations.New(g.replica, g.locks, g.log)
 	options.Replica = g.guardHistory(server)
 	blocks, err := blockrpc.NewServer(options)
@@ -142,9 +134,9 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	blocks.Register(server)
 	cluster.Register(server, blockrpc.NewInfoSource(options, g.replica.ClusterID, g.members))
 	linkcheck.Register(server.life, server, opt.Host.Dial, g.linkPeers)
-	lockrpc.Register(server, g.locks.Server, g.replica.Leadership)
+	lockrpc.Register(server, g.locks, g.replica.Leadership)
 	sessions.Register(server, g.locks.Inspector(), g.replica.ReadLocal)
-	sessions.RegisterFeed(server, g.locks.Server, g.replica.ReadLocal)
+	sessions.RegisterFeed(server, g.locks, g.replica.ReadLocal)
 	g.openWatcher(opt, server)
 	g.jobs = jobs.New(jobs.Options{Node: string(opt.ID), Dir: filepath.Join(opt.Data, jobs.DirName), Replica: g.replica,
 		AtLeader: maintenance.BackupJobs{Cluster: g.peers}.AtLeader, Worker: opt.Jobs, Log: g.log,
@@ -155,7 +147,7 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	g.openPool(opt, server)
 	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
-	g.quotas = quotas.Register(server, g.replica, g.locks.Server, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
+	g.quotas = quotas.Register(server, g.replica, g.locks, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
 	accounts.Register(server, accounts.Options{Replica: g.replica, Activate: g.activate(blockstore.FeatureAccounts),
 		Peers: g.peers, Quotas: g.quotas, Log: g.log})
 	server.logins.Replica = g.replica

@@ -19,6 +19,7 @@ import (
 	dfserrors "dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
 	"dfs/posixclient"
@@ -44,7 +45,7 @@ func newMoveWorld(t *testing.T) *moveWorld {
 	log, err := wal.NewWriter(store, wal.Options{})
 	w.must(err)
 	w.must(files.Attach(t.Context(), fs.Backend{Store: store, Clerk: fstest.NewLocks().NewClerk(store, files), Log: log}))
-	service := filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return files, nil }})
+	service := filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(files), nil }})
 	t.Cleanup(func() { _ = errors.Join(files.Close(context.Background()), log.Close()) })
 	w.mover = w.dial(service, grpc.ChainUnaryInterceptor(w.intercept))
 	w.other = w.dial(service)

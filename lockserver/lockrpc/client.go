@@ -26,26 +26,20 @@ type Options struct {
 	// Clock tells CLOCK_BOOTTIME; nil is the kernel's. (Tests set their own.)
 	Clock  func() time.Duration
 	Logger *slog.Logger
-
-	admit admitFunc // may be nil
+	// Admit may refuse each stream before its hello. KindSessionEnded ends the session. It may be nil.
+	Admit AdmitFunc
 }
 
-// admitFunc takes the outcome of opening a stream, and returns the one that counts. ctx ends with the stream.
-type admitFunc = func(ctx context.Context, leader *grpc.ClientConn, err error) error
-
-// For dfs's own packages: SetAdmit lets f refuse each stream before its hello. KindSessionEnded ends the session.
-func (o *Options) SetAdmit(f admitFunc) { o.admit = f }
+// AdmitFunc takes the outcome of opening a stream, and returns the one that counts. ctx ends with the stream.
+type AdmitFunc func(ctx context.Context, leader *grpc.ClientConn, err error) error
 
 // New makes a clerk of the cluster's lock service, without opening its session: its holder
 // and its OnEpoch can still be set, then Start.
 func New(c *cluster.Cluster, o Options) (*lockserver.SessionClerk, error) {
-	clerk, err := lockserver.NewClerk(transport{c, o.admit}, lockserver.ClerkOptions{
+	return lockserver.NewClerk(transport{c, o.Admit}, lockserver.ClerkOptions{
 		Name: o.Name, TTL: o.TTL, Holder: o.Holder, OnEpoch: o.OnEpoch, LocksMax: o.LocksMax, Clock: o.Clock, Logger: o.Logger,
+		Link: c.Link(),
 	})
-	if err == nil {
-		clerk.SetLink(c.Link())
-	}
-	return clerk, err
 }
 
 // Open opens a session and returns when it is attached and its lease lives.
@@ -65,7 +59,7 @@ func Open(ctx context.Context, c *cluster.Cluster, o Options) (*lockserver.Sessi
 // transport opens streams to whom the cluster takes for the leader.
 type transport struct {
 	c     *cluster.Cluster
-	admit admitFunc
+	admit AdmitFunc
 }
 
 var _ lockserver.Transport = transport{}
@@ -118,8 +112,6 @@ func (s *clientStream) Recv() (*lockserver.ServerMsg, error) {
 	}
 	return serverFromWire(m), nil
 }
-
-var _ lockserver.Mover = (*clientStream)(nil)
 
 // Moved asks all nodes whether another one leads by now.
 func (s *clientStream) Moved(ctx context.Context) bool {

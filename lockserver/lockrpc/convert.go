@@ -56,7 +56,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
-			Version: h.Version, Features: uint64(h.Features), Unpacks: true, DrainsCloses: h.DrainsCloses}
+			Version: h.Version, Features: uint64(h.Features), DrainsCloses: h.DrainsCloses}
 	}
 	if c := m.Claims; c != nil {
 		w.Claims = &lockpb.Claims{
@@ -70,15 +70,24 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 			Floor: c.Floor, Done: c.Done,
 		}
 	}
-	a, absence := m.Parts()
-	if a.Supported || a.Obeyed != 0 || len(a.Notices) > 0 {
-		w.Announcement = &lockpb.Announcement{Supported: a.Supported, Obeyed: uint64(a.Obeyed), Notices: feedconn.ToWire(a.Notices)}
+	if a := m.Announcement; a.Obeyed != 0 || len(a.Notices) > 0 {
+		w.Announcement = &lockpb.Announcement{Obeyed: uint64(a.Obeyed), Notices: feedconn.ToWire(a.Notices)}
 	}
 	if m.End != nil {
 		w.End = &lockpb.End{Clean: m.End.Clean}
 	}
-	clientAwayToWire(*absence, w)
+	clientAwayToWire(m.Away, w)
+	if w.Hello != nil {
+		addCapabilities(w)
+	}
 	return w
+}
+
+// addCapabilities sets the bits beside a hello without which a leader of 0.8 takes the client for an older one.
+func addCapabilities(w *lockpb.ClientMessage) {
+	w.Hello.Unpacks = true
+	w.Hello.KnowsUnallocated = true
+	w.Announcement = &lockpb.Announcement{Supported: true}
 }
 
 // clientFromWire checks form only; what a message may say, lockserver decides.
@@ -121,15 +130,13 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 			Floor: c.Floor, Done: c.Done,
 		}
 	}
-	announcement, absence := m.Parts()
 	if a := w.Announcement; a != nil {
-		*announcement = feed.Announcement{Supported: a.Supported, Obeyed: feed.Demand(a.Obeyed),
-			Notices: feedconn.FromWire(a.Notices)}
+		m.Announcement = feed.Announcement{Obeyed: feed.Demand(a.Obeyed), Notices: feedconn.FromWire(a.Notices)}
 	}
 	if w.End != nil {
 		m.End = &ls.End{Clean: w.End.Clean}
 	}
-	*absence = clientAwayFromWire(w)
+	m.Away = clientAwayFromWire(w)
 	return m, nil
 }
 
@@ -145,13 +152,12 @@ func fileFromWire(w *lockpb.FileLock) ls.FileLock {
 }
 
 func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
-	demand, absence := m.Parts()
 	w := &lockpb.ServerMessage{
 		Epoch: uint64(m.Epoch), Seen: m.Seen, Renewed: m.Renewed, Sync: m.Sync, Blockers: each(m.Blockers, blockerToWire),
 		Recall:     m.Recall,
 		EndGrants:  m.EndGrants,
 		Prefetched: m.Prefetched,
-		Demand:     uint64(*demand),
+		Demand:     uint64(m.Demand),
 		Grants: each(m.Grants, func(g ls.Grant) *lockpb.Grant {
 			return &lockpb.Grant{Id: uint64(g.ID), Number: g.Number, Mode: lockpb.Mode(g.Mode), MinIndex: g.MinIndex, Open: g.Open}
 		}),
@@ -165,12 +171,13 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	}
 	w.Brought = each(m.Brought, broughtToWire)
 	if m.Welcome != nil {
-		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL), Prefetch: m.Welcome.Prefetch}
+		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL)}
+		w.Welcome.Prefetch, w.Welcome.Absence = true, true // or a client of 0.8 takes the leader for an older one
 	}
 	if m.Claimed != nil {
 		w.Claimed = &lockpb.Claimed{First: m.Claimed.First, Count: m.Claimed.Count}
 	}
-	serverAwayToWire(*absence, w)
+	serverAwayToWire(m.Away, w)
 	return w
 }
 
@@ -192,11 +199,10 @@ func serverFromWire(w *lockpb.ServerMessage) *ls.ServerMsg {
 		}),
 	}
 	m.Brought = each(w.Brought, broughtFromWire)
-	demand, absence := m.Parts()
-	*demand = feed.Demand(w.Demand)
-	*absence = serverAwayFromWire(w)
+	m.Demand = feed.Demand(w.Demand)
+	m.Away = serverAwayFromWire(w)
 	if w.Welcome != nil {
-		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli), Prefetch: w.Welcome.Prefetch}
+		m.Welcome = &ls.Welcome{Writer: blockstore.WriterID(w.Welcome.Writer), TTL: duration(w.Welcome.TtlMilli)}
 	}
 	if w.Claimed != nil {
 		m.Claimed = &ls.Claimed{First: w.Claimed.First, Count: w.Claimed.Count}

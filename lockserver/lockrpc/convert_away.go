@@ -14,14 +14,13 @@ func clientAwayToWire(p away.ClientPart, w *lockpb.ClientMessage) {
 		return
 	}
 	w.Hello.MayBeAbsent = p.MayBeAbsent
-	w.Hello.KnowsUnallocated = p.KnowsUnallocated
 	if p.Predecessor.Writer != 0 {
 		w.Hello.Predecessor, w.Hello.PredecessorToken = p.Predecessor.Writer, p.Predecessor.Token[:]
 	}
 }
 
 func clientAwayFromWire(w *lockpb.ClientMessage) away.ClientPart {
-	p := away.ClientPart{MayBeAbsent: w.GetHello().GetMayBeAbsent(), KnowsUnallocated: w.GetHello().GetKnowsUnallocated()}
+	p := away.ClientPart{MayBeAbsent: w.GetHello().GetMayBeAbsent()}
 	p.Predecessor.Writer = w.GetHello().GetPredecessor()
 	copy(p.Predecessor.Token[:], w.GetHello().GetPredecessorToken())
 	for i, a := range w.Acquires {
@@ -37,11 +36,10 @@ func serverAwayToWire(p away.ServerPart, w *lockpb.ServerMessage) {
 	w.Declined = p.Declined
 	w.Unallocated = p.Unallocated
 	if w.Welcome != nil {
-		w.Welcome.Absence, w.Welcome.Lapsed = p.KnowsAbsence, p.Lapsed
+		w.Welcome.Lapsed = p.Lapsed
 	}
 }
 
 func serverAwayFromWire(w *lockpb.ServerMessage) away.ServerPart {
-	return away.ServerPart{KnowsAbsence: w.GetWelcome().GetAbsence(), Lapsed: w.GetWelcome().GetLapsed(),
-		Declined: w.Declined, Unallocated: w.Unallocated}
+	return away.ServerPart{Lapsed: w.GetWelcome().GetLapsed(), Declined: w.Declined, Unallocated: w.Unallocated}
 }

@@ -1,6 +1,7 @@
 package lockrpc
 
 import (
+	"io"
 	"reflect"
 	"testing"
 
@@ -14,33 +15,23 @@ import (
 	ls "dfs/lockserver"
 )
 
-// scriptedClient sends its hello, and keeps the reply.
+// scriptedClient keeps the reply.
 type scriptedClient struct {
 	grpc.ServerStream
-	hello *lockpb.ClientMessage
 	reply *lockpb.ServerMessage
 }
 
-func (c *scriptedClient) Recv() (*lockpb.ClientMessage, error) { return c.hello, nil }
+func (c *scriptedClient) Recv() (*lockpb.ClientMessage, error) { return nil, io.EOF }
 func (c *scriptedClient) Send(m *lockpb.ServerMessage) error   { c.reply = m; return nil }
 
-func TestOnlyAClientThatUnpacksGetsPackedBlocks(t *testing.T) {
+func TestBroughtBlocksArePacked(t *testing.T) {
 	data := append([]byte("DFSi"), make([]byte, 2*blockio.BlockSize-4)...)
 	want := []ls.Brought{{ID: 7, Spans: []blockstore.ReadSpan{{Count: 2}},
 		Blocks: []blockstore.ReadResult{{Data: data, Present: []byte{1}}}}}
-	for _, isReleased := range []bool{true, false} {
-		client := &scriptedClient{hello: clientToWire(&ls.ClientMsg{Hello: &ls.Hello{}})}
-		if isReleased {
-			client.hello.Hello.Unpacks = false
-		}
-		stream := &serverStream{BidiStreamingServer: client}
-		_, err := stream.Recv()
-		expect.NoError(t, err)
-		expect.NoError(t, stream.Send(&ls.ServerMsg{Brought: want}))
-		size := proto.Size(client.reply)
-		if isWhole := size > len(data); isWhole != isReleased || !reflect.DeepEqual(serverFromWire(client.reply).Brought, want) {
-			t.Errorf("released %v: the blocks take %d bytes, or have changed", isReleased, size)
-		}
+	client := &scriptedClient{}
+	expect.NoError(t, (&serverStream{BidiStreamingServer: client}).Send(&ls.ServerMsg{Brought: want}))
+	if size := proto.Size(client.reply); size > len(data) || !reflect.DeepEqual(serverFromWire(client.reply).Brought, want) {
+		t.Errorf("the blocks take %d bytes, or have changed", size)
 	}
 }
 

@@ -60,7 +60,7 @@ func TestServerMessagesSurviveTheWire(t *testing.T) {
 		{Epoch: 1},
 		{Epoch: 1, Sync: 3},
 		{Epoch: 1, Sync: 4, Recall: true},
-		{Epoch: 1, Prefetched: 3, Welcome: &ls.Welcome{Prefetch: true}},
+		{Epoch: 1, Prefetched: 3, Welcome: &ls.Welcome{}},
 		{Epoch: 1, Blockers: []lockstate.Blocker{{Lock: 2,
 			Client: lockstate.Client{ID: 3, Name: "a", State: lockstate.Ending, LeaseLeft: time.Second}}}},
 		{Epoch: 2, Welcome: &ls.Welcome{Writer: 3, TTL: time.Second}},
@@ -108,18 +108,24 @@ func FuzzClientMessage(f *testing.F) {
 }
 
 func TestFeedSurvivesTheWire(t *testing.T) {
-	for _, a := range []feed.Announcement{{Supported: true}, {Obeyed: 3}, {Notices: []feed.Notice{feed.NewGap("full")}}} {
-		m := &ls.ClientMsg{}
-		announcement, _ := m.Parts()
-		*announcement = a
+	for _, a := range []feed.Announcement{{Obeyed: 3}, {Notices: []feed.Notice{feed.NewGap("full")}}} {
+		m := &ls.ClientMsg{Announcement: a}
 		if got, err := clientFromWire(clientToWire(m)); err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%+v came back as %+v, %v", m, got, err)
 		}
 	}
-	m := &ls.ServerMsg{}
-	demand, _ := m.Parts()
-	*demand = 3
-	if got, _ := serverFromWire(serverToWire(m)).Parts(); *got != 3 {
-		t.Errorf("the demand came back as %d", *got)
+	if got := serverFromWire(serverToWire(&ls.ServerMsg{Demand: 3})).Demand; got != 3 {
+		t.Errorf("the demand came back as %d", got)
+	}
+}
+
+// TestCapabilitiesAreSent: release 0.8 reads these bits.
+func TestCapabilitiesAreSent(t *testing.T) {
+	first := clientToWire(&ls.ClientMsg{Hello: &ls.Hello{}})
+	if !first.Hello.Unpacks || !first.Hello.KnowsUnallocated || !first.GetAnnouncement().GetSupported() {
+		t.Errorf("the hello lacks a bit: %v", first)
+	}
+	if w := serverToWire(&ls.ServerMsg{Welcome: &ls.Welcome{}}).Welcome; !w.Prefetch || !w.Absence {
+		t.Errorf("the welcome lacks a bit: %v", w)
 	}
 }

@@ -126,14 +126,15 @@ func (n *node) View(f func(*blockstore.State, uint64)) {
 	f(n.g.state, n.g.index)
 }
 
-type holder struct{ revoked chan lockserver.LockID }
+type holder struct {
+	lockserver.IdleHolder
+	revoked chan lockserver.LockID
+}
 
 func (h holder) Revoke(id lockserver.LockID, _ lockserver.Mode) (uint64, bool, error) {
 	h.revoked <- id
 	return 0, false, nil
 }
-func (holder) LeaseExpired()      {}
-func (holder) SessionEnded(error) {}
 
 func open(t *testing.T, g *group) (*lockserver.SessionClerk, holder) {
 	t.Helper()
@@ -142,7 +143,7 @@ func open(t *testing.T, g *group) (*lockserver.SessionClerk, holder) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	h := holder{make(chan lockserver.LockID, 100)}
+	h := holder{revoked: make(chan lockserver.LockID, 100)}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	clerk, err := Open(ctx, c, Options{Name: "t\xff", TTL: time.Minute, Holder: h})

@@ -1,8 +1,6 @@
 package lockrpc
 
 import (
-	"sync/atomic"
-
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
@@ -38,7 +36,6 @@ func (s *service) Session(stream grpc.BidiStreamingServer[lockpb.ClientMessage, 
 
 type serverStream struct {
 	grpc.BidiStreamingServer[lockpb.ClientMessage, lockpb.ServerMessage]
-	unpacks atomic.Bool // the client has said so in its hello
 }
 
 func (s *serverStream) Recv() (*lockserver.ClientMsg, error) {
@@ -46,18 +43,13 @@ func (s *serverStream) Recv() (*lockserver.ClientMsg, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.GetHello().GetUnpacks() {
-		s.unpacks.Store(true)
-	}
 	return clientFromWire(m)
 }
 
 func (s *serverStream) Send(m *lockserver.ServerMsg) error {
 	w := serverToWire(m)
-	if s.unpacks.Load() {
-		for _, brought := range w.Brought {
-			pack(brought)
-		}
+	for _, brought := range w.Brought {
+		pack(brought)
 	}
 	return s.BidiStreamingServer.Send(w)
 }

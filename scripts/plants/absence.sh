@@ -14,9 +14,6 @@ edit lockserver/server.go 'r.endMarked()' 'if !PLANTED { @ }'
 plant late-mark-frees-at-once lockserver TestLateMarkWaitsForTheLease
 edit lockserver/server_absence.go 'if w.hasExpired' '@ || PLANTED'
 
-plant released-leader-is-trusted lockserver TestExpiredSessionDistrustsAReleasedLeader
-edit lockserver/clerk_away.go '!welcome.KnowsAbsence && hasExpired' '@ && !PLANTED'
-
 # A file lock is reclaimed only if nobody could have had it since.
 plant free-lock-is-reclaimed lockserver TestReclaimWhatNobodyWanted
 edit lockserver/table_kept.go '!isValid || !isKept' '@ && !PLANTED'
@@ -36,7 +33,7 @@ edit fs/resume.go '!hasLostNeighbour(n)' '(@ || PLANTED)'
 
 # A mount accepts no change in a gap, nor behind the flush of a lapsed session.
 plant changes-in-a-gap fs TestChangesWaitForContact
-edit fs/away.go 'return ss.be.Away == nil' '@ || PLANTED'
+edit fs/away.go 'return ss.away == nil' '@ || PLANTED'
 
 plant changes-after-a-lapse fs TestLapseLosesNothing
 edit fs/lifecycle.go 'ss.advance(stateLapsed, nil)' 'if !PLANTED { @ }'

@@ -19,7 +19,10 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
 	"dfs/internal/vocab/packed"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 	"dfs/wal/seglog"
@@ -376,7 +379,19 @@ func (c onlyClerk) GiveBack(context.Context, lockserver.LockID) error          {
 func (c onlyClerk) Session() blockstore.Session                                { return c.s.ses }
 func (c onlyClerk) Epoch() blockstore.Epoch                                    { return c.s.epoch }
 func (c onlyClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)           {}
+func (c onlyClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool         { return true }
+func (c onlyClerk) ExpectFileLocks(uint64)                                     {}
+func (c onlyClerk) Discard(_, _ uint64)                                        {}
+func (c onlyClerk) Abort(selfcheck.Failure)                                    {}
+func (c onlyClerk) Outbox() *feed.Outbox                                       { return nil }
+func (c onlyClerk) Away() away.Clerk                                           { return nil }
 func (c onlyClerk) Close(context.Context) error                                { return nil }
+
+func (c onlyClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}
+
+func (c onlyClerk) AcquireReading(ctx context.Context, _ lockserver.Request, _ ...blockstore.ReadSpan) (*lockserver.Brought, error) {
+	return nil, ctx.Err()
+}
 
 // MinIndex is what the node has applied: whoever crashed may have written until then.
 func (c onlyClerk) MinIndex(lockserver.LockID) uint64 { return c.s.m.node.Applied() }

@@ -18,6 +18,7 @@ import (
 	"dfs/fs/filerpc"
 	dfserrors "dfs/internal/base/errors"
 	"dfs/internal/client/config"
+	"dfs/internal/client/fileconn"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -59,7 +60,7 @@ func (p private) target(machine string) *config.Target {
 
 func (p private) remote(machine string) *filerpc.Remote {
 	target := p.target(machine)
-	r, err := filerpc.DialRemoteWith(p.t.Context(), target.Addrs, time.Minute, target.Dial)
+	r, err := filerpc.Dial(p.t.Context(), target.Addrs, time.Minute, target.Dial, fileconn.Unrestricted())
 	must(p.t, err)
 	p.t.Cleanup(func() { must(p.t, r.Close(context.Background())) })
 	return r

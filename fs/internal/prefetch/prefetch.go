@@ -53,13 +53,6 @@ type Nodes interface {
 	Keep(n Node, in *layout.Inode)
 }
 
-// Clerk is a session's side of the locks.
-type Clerk interface {
-	lockserver.Clerk
-	lockserver.ReadingClerk
-	Prefetch(ctx context.Context, mode lockserver.Mode, ids []lockserver.LockID)
-}
-
 // Cluster is a session's way to the locks and the store.
 type Cluster interface {
 	ReadPacked(ctx context.Context, spans []blockstore.ReadSpan, minIndex uint64) ([]packed.Block, uint64, error)
@@ -67,7 +60,7 @@ type Cluster interface {
 	IsReading() bool // the session waits for some read
 	// MinIndex is the least log index at which the holder of n's lock may read.
 	MinIndex(n Node) uint64
-	Clerk() Clerk
+	Clerk() lockserver.Clerk
 	Link() progress.Link
 }
 

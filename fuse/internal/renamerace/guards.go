@@ -20,6 +20,11 @@ const (
 	guardAfterNewName = 20 * time.Millisecond
 )
 
+// NameHolder is the part of fs.KernelFS that Guards needs.
+type NameHolder interface {
+	HoldNames(ctx context.Context, dir, other fs.Ino) (release func(), err error)
+}
+
 // Guards keeps other mounts out of both directories during the second pass of a rename, so that its two LOOKUPs see one
 // state.
 //
@@ -27,7 +32,7 @@ const (
 // LOOKUP of the task, or after a time.
 type Guards struct {
 	tracker *Tracker
-	holder  fs.NameHolder
+	holder  NameHolder
 	tasks   sync.Map // pid to *guard
 }
 
@@ -39,7 +44,7 @@ type guard struct {
 }
 
 // NewGuards returns the guards of tracker's tasks. A holder that has no locks returns a nil release function.
-func NewGuards(tracker *Tracker, holder fs.NameHolder) *Guards {
+func NewGuards(tracker *Tracker, holder NameHolder) *Guards {
 	return &Guards{tracker: tracker, holder: holder}
 }
 

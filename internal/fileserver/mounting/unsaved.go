@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// unsavedWait bounds the question for a mount's unsaved files. A released mount passes it on to the cluster.
+	// unsavedWait bounds the question for a mount's unsaved files.
 	unsavedWait = 2 * time.Second
 	// unsavedBytesMax is the size of the largest extended attribute. A Rescuer's paths are short enough for it.
 	unsavedBytesMax = 64 << 10
@@ -30,7 +30,7 @@ const (
 
 func (s localServer) unsaved() away.Unsaved {
 	u := away.Unsaved{Dirty: s.DirtyFiles(), Rescue: s.RescueState(), Sending: s.cluster.Link().Sending(),
-		InContact: s.Clerk().ForFileServer().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true,
+		InContact: s.Clerk().Away().InContact(), LacksSession: !s.Live(), EndsOnRequest: true,
 		EndsOnFence: s.endsOnFence}
 	s.secrecy.hide(&u.Dirty, &u.Rescue.Waiting)
 	return u
@@ -38,7 +38,7 @@ func (s localServer) unsaved() away.Unsaved {
 
 func (thinClient) unsaved() away.Unsaved { return away.Unsaved{} }
 
-// unsavedAt asks the mount at dir. The result is zero if that mount is thin, released, dead or another user's.
+// unsavedAt asks the mount at dir. The result is zero if that mount is thin, dead or another user's.
 func unsavedAt(dir string) away.Unsaved {
 	reply := make(chan away.Unsaved, 1)
 	go func() {

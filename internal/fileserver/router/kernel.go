@@ -8,7 +8,7 @@ import (
 	"dfs/internal/vocab/feed"
 )
 
-// The calls of seam.FileSystem that only a kernel makes.
+// The calls of fs.KernelFS that only a kernel makes.
 
 // Given refuses a node id from a file handle (open_by_handle_at) unless the id is of the live file system. The numbers
 // of the other branches last only while the kernel has their nodes.
@@ -19,7 +19,7 @@ func (r *Router) Given(ctx context.Context, node fs.Ino) error {
 	return r.source.Given(ctx, r.live.swap(node))
 }
 
-// ReadIO implements seam.FileSystem.
+// ReadIO implements fs.KernelFS.
 func (r *Router) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, kind fs.IOKind) (int, error) {
 	if h > innerMask {
 		return r.Read(ctx, h, dst, off)
@@ -27,7 +27,7 @@ func (r *Router) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64
 	return r.source.ReadIO(ctx, h, dst, off, kind)
 }
 
-// WriteIO implements seam.FileSystem.
+// WriteIO implements fs.KernelFS.
 func (r *Router) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, kind fs.IOKind, killPriv, atEnd bool) (uint64, error) {
 	if h > innerMask {
 		return r.WriteAs(ctx, h, data, off, killPriv, atEnd)
@@ -35,14 +35,14 @@ func (r *Router) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint
 	return r.source.WriteIO(ctx, h, data, off, kind, killPriv, atEnd)
 }
 
-// SetEnding implements seam.FileSystem. Only live files announce their close.
+// SetEnding implements fs.KernelFS. Only live files announce their close.
 func (r *Router) SetEnding(h fs.Handle, ending feed.Ending) {
 	if h <= innerMask {
 		r.source.SetEnding(h, ending)
 	}
 }
 
-// HoldNames implements seam.FileSystem.
+// HoldNames implements fs.KernelFS.
 func (r *Router) HoldNames(ctx context.Context, dir, other fs.Ino) (release func(), err error) {
 	if dir > innerMask || other > innerMask { // the rename will fail
 		return func() {}, nil
@@ -50,18 +50,18 @@ func (r *Router) HoldNames(ctx context.Context, dir, other fs.Ino) (release func
 	return r.source.HoldNames(ctx, r.live.swap(dir), r.live.swap(other))
 }
 
-// Shrunk implements seam.FileSystem.
+// Shrunk implements fs.KernelFS.
 func (r *Router) Shrunk(node fs.Ino) bool {
 	return node <= innerMask && r.source.Shrunk(r.live.swap(node))
 }
 
-// VoidKernel implements seam.FileSystem.
+// VoidKernel implements fs.KernelFS.
 func (r *Router) VoidKernel() { r.source.VoidKernel() }
 
-// SyncMount implements seam.FileSystem.
+// SyncMount implements fs.KernelFS.
 func (r *Router) SyncMount(ctx context.Context) error { return r.source.SyncMount(ctx) }
 
-// StatFSAt implements seam.FileSystem. Only live files have quotas.
+// StatFSAt implements fs.KernelFS. Only live files have quotas.
 func (r *Router) StatFSAt(ctx context.Context, c *fs.Caller, node fs.Ino) (fs.StatFS, error) {
 	if b, ino, err := r.route(node); err == nil && (b == &r.live || b == &r.top) {
 		return r.source.StatFSAt(ctx, c, ino)

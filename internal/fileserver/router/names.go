@@ -5,7 +5,6 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 )
 
 // The calls that name a node.
@@ -29,7 +28,7 @@ func (r *Router) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name stri
 	if dir != fs.RootIno || name != r.treeName || !errors.Is(err, errors.KindNotExist) {
 		return b.entry(e, err)
 	}
-	if c != nil && seam.Creates(c, name) {
+	if c != nil && c.Task != nil && c.Task.Creates(name) {
 		return fs.Entry{}, err // not cacheable, or the tree would stay hidden if the call fails
 	}
 	return r.GetAttr(ctx, c, treeNode)

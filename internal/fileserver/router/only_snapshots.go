@@ -5,6 +5,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/vocab/feed"
 )
 
 // Views is the part of a Source that serves snapshots.
@@ -14,11 +15,34 @@ type Views interface {
 }
 
 // OnlySnapshots returns a read-only file system whose root is the directory of snapshots.
-func OnlySnapshots(views Views) fs.FileSystem {
+func OnlySnapshots(views Views) fs.KernelFS {
 	r := &Router{}
 	r.snapshots.init(views, Options{Owner: &fs.Caller{Check: true}})
 	r.tree = branch{files: newTree(&r.snapshots, nil), number: treeBranch, root: fs.RootIno}
 	r.live = branch{files: r.tree.files, root: snapshotsNode, parent: fs.RootIno}
-	r.top = r.live                    // with the number of the live branch, so that an fsync of the root needs no source
-	return struct{ fs.FileSystem }{r} // hides the methods that need a live file system
+	r.top = r.live // with the number of the live branch, so that an fsync of the root needs no source
+	return withoutSource{r}
+}
+
+// withoutSource replaces the calls that a Router passes on to its live file system.
+type withoutSource struct{ fs.FileSystem }
+
+func (withoutSource) HoldNames(context.Context, fs.Ino, fs.Ino) (func(), error) { return nil, nil }
+func (withoutSource) VoidKernel()                                               {}
+func (withoutSource) Shrunk(fs.Ino) bool                                        { return true }
+func (withoutSource) Given(context.Context, fs.Ino) error                       { return nil }
+func (withoutSource) SetEnding(fs.Handle, feed.Ending)                          {}
+func (withoutSource) SyncMount(context.Context) error                           { return nil }
+
+func (w withoutSource) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.IOKind) (int, error) {
+	return w.Read(ctx, h, dst, off)
+}
+
+func (w withoutSource) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, _ fs.IOKind,
+	killPriv, atEnd bool) (uint64, error) {
+	return w.WriteAs(ctx, h, data, off, killPriv, atEnd)
+}
+
+func (w withoutSource) StatFSAt(ctx context.Context, _ *fs.Caller, _ fs.Ino) (fs.StatFS, error) {
+	return w.StatFS(ctx)
 }

@@ -26,7 +26,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/vocab/activity"
 )
 
@@ -46,7 +45,7 @@ const (
 
 // Source is a file system with its snapshots.
 type Source interface {
-	seam.FileSystem
+	fs.KernelFS
 	// Snapshots lists them, oldest first. The list reflects every creation and removal that returned before the call.
 	Snapshots(ctx context.Context) ([]blockstore.Snapshot, error)
 	// At returns the read-only file system of a snapshot.
@@ -64,7 +63,7 @@ type Options struct {
 	Monitor *activity.Monitor // what the virtual files show; nil: an idle mount
 }
 
-// Router implements seam.FileSystem. It is safe for concurrent use.
+// Router implements fs.KernelFS. It is safe for concurrent use.
 type Router struct {
 	source          Source
 	live, top, tree branch
@@ -72,7 +71,7 @@ type Router struct {
 	snapshots       snapshots
 }
 
-var _ seam.FileSystem = (*Router)(nil)
+var _ fs.KernelFS = (*Router)(nil)
 
 // branch is one file system in the router's name space.
 type branch struct {
@@ -131,7 +130,10 @@ func resolve(ctx context.Context, files fs.FileSystem, o Options) (fs.Ino, error
 func (r *Router) Node(ino fs.Ino) fs.Ino { return r.live.swap(ino) }
 
 // SetKernel lets the router ask which nodes the kernel still has. Until then no branch number is reused.
-func (r *Router) SetKernel(k fs.Knower) { r.snapshots.setKernel(k) }
+func (r *Router) SetKernel(k Knower) { r.snapshots.setKernel(k) }
+
+// Knower is the part of fs.Invalidator that a Router needs.
+type Knower interface{ Knows(node fs.Ino) bool }
 
 // swap exchanges the numbers of the branch's top and of its file system's root.
 func (b *branch) swap(ino fs.Ino) fs.Ino {

@@ -32,7 +32,7 @@ type snapshots struct {
 	byNumber map[uint64]*branch
 	byPlace  map[place]*branch // nil for a snapshot that lacks the mounted directory
 	next     uint64            // the number to try first
-	kernel   fs.Knower
+	kernel   Knower
 }
 
 func (s *snapshots) init(source Views, o Options) {
@@ -40,7 +40,7 @@ func (s *snapshots) init(source Views, o Options) {
 	s.byNumber, s.byPlace = map[uint64]*branch{}, map[place]*branch{}
 }
 
-func (s *snapshots) setKernel(k fs.Knower) {
+func (s *snapshots) setKernel(k Knower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.kernel = k

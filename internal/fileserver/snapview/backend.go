@@ -6,15 +6,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
-	"dfs/internal/fileserver/seam"
-	"dfs/internal/vocab/lockstate"
+	"dfs/internal/vocab/away"
+	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
 	"dfs/wal"
 )
 
 // backend returns what an fs.Server needs to read a store that never changes.
 func backend(r blockstore.Reader) fs.Backend {
-	return seam.Backend(frozenStore{r}, grantingClerk{}, refusingLog{})
+	return fs.Backend{Store: frozenStore{r}, Clerk: grantingClerk{}, Log: refusingLog{}}
 }
 
 // frozenStore is a store that refuses every change.
@@ -63,7 +64,11 @@ func (grantingClerk) Session() blockstore.Session                          { ret
 func (grantingClerk) Epoch() (none blockstore.Epoch)                       { return none }
 func (grantingClerk) ReleaseFileLocks(lockserver.LockID, uint64, bool)     {}
 func (grantingClerk) HoldsFileLock(lockserver.LockID, uint64, bool) bool   { return false }
-func (grantingClerk) ForFileServer() lockstate.Clerk                       { return nil }
+func (grantingClerk) ExpectFileLocks(uint64)                               {}
+func (grantingClerk) Discard(_, _ uint64)                                  {}
+func (grantingClerk) Abort(selfcheck.Failure)                              {}
+func (grantingClerk) Outbox() *feed.Outbox                                 { return nil }
+func (grantingClerk) Away() away.Clerk                                     { return nil }
 func (grantingClerk) Close(context.Context) error                          { return nil }
 
 func (grantingClerk) Prefetch(context.Context, lockserver.Mode, []lockserver.LockID) {}

@@ -35,7 +35,6 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
-	"dfs/internal/vocab/fsparts"
 	"dfs/internal/vocab/selfcheck"
 )
 
@@ -69,7 +68,6 @@ type Pool struct {
 	source  Source
 	live    *fs.Server
 	options fs.Options // of each server
-	failed  selfcheck.Reporter
 	list    listing
 
 	removedDirs removedDirs
@@ -98,11 +96,11 @@ func NewPool(source Source, o Options) *Pool {
 	cacheBytes := max(o.CacheBytes/serversMax, 1)
 	wait := cmp.Or(o.QuorumWait, time.Minute)
 	return &Pool{
-		source: source, live: o.Live, failed: o.Failed, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
+		source: source, live: o.Live, idle: make(chan struct{}), opens: map[fs.Handle]openFile{},
 		list: listing{source: source, wait: wait, turn: make(chan struct{}, 1)},
 		options: fs.Options{
 			CacheBytes: cacheBytes, CacheInodes: inodesCached, ReadAheadBytes: int(min(cacheBytes/2+1, readAheadBytesMax)),
-			QuorumWait: wait, OrphanInterval: -1, NoAtime: true, Pool: o.Slots, Logger: o.Logger,
+			QuorumWait: wait, OrphanInterval: -1, NoAtime: true, Pool: o.Slots, Logger: o.Logger, Failed: o.Failed,
 		},
 	}
 }
@@ -236,7 +234,6 @@ func (p *Pool) start(ctx context.Context, s *server) error {
 	if err != nil {
 		return err
 	}
-	files.Equip(fsparts.Equipment{Failed: p.failed})
 	switch err := files.Attach(ctx, backend(p.source.At(s.view))); {
 	case errors.Is(err, errors.KindReadOnly): // the server wanted to format the store
 		return errors.New(errors.KindNotExist, "the snapshot is older than the file system")

@@ -11,7 +11,6 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/vocab/lockstate"
 )
 
@@ -138,7 +137,7 @@ func (r *reader) isAboveMount(ctx context.Context, dir, child, closed fs.Ino) (b
 
 // verdict turns the result of a check into an error. A capability such as a backup program's overrides a refusal.
 func (r *reader) verdict(old *fs.Attr, may bool, err error) error {
-	if err != nil || may || seam.ReadsAll(&r.Caller, old.UID, old.GID) {
+	if err != nil || may || r.Task != nil && r.Task.ReadsAll(old.UID, old.GID) {
 		return err
 	}
 	return errors.Of(errors.KindAccess)

@@ -10,7 +10,6 @@ import (
 
 	"dfs/blockstore/blockrpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/net/cluster"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
@@ -46,7 +45,7 @@ func Open(ctx context.Context, cl *cluster.Cluster, name string, holder lockserv
 	ctx, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
 	s := &Session{cluster: cl}
-	holder = cmp.Or[lockserver.Holder](holder, flusher{s})
+	holder = cmp.Or[lockserver.Holder](holder, flusher{s: s})
 	var err error
 	if s.Clerk, err = lockrpc.Open(ctx, cl, lockrpc.Options{Name: name, Holder: command{holder, s}}); err != nil {
 		return nil, err
@@ -81,8 +80,6 @@ type command struct {
 	s *Session
 }
 
-var _ seam.Holder = command{}
-
 func (command) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 func (command) OrphansLeft() bool                                { return true }
 func (command) SyncAll(context.Context) error                    { return nil }
@@ -97,15 +94,15 @@ func (c command) EndGrants() error {
 }
 
 // flusher serves the revokes of a session without a file server.
-type flusher struct{ s *Session }
+type flusher struct {
+	lockserver.IdleHolder
+	s *Session
+}
 
 func (f flusher) Revoke(lockserver.LockID, lockserver.Mode) (index uint64, open bool, err error) {
 	err = f.s.Log.Flush(context.Background(), 0)
 	return f.s.Log.LastIndex(), false, err
 }
-
-func (flusher) LeaseExpired()      {}
-func (flusher) SessionEnded(error) {}
 
 // Lock keeps other restores and repairs out until the clerk's session ends. It calls waiting if another has the lock.
 func Lock(ctx context.Context, clerk lockserver.Clerk, waiting func()) error {

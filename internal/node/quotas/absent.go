@@ -19,7 +19,7 @@ func (s *Service) fenceHolders(ctx context.Context, asking blockstore.Session, c
 		})
 		return fenced
 	}
-	return s.locks.ForNode().FenceAbsent(ctx, away.Need{Of: "quota allowance", Choose: choose})
+	return s.locks.FenceAbsent(ctx, away.Need{Of: "quota allowance", Choose: choose})
 }
 
 // releaseOrphans frees the unlinked files of fenced sessions, and reports whether there were any. The leader does not know
@@ -27,7 +27,7 @@ func (s *Service) fenceHolders(ctx context.Context, asking blockstore.Session, c
 func (s *Service) releaseOrphans(ctx context.Context, asking blockstore.Session) bool {
 	var refusal error
 	s.replica.View(func(state *blockstore.State, _ uint64) { refusal = state.Authenticate(asking) })
-	kept := s.locks.ForNode().KeptOrphans()
+	kept := s.locks.KeptOrphans()
 	if refusal != nil || len(kept.Writers()) == 0 {
 		return false
 	}

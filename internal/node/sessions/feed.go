@@ -37,7 +37,7 @@ func RegisterFeed(r grpc.ServiceRegistrar, locks *lockserver.Server, read lockse
 // Subscribe implements lockpb.FeedServer.
 func (s *feedService) Subscribe(_ *lockpb.SubscribeRequest, stream lockpb.Feed_SubscribeServer) error {
 	queue := feed.NewQueue("changes came faster than this subscriber received them")
-	subscribed, err := s.locks.ForNode().Subscribe(stream.Context(), queue)
+	subscribed, err := s.locks.Subscribe(stream.Context(), queue)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	dfserrors "dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
+	"dfs/internal/testing/filetest"
 	"dfs/internal/testing/fstest"
 	"dfs/posixclient"
 	"dfs/wal"
@@ -47,7 +48,7 @@ func newWorld(t *testing.T) *world {
 	w.must(err)
 	w.must(files.Attach(t.Context(), fs.Backend{Store: store, Clerk: w.locks.NewClerk(store, files), Log: log}))
 	t.Cleanup(func() { _ = errors.Join(files.Close(context.Background()), log.Close()) })
-	w.service = filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return files, nil }})
+	w.service = filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(files), nil }})
 	w.other = w.dial(func(string) error { return nil })
 	w.write("from/new")
 	w.write("to/old")

@@ -64,7 +64,7 @@ func (c *Clerk) unlock(id lockserver.LockID, l lockserver.FileLock) {
 	c.t.files = kept
 }
 
-// HoldsFileLock implements lockserver.FileLockKnower.
+// HoldsFileLock implements lockserver.Clerk.
 func (c *Clerk) HoldsFileLock(id lockserver.LockID, owner uint64, flock bool) bool {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()

@@ -74,7 +74,7 @@ type Clerk struct {
 
 	t      *Locks
 	store  *Store
-	holder Holder
+	holder lockserver.Holder
 	ranges []blockstore.InodeRange
 	given  map[lockserver.LockID]bool // of the ranges: not implicit any more
 	ended  bool
@@ -82,14 +82,8 @@ type Clerk struct {
 	lease  func() time.Duration
 }
 
-// Holder is what a Clerk calls.
-type Holder interface {
-	lockserver.Holder
-	lockserver.RevokePreparer
-}
-
 // NewClerk makes a clerk for the session of store; holder is told of revokes.
-func (t *Locks) NewClerk(store *Store, holder Holder) *Clerk {
+func (t *Locks) NewClerk(store *Store, holder lockserver.Holder) *Clerk {
 	return &Clerk{t: t, store: store, holder: holder, given: map[lockserver.LockID]bool{}}
 }
 
@@ -176,7 +170,7 @@ func (c *Clerk) Acquire(ctx context.Context, reqs ...lockserver.Request) error {
 	return nil
 }
 
-// AcquireReading implements lockserver.ReadingClerk. What it brings is as old as it may be.
+// AcquireReading implements lockserver.Clerk. What it brings is as old as it may be.
 func (c *Clerk) AcquireReading(ctx context.Context, r lockserver.Request, spans ...blockstore.ReadSpan) (*lockserver.Brought, error) {
 	if c.TryAcquire(r) {
 		return nil, nil
@@ -216,8 +210,8 @@ func (c *Clerk) Prefetch(_ context.Context, mode lockserver.Mode, ids []lockserv
 	}
 }
 
-// checkGiven refuses the lock of an inode that does not exist yet. Unless the test expects that, it is a defect, because a
-// released leader ends the session.
+// checkGiven refuses the lock of an inode that does not exist yet. Unless the test expects that, it is a defect, because
+// only a damaged directory leads to such an inode.
 func (d *Disk) checkGiven(id lockserver.LockID, isExpected bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

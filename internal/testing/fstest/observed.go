@@ -3,14 +3,10 @@ package fstest
 import (
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/selfcheck"
 )
 
 // The calls of a Clerk that change no lock, and that a test can observe.
-
-// ForFileServer returns c.
-func (c *Clerk) ForFileServer() lockstate.Clerk { return c }
 
 // Outbox returns c.Notices.
 func (c *Clerk) Outbox() *feed.Outbox { return c.Notices }
@@ -27,9 +23,6 @@ func (c *Clerk) Discard(ino, index uint64) {
 		c.OnDiscard(ino, index)
 	}
 }
-
-// AllowAbsence does nothing.
-func (c *Clerk) AllowAbsence(away.Predecessor) {}
 
 // Abort does nothing. The locks stay until End, which stands for the end of the lease.
 func (c *Clerk) Abort(selfcheck.Failure) {}

@@ -24,16 +24,9 @@ const (
 	sessionsPerConnection = 20
 	// openingMax bounds the sessions that open at once, so that their requests do not delay the others' renewals.
 	openingMax = 32
-	// firstLock is a fixed name that nobody uses. The leader ends a session that asks for an inode that was never allocated.
+	// firstLock is a fixed name that nobody uses. The leader refuses an inode that was never allocated.
 	firstLock = lockserver.LockRename + 1
 )
-
-// idle is the holder of a session whose locks nobody else wants.
-type idle struct{}
-
-func (idle) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool, error) { return 0, false, nil }
-func (idle) LeaseExpired()                                                   {}
-func (idle) SessionEnded(error)                                              {}
 
 // kind is what all sessions have in common.
 type kind struct {
@@ -84,12 +77,12 @@ func run(addrs []string, n int, k kind) (err error) {
 // open opens the i-th session.
 func (k kind) open(ctx context.Context, nodes *cluster.Cluster, i int) error {
 	name := lockstate.MountName(fmt.Sprintf("host-%04d", i), "/mnt/dfs", os.Getpid())
-	clerk, err := lockrpc.New(nodes, lockrpc.Options{Name: name, Holder: idle{}})
+	clerk, err := lockrpc.New(nodes, lockrpc.Options{Name: name})
 	if err != nil {
 		return err
 	}
 	if k.mayBeAbsent {
-		clerk.ForFileServer().AllowAbsence(away.Predecessor{})
+		clerk.AllowAbsence(away.Predecessor{})
 	}
 	if err := clerk.Start(ctx); err != nil || k.locks == 0 {
 		return err

@@ -37,20 +37,6 @@ func TestNoOptionalInterfaces(t *testing.T) {
 	}
 }
 
-// TestBackendsAreComplete: an fs.Backend accepts a clerk that announces nothing, and seam.Backend does not.
-func TestBackendsAreComplete(t *testing.T) {
-	for _, s := range sources(t) {
-		if s.test || s.path == "internal/fileserver/seam/seam.go" {
-			continue
-		}
-		for n := range ast.Preorder(s.file) {
-			if lit, ok := n.(*ast.CompositeLit); ok && lit.Elts != nil && types.ExprString(lit.Type) == "fs.Backend" {
-				t.Errorf("%s builds an fs.Backend; call seam.Backend", s.fset.Position(n.Pos()))
-			}
-		}
-	}
-}
-
 // assertedTypes returns the types in a file's type assertions and type switches.
 func assertedTypes(file *ast.File) (list []ast.Expr) {
 	for n := range ast.Preorder(file) {

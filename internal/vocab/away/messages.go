@@ -5,8 +5,6 @@ type ClientPart struct {
 	MayBeAbsent bool        // beside the hello
 	Predecessor Predecessor // beside the hello, without its file locks
 	Optional    []bool      // for the first acquires of the message; the others are not optional
-
-	KnowsUnallocated bool // beside the hello; released clients do not
 }
 
 // IsOptional reports whether the message's acquire with this index is optional.
@@ -20,8 +18,7 @@ func (p *ClientPart) SetOptional(i int) {
 
 // ServerPart is what a message of the leader says about absence, and about acquires without a grant.
 type ServerPart struct {
-	KnowsAbsence bool     // beside the welcome; released leaders do not
-	Lapsed       bool     // beside the welcome
-	Declined     []uint64 // the locks whose optional acquires get no grant
-	Unallocated  []uint64 // the requested inodes that were never allocated
+	Lapsed      bool     // beside the welcome
+	Declined    []uint64 // the locks whose optional acquires get no grant
+	Unallocated []uint64 // the requested inodes that were never allocated
 }

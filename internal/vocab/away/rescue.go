@@ -78,7 +78,7 @@ type Unsaved struct {
 	InContact bool `json:"in_contact,omitempty"`
 	// LacksSession says that the last session has ended, and the next one has not begun.
 	LacksSession bool `json:"lacks_session,omitempty"`
-	// EndsOnRequest says that the mount knows activity.EndAttribute. Those up to release 0.6 do not.
+	// EndsOnRequest says that the mount knows activity.EndAttribute. A thin mount does not.
 	EndsOnRequest bool `json:"ends_on_request,omitempty"`
 	// EndsOnFence says that the mount has the option end-on-fence.
 	EndsOnFence bool `json:"ends_on_fence,omitempty"`

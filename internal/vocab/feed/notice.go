@@ -92,9 +92,8 @@ func (n *Notice) IsValid() bool {
 
 // Announcement is the feed's part of a client's message on the lock stream.
 type Announcement struct {
-	Supported bool   // beside the hello
-	Obeyed    Demand // the newest that the client has obeyed; 0 if there is no news
-	Notices   []Notice
+	Obeyed  Demand // the newest that the client has obeyed; 0 if there is no news
+	Notices []Notice
 }
 
 // Demand is the feed's part of the leader's message on the lock stream. It counts how often the first subscriber has come

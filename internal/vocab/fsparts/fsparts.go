@@ -1,34 +1,13 @@
-// Package fsparts has what dfs's own packages give to an fs.Server, and get from it, beyond the released API.
+// Package fsparts has the interface through which a recovery uses an fs.Server.
 package fsparts
 
 import (
 	"context"
 	"time"
 
-	"dfs/internal/base/progress"
 	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/restoring"
-	"dfs/internal/vocab/selfcheck"
 )
-
-// Equipment completes fs.Options. Each field may be nil.
-type Equipment struct {
-	Link   progress.Link       // to the nodes
-	Failed selfcheck.Reporter  // learns of a failed check
-	Rescue *away.RescueOptions // makes the server save the files whose changes end with a session
-	Kept   away.KeptOrphans    // a Collector leaves the files on these lists that a process may have open
-	Skips  Skips               // for the calls of MovePieces whose context is away.Optional
-
-	// Writable may refuse each change: with KindAgain for the moment, or with KindReadOnly.
-	Writable func(ctx context.Context) error
-}
-
-// Skips is the set of files that are not moved to the pool, because an absent mount has locked them.
-type Skips interface {
-	IsSkipped(ino uint64) bool
-	Skip(inos ...uint64)
-}
 
 // Recovery has the operations that bring lost contents back.
 type Recovery interface {

@@ -1,6 +1,5 @@
 // Package lockstate describes sessions and locks for people: what a file server reports to the leader, and what the
-// leader shows to operators. Nothing here decides who gets a lock. [Clerk] and [Leader] have the calls of the lock
-// service that are not released.
+// leader shows to operators. Nothing here decides who gets a lock.
 //
 // Names, host names, mount points, versions and paths are other people's text. Escape them before showing them.
 package lockstate

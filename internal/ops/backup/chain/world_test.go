@@ -156,7 +156,7 @@ type session struct {
 	log   *wal.Writer
 }
 
-func (w *world) open(holder fstest.Holder) session {
+func (w *world) open(holder lockserver.Holder) session {
 	s := session{store: w.disk.Open()}
 	s.clerk = w.locks.NewClerk(s.store, holder)
 	var err error
@@ -171,16 +171,15 @@ func (w *world) open(holder fstest.Holder) session {
 }
 
 // restoreHolder is the holder of a restore's session.
-type restoreHolder struct{ session }
+type restoreHolder struct {
+	lockserver.IdleHolder
+	session
+}
 
 func (h *restoreHolder) Revoke(lockserver.LockID, lockserver.Mode) (uint64, bool, error) {
 	err := h.log.Flush(ctx, 0)
 	return h.log.LastIndex(), false, err
 }
-func (*restoreHolder) LeaseExpired()      {}
-func (*restoreHolder) SessionEnded(error) {}
-
-func (*restoreHolder) PrepareRevoke(lockserver.LockID, lockserver.Mode) {}
 
 func (w *world) target() (_ restore.Target, end func()) {
 	h := &restoreHolder{}

@@ -14,7 +14,6 @@ import (
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/seam"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/net/cluster"
 	"dfs/internal/node/maintenance"
@@ -184,7 +183,7 @@ func (r *run) prepare(ctx context.Context) error {
 func (r *run) attach(ctx context.Context) error {
 	r.attached = true
 	r.session.OnRecall(func() error { return cmp.Or(r.server.EndGrants(), r.server.SyncAll(ctx)) })
-	return r.server.Attach(ctx, seam.Backend(r.session.Store, r.session.Clerk, r.session.Log))
+	return r.server.Attach(ctx, fs.Backend{Store: r.session.Store, Clerk: r.session.Clerk, Log: r.session.Log})
 }
 
 func describe(r fsck.Repair) string {
