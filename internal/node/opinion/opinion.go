@@ -5,21 +5,16 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"dfs/internal/net/cluster"
 )
-
-// objectionWait is how long the other members may still object to a deletion that rests on an abstention.
-const objectionWait = 500 * time.Millisecond
 
 // Opinion is what one member's replica says about a deletion.
 type Opinion int
 
 // The opinions.
 const (
-	Silent      Opinion = iota // the member has not replied, or its replica lags
-	Abstains                   // it runs a release that does not take the question
+	Silent      Opinion = iota // the member has not replied, has replied with an error, or its replica lags
 	Agrees                     // the data may go
 	Overtaken                  // the deletion was ordered, but the pool needs the data again
 	Contradicts                // the data is in use
@@ -52,8 +47,6 @@ func Poll(ctx context.Context, members []cluster.Member, ask func(context.Contex
 			}
 			if t.Count(Agrees) >= t.needed {
 				cancel()
-			} else if t.Allows() {
-				time.AfterFunc(objectionWait, cancel)
 			}
 		})
 	}
@@ -64,13 +57,12 @@ func Poll(ctx context.Context, members []cluster.Member, ask func(context.Contex
 // Count returns the number of members with an opinion.
 func (t Tally) Count(o Opinion) int { return len(t.Members[o]) }
 
-// Allows reports whether the data may be deleted. If nobody objects, those that abstain count as agreeing. Otherwise no
-// space would be freed during an upgrade.
+// Allows reports whether the data may be deleted. A silent member never counts as agreeing.
 func (t Tally) Allows() bool {
 	if hasObjection := t.Count(Contradicts)+t.Count(Overtaken) > 0; hasObjection {
 		return t.Count(Agrees) >= 2
 	}
-	return t.Count(Agrees)+t.Count(Abstains) >= t.needed
+	return t.Count(Agrees) >= t.needed
 }
 
 // Outvoted returns the only member that would delete the data, if two others contradict it.

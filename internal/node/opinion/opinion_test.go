@@ -17,18 +17,15 @@ func TestPoll(t *testing.T) {
 		allows, waits bool
 		outvoted      string
 	}{
-		"no member is known":       {},
-		"a lone member":            {opinions: []Opinion{Agrees}, allows: true},
-		"a lone voter":             {opinions: []Opinion{Agrees, Silent}, nonVoters: 1, allows: true},
-		"one member is down":       {opinions: []Opinion{Agrees, Silent, Agrees}, allows: true},
-		"two members are down":     {opinions: []Opinion{Agrees, Silent, Silent}, waits: true},
-		"a bad follower":           {opinions: []Opinion{Agrees, Contradicts, Agrees}, allows: true},
-		"a bad leader":             {opinions: []Opinion{Contradicts, Agrees, Contradicts}, outvoted: "b"},
-		"no third member":          {opinions: []Opinion{Agrees, Contradicts}},
-		"needed again":             {opinions: []Opinion{Agrees, Overtaken, Overtaken}},
-		"an older and a dead one":  {opinions: []Opinion{Agrees, Abstains, Silent}, allows: true},
-		"older members":            {opinions: []Opinion{Agrees, Abstains, Abstains}, allows: true},
-		"an older and a sound one": {opinions: []Opinion{Agrees, Abstains, Contradicts}},
+		"no member is known":   {},
+		"a lone member":        {opinions: []Opinion{Agrees}, allows: true},
+		"a lone voter":         {opinions: []Opinion{Agrees, Silent}, nonVoters: 1, allows: true},
+		"one member is down":   {opinions: []Opinion{Agrees, Silent, Agrees}, allows: true},
+		"two members are down": {opinions: []Opinion{Agrees, Silent, Silent}, waits: true},
+		"a bad follower":       {opinions: []Opinion{Agrees, Contradicts, Agrees}, allows: true},
+		"a bad leader":         {opinions: []Opinion{Contradicts, Agrees, Contradicts}, outvoted: "b"},
+		"no third member":      {opinions: []Opinion{Agrees, Contradicts}},
+		"needed again":         {opinions: []Opinion{Agrees, Overtaken, Overtaken}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			members := make([]cluster.Member, len(test.opinions))

@@ -84,8 +84,6 @@ func (t *term) askForUse(ctx context.Context, address string, request *poolpb.Fi
 		return opinion.Silent
 	}
 	switch reply, err := poolpb.NewPoolClient(conn).FindUse(ctx, request); {
-	case errors.Is(err, errors.KindNotImpl):
-		return opinion.Abstains
 	case err != nil:
 		return opinion.Silent
 	case reply.Used:

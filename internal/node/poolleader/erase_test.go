@@ -1,14 +1,20 @@
 package poolleader_test
 
 import (
+	"context"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
+
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/net/cluster"
 	"dfs/internal/node/poolleader"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
@@ -64,6 +70,28 @@ func TestTheFollowersOutvoteACollectorThatMissesAPointer(t *testing.T) {
 		used := slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: uint64(entry.Attr.Ino)}}
 		if confirmed := poolleader.Confirm(s.t.Context(), leader, used, 0); confirmed || blamed != s.leader() {
 			s.t.Errorf("confirmed: %v, blamed: %q", confirmed, blamed)
+		}
+	})
+}
+
+func TestAFollowersErrorConfirmsNothing(t *testing.T) {
+	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
+		listener, withoutServices := bufconn.Listen(1<<16), grpc.NewServer(cluster.ServerOptions(nil)...)
+		go func() { _ = withoutServices.Serve(listener) }()
+		defer withoutServices.Stop()
+		dial := func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+		failing, err := cluster.Dial([]string{"a:1"}, cluster.Options{Dialer: dial})
+		s.must(err)
+		defer failing.Close()
+
+		s.must(s.write("film", slot.PieceBytes))
+		s.idle()
+		unused := slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: 1 << 20}}
+		for peers, want := range map[*cluster.Cluster]bool{s.client: true, failing: false} {
+			leader := poolleader.Options{Replica: s.nodes[s.leader()].Replica(), Peers: peers}
+			if confirmed := poolleader.Confirm(s.t.Context(), leader, unused, 0); confirmed != want {
+				s.t.Errorf("confirmed: %v, want %v", confirmed, want)
+			}
 		}
 	})
 }

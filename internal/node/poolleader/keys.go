@@ -203,7 +203,7 @@ func completeEncryption(in *poolpb.ReportRequest, isEncrypted bool) {
 		case !isEncrypted:
 			d.Encryption, d.Recovery = "", ""
 		case kind == report.Encrypted || kind == report.Admitted:
-		case kind != "" || !blockstore.Features(in.Features).Has(blockstore.FeatureEncryption):
+		case kind != "":
 			d.Encryption, d.Recovery = string(report.Plain), ""
 		}
 	}

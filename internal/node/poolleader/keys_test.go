@@ -153,7 +153,6 @@ func TestOnlyTheOldestSpareKeyLeavesTheCatalog(t *testing.T) {
 
 func TestAnEncryptedClusterRefusesOnlyNewPlainDisks(t *testing.T) {
 	current := blockstore.AnnouncedFeatures()
-	older := current &^ blockstore.FeatureEncryption
 	runEncrypted(t, func(s *keySite) {
 		for i, c := range []struct {
 			node      string
@@ -162,7 +161,6 @@ func TestAnEncryptedClusterRefusesOnlyNewPlainDisks(t *testing.T) {
 			isRefused bool
 		}{
 			{node: "new", features: current, disk: &poolpb.DiskReport{Encryption: "plain"}, isRefused: true},
-			{node: "old", features: older, disk: &poolpb.DiskReport{}, isRefused: true},
 			{node: "encrypted", features: current, disk: &poolpb.DiskReport{Encryption: "encrypted", Recovery: "age1x"}},
 			{node: "admitted", features: current, disk: &poolpb.DiskReport{Encryption: "admitted"}},
 			{node: "remembered", features: current, disk: &poolpb.DiskReport{Encryption: "plain", Remembered: true}},

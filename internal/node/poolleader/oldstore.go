@@ -48,7 +48,7 @@ func (r *reportSet) findNewerDisk(tab *table.Table, index uint64, n *nodeReport)
 func (r *reportSet) noteFollowers(n *nodeReport) {
 	for _, d := range n.Disks {
 		id := slot.DiskID(d.Id)
-		if mayBeOpen := d.Frontier != nil || !n.SendsFrontiers; mayBeOpen && n.refusals[id] == nil {
+		if mayBeOpen := d.Frontier != nil; mayBeOpen && n.refusals[id] == nil {
 			r.followers[id] = true
 		}
 	}

@@ -305,7 +305,6 @@ func (r *reportSet) describeNodes(tab *table.Table, disks conditions) []report.N
 		n := cmp.Or(r.nodes[node.ID], &nodeReport{})
 		out := report.Node{ID: node.ID, Address: node.Address, Storage: node.Storage, Version: n.GetVersion(), Up: n.up(),
 			Disks: append([]report.Disk{}, byNode[node.ID]...)}
-		out.MissesOldStore = out.Up && !n.SendsFrontiers
 		if !out.Up {
 			out.SilentSeconds = uint64(r.since(n.at).Seconds())
 		}

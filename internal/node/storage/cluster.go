@@ -47,10 +47,7 @@ func (r remote) Report(ctx context.Context, req *poolpb.ReportRequest) (*poolpb.
 	reply, err := poolpb.NewPoolClient(conn).Report(ctx, req)
 	if err != nil {
 		r.members.Failed(leader.Address, err)
-		r.members.InvalidateLeader(leader.Address) // a silent or older node cannot say that it no longer leads
-	}
-	if errors.Is(err, errors.KindNotImpl) {
-		err = errors.New(errors.KindNotImpl, "the leader %s runs a release without the pool; upgrade it", leader.Leader)
+		r.members.InvalidateLeader(leader.Address) // a silent node cannot say that it no longer leads
 	}
 	return reply, leader.Term, err
 }

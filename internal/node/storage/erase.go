@@ -120,7 +120,7 @@ func (k *keeper) poll(ctx context.Context, part slot.Part, s step) (opinion.Tall
 			return opinion.Tally{}, errors.New(errors.KindUnavailable, "no leader is known")
 		}
 		segment, index, err := peers.Segment(ctx, leader, part.Segment)
-		if err != nil && !hidesTable(err) {
+		if err != nil {
 			return opinion.Tally{}, err
 		}
 		if segment != nil {
@@ -132,19 +132,13 @@ func (k *keeper) poll(ctx context.Context, part slot.Part, s step) (opinion.Tall
 	return opinion.Poll(ctx, members, ask), nil
 }
 
-// hidesTable recognises a member of release 0.6 or older, which shows its table to no storage node.
-func hidesTable(err error) bool { return errors.Is(err, errors.KindAccess) }
-
 // ask waits until a member's table is new enough, and compares it with a step.
 func (k *keeper) ask(ctx context.Context, m cluster.Member, part slot.Part, s step) opinion.Opinion {
 	locations := k.drive.service.locations()
 	isUp := func(c table.Copy) bool { return !locations[c.Disk].Down }
 	for backoff := (retry.Backoff{Min: 5 * time.Millisecond, Max: 100 * time.Millisecond}); ; {
 		segment, index, err := k.drive.service.opt.Cluster.Segment(ctx, m.Address, part.Segment)
-		switch {
-		case hidesTable(err):
-			return opinion.Abstains
-		case err != nil:
+		if err != nil {
 			return opinion.Silent
 		}
 		found := s.compare(segment, k.id, part.Shard, isUp)

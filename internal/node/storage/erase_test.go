@@ -2,13 +2,13 @@ package storage_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"dfs/internal/auth/access"
-	"dfs/internal/auth/pki"
+	"dfs/internal/base/errors"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
@@ -192,13 +192,16 @@ func TestALaggingTableNeitherAgreesNorBlames(t *testing.T) {
 	})
 }
 
-func TestOlderMembersDoNotStopAStorageNodeFromErasing(t *testing.T) {
-	runErasing(t, func(r eraseRig) {
-		refusal := access.CheckBlocks(pki.Identity{Role: pki.RoleStorage}, "Pool.Locate")
-		r.followers.replica.Store(&replica{err: refusal})
-		r.freeSlot()
-		r.holdsAfter(pastTheWait, 1, 2)
-	})
+func TestAMembersErrorIsNoConsent(t *testing.T) {
+	for _, kind := range []errors.Kind{errors.KindAccess, errors.KindNotImpl} {
+		runErasing(t, func(r eraseRig) {
+			r.followers.replica.Store(&replica{err: errors.Of(kind)})
+			r.freeSlot()
+			r.holdsAfter(pastTheWait, 0, 1, 2)
+			r.followers.replica.Store(nil)
+			r.holdsAfter(time.Minute, 1, 2)
+		})
+	}
 }
 
 func TestAWaitingCopyThatIsListedAgainStays(t *testing.T) {
@@ -240,26 +243,34 @@ func TestAWaitingCopyStaysWhileTheOthersAreDown(t *testing.T) {
 	})
 }
 
+func (r eraseRig) replyWithAge(age poolpb.StoreAge) {
+	r.EditReplies(func(reply *poolpb.ReportResponse) { reply.StoreAge = age })
+}
+
 func TestAnOldStoreErasesNothing(t *testing.T) {
-	mark := table.MarkOld(1, 1).ID
-	for name, verdict := range map[string]func(*poolpb.ReportResponse){
-		"the leader's word":      func(reply *poolpb.ReportResponse) { reply.StoreAge = poolpb.StoreAge_STORE_AGE_OLD },
-		"an older leader's mark": func(reply *poolpb.ReportResponse) { reply.Clusters = append(reply.Clusters, mark) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			runErasing(t, func(r eraseRig) {
-				r.EditReplies(verdict)
-				r.freeSlot()
-				r.holdsAfter(pastTheWait, 0, 1, 2)
-				if got := r.report(); got.EraseProblem != report.OldStore || got.ErasableBytes+got.Backlog > 0 {
-					r.Errorf("the report is %v", got)
-				}
-				r.EditReplies(func(reply *poolpb.ReportResponse) {
-					verdict(reply)
-					reply.StoreAge = poolpb.StoreAge_STORE_AGE_CURRENT
-				})
-				r.holdsAfter(0, 1, 2)
-			})
+	runErasing(t, func(r eraseRig) {
+		r.replyWithAge(poolpb.StoreAge_STORE_AGE_OLD)
+		r.freeSlot()
+		r.holdsAfter(pastTheWait, 0, 1, 2)
+		if got := r.report(); got.EraseProblem != report.OldStore || got.ErasableBytes+got.Backlog > 0 {
+			r.Errorf("the report is %v", got)
+		}
+		r.replyWithAge(poolpb.StoreAge_STORE_AGE_CURRENT)
+		r.holdsAfter(0, 1, 2)
+	})
+}
+
+func TestAReplyWithoutAKnownStoreAgeIsRefused(t *testing.T) {
+	for _, age := range []poolpb.StoreAge{poolpb.StoreAge_STORE_AGE_UNKNOWN, 99} {
+		runErasing(t, func(r eraseRig) {
+			r.replyWithAge(age)
+			r.freeSlot()
+			r.holdsAfter(pastTheWait, 0, 1, 2)
+			if _, err := r.a.Contact(); !strings.Contains(fmt.Sprint(err), "upgrade the leader") {
+				r.Errorf("with the age %v, the contact is %v", age, err)
+			}
+			r.replyWithAge(poolpb.StoreAge_STORE_AGE_CURRENT)
+			r.holdsAfter(pastTheWait, 1, 2)
 		})
 	}
 }

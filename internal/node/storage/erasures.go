@@ -166,7 +166,7 @@ func (k *keeper) isErasing() bool {
 func (k *keeper) erasable() (bytes uint64, problem string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.storeIsOld { // even without an erasure, because an older leader shows the mark in no other way
+	if k.storeIsOld {
 		return 0, report.OldStore
 	}
 	for _, e := range k.erasures {

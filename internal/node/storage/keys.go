@@ -94,10 +94,7 @@ func (s *Service) recoveryFor(ctx context.Context, c candidate, mayAdmit bool) (
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	reply, err := s.opt.Keys.Prepare(ctx, &poolpb.PrepareKeyRequest{})
-	switch {
-	case errors.Is(err, errors.KindNotImpl): // the leader's release has no encryption
-		return "", nil
-	case err != nil || reply.Recovery == "":
+	if err != nil || reply.Recovery == "" {
 		return "", err
 	}
 	err = c.CheckEncryptable(ctx)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"dfs/internal/base/chans"
+	"dfs/internal/base/errors"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
 )
@@ -19,6 +20,17 @@ func (k *keeper) reportedFrontier() *poolpb.Frontier {
 	return out
 }
 
+// checkAge refuses a reply that lacks the store's age. Its leader may not have compared the frontiers, so its table may
+// call the slots of newer files free.
+func checkAge(reply *poolpb.ReportResponse) error {
+	switch reply.StoreAge {
+	case poolpb.StoreAge_STORE_AGE_CURRENT, poolpb.StoreAge_STORE_AGE_OLD:
+		return nil
+	}
+	return errors.New(errors.KindNotSupported,
+		"the leader does not say whether its store is older than the pool's disks, so this node ignores it: upgrade the leader")
+}
+
 // followAge takes in what the leader has concluded from the disks' frontiers.
 func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 	k.mu.Lock()
@@ -27,13 +39,8 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 		k.frontier.Stamp = stamp
 	}
 	wasOld, mark := k.storeIsOld, table.LastMark(reply.Clusters)
-	if reply.StoreAge == poolpb.StoreAge_STORE_AGE_UNKNOWN {
-		// A leader of release 0.7 or older resumes the pool after any clean fsck, so its resume does not end a mark.
-		k.storeIsOld = mark.IsLast
-	} else {
-		k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
-		k.frontier.Ends = nil // the leader has compared them, and each later grant advances the stamp
-	}
+	k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
+	k.frontier.Ends = nil // the leader has compared them, and each later grant advances the stamp
 	if k.storeIsOld && mark.Timeline != k.marked {
 		k.schedule(markFile(mark.Timeline), true)
 	}

@@ -28,12 +28,8 @@ type leaderClock struct {
 	offsetNanos atomic.Int64
 }
 
-// follow takes the time from a reply of the leader. An older leader sends 0.
-func (c *leaderClock) follow(unixNanos int64) {
-	if unixNanos != 0 {
-		c.offsetNanos.Store(unixNanos - c.local().UnixNano())
-	}
-}
+// follow takes the time from a reply of the leader.
+func (c *leaderClock) follow(unixNanos int64) { c.offsetNanos.Store(unixNanos - c.local().UnixNano()) }
 
 // period numbers the intervals of probeEvery.
 func (c *leaderClock) period() int64 {

@@ -61,7 +61,6 @@ func TestPacersInSeriesNeedNoAgreeingClocks(t *testing.T) {
 			to.clock.local = func() time.Time { return time.Now().Add(skew) }
 			for _, node := range []*traffic{from, to} {
 				reportTo(t, node, time.Now().Add(3*time.Second).UnixNano())
-				reportTo(t, node, 0) // an older leader
 			}
 			pullFraction(t, from, to, time.Minute)
 			if got := pullFraction(t, from, to, time.Minute); got < 0.1 {
@@ -78,7 +77,7 @@ type leaderAt struct {
 }
 
 func (l leaderAt) Report(context.Context, *poolpb.ReportRequest) (*poolpb.ReportResponse, uint64, error) {
-	return &poolpb.ReportResponse{UnixNanos: l.unixNanos}, 1, nil
+	return &poolpb.ReportResponse{UnixNanos: l.unixNanos, StoreAge: poolpb.StoreAge_STORE_AGE_CURRENT}, 1, nil
 }
 
 func reportTo(t *testing.T, node *traffic, leaderNanos int64) {

@@ -194,6 +194,9 @@ func (r *reporter) call(ctx context.Context, req *poolpb.ReportRequest) (*poolpb
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := checkAge(reply); err != nil {
+		return nil, 0, err
+	}
 	stamp := stampFromWire(reply.Stamp)
 	if stamp.Compare(r.newest) < 0 {
 		return nil, 0, errors.New(errors.KindNotReached, "the leader's table is older than this node's")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
@@ -155,7 +156,7 @@ func (c *Cluster) DiscardUnlisted(node string) error {
 func (c *Cluster) reply(req *poolpb.ReportRequest) *poolpb.ReportResponse {
 	t, index := c.Table()
 	reply := &poolpb.ReportResponse{Enabled: true, Stamp: &poolpb.Stamp{Index: index}, Clusters: []string{c.Name},
-		Home: t.Home}
+		Home: t.Home, StoreAge: poolpb.StoreAge_STORE_AGE_CURRENT, UnixNanos: time.Now().UnixNano()}
 	for _, s := range t.SegmentsAfter(slot.SegmentID(req.After)) {
 		holds := func(d *poolpb.DiskReport) bool { return s.CopyOn(slot.DiskID(d.Id)) >= 0 }
 		if s.Changed > req.Since.GetIndex() && slices.ContainsFunc(req.Disks, holds) {

@@ -17,7 +17,7 @@
 // that a deposed leader's session cannot commit. The collector frees the old slot once no view points to it. So a
 // crash or an outdated finding costs at most a needless rewrite. Findings are not stored: each term starts without any.
 //
-// All requests are those of ordinary reads and writes, so nodes of earlier releases serve them.
+// All requests are those of ordinary reads and writes.
 package remains
 
 import (
