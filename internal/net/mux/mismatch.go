@@ -42,7 +42,8 @@ func refuseTLS(conn net.Conn, first []byte) {
 // is read from conn, in bytes and in time, and closes it.
 func RefusePlain(conn net.Conn) { refuse(conn, needsTLS, encodeAnswer(reasonTLSOnly)) }
 
-// RefuseCalls is RefusePlain with another message, which only a gRPC client gets.
+// RefuseCalls is RefusePlain with another message, which only a gRPC client gets. A TLS client learns that the
+// node is plain.
 func RefuseCalls(conn net.Conn, message string) { refuse(conn, message, nil) }
 
 func refuse(conn net.Conn, message string, toNode []byte) {
@@ -55,6 +56,8 @@ func refuse(conn net.Conn, message string, toNode []byte) {
 		return err == nil
 	}
 	switch {
+	case isTLS(magic[:]):
+		refuseTLS(conn, magic[:])
 	case magic == helloMagic && skip(helloSize), magic == probeMagic && skip(len(probeMagic)+1):
 		_, _ = conn.Write(toNode) // the connection ends either way
 	case bytes.HasPrefix(http2Preface, magic[:]) && skip(len(http2.ClientPreface)):

@@ -310,18 +310,22 @@ func TestConnectionsPerKeyAreBounded(t *testing.T) {
 
 func TestPeersWithoutTLS(t *testing.T) {
 	creds := expect.Value(expect.Value(pki.NewCA()).NewCredentials(mountID))
-	for reply, want := range map[string]string{"": "probably a node without TLS", "SSH-2.0\r\n": "not a dfs node"} {
+	dialPeerThatReplies := func(reply string) error {
 		l := expect.Value(Listen("127.0.0.1:0"))
 		defer l.Close()
 		go func() {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				_, _ = conn.Read(make([]byte, 4)) // as much as a released node reads
+				_, _ = conn.Read(make([]byte, 4))
 				_, _ = io.WriteString(conn, reply)
 				_ = conn.Close()
 			}
 		}()
 		_, err := Dialer(creds)(t.Context(), l.Addr().String())
-		wantRefusal(t, err, want)
+		return err
+	}
+	wantRefusal(t, dialPeerThatReplies("SSH-2.0\r\n"), "not a dfs node")
+	if err := dialPeerThatReplies(""); IsRefusal(err) || !errors.Is(err, errors.KindUnavailable) {
+		t.Errorf("a peer that hangs up may be a node that stops, but the error is %v", err)
 	}
 }
 

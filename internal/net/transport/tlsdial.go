@@ -5,15 +5,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	stderrors "errors"
-	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/base/retry"
 )
 
 // The ALPN names of a node's port.
@@ -29,10 +26,6 @@ const (
 	HandshakeTimeout = 5 * time.Second
 	// PlainNodeMagic begins the reply of a node without TLS to a TLS handshake.
 	PlainNodeMagic = "DFSA"
-
-	// A released node without TLS hangs up on a handshake. So does a node that is stopping, but only once.
-	hangUpsMax  = 3
-	hangUpPause = 50 * time.Millisecond
 )
 
 // DialFunc opens a connection to the node at host:port.
@@ -77,31 +70,18 @@ func dialTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr st
 }
 
 func connectTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
-	for attempt := 1; ; attempt++ {
-		raw, err := dial(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		conn, err := clientHandshake(ctx, raw, creds, addr)
-		if err == nil {
-			return conn, nil
-		}
-		raw.Close()
-		if !stderrors.Is(err, errHungUp) {
-			return nil, err
-		}
-		if attempt == hangUpsMax {
-			return nil, refused("%s hangs up on a TLS handshake, so it is probably a node without TLS; %s", addr, plainCure)
-		}
-		if retry.Sleep(ctx, hangUpPause) != nil {
-			return nil, err
-		}
+	raw, err := dial(ctx, addr)
+	if err != nil {
+		return nil, err
 	}
+	conn, err := clientHandshake(ctx, raw, creds, addr)
+	if err != nil {
+		raw.Close()
+	}
+	return conn, err
 }
 
 const plainCure = "to reach a plain cluster, give its addresses and --config none"
-
-var errHungUp = stderrors.New("the peer hung up")
 
 func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
 	slack := slackOf(raw)
@@ -129,7 +109,7 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 	}
 	err := conn.tls.Handshake()
 	if err != nil {
-		err = explainHandshake(err, addr, conn.socket.bytesLeft == handshakeBytesMax)
+		err = explainHandshake(err, addr)
 	} else {
 		conn.sendPreface(ctx)
 		err = readRuling(conn.tls, addr)
@@ -144,8 +124,8 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 	return conn, nil
 }
 
-// explainHandshake names the cause of a failed handshake. If silent, the peer has sent nothing.
-func explainHandshake(err error, addr string, silent bool) error {
+// explainHandshake names the cause of a failed handshake.
+func explainHandshake(err error, addr string) error {
 	var header tls.RecordHeaderError
 	switch {
 	case IsRefusal(err):
@@ -154,8 +134,6 @@ func explainHandshake(err error, addr string, silent bool) error {
 		return refused("node %s does not use TLS, but this side does; %s", addr, plainCure)
 	case stderrors.As(err, &header):
 		return refused("%s is not a dfs node: its reply is not TLS; check the address", addr)
-	case silent && (stderrors.Is(err, io.EOF) || stderrors.Is(err, syscall.ECONNRESET)):
-		err = errHungUp
 	}
 	return errors.New(errors.KindUnavailable, "the TLS handshake with %s failed: %w", addr, err)
 }
