@@ -37,11 +37,10 @@ func TestNextCapacity(t *testing.T) {
 func TestAMemberThatLagsDoesNotFillTheCluster(t *testing.T) {
 	store := Store{Capacity: 1500, Used: 1000}
 	for name, c := range map[string]struct{ offer, most, want uint64 }{
-		"it lags":              {600, 9000, 1500},
-		"and has little room":  {600, 1200, 1200},
-		"its disk is full":     {600, 600, 600},
-		"its pool needs room":  {1100, 9000, 1100},
-		"it is of release 0.3": {0, 0, 0},
+		"it lags":             {600, 9000, 1500},
+		"and has little room": {600, 1200, 1200},
+		"its disk is full":    {600, 600, 600},
+		"its pool needs room": {1100, 9000, 1100},
 	} {
 		if got := store.CurrentOffer(c.offer, c.most); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)

@@ -25,7 +25,7 @@ func (s Store) LargeFileRoom() uint64 { return less(s.limit(), s.Used) }
 // passage returns the free blocks beyond those that one write needs on its way to the pool. A tiny store keeps less.
 func (s Store) passage() uint64 { return less(s.Free(), min(WriteBlocksMax, s.Capacity/32)) }
 
-// Pool is the space of the pool, without copies and slot heads. A leader of release 0.3 leaves the last three fields 0.
+// Pool is the space of the pool, without copies and slot heads.
 type Pool struct {
 	Enabled   bool
 	Writable  bool   // enough nodes with working disks are up

@@ -97,8 +97,8 @@ func (f FileSystem) Divide() Division {
 	promised := capacityOf(part)
 	if f.Pooled {
 		d.Capacity = min(d.Capacity, promised)
-		// The pool gets what the store gives up only once the leader has lowered the capacity. A leader of release 0.3
-		// never lowers a --capacity that exceeds the disk.
+		// The pool gets what the store gives up only once the leader has lowered the capacity. No room is kept for a
+		// capacity that exceeds the whole disk.
 		if f.Admitted <= total {
 			promised = max(promised, f.Admitted)
 		}

@@ -1,7 +1,6 @@
 package space
 
 // Writers see the overdraft as a fixed number of steps, each of at least a block. So they need not know the capacity.
-// Mounts of older releases stop at a Headroom of -4096, and so may use the whole overdraft too.
 const (
 	// RemovalSteps is how far removals may go.
 	RemovalSteps = 4096

@@ -10,40 +10,26 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/space"
 	"dfs/internal/vocab/away"
-	"dfs/lockserver"
 )
 
-const (
-	// refusalLife is how long a refusal is remembered. It outlasts a recall.
-	refusalLife = 15 * time.Second
-	// oldBatch is the only batch of releases up to 0.4, which ask for no recall.
-	oldBatch = 16384
-	// sinceRecall is a feature that the first release with recalls has brought.
-	sinceRecall = blockstore.FeatureEncryption
-)
+// refusalLife is how long a refusal is remembered. It outlasts a recall.
+const refusalLife = 15 * time.Second
 
 // Replica is the part of raftstore.Node that a Keeper uses.
 type Replica interface {
 	View(f func(s *blockstore.State, applied uint64))
 }
 
-// Locks is the part of lockserver.Server that a Keeper uses.
-type Locks interface {
-	away.Fencer
-	Sessions() ([]lockserver.SessionInfo, error)
-}
-
 // Keeper implements away.Reservations. It is safe for concurrent use.
 type Keeper struct {
 	replica Replica
-	locks   Locks
+	locks   away.Fencer
 	log     *slog.Logger
 
 	mu       sync.Mutex
@@ -54,13 +40,12 @@ type Keeper struct {
 var _ away.Reservations = (*Keeper)(nil)
 
 type refusal struct {
-	blocks  uint64
 	recalls uint64 // before it
 	at      time.Time
 }
 
 // New returns a Keeper.
-func New(replica Replica, locks Locks, log *slog.Logger) *Keeper {
+func New(replica Replica, locks away.Fencer, log *slog.Logger) *Keeper {
 	return &Keeper{replica: replica, locks: locks, log: log, refusals: map[uint64]refusal{}}
 }
 
@@ -72,15 +57,9 @@ func (k *Keeper) BeforeReserve(ctx context.Context, writer, blocks uint64) {
 		k.noteSuccess(writer)
 		return
 	}
-	previous, followsRecall := k.noteRefusal(writer, blocks)
-	isExactIfOld := blocks < oldBatch || previous.blocks >= blocks+oldBatch
-	k.fence(ctx, func(absent []uint64) []uint64 {
-		isNeed := followsRecall || isExactIfOld && k.isOld(writer)
-		if !isNeed {
-			return nil
-		}
-		return k.measure().fewestFor(absent, int64(blocks))
-	})
+	if followsRecall := k.noteRefusal(writer); followsRecall {
+		k.fence(ctx, func(absent []uint64) []uint64 { return k.measure().fewestFor(absent, int64(blocks)) })
+	}
 }
 
 // AfterRecall implements away.Reservations. While snapshots exist, an overwrite needs free blocks too. Its writer
@@ -117,22 +96,14 @@ func (k *Keeper) noteSuccess(writer uint64) {
 	delete(k.refusals, writer)
 }
 
-// noteRefusal returns the writer's refusal before this one, or zero, and whether a recall lies between the two.
-func (k *Keeper) noteRefusal(writer, blocks uint64) (previous refusal, followsRecall bool) {
+// noteRefusal reports whether a recall lies between the writer's previous refusal and this one.
+func (k *Keeper) noteRefusal(writer uint64) (followsRecall bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	maps.DeleteFunc(k.refusals, func(_ uint64, r refusal) bool { return time.Since(r.at) > refusalLife })
 	previous, wasRefused := k.refusals[writer]
-	k.refusals[writer] = refusal{blocks: blocks, recalls: k.recalls, at: time.Now()}
-	return previous, wasRefused && previous.recalls < k.recalls
-}
-
-// isOld reports whether a writer's release asks for no recall.
-func (k *Keeper) isOld(writer uint64) bool {
-	sessions, _ := k.locks.Sessions() // none after the end of the term
-	return slices.ContainsFunc(sessions, func(s lockserver.SessionInfo) bool {
-		return uint64(s.Writer) == writer && !s.Features.Has(sinceRecall)
-	})
+	k.refusals[writer] = refusal{recalls: k.recalls, at: time.Now()}
+	return wasRefused && previous.recalls < k.recalls
 }
 
 // free returns the blocks that are neither used nor reserved. It is negative in an overdrawn store.

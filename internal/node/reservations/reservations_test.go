@@ -10,7 +10,6 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
-	"dfs/lockserver"
 )
 
 // asking is the present writer of a leader. The writers 1 and 2 are absent.
@@ -18,21 +17,20 @@ const asking = 3
 
 type leader struct {
 	*Keeper
-	t        *testing.T
-	state    *blockstore.State
-	index    uint64
-	features blockstore.Features // of asking
-	fenced   []uint64
+	t      *testing.T
+	state  *blockstore.State
+	index  uint64
+	fenced []uint64
 }
 
 // newLeader has a store in which each absent writer has reserved 2,000 blocks, and so many more are free.
 func newLeader(t *testing.T, free int64) *leader {
-	l := &leader{t: t, state: blockstore.NewState(), features: blockstore.AnnouncedFeatures()}
+	l := &leader{t: t, state: blockstore.NewState()}
 	l.Keeper = New(l, l, slog.New(slog.DiscardHandler))
 	l.apply(blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.SupportedFeatures)})
 	for id := range byte(asking) {
 		token := blockstore.Token{id + 1}
-		l.apply(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: token, Value: uint64(l.features)})
+		l.apply(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: token, Value: uint64(blockstore.AnnouncedFeatures())})
 		l.apply(blockstore.Command{Kind: blockstore.CmdReserve, Writer: blockstore.WriterID(id + 1), Token: token, Op: 1,
 			Count: []uint64{2000, 2000, 10000}[id]})
 	}
@@ -49,10 +47,6 @@ func (l *leader) apply(cmd blockstore.Command) {
 }
 
 func (l *leader) View(f func(*blockstore.State, uint64)) { f(l.state, l.index) }
-
-func (l *leader) Sessions() ([]lockserver.SessionInfo, error) {
-	return []lockserver.SessionInfo{{Writer: asking, Features: l.features}}, nil
-}
 
 func (l *leader) FenceAbsent(_ context.Context, need away.Need) (bool, error) {
 	l.fenced = need.Choose([]uint64{1, 2})
@@ -82,18 +76,6 @@ func TestOnlyTheRequestAfterARecallIsANeed(t *testing.T) {
 		l.ask(blocks, fenced...)
 		l.ask(256)
 	}
-}
-
-func TestAReleaseWithoutRecallsGetsItsRoom(t *testing.T) {
-	l := newLeader(t, 14000)
-	l.features = blockstore.SupportedFeatures
-	l.ask(oldBatch)
-	l.ask(14001, 1)
-	l = newLeader(t, oldBatch)
-	l.features = 0
-	l.ask(oldBatch + 1)
-	l.ask(2*oldBatch + 1)
-	l.ask(oldBatch+1, 1)
 }
 
 func TestOverwritesAndRemovalsUnderASnapshotAreNeeds(t *testing.T) {
