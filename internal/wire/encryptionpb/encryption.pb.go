@@ -195,7 +195,7 @@ type MemberState struct {
 	SlowCipher bool       `protobuf:"varint,11,opt,name=slow_cipher,json=slowCipher,proto3" json:"slow_cipher,omitempty"` // the processor has no AES instructions
 	// The enrolled nodes that are no members, and whose stores this member unlocks: they are joining, or have given up.
 	NonMembers    []string `protobuf:"bytes,12,rep,name=non_members,json=nonMembers,proto3" json:"non_members,omitempty"`
-	RecoveryDate  int64    `protobuf:"varint,13,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"` // the vault.Dir.DateOf the store's wrap for the recovery key; 0 from an older member
+	RecoveryDate  int64    `protobuf:"varint,13,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"` // the vault.Dir.DateOf the store's wrap for the recovery key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -31,7 +31,7 @@ type Detail struct {
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`                                       // dfs/internal/base/errors.Kind
 	LeaderNode    string                 `protobuf:"bytes,2,opt,name=leader_node,json=leaderNode,proto3" json:"leader_node,omitempty"`          // with KindNotLeader: the leader's node id, if known
 	LeaderAddress string                 `protobuf:"bytes,3,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"` // with KindNotLeader: the leader's host:port, if known
-	Quota         bool                   `protobuf:"varint,4,opt,name=quota,proto3" json:"quota,omitempty"`                                     // with KindNoSpace: the kind is KindQuota, which older clients would report as EIO
+	Quota         bool                   `protobuf:"varint,4,opt,name=quota,proto3" json:"quota,omitempty"`                                     // with KindNoSpace: the kind is KindQuota
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

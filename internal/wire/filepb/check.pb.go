@@ -159,7 +159,7 @@ type FsckReport struct {
 	Repairs       []*FsckRepair          `protobuf:"bytes,12,rep,name=repairs,proto3" json:"repairs,omitempty"` // only for a snapshot
 	Skipped       []string               `protobuf:"bytes,13,rep,name=skipped,proto3" json:"skipped,omitempty"`
 	PoolRecovered bool                   `protobuf:"varint,14,opt,name=pool_recovered,json=poolRecovered,proto3" json:"pool_recovered,omitempty"` // the pool was paused by a recovery when the check began
-	AllLosses     bool                   `protobuf:"varint,20,opt,name=all_losses,json=allLosses,proto3" json:"all_losses,omitempty"`             // they were sent; a node of release 0.6 sends none
+	AllLosses     bool                   `protobuf:"varint,20,opt,name=all_losses,json=allLosses,proto3" json:"all_losses,omitempty"`             // they were sent; a client that has asked for them refuses a report without this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -110,7 +110,7 @@ type AttachResponse struct {
 	Incarnation   []byte                 `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of what this node keeps for the client
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Confined      bool                   `protobuf:"varint,3,opt,name=confined,proto3" json:"confined,omitempty"`                          // the node wants a Proof for each inode that is not a directory
-	OrdersLocks   bool                   `protobuf:"varint,4,opt,name=orders_locks,json=ordersLocks,proto3" json:"orders_locks,omitempty"` // the node knows Handle.attachment
+	OrdersLocks   bool                   `protobuf:"varint,4,opt,name=orders_locks,json=ordersLocks,proto3" json:"orders_locks,omitempty"` // always true; a client of release 0.8 reads it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -229,7 +229,7 @@ type SessionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	OrdersWrites  bool                   `protobuf:"varint,3,opt,name=orders_writes,json=ordersWrites,proto3" json:"orders_writes,omitempty"` // the node knows flag 16 of a WriteRequest
+	OrdersWrites  bool                   `protobuf:"varint,3,opt,name=orders_writes,json=ordersWrites,proto3" json:"orders_writes,omitempty"` // always true; a client of release 0.8 reads it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -62,7 +62,7 @@ func (*SubscribeRequest) Descriptor() ([]byte, []int) {
 type SubscribeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Notices       []*Notice              `protobuf:"bytes,1,rep,name=notices,proto3" json:"notices,omitempty"`
-	TooOld        [][]byte               `protobuf:"bytes,2,rep,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"` // the names of sessions that cannot announce; each is sent once
+	TooOld        [][]byte               `protobuf:"bytes,2,rep,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"` // unused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -203,7 +203,7 @@ type ClientMessage struct {
 	End           *End                   `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
 	Reads         []*FirstRead           `protobuf:"bytes,8,rep,name=reads,proto3" json:"reads,omitempty"`                // beside the acquires of the same locks
 	Synced        uint64                 `protobuf:"varint,9,opt,name=synced,proto3" json:"synced,omitempty"`             // the newest sync that was served, 0: none
-	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`             // beside a keep-alive; the first release neither sends nor reads it
+	Report        *Report                `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`             // beside a keep-alive
 	Prefetches    []*Prefetch            `protobuf:"bytes,11,rep,name=prefetches,proto3" json:"prefetches,omitempty"`     // only to a leader whose welcome offers them
 	Announcement  *Announcement          `protobuf:"bytes,12,opt,name=announcement,proto3" json:"announcement,omitempty"` // beside the hello, or in a message of its own
 	unknownFields protoimpl.UnknownFields
@@ -793,7 +793,7 @@ type Hello struct {
 	Token            []byte                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`    // 16 bytes
 	Name             string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	TtlMilli         uint64                 `protobuf:"varint,4,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`            // 0: the server's default
-	Version          string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`                               // of the client's binary; the first release sends neither this nor features
+	Version          string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`                               // of the client's binary
 	Features         uint64                 `protobuf:"varint,6,opt,name=features,proto3" json:"features,omitempty"`                            // that the binary supports, as in blockstore.Features
 	MayBeAbsent      bool                   `protobuf:"varint,7,opt,name=may_be_absent,json=mayBeAbsent,proto3" json:"may_be_absent,omitempty"` // the client knows the rules of absence; see package away
 	Predecessor      uint64                 `protobuf:"varint,8,opt,name=predecessor,proto3" json:"predecessor,omitempty"`                      // the same mount's previous session, 0: none
@@ -1798,7 +1798,7 @@ type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"`
 	TtlMilli      uint64                 `protobuf:"varint,2,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`
-	Prefetch      bool                   `protobuf:"varint,3,opt,name=prefetch,proto3" json:"prefetch,omitempty"` // the leader serves prefetches; the first release does not
+	Prefetch      bool                   `protobuf:"varint,3,opt,name=prefetch,proto3" json:"prefetch,omitempty"` // the leader serves prefetches
 	Absence       bool                   `protobuf:"varint,4,opt,name=absence,proto3" json:"absence,omitempty"`   // the leader knows the rules of absence
 	Lapsed        bool                   `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"`     // the session has lost its shared locks: it may only send its records and end
 	unknownFields protoimpl.UnknownFields

@@ -34,8 +34,7 @@ const (
 type DisksClient interface {
 	// Add labels an empty directory, or takes in a disk of this cluster. It returns once the leader has accepted the disk.
 	Add(ctx context.Context, in *AddDiskRequest, opts ...grpc.CallOption) (*AddDiskResponse, error)
-	// AddOrAdmit is Add, but admits a disk that cannot be encrypted. It is another call, because an older node ignores new
-	// fields.
+	// AddOrAdmit is Add, but admits a disk that cannot be encrypted.
 	AddOrAdmit(ctx context.Context, in *AddDiskRequest, opts ...grpc.CallOption) (*AddDiskResponse, error)
 	// Scrub verifies every copy on the node's disks now, and repairs what it can. Cancelling the call stops the pass.
 	Scrub(ctx context.Context, in *ScrubDisksRequest, opts ...grpc.CallOption) (*ScrubDisksResponse, error)
@@ -87,8 +86,7 @@ func (c *disksClient) Scrub(ctx context.Context, in *ScrubDisksRequest, opts ...
 type DisksServer interface {
 	// Add labels an empty directory, or takes in a disk of this cluster. It returns once the leader has accepted the disk.
 	Add(context.Context, *AddDiskRequest) (*AddDiskResponse, error)
-	// AddOrAdmit is Add, but admits a disk that cannot be encrypted. It is another call, because an older node ignores new
-	// fields.
+	// AddOrAdmit is Add, but admits a disk that cannot be encrypted.
 	AddOrAdmit(context.Context, *AddDiskRequest) (*AddDiskResponse, error)
 	// Scrub verifies every copy on the node's disks now, and repairs what it can. Cancelling the call stops the pass.
 	Scrub(context.Context, *ScrubDisksRequest) (*ScrubDisksResponse, error)

@@ -82,7 +82,7 @@ func (Health) EnumDescriptor() ([]byte, []int) {
 type StoreAge int32
 
 const (
-	StoreAge_STORE_AGE_UNKNOWN StoreAge = 0 // from a leader of release 0.7 or older
+	StoreAge_STORE_AGE_UNKNOWN StoreAge = 0 // a node refuses such a reply
 	StoreAge_STORE_AGE_CURRENT StoreAge = 1
 	StoreAge_STORE_AGE_OLD     StoreAge = 2 // no disk may erase anything
 )
@@ -128,7 +128,7 @@ func (StoreAge) EnumDescriptor() ([]byte, []int) {
 	return file_pool_proto_rawDescGZIP(), []int{1}
 }
 
-// Speed is a node's verdict on a disk's writes. An older node reports none.
+// Speed is a node's verdict on a disk's writes.
 type Speed int32
 
 const (
@@ -428,7 +428,7 @@ type LocateRequest struct {
 	Current       bool                   `protobuf:"varint,2,opt,name=current,proto3" json:"current,omitempty"`           // only a proven leader may reply
 	List          bool                   `protobuf:"varint,3,opt,name=list,proto3" json:"list,omitempty"`                 // return the 1,024 segments that follow after, instead
 	After         uint64                 `protobuf:"fixed64,4,opt,name=after,proto3" json:"after,omitempty"`
-	Newest        uint32                 `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"` // return so many of the newest segments instead, up to 1,024; older nodes return none
+	Newest        uint32                 `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"` // return so many of the newest segments instead, up to 1,024
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1038,17 +1038,17 @@ type DiskReport struct {
 	FileSystem    string                 `protobuf:"bytes,14,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`           // equal for disks of several nodes that share one file system on one machine
 	Model         string                 `protobuf:"bytes,15,opt,name=model,proto3" json:"model,omitempty"`                                       // of the drive, as of the last time that the disk was open
 	Serial        string                 `protobuf:"bytes,16,opt,name=serial,proto3" json:"serial,omitempty"`
-	// No Disks.Add waits for this disk, so it must not take the id from another node's disk. Release 0.3 never sets this.
+	// No Disks.Add waits for this disk, so it must not take the id from another node's disk.
 	Unattended          bool   `protobuf:"varint,17,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	Shortage            string `protobuf:"bytes,18,opt,name=shortage,proto3" json:"shortage,omitempty"` // why free_bytes is less than the file system shows, if it is
 	Speed               Speed  `protobuf:"varint,19,opt,name=speed,proto3,enum=dfs.pool.v1.Speed" json:"speed,omitempty"`
 	WriteBytesPerSecond uint64 `protobuf:"varint,20,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3" json:"write_bytes_per_second,omitempty"` // of a slow disk
-	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty from an older node, and
-	// if the node has not seen the disk since it started.
+	// "encrypted", "admitted" or "plain", as of the last time that the node saw the disk. Empty if the node has
+	// not seen the disk since it started.
 	Encryption    string    `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	Recovery      string    `protobuf:"bytes,22,opt,name=recovery,proto3" json:"recovery,omitempty"`                                 // the public half of the key that opens an encrypted disk; empty if its wrap is damaged
 	Remembered    bool      `protobuf:"varint,23,opt,name=remembered,proto3" json:"remembered,omitempty"`                            // a leader has accepted the disk on this node before
-	RecoveryDate  int64     `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key; 0 from an older node
+	RecoveryDate  int64     `protobuf:"varint,24,opt,name=recovery_date,json=recoveryDate,proto3" json:"recovery_date,omitempty"`    // the vault.Dir.DateOf the wrap for the recovery key
 	ErasableBytes uint64    `protobuf:"varint,25,opt,name=erasable_bytes,json=erasableBytes,proto3" json:"erasable_bytes,omitempty"` // of deleted data that waits; part of free_bytes, and not of used_bytes
 	EraseProblem  string    `protobuf:"bytes,26,opt,name=erase_problem,json=eraseProblem,proto3" json:"erase_problem,omitempty"`     // why the disk keeps other deleted data
 	Drives        []string  `protobuf:"bytes,27,rep,name=drives,proto3" json:"drives,omitempty"`                                     // below the disk; they compare only within one report. None if the node cannot tell
@@ -1525,7 +1525,7 @@ type ReportRequest struct {
 	Copies         []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
 	Strays         []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
 	Discarded      []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"`                                  // orders that are taken; a copy that outlasts a restart is unlisted
-	SendsFrontiers bool                   `protobuf:"varint,13,opt,name=sends_frontiers,json=sendsFrontiers,proto3" json:"sends_frontiers,omitempty"` // and obeys store_age; false from a node of release 0.7 or older
+	SendsFrontiers bool                   `protobuf:"varint,13,opt,name=sends_frontiers,json=sendsFrontiers,proto3" json:"sends_frontiers,omitempty"` // always true; a leader of release 0.8 reads it
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1725,9 +1725,9 @@ type ReportResponse struct {
 	Discards      []*CopyName `protobuf:"bytes,6,rep,name=discards,proto3" json:"discards,omitempty"` // delete the copy unless its id on the disk is newer; repeated until reported as done
 	Refusals      []*Refusal  `protobuf:"bytes,7,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	Clusters      []string    `protobuf:"bytes,8,rep,name=clusters,proto3" json:"clusters,omitempty"`                               // the ids that this cluster has had; a label may name any of them
-	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`           // the leader's time of day, by which all nodes pace background work; 0 from an older leader
+	UnixNanos     int64       `protobuf:"varint,9,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`           // the leader's time of day, by which all nodes pace background work
 	Recovery      string      `protobuf:"bytes,10,opt,name=recovery,proto3" json:"recovery,omitempty"`                              // the public half of the recovery key; empty in a cluster without encryption
-	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key; 0 from an older leader
+	RecoveryMade  int64       `protobuf:"varint,11,opt,name=recovery_made,json=recoveryMade,proto3" json:"recovery_made,omitempty"` // the vault.Recipient.Made of that key
 	Draining      []uint64    `protobuf:"fixed64,12,rep,packed,name=draining,proto3" json:"draining,omitempty"`                     // of the reported disks; they erase without a wait
 	Home          string      `protobuf:"bytes,13,opt,name=home,proto3" json:"home,omitempty"`                                      // the node across whose disks the pool is spread, if any
 	StoreAge      StoreAge    `protobuf:"varint,14,opt,name=store_age,json=storeAge,proto3,enum=dfs.pool.v1.StoreAge" json:"store_age,omitempty"`

@@ -40,11 +40,11 @@ const (
 type PoolAdminClient interface {
 	// Status lists the nodes and disks before the pool is enabled too.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Configure enables the pool or changes its settings.
+	// Configure is Arrange with only the settings. Only commands of release 0.8 call it.
 	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
-	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
+	// Arrange enables the pool or changes its settings.
 	Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
-	// ArrangeAcross is Arrange for requests with across or store_is_mirrored, which an older leader would ignore.
+	// ArrangeAcross is Arrange. Only commands of release 0.8 call it.
 	ArrangeAcross(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
@@ -164,11 +164,11 @@ func (c *poolAdminClient) PlaceStandby(ctx context.Context, in *PlaceStandbyRequ
 type PoolAdminServer interface {
 	// Status lists the nodes and disks before the pool is enabled too.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Configure enables the pool or changes its settings.
+	// Configure is Arrange with only the settings. Only commands of release 0.8 call it.
 	Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error)
-	// Arrange is Configure with parity and dry runs. It is another call, because an older leader ignores new fields.
+	// Arrange enables the pool or changes its settings.
 	Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
-	// ArrangeAcross is Arrange for requests with across or store_is_mirrored, which an older leader would ignore.
+	// ArrangeAcross is Arrange. Only commands of release 0.8 call it.
 	ArrangeAcross(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(context.Context, *DrainRequest) (*ChangeResponse, error)

@@ -472,7 +472,7 @@ type OverviewResponse struct {
 	WaitsUntilUnixNanos int64                  `protobuf:"varint,8,opt,name=waits_until_unix_nanos,json=waitsUntilUnixNanos,proto3" json:"waits_until_unix_nanos,omitempty"` // when a postponed snapshot is taken at the latest; 0 if none waits
 	Holdings            *Holdings              `protobuf:"bytes,9,opt,name=holdings,proto3" json:"holdings,omitempty"`
 	FailedFsckUnixNanos int64                  `protobuf:"varint,10,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"` // as in BackupRun
-	// 0 if there is no scheduled snapshot; absent from a leader of release 0.7 or older
+	// 0 if there is no scheduled snapshot
 	NewestScheduledUnixNanos *int64 `protobuf:"varint,11,opt,name=newest_scheduled_unix_nanos,json=newestScheduledUnixNanos,proto3,oneof" json:"newest_scheduled_unix_nanos,omitempty"`
 	AwaitsFirstFile          bool   `protobuf:"varint,12,opt,name=awaits_first_file,json=awaitsFirstFile,proto3" json:"awaits_first_file,omitempty"` // the schedule of a new cluster has not begun
 	unknownFields            protoimpl.UnknownFields

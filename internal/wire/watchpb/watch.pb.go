@@ -370,7 +370,7 @@ type OverviewResponse struct {
 	PoolBytesPerDay    uint64                 `protobuf:"varint,3,opt,name=pool_bytes_per_day,json=poolBytesPerDay,proto3" json:"pool_bytes_per_day,omitempty"`
 	UnreadableAccounts []*UnreadableAccount   `protobuf:"bytes,4,rep,name=unreadable_accounts,json=unreadableAccounts,proto3" json:"unreadable_accounts,omitempty"`
 	FailedChecks       []*FailedCheck         `protobuf:"bytes,5,rep,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
-	Working            *WorkingTargets        `protobuf:"bytes,6,opt,name=working,proto3" json:"working,omitempty"` // absent from a leader of release 0.7 or older
+	Working            *WorkingTargets        `protobuf:"bytes,6,opt,name=working,proto3" json:"working,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
