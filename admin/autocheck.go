@@ -31,7 +31,7 @@ type (
 	ComparePosition = checkrecord.Chunk
 )
 
-// CheckRecord returns the schedule and the results. A leader of a release up to 0.6 gives KindNotSupported.
+// CheckRecord returns the schedule and the results.
 func (c *Client) CheckRecord(ctx context.Context) (CheckRecord, error) {
 	return checkRecordOf(ask(ctx, c.checkService(), checkpb.AutoCheckClient.Get, &checkpb.GetRequest{}))
 }
@@ -66,8 +66,7 @@ func (c *Client) noteComparison(ctx context.Context, f checkrecord.Findings) {
 }
 
 func (c *Client) checkService() service[checkpb.AutoCheckClient] {
-	return service[checkpb.AutoCheckClient]{c, checkpb.NewAutoCheckClient, changeTimeout, unsupported(
-		"this cluster cannot check itself yet: upgrade every node, and run dfs upgrade finish", errors.KindNotSupported)}
+	return service[checkpb.AutoCheckClient]{c, checkpb.NewAutoCheckClient, changeTimeout, nil}
 }
 
 func checkRecordOf(reply *checkpb.Record, err error) (CheckRecord, error) {

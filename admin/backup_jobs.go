@@ -32,11 +32,8 @@ func (c *Client) BackupJobs(ctx context.Context) ([]BackupJob, error) {
 }
 
 func (c *Client) jobService() service[jobpb.BackupJobsClient] {
-	return service[jobpb.BackupJobsClient]{c, jobpb.NewBackupJobsClient, changeTimeout, explainJobs}
+	return service[jobpb.BackupJobsClient]{c, jobpb.NewBackupJobsClient, changeTimeout, nil}
 }
-
-var explainJobs = unsupported("this cluster cannot run backup jobs yet: upgrade every node, and run dfs upgrade finish",
-	errors.KindNotSupported)
 
 // AddBackupJob gives the settings of j to the member j.Node, along with the target's credentials as a JSON object.
 // A job with the same name and target is replaced, and keeps its results.
@@ -94,7 +91,7 @@ func (c *Client) atJobNode(ctx context.Context, id string, call func(jobpb.Backu
 	}
 	reply, err := call(jobpb.NewBackupJobsClient(conn))
 	if err != nil {
-		return BackupJob{}, explainJobs(err)
+		return BackupJob{}, err
 	}
 	return backupjob.Decode(reply.GetDocument())
 }

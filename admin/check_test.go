@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,14 +30,15 @@ func TestCompareAfterStart(t *testing.T) {
 	})
 }
 
-// Only a chunk that differs at the same log entry is a difference.
+// A chunk that is being written is no difference.
 func TestCompareFindsDifferences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var writes atomic.Uint64
 		f := &fakeCluster{reports: healthyReports("a", "b"), chunks: func(addr string) ([]*blockpb.ChunkHash, error) {
 			return []*blockpb.ChunkHash{
 				{Chunk: 1, LastIndex: 7, Hash: []byte("same")},
 				{Chunk: 2, LastIndex: 7, Hash: []byte(addr)},
-				{Chunk: 3, LastIndex: uint64(addr[0]), Hash: []byte(addr)},
+				{Chunk: 3, LastIndex: writes.Add(1), Hash: []byte(addr)},
 			}, nil
 		}}
 		result, err := f.dial(t).Compare(t.Context(), time.Second, nil)

@@ -115,10 +115,7 @@ func (c *Client) statusAt(ctx context.Context, addr string) (*raftstore.Status, 
 
 // decode parses a node's JSON. what names that for the error.
 func decode[T any](data []byte, what string) (*T, error) {
-	return decodeInto(new(T), data, what)
-}
-
-func decodeInto[T any](value *T, data []byte, what string) (*T, error) {
+	value := new(T)
 	if err := json.Unmarshal(data, value); err != nil {
 		return nil, errors.New(errors.KindCorrupt, "%s does not parse: %w", what, err)
 	}

@@ -41,7 +41,7 @@ type Comparison struct {
 	Tied     bool
 	// Repaired lists the members that CompareAndRepair has repaired. The other fields describe what is left.
 	Repaired []string
-	// Old lists the members whose release cannot compare its state machine.
+	// Old is always empty.
 	Old []string
 }
 
@@ -64,7 +64,7 @@ func (c *Client) Compare(ctx context.Context, wait time.Duration, progress func(
 }
 
 // CompareAndRepair is Compare, but a member that the majority outvotes copies from that majority. If it leads, it steps
-// down first. Nothing is repaired once the result is Tied, or while a member is Old.
+// down first. Nothing is repaired once the result is Tied.
 func (c *Client) CompareAndRepair(ctx context.Context, wait time.Duration, progress func(reason error)) (*Comparison, error) {
 	return c.compare(ctx, compare.Comparer{Patience: wait, Waiting: progress, Repair: true})
 }
@@ -139,7 +139,7 @@ func comparisonOf(c *compare.Comparer) *Comparison {
 	}
 	findings := c.Findings()
 	result := &Comparison{Replicas: len(c.Members), Chunks: c.Chunks, States: named(c.States),
-		Outvoted: findings.Outvoted, Tied: findings.Tied, Repaired: c.Repaired, Old: c.Old}
+		Outvoted: findings.Outvoted, Tied: findings.Tied, Repaired: c.Repaired}
 	for _, d := range c.Differences {
 		result.Differences = append(result.Differences, Difference{ChunkID: blockstore.ChunkID(d.Chunk), Copies: named(d.Copies)})
 	}

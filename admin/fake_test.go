@@ -17,6 +17,8 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/wire/blockpb"
+	"dfs/internal/wire/checkpb"
+	"dfs/internal/wire/poolpb"
 )
 
 // healthyReports returns the reports of a healthy cluster, by address. Node x is at "x:1", and the first node leads.
@@ -39,8 +41,7 @@ func joiner(id blockstore.NodeID, addr string) *raftstore.Status {
 	return &raftstore.Status{Node: id, Cluster: "X", Incarnation: "new", Address: addr, Role: "Follower", Ready: true}
 }
 
-// fakeCluster serves a report at each address. Its nodes treat AddNode as the first release does: only a leader looks
-// at the request.
+// fakeCluster serves a report at each address. Only its leader looks at an AddNode request.
 type fakeCluster struct {
 	mu      sync.Mutex
 	reports map[string]*raftstore.Status
@@ -68,8 +69,12 @@ func (f *fakeCluster) dial(t *testing.T) *Client {
 		l, server, node := bufconn.Listen(1<<16), grpc.NewServer(cluster.ServerOptions(nil)...), &fakeNode{f: f, addr: addr}
 		cluster.Register(server, node)
 		blockpb.RegisterAdminServer(server, node)
+		checkpb.RegisterReplicaServer(server, equalStates{})
 		if f.services != nil {
 			f.services(server)
+		}
+		if _, hasPool := server.GetServiceInfo()[poolpb.PoolAdmin_ServiceDesc.ServiceName]; !hasPool {
+			poolpb.RegisterPoolAdminServer(server, noPool{})
 		}
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
@@ -90,6 +95,30 @@ func (f *fakeCluster) dial(t *testing.T) *Client {
 	}
 	t.Cleanup(client.Close)
 	return client
+}
+
+// noPool is a leader whose pool has no nodes, and is not enabled.
+type noPool struct {
+	poolpb.UnimplementedPoolAdminServer
+}
+
+func (noPool) Status(context.Context, *poolpb.StatusRequest) (*poolpb.StatusResponse, error) {
+	return &poolpb.StatusResponse{Report: []byte("{}")}, nil
+}
+
+// equalStates gives the state of each member the same hash.
+type equalStates struct {
+	checkpb.UnimplementedReplicaServer
+}
+
+func (equalStates) HashState(stream checkpb.Replica_HashStateServer) error {
+	if err := stream.Send(&checkpb.StateHash{}); err != nil {
+		return err
+	}
+	if _, err := stream.Recv(); err != nil {
+		return err
+	}
+	return stream.Send(&checkpb.StateHash{Hash: []byte("same")})
 }
 
 type fakeNode struct {

@@ -36,12 +36,10 @@ type FsckReport struct {
 	Skipped []string
 	// PoolRecovered says that the pool frees nothing, because of dfs node recover.
 	PoolRecovered bool
-	// Losses has every file that lacks data, also beyond Problems, unless LossesOmitted is set. Only a node of release
-	// 0.6 or earlier omits some.
-	Losses        []fsck.Loss
+	// Losses has every file that lacks data, also beyond Problems.
+	Losses []fsck.Loss
+	// LossesOmitted is always false.
 	LossesOmitted bool
-
-	isOld bool // the node runs release 0.6 or earlier, which proposes other repairs
 }
 
 // Err returns an error of KindCorrupt if the check found problems, else nil.
@@ -138,8 +136,11 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 			report(progress, FsckProgress{Step: m.GetStep(), Done: m.GetDone()})
 			continue
 		}
+		if !r.GetAllLosses() { // a repair would zero files that it cannot name, and a restore would skip them
+			return nil, errors.New(errors.KindNotSupported, "the node at %s does not list all files that lack data: upgrade it", addr)
+		}
 		result := &FsckReport{Address: addr, Index: r.GetIndex(), Omitted: r.GetDropped(), Text: r.GetText(),
-			Skipped: r.GetSkipped(), PoolRecovered: r.GetPoolRecovered(), isOld: !r.GetAllLosses()}
+			Skipped: r.GetSkipped(), PoolRecovered: r.GetPoolRecovered(), Losses: losses}
 		for _, p := range r.GetProblems() {
 			result.Problems = append(result.Problems, FsckProblem{Kind: p.GetKind(), Path: p.GetPath(), Text: p.GetText(), Ino: p.GetIno()})
 		}
@@ -148,7 +149,6 @@ func (c *Client) fsckAt(ctx context.Context, addr string, view uint64, progress 
 				Dir: x.GetDir(), Name: string(x.GetName()), Links: x.GetLinks(), Unreadable: x.GetUnreadable(), Slot: slotOfRepair(x),
 				Type: x.GetType(), Unlinked: x.GetUnlinked(), LeadsTo: x.GetLeadsTo(), Writer: x.GetWriter(), Page: x.GetPage()})
 		}
-		result.setLosses(losses, r.GetAllLosses())
 		return result, nil
 	}
 }

@@ -24,7 +24,7 @@ func (c *Client) ConfirmedFsck(ctx context.Context, node string, progress func(F
 	})
 }
 
-// isContradicted has another member of the same release check the same snapshot. Without one, it compares the replicas
+// isContradicted has another member check the same snapshot. Without one, it compares the replicas
 // as far as writes and unreadable blocks allow.
 func (c *Client) isContradicted(ctx context.Context, status *Status, first *FsckReport,
 	progress func(FsckProgress)) (bool, error) {
@@ -36,9 +36,7 @@ func (c *Client) isContradicted(ctx context.Context, status *Status, first *Fsck
 		if err != nil {
 			return false, errors.New(errors.KindOf(err), "confirming the check on node %s: %w", n.ID, err)
 		}
-		if second.isOld == first.isOld {
-			return second.lacksRepairOf(first) || first.lacksRepairOf(second), nil
-		}
+		return second.lacksRepairOf(first) || first.lacksRepairOf(second), nil
 	}
 	comparison, err := c.Compare(ctx, 0, nil)
 	if errors.Is(err, errors.KindTimeout) || errors.Is(err, errors.KindCorrupt) {

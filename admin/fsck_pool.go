@@ -22,7 +22,7 @@ type LostFile struct {
 }
 
 // LostFiles checks the file system, and returns its files with lost, unreachable or zeroed data. It does not look into
-// snapshots. If more is true, a node of release 0.6 or earlier has found more problems than it can list.
+// snapshots. The list is complete, so more is always false.
 func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (files []LostFile, more bool, err error) {
 	checked, err := c.Fsck(ctx, "", progress)
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (fi
 		files = append(files, LostFile{Ino: l.Ino, Path: l.Path, Text: l.Text,
 			Unreachable: l.Kind == fsck.UnreachableData, Zeroed: l.Kind == fsck.ZeroedData})
 	}
-	return files, checked.LossesOmitted, nil
+	return files, false, nil
 }
 
 func appendLosses(losses []fsck.Loss, sent []*filepb.FsckLoss) []fsck.Loss {
@@ -47,20 +47,6 @@ func appendLosses(losses []fsck.Loss, sent []*filepb.FsckLoss) []fsck.Loss {
 		losses = append(losses, loss)
 	}
 	return losses
-}
-
-// setLosses takes the losses from the problems, unless the node has sent them.
-func (r *FsckReport) setLosses(sent []fsck.Loss, areSent bool) {
-	if areSent {
-		r.Losses = sent
-		return
-	}
-	for _, p := range r.Problems {
-		if problem := (fsck.Problem{Kind: fsck.Kind(p.Kind), Ino: p.Ino, Path: p.Path, Text: p.Text}); problem.IsLoss() {
-			r.Losses = append(r.Losses, fsck.Loss{Problem: problem})
-		}
-	}
-	r.LossesOmitted = r.Omitted > 0
 }
 
 // ResumeCheckedPool resumes a pool that dfs node recover has paused, if checked is complete and has no problem. checked

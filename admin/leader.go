@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -87,14 +86,4 @@ func askToDelete[Stub, In, Out any](ctx context.Context, s service[Stub], rpc me
 		uncertain = uncertain || errors.Is(err, errors.KindUnavailable)
 		return err
 	})
-}
-
-// unsupported returns a function that replaces KindNotImpl, and the further kinds, by KindNotSupported with advice.
-func unsupported(advice string, further ...errors.Kind) func(error) error {
-	return func(err error) error {
-		if kind := errors.KindOf(err); kind == errors.KindNotImpl || slices.Contains(further, kind) {
-			return errors.New(errors.KindNotSupported, "%s", advice)
-		}
-		return err
-	}
 }

@@ -20,7 +20,7 @@ type (
 )
 
 // Locks reads the leader's lock table. With withPaths it adds the paths that the leader knows, if the client's role
-// may see paths. The error is of KindNotSupported if the leader is of the first release.
+// may see paths.
 func (c *Client) Locks(ctx context.Context, withPaths bool) (*Locks, error) {
 	var locks *Locks
 	err := c.sessionService(requestTimeout).call(ctx, func(ctx context.Context, leader sessionpb.SessionsClient) error {

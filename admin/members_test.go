@@ -124,15 +124,3 @@ func TestLoopbackMemberBlocksGrowth(t *testing.T) {
 		}
 	})
 }
-
-func TestOlderNodesCannotAllMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fakeCluster{reports: reports{}}
-		for _, r := range healthyReports("a", "b", "c") {
-			r.Role, r.Address = "Candidate", string(r.Node)+":2"
-			f.reports[r.Address] = r
-		}
-		_, err := f.dial(t).MoveNodes(t.Context(), nil)
-		wantError(t, err, errors.KindNotSupported, "nothing was changed: restart them with this version")
-	})
-}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"dfs/admin/internal/verdict"
-	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
@@ -96,26 +95,7 @@ func (c *Client) announce(ctx context.Context, s *Status, moved verdict.Nodes) e
 			}
 		}
 	}
-	if s.Leader != nil || len(moved) == 1 { // a single node that has moved still reaches all the others
-		return nil
-	}
-	return c.checkAnnounced(ctx)
-}
-
-// checkAnnounced fails if there is still no leader and no node has remembered a new address.
-func (c *Client) checkAnnounced(ctx context.Context) error {
-	s, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	learned := func(n verdict.Node) bool {
-		return n.Replies() && slices.ContainsFunc(n.Details.Members, func(m raftstore.Member) bool { return m.MovedTo != "" })
-	}
-	if s.Leader != nil || slices.ContainsFunc(s.members, learned) {
-		return nil
-	}
-	return refused(errors.KindNotSupported, "the nodes run a version of dfs that cannot move without a leader",
-		"restart them with this version, then repeat the command")
+	return nil
 }
 
 func (c *Client) announceTo(ctx context.Context, to, moved verdict.Node) error {

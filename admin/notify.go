@@ -67,8 +67,7 @@ func (c *Client) TestNotifyTarget(ctx context.Context, id string) error {
 }
 
 func (c *Client) watchService() service[watchpb.WatchClient] {
-	return service[watchpb.WatchClient]{c, watchpb.NewWatchClient, changeTimeout, unsupported(
-		"this cluster cannot send notifications yet: upgrade every node, and run dfs upgrade finish", errors.KindNotSupported)}
+	return service[watchpb.WatchClient]{c, watchpb.NewWatchClient, changeTimeout, nil}
 }
 
 func notifyTargetOf(m *watchpb.Target) NotifyTarget {

@@ -50,8 +50,7 @@ type PoolForecast struct {
 	Notes        []string
 }
 
-// PoolStatus asks the leader about the pool. It lists nodes and disks before the pool is enabled too. A leader of an
-// earlier release causes KindNotSupported.
+// PoolStatus asks the leader about the pool. It lists nodes and disks before the pool is enabled too.
 func (c *Client) PoolStatus(ctx context.Context) (*Pool, error) { return c.askPool(ctx, false) }
 
 // PoolStatusAfterFlush is PoolStatus, but calls the pool idle only once all mounts have sent what they have written.
@@ -60,8 +59,7 @@ func (c *Client) PoolStatusAfterFlush(ctx context.Context) (*Pool, error) {
 }
 
 func (c *Client) askPool(ctx context.Context, flush bool) (*Pool, error) {
-	pool := c.poolService(requestTimeout, "the leader's release has no pool")
-	reply, err := ask(ctx, pool, poolpb.PoolAdminClient.Status, &poolpb.StatusRequest{Flush: flush})
+	reply, err := ask(ctx, c.poolService(requestTimeout), poolpb.PoolAdminClient.Status, &poolpb.StatusRequest{Flush: flush})
 	if err != nil {
 		return nil, err
 	}
@@ -69,46 +67,27 @@ func (c *Client) askPool(ctx context.Context, flush bool) (*Pool, error) {
 }
 
 func poolOf(reply *poolpb.StatusResponse) (*Pool, error) {
-	older := &Pool{MissesOldStore: true} // a leader that knows the field overwrites it
-	return decodeInto(older, reply.GetReport(), "the status of the pool")
+	return decode[Pool](reply.GetReport(), "the status of the pool")
 }
 
-// poolService gives lack as the reason if the leader does not know an RPC.
-func (c *Client) poolService(timeout time.Duration, lack string) service[poolpb.PoolAdminClient] {
-	return service[poolpb.PoolAdminClient]{c, poolpb.NewPoolAdminClient, timeout,
-		unsupported(lack + ": upgrade every node first (see: dfs upgrade status)")}
+func (c *Client) poolService(timeout time.Duration) service[poolpb.PoolAdminClient] {
+	return service[poolpb.PoolAdminClient]{c, poolpb.NewPoolAdminClient, timeout, nil}
 }
 
 // EnablePool starts moving large files to the pool disks. That cannot be undone. Like the other changes of the pool,
 // it returns notes for the operator.
 func (c *Client) EnablePool(ctx context.Context, s PoolSettings) (notes []string, err error) {
-	return c.configurePool(ctx, s, true)
+	f, err := c.SetPoolLayout(ctx, PoolLayout{PoolSettings: s, Enable: true})
+	return f.Notes, err
 }
 
 // SetPool changes the settings of an enabled pool.
 func (c *Client) SetPool(ctx context.Context, s PoolSettings) (notes []string, err error) {
-	return c.configurePool(ctx, s, false)
+	f, err := c.SetPoolLayout(ctx, PoolLayout{PoolSettings: s})
+	return f.Notes, err
 }
 
-func (c *Client) configurePool(ctx context.Context, s PoolSettings, enable bool) ([]string, error) {
-	request, err := c.configureRequest(ctx, s, enable)
-	if err != nil {
-		return nil, err
-	}
-	return changePool(ctx, c, poolpb.PoolAdminClient.Configure, request)
-}
-
-func (c *Client) configureRequest(ctx context.Context, s PoolSettings, enable bool) (*poolpb.ConfigureRequest, error) {
-	if s.HealAfter < 0 || s.HealAfter%time.Second != 0 {
-		return nil, errors.New(errors.KindInvalid, "cannot heal after %v: give whole seconds, such as 10m", s.HealAfter)
-	}
-	_, err := c.PoolStatus(ctx) // explains a leader that is too old
-	return &poolpb.ConfigureRequest{Enable: enable, Copies: s.Copies, HealAfterSeconds: uint64(s.HealAfter / time.Second)}, err
-}
-
-// SetPoolLayout is EnablePool or SetPool with parity and dry runs. Existing data is converted in the background. After
-// the first parity, the cluster refuses nodes, full mounts and backup commands of releases without it. A leader of such
-// a release causes KindNotSupported.
+// SetPoolLayout is EnablePool or SetPool with parity and dry runs. Existing data is converted in the background.
 func (c *Client) SetPoolLayout(ctx context.Context, l PoolLayout) (PoolForecast, error) {
 	return c.SetPoolLayoutAcross(ctx, l, pool.Spread{})
 }
@@ -122,10 +101,10 @@ func (c *Client) SetPoolLayoutAcross(ctx context.Context, l PoolLayout, spread p
 }
 
 func (c *Client) arrange(ctx context.Context, l PoolLayout, spread pool.Spread) (PoolForecast, error) {
-	settings, err := c.configureRequest(ctx, l.PoolSettings, l.Enable)
-	if err != nil {
-		return PoolForecast{}, err
+	if l.HealAfter < 0 || l.HealAfter%time.Second != 0 {
+		return PoolForecast{}, errors.New(errors.KindInvalid, "cannot heal after %v: give whole seconds, such as 10m", l.HealAfter)
 	}
+	settings := &poolpb.ConfigureRequest{Enable: l.Enable, Copies: l.Copies, HealAfterSeconds: uint64(l.HealAfter / time.Second)}
 	request := &poolpb.ArrangeRequest{Settings: settings, Parity: l.Parity, DryRun: l.DryRun, On: spread.On,
 		StoreIsMirrored: spread.StoreIsMirrored}
 	switch spread.Across {
@@ -134,11 +113,7 @@ func (c *Client) arrange(ctx context.Context, l PoolLayout, spread pool.Spread) 
 	case pool.AcrossDisks:
 		request.Across = poolpb.Across_ACROSS_DISKS
 	}
-	rpc, lack := poolpb.PoolAdminClient.Arrange, "the leader's release has neither parity nor dry runs"
-	if spread != (pool.Spread{}) {
-		rpc, lack = poolpb.PoolAdminClient.ArrangeAcross, "the leader's release has no pool across disks"
-	}
-	reply, err := ask(ctx, c.poolService(changeTimeout, lack), rpc, request)
+	reply, err := ask(ctx, c.poolService(changeTimeout), poolpb.PoolAdminClient.Arrange, request)
 	return PoolForecast{SizeBytes: reply.GetSizeBytes(), UsedBytes: reply.GetUsedBytes(),
 		ConvertBytes: reply.GetConvertBytes(), Notes: reply.GetNotes()}, err
 }
@@ -149,9 +124,7 @@ func (c *Client) NarrowPool(ctx context.Context, delay time.Duration) (notes []s
 	if delay < 0 || delay%time.Second != 0 {
 		return nil, errors.New(errors.KindInvalid, "cannot narrow in %v: give whole seconds, such as 14d", delay)
 	}
-	pool := c.poolService(changeTimeout, "the leader's release narrows by itself, after --heal-after")
-	reply, err := ask(ctx, pool, poolpb.PoolAdminClient.Narrow, &poolpb.NarrowRequest{InSeconds: uint64(delay / time.Second)})
-	return reply.GetNotes(), err
+	return changePool(ctx, c, poolpb.PoolAdminClient.Narrow, &poolpb.NarrowRequest{InSeconds: uint64(delay / time.Second)})
 }
 
 // ResumePool lets the pool free space again, after a recovery or after the collector has stopped. It refuses after
@@ -169,6 +142,6 @@ func (c *Client) AcceptOldStore(ctx context.Context) (notes []string, err error)
 func changePool[In any](ctx context.Context, c *Client,
 	rpc method[poolpb.PoolAdminClient, In, *poolpb.ChangeResponse], in In,
 ) (notes []string, err error) {
-	reply, err := ask(ctx, service[poolpb.PoolAdminClient]{c, poolpb.NewPoolAdminClient, changeTimeout, nil}, rpc, in)
+	reply, err := ask(ctx, c.poolService(changeTimeout), rpc, in)
 	return reply.GetNotes(), err
 }

@@ -36,16 +36,9 @@ func (c *Client) AddDisk(ctx context.Context, addr, dir string) (added AddedDisk
 }
 
 // AddOrAdmitDisk is AddDisk, but an encrypted cluster also takes a disk that dfs cannot encrypt. That includes a plain
-// disk that the node uses already. A node of a release without encryption causes KindNotSupported.
+// disk that the node uses already.
 func (c *Client) AddOrAdmitDisk(ctx context.Context, addr, dir string) (AddedDisk, error) {
-	return c.addDisk(ctx, addr, dir, func(disks poolpb.DisksClient, ctx context.Context, in *poolpb.AddDiskRequest,
-		options ...grpc.CallOption) (*poolpb.AddDiskResponse, error) {
-		reply, err := disks.AddOrAdmit(ctx, in, options...)
-		if errors.Is(err, errors.KindNotImpl) {
-			err = errors.New(errors.KindNotSupported, "the node at %s runs a release without encryption: upgrade it", addr)
-		}
-		return reply, err
-	})
+	return c.addDisk(ctx, addr, dir, poolpb.DisksClient.AddOrAdmit)
 }
 
 func (c *Client) addDisk(ctx context.Context, addr, dir string,
@@ -72,10 +65,7 @@ func (c *Client) atDisks(addr string, call func(poolpb.DisksClient) error) error
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	switch err = call(poolpb.NewDisksClient(conn)); {
-	case errors.Is(err, errors.KindNotImpl):
-		return errors.New(errors.KindNotSupported, "the node at %s runs a release without the pool: upgrade it", addr)
-	case errors.Is(err, errors.KindUnavailable):
+	if err = call(poolpb.NewDisksClient(conn)); errors.Is(err, errors.KindUnavailable) {
 		return errors.New(errors.KindUnavailable, "the node at %s: %w (see: dfs status)", addr, err)
 	}
 	return err

@@ -14,30 +14,6 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// releasedPool is a leader without parity. It would ignore new fields of a request that it knows.
-type releasedPool struct {
-	*pooledCluster
-	t *testing.T
-}
-
-func (p releasedPool) Configure(context.Context, *poolpb.ConfigureRequest) (*poolpb.ChangeResponse, error) {
-	p.t.Error("the settings were changed")
-	return &poolpb.ChangeResponse{}, nil
-}
-
-func TestALeaderWithoutParityChangesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := releasedPool{newPooledCluster(), t}
-		p.services = func(s *grpc.Server) { poolpb.RegisterPoolAdminServer(s, p) }
-		c := p.dial(t)
-		for _, l := range []PoolLayout{{Parity: 1}, {PoolSettings: PoolSettings{Copies: 2}, DryRun: true}} {
-			if _, err := c.SetPoolLayout(t.Context(), l); !errors.Is(err, errors.KindNotSupported) {
-				t.Errorf("%+v: %v", l, err)
-			}
-		}
-	})
-}
-
 // arrangingPool expects one request.
 type arrangingPool struct {
 	*pooledCluster

@@ -56,9 +56,7 @@ func (c *Client) retireDisks(ctx context.Context, id string, progress func(Event
 // checkNotRunningHome refuses to replace a node whose disks retireDisks could not drain, because no other node takes shards.
 func (c *Client) checkNotRunningHome(ctx context.Context, id string, successor candidate) error {
 	pool, err := c.settledPool(ctx)
-	if errors.Is(err, errors.KindNotSupported) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	if n := nodeInPool(pool, id); pool.Home != id || n == nil || !n.Up {
@@ -97,9 +95,7 @@ func (c *Client) settledPool(ctx context.Context) (*Pool, error) {
 // poolNode returns nil for a node that has no part in the pool.
 func (c *Client) poolNode(ctx context.Context, id string) (*PoolNode, error) {
 	pool, err := c.settledPool(ctx)
-	if errors.Is(err, errors.KindNotSupported) {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return nodeInPool(pool, id), nil

@@ -19,11 +19,7 @@ func (c *Client) arrangeWithStandby(ctx context.Context, l PoolLayout, spread po
 	}
 	request := &poolpb.PlaceStandbyRequest{Place: place, FastCommits: spread.FastCommits, DryRun: true}
 	notes, err := changePool(ctx, c, poolpb.PoolAdminClient.PlaceStandby, request)
-	switch awaitsEnabling := l.Enable && errors.Is(err, errors.KindNotSupported); {
-	case errors.Is(err, errors.KindNotImpl):
-		return f, refused(errors.KindNotSupported, "the leader's release keeps no standby",
-			"upgrade every node first (see: dfs upgrade status)")
-	case err != nil && !awaitsEnabling:
+	if awaitsEnabling := l.Enable && errors.Is(err, errors.KindNotSupported); err != nil && !awaitsEnabling {
 		return f, err
 	}
 	spread.Standby, spread.FastCommits = "", nil

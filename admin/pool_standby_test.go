@@ -24,7 +24,7 @@ type standbyLeader struct {
 	dryErr, realErr error // of PlaceStandby
 }
 
-func (l *standbyLeader) ArrangeAcross(_ context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
+func (l *standbyLeader) Arrange(_ context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
 	l.update(func() { l.served = append(l.served, fmt.Sprint("arrange dry=", in.DryRun)) })
 	return &poolpb.ArrangeResponse{Notes: []string{"arranged"}}, nil
 }
@@ -73,7 +73,6 @@ func TestTheStandbysDiskIsFoundAsPeopleTypeIt(t *testing.T) {
 
 func TestTheStandbyIsCheckedFirstAndPlacedLast(t *testing.T) {
 	var (
-		older  = errors.New(errors.KindNotImpl, "unknown method")
 		noPool = errors.New(errors.KindNotSupported, "no pool")
 		noRoom = errors.New(errors.KindNoSpace, "no room")
 		enable = PoolLayout{Enable: true, Parity: 1}
@@ -93,7 +92,6 @@ func TestTheStandbyIsCheckedFirstAndPlacedLast(t *testing.T) {
 		"enable":           {standbyLeader{}, enable, oneBox, `^off dry=true, arrange dry=false, off dry=false => arranged, placed$`},
 		"a dry run":        {standbyLeader{}, dryRun, oneBox, `^off dry=true, arrange dry=true => arranged, placed$`},
 		"no pool yet":      {standbyLeader{dryErr: noPool}, enable, oneBox, `^arrange dry=false, off dry=false => arranged, placed$`},
-		"an older leader":  {standbyLeader{dryErr: older}, enable, oneBox, `^ => .*no standby, and nothing was changed: upgrade`},
 		"refused":          {standbyLeader{dryErr: noRoom}, enable, oneBox, `^ => .*no room$`},
 		"refused late": {standbyLeader{realErr: noRoom}, enable, oneBox,
 			`arrange dry=false => .*no room; the other settings are in effect; finish with: dfs pool set --standby off$`},

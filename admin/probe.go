@@ -12,7 +12,7 @@ const probeRequests = 5
 type Probe struct {
 	RoundTrip time.Duration // of the quickest of several requests
 	// ClockOffset is how far the node's clock is ahead of this machine's, to within half of RoundTrip.
-	// It is nil for a node of the first release.
+	// It is nil only beside an error.
 	ClockOffset *time.Duration
 }
 
@@ -26,9 +26,7 @@ func (c *Client) Probe(ctx context.Context, addr string) (Probe, error) {
 			return Probe{}, err
 		}
 		p := Probe{RoundTrip: time.Since(sent)}
-		if !status.Clock.IsZero() {
-			p.ClockOffset = new(status.Clock.Sub(sent.Add(p.RoundTrip / 2)))
-		}
+		p.ClockOffset = new(status.Clock.Sub(sent.Add(p.RoundTrip / 2)))
 		if i == 0 || p.RoundTrip < best.RoundTrip {
 			best = p
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/client/quotarpc"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 )
@@ -47,7 +46,7 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 }
 
 func (c *Client) quotaService() service[quotapb.QuotasClient] {
-	return service[quotapb.QuotasClient]{c, quotapb.NewQuotasClient, changeTimeout, quotarpc.ExplainOlder}
+	return service[quotapb.QuotasClient]{c, quotapb.NewQuotasClient, changeTimeout, nil}
 }
 
 func quotasOf(reply *quotapb.ListResponse) []Quota {

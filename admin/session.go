@@ -20,7 +20,7 @@ type (
 	SessionCounters = lockstate.Counters
 )
 
-// Sessions lists the sessions by ascending id. The error is of KindNotSupported if the leader is of the first release.
+// Sessions lists the sessions by ascending id.
 func (c *Client) Sessions(ctx context.Context) ([]Session, error) {
 	var list []Session
 	err := c.sessionService(requestTimeout).call(ctx, func(ctx context.Context, leader sessionpb.SessionsClient) (err error) {
@@ -55,16 +55,6 @@ func listSessions(ctx context.Context, leader sessionpb.SessionsClient) ([]Sessi
 	}
 }
 
-// tooOldToAnnounce returns the names for Status.CannotAnnounce.
-func tooOldToAnnounce(list []Session) (names []string) {
-	for _, s := range list {
-		if s.CannotAnnounce {
-			names = append(names, s.Name)
-		}
-	}
-	return names
-}
-
 // EvictSession ends a session. The leader stops renewing its lease, waits for the lease to expire, and fences it. The
 // call returns when the session's locks are free.
 //
@@ -76,7 +66,5 @@ func (c *Client) EvictSession(ctx context.Context, id uint64) error {
 }
 
 func (c *Client) sessionService(timeout time.Duration) service[sessionpb.SessionsClient] {
-	return service[sessionpb.SessionsClient]{c, sessionpb.NewSessionsClient, timeout, unsupported(
-		"the leader runs a version that cannot show sessions or locks: upgrade it, " +
-			"or pass leadership to an upgraded node (dfs node stepdown)")}
+	return service[sessionpb.SessionsClient]{c, sessionpb.NewSessionsClient, timeout, nil}
 }

@@ -111,6 +111,5 @@ func snapshotOf(s *snapshotpb.Snapshot) Snapshot {
 }
 
 func (c *Client) snapshotService(timeout time.Duration) service[snapshotpb.SnapshotsClient] {
-	return service[snapshotpb.SnapshotsClient]{c, snapshotpb.NewSnapshotsClient, timeout, unsupported(
-		"the leader runs a version without snapshots: upgrade every node and mount, then run dfs upgrade finish")}
+	return service[snapshotpb.SnapshotsClient]{c, snapshotpb.NewSnapshotsClient, timeout, nil}
 }

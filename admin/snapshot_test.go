@@ -52,14 +52,6 @@ func TestCreateSnapshotSurvivesALostReply(t *testing.T) {
 	}
 }
 
-func TestSnapshotsOfTheFirstRelease(t *testing.T) {
-	client := (&fakeCluster{reports: healthyReports("a")}).dial(t)
-	_, err := client.CreateSnapshot(t.Context(), "")
-	if !errors.Is(err, errors.KindNotSupported) || !strings.Contains(err.Error(), "dfs upgrade finish") {
-		t.Error(err)
-	}
-}
-
 func TestStatusOfAStoreFullOfSnapshots(t *testing.T) {
 	f := withForgetfulLeader()
 	f.reports["a:1"].ActiveFeatures = blockstore.FeatureSnapshots

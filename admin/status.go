@@ -74,8 +74,7 @@ type Status struct {
 	Quotas []Quota `json:"quotas,omitempty"`
 	// Encryption is nil unless the cluster is known to be encrypted.
 	Encryption *Encryption `json:"encryption,omitempty"`
-	// CannotAnnounce names the sessions that are too old to report their changes to watchers. It does not affect Verdict,
-	// and is empty if the leader is that old too.
+	// CannotAnnounce is always empty.
 	CannotAnnounce []string `json:"cannot_announce,omitempty"`
 	// Absent lists the absent sessions by id. They cause neither a fault nor a warning.
 	Absent []AbsentSession `json:"absent_sessions,omitempty"`
@@ -146,7 +145,7 @@ func (c *Client) status(ctx context.Context, withEncryption bool) (*Status, erro
 		Faults: j.Faults, Shortages: j.Shortages, Warnings: j.Warnings, Protection: verdict.Protection(f, time.Now()),
 		Nodes: nodesOf(f.Members), Others: nodesOf(f.Others), Leader: f.Leader, AutoCheck: f.Checks,
 		Snapshots: snapshotStatusOf(f.Snapshots), BackupJobs: f.BackupJobs, Pool: f.Pool, Quotas: f.Quotas,
-		Encryption: j.Encryption, CannotAnnounce: tooOldToAnnounce(f.Sessions), Absent: absentOf(f.Sessions),
+		Encryption: j.Encryption, Absent: absentOf(f.Sessions),
 		members: f.Members, others: f.Others, commands: f.Commands, firstStep: j.FirstStep}, nil
 }
 

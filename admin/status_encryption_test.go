@@ -11,6 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/wire/encryptionpb"
+	"dfs/internal/wire/poolpb"
 )
 
 // askedMembers counts the questions about encryption.
@@ -28,7 +29,10 @@ func statusOfLocked(t *testing.T, features blockstore.Features, locked ...string
 	t.Helper()
 	members := new(askedMembers)
 	f := &fakeCluster{reports: healthyReports("a", "b", "c"), locked: locked,
-		services: func(s *grpc.Server) { encryptionpb.RegisterEncryptionServer(s, members) }}
+		services: func(s *grpc.Server) {
+			encryptionpb.RegisterEncryptionServer(s, members)
+			poolpb.RegisterPoolAdminServer(s, poolpb.UnimplementedPoolAdminServer{})
+		}}
 	f.reports["a:1"].ActiveFeatures = features
 	s, err := f.dial(t).Status(t.Context())
 	if err != nil {
@@ -65,7 +69,7 @@ func TestNewClusterIsEncryptedBeforeItHasTheFeature(t *testing.T) {
 	}
 }
 
-// The fake has no pool service.
+// The fake's pool service fails.
 func TestFailedQuestionAboutPoolDisksIsShown(t *testing.T) {
 	s, _ := statusOfLocked(t, blockstore.FeatureEncryption)
 	if shown, err := json.Marshal(s.Encryption); !strings.Contains(string(shown), `"disks_unknown":true`) {

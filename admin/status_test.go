@@ -3,10 +3,8 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,7 +59,8 @@ func TestStatusCarriesTheJudgement(t *testing.T) {
 		p := newPooledCluster()
 		p.Safety.LostBytes = 1
 		p.overview.PoolBytesPerDay = 20 << 30
-		p.reports["a:1"].DeviceFreeBytes, p.reports["b:1"].DeviceFreeBytes = 4<<30, 1<<40
+		p.reports["a:1"].Disk = &raftstore.DiskStatus{CapacityBytes: 4 << 30}
+		p.reports["b:1"].Disk = &raftstore.DiskStatus{CapacityBytes: 1 << 40}
 		p.reports["b:1"].AppliedIndex -= 7
 		p.reports["c:1"].Address = "c:2"
 		p.reports["c:2"], p.reports["c:1"] = p.reports["c:1"], joiner("d", "c:1")
@@ -140,15 +139,6 @@ func TestWaitHealthyWaitsForAllCopies(t *testing.T) {
 		})
 		if !ok || err != nil || s.Pool.Safety.DegradedSegments != 0 {
 			t.Errorf("reached: %t, error %v, status %+v", ok, err, s)
-		}
-	})
-}
-
-func TestOlderLeaderRefusesNotificationsWithAdvice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fakeCluster{reports: healthyReports("a")}
-		if _, err := f.dial(t).NotifyTargets(t.Context()); !strings.Contains(fmt.Sprint(err), "upgrade every node") {
-			t.Errorf("got %v", err)
 		}
 	})
 }

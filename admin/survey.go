@@ -77,7 +77,7 @@ func denial(s verdict.Survey) (err error) {
 }
 
 // askLeader adds the reports of the leader's services to f. It asks once and leaves out what gets no reply, because a
-// status has to work on a cluster in trouble, and with older nodes.
+// status has to work on a cluster in trouble.
 func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncryption bool) {
 	leader := f.Members.Find(func(n verdict.Node) bool { return n.Replies() && n.Details == f.Leader })
 	if leader == nil {

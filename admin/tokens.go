@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/enrolpb"
 )
 
@@ -88,6 +89,12 @@ func grantOf(g *enrolpb.Grant) Grant {
 }
 
 func (c *Client) issuer() service[enrolpb.EnrolmentClient] {
-	return service[enrolpb.EnrolmentClient]{c, enrolpb.NewEnrolmentClient, changeTimeout, unsupported(
-		"the cluster at " + c.seedList() + " does not use TLS, so it has no tokens or certificates (see: dfs init --help)")}
+	explainPlain := func(err error) error {
+		if errors.Is(err, errors.KindNotImpl) {
+			return errors.New(errors.KindNotSupported,
+				"the cluster at %s does not use TLS, so it has no tokens or certificates (see: dfs init --help)", c.seedList())
+		}
+		return err
+	}
+	return service[enrolpb.EnrolmentClient]{c, enrolpb.NewEnrolmentClient, changeTimeout, explainPlain}
 }

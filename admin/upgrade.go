@@ -33,9 +33,9 @@ type UpgradeStatus struct {
 	// Blockers names the nodes and sessions that keep FinishUpgrade from doing so, for people.
 	Blockers []string      `json:"blockers"`
 	Nodes    []Participant `json:"nodes"`
-	// Sessions lists the full mounts and the nodes' file services. It is empty while the first release leads.
+	// Sessions lists the full mounts and the nodes' file services.
 	Sessions []Participant `json:"sessions"`
-	// UnlistedSessions counts the sessions while the first release leads, which cannot list them.
+	// UnlistedSessions is always 0.
 	UnlistedSessions int `json:"unlisted_sessions,omitempty"`
 	// ThinClients is what Client.ThinClients returns. They never block an upgrade.
 	ThinClients []ThinClient `json:"thin_clients,omitempty"`
@@ -89,41 +89,17 @@ func (s *UpgradeStatus) remedies() (text string) {
 	return text
 }
 
-// askUpgrade sends a request to the leader's upgrade service. The first release has no such service, so while that
-// release leads, the nodes' own reports stand in for the reply.
+// askUpgrade sends a request to the leader's upgrade service.
 func askUpgrade[In any](ctx context.Context, c *Client,
 	rpc method[upgradepb.UpgradeClient, In, *upgradepb.StatusResponse], in In,
 ) (*UpgradeStatus, error) {
 	reply, err := ask(ctx, service[upgradepb.UpgradeClient]{c, upgradepb.NewUpgradeClient, changeTimeout, nil}, rpc, in)
-	var unlisted int
-	if errors.Is(err, errors.KindNotImpl) {
-		reply, unlisted, err = c.surveyVersions(ctx)
-	}
 	if err != nil {
 		return nil, err
 	}
 	s := upgradeStatusOf(reply)
-	s.UnlistedSessions, s.ThinClients = unlisted, c.ThinClients(ctx)
+	s.ThinClients = c.ThinClients(ctx)
 	return s, nil
-}
-
-func (c *Client) surveyVersions(ctx context.Context) (_ *upgradepb.StatusResponse, sessions int, _ error) {
-	status, err := c.Status(ctx)
-	if err != nil {
-		return nil, 0, err
-	}
-	if status.Leader != nil {
-		sessions = status.Leader.Writers
-	}
-	reply := &upgradepb.StatusResponse{Supported: uint64(blockstore.SupportedFeatures)}
-	for _, n := range status.members {
-		p := &upgradepb.Participant{Name: n.ID}
-		if n.Replies() {
-			p.Version, p.Features = version.OfPeer(n.Details.Version), uint64(n.Details.SupportedFeatures)
-		}
-		reply.Nodes = append(reply.Nodes, p)
-	}
-	return reply, sessions, nil
 }
 
 func upgradeStatusOf(reply *upgradepb.StatusResponse) *UpgradeStatus {

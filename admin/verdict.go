@@ -80,7 +80,6 @@ const (
 	ShortDisk      = verdict.ShortDisk
 
 	WarnUnerased     = verdict.WarnUnerased
-	WarnUnguarded    = verdict.WarnUnguarded
 	WarnSlowDisk     = verdict.WarnSlowDisk
 	WarnSlowLink     = verdict.WarnSlowLink
 	WarnScrub        = verdict.WarnScrub
@@ -142,3 +141,6 @@ const (
 	ModePeers  = verdict.ModePeers  // two locked members unlock each other
 	ModeManual = verdict.ModeManual // only an unlocked member unlocks another
 )
+
+// WarnUnguarded is never reported.
+const WarnUnguarded WarningKind = "misses_old_store"

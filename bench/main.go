@@ -159,7 +159,7 @@ func (c *config) complete() (err error) {
 	if c.warmMiB < 0 {
 		c.warmMiB = warmBytes / mebi / c.shrink
 	}
-	// Plain clusters must ignore this machine's configuration. The first release has no flag for that.
+	// Plain clusters must ignore this machine's configuration.
 	if err := os.Setenv("DFS_CONFIG", "none"); err != nil {
 		return err
 	}

@@ -1,9 +1,6 @@
 package posixclient
 
-import (
-	"dfs/internal/base/errors"
-	"dfs/internal/wire/filepb"
-)
+import "dfs/internal/wire/filepb"
 
 // StatFSAt is StatFS within the quotas around path. It follows symbolic links.
 func (c *Client) StatFSAt(path string) (Usage, error) {
@@ -11,11 +8,10 @@ func (c *Client) StatFSAt(path string) (Usage, error) {
 	err := c.withNode(path, true, func(n node) (err error) {
 		if !n.virtual() && n.c.caller().GetView() == 0 {
 			request := &filepb.InodeRequest{Caller: n.c.caller(), Ino: n.GetIno()}
-			if r, err = query(n.c, "statfs", filepb.FilesClient.StatFSAt, request); !errors.Is(err, errors.KindNotImpl) {
-				return err
-			}
+			r, err = query(n.c, "statfs", filepb.FilesClient.StatFSAt, request)
+			return err
 		}
-		r, err = query(c, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{}) // snapshots and older nodes have no quotas
+		r, err = query(c, "statfs", filepb.FilesClient.StatFS, &filepb.Empty{}) // snapshots have no quotas
 		return err
 	})
 	return usageOf(r), pathError("statfs", path, err)

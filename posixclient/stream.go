@@ -24,9 +24,6 @@ func (f streamTarget) WriteInOrder(data []byte, off int64) (written int, err err
 		return 0, nil
 	}
 	err = f.change("write", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
-		if !a.OrdersWrites() {
-			return nil
-		}
 		const flags = filepb.WriteMayBeShort | filepb.WriteInOrder
 		r, err := a.Files.Write(ctx, &filepb.WriteRequest{Handle: h, Offset: uint64(off), Data: data, Flags: flags})
 		if err == nil {

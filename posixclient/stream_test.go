@@ -29,29 +29,13 @@ const (
 type streamNode struct {
 	*filerpc.Server
 	t         *testing.T
-	old       bool         // it does not know the order
 	late      func() error // runs before the overtaken write; nil: nothing is overtaken
 	overtaken chan struct{}
 	once      sync.Once
-	busy      sync.Mutex
-}
-
-func (n *streamNode) OpenSession(ctx context.Context, r *filepb.SessionRequest) (*filepb.SessionResponse, error) {
-	out, err := n.Server.OpenSession(ctx, r)
-	if err == nil && n.old {
-		out.OrdersWrites = false
-	}
-	return out, err
 }
 
 func (n *streamNode) Write(ctx context.Context, r *filepb.WriteRequest) (*filepb.WriteResponse, error) {
 	switch {
-	case n.old:
-		if r.Flags&filepb.WriteInOrder != 0 || !n.busy.TryLock() {
-			n.t.Error("an older node got an ordered write, or two at once")
-			return nil, errors.Of(errors.KindInvalid)
-		}
-		defer n.busy.Unlock()
 	case n.late == nil:
 	case r.Offset == lateOffset:
 		<-n.overtaken
@@ -81,16 +65,15 @@ func TestStreamLeavesAPrefix(t *testing.T) {
 	data := make([]byte, streamBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	for name, c := range map[string]struct {
-		nodeDies, nextIsOld, interrupt bool
-		failure                        error
-		errno                          syscall.Errno
-		size                           int
+		nodeDies, interrupt bool
+		failure             error
+		errno               syscall.Errno
+		size                int
 	}{
 		"a write is late":           {size: streamBytes},
 		"a write fails":             {failure: errors.Of(errors.KindNoSpace), errno: syscall.ENOSPC, size: lateOffset},
 		"the client is interrupted": {interrupt: true, failure: context.Canceled, errno: syscall.EINTR, size: lateOffset},
 		"failover":                  {nodeDies: true, failure: context.Canceled, size: streamBytes},
-		"failover to an older node": {nodeDies: true, nextIsOld: true, failure: context.Canceled, size: streamBytes},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +98,7 @@ func TestStreamLeavesAPrefix(t *testing.T) {
 				return c.failure
 			}
 			(&streamNode{t: t, late: late}).replace(first)
-			(&streamNode{t: t, old: c.nextIsOld}).replace(w.nodes[1])
+			(&streamNode{t: t}).replace(w.nodes[1])
 			w.nodes = w.nodes[:2]
 			client := w.client()
 			for used, _ := w.inUse(client); used != first; used, _ = w.inUse(client) {

@@ -71,7 +71,7 @@ func certificateNote(c admin.Certificate) string {
 
 func revokeCertificate(ctx context.Context, o *operator) error {
 	name := o.operands[0]
-	if t, err := token.Parse(name); err == nil { // a node of an earlier version would log it
+	if t, err := token.Parse(name); err == nil { // its secret must not reach a log
 		return errors.New(errors.KindInvalid,
 			"this is a token, not a name from dfs cert ls; to remove the token, run: dfs token rm %s", t.Secret.ID())
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/manual"
 )
 
@@ -50,19 +49,12 @@ func (o *operator) printComparison(result *admin.Comparison) {
 	for _, d := range result.Differences {
 		o.printf("vdisk %#x chunk %d:%s\n", d.VDisk, d.Chunk, copiesText(d.Copies))
 	}
-	if len(result.Old) > 0 {
-		o.notice(escape.Sprintf("only the blocks of node %s were compared, because it runs an older release",
-			strings.Join(result.Old, ", ")))
-	}
 	switch outvoted := strings.Join(result.Outvoted, ", "); {
 	case result.Err() == nil:
 		o.printf("%d replicas are identical: %d chunks\n", result.Replicas, result.Chunks)
 	case result.Tied:
 		o.printf("no majority shows which replica is right, so dfs overwrites none. Next: test each member's memory, "+
 			"and run dfs fsck --node NODE for each; see %s\n", manual.Place{Guide: "recovery.md", Section: "Replicas that differ"})
-	case len(result.Old) > 0:
-		o.printf("the majority outvotes node %s. Next: test its memory, upgrade every member, and run dfs compare --repair\n",
-			outvoted)
 	default:
 		o.printf("the majority outvotes node %s. Next: test its memory, and run dfs compare --repair\n", outvoted)
 	}

@@ -11,15 +11,13 @@ import (
 	"dfs/internal/base/parse"
 )
 
-// poolNodes returns the nodes of the pool. Only a leader of a release with the pool knows any.
+// poolNodes returns the nodes of the pool. Only a leader knows any.
 func (o *operator) poolNodes(ctx context.Context, status *admin.Status) ([]admin.PoolNode, error) {
 	if status.Leader == nil {
 		return nil, nil
 	}
 	pool, err := o.client.PoolStatus(ctx)
-	if errors.Is(err, errors.KindNotSupported) {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return pool.Nodes, nil

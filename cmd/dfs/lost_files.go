@@ -14,7 +14,7 @@ import (
 )
 
 func (o *operator) listLost(ctx context.Context, asJSON bool) error {
-	files, more, err := o.client.LostFiles(ctx, func(p admin.FsckProgress) {
+	files, _, err := o.client.LostFiles(ctx, func(p admin.FsckProgress) {
 		o.progress.show("checking %s: %d so far", p.Step, p.Done)
 	})
 	switch {
@@ -22,7 +22,7 @@ func (o *operator) listLost(ctx context.Context, asJSON bool) error {
 		return err
 	case asJSON:
 		err = o.printJSON(append([]admin.LostFile{}, files...))
-	case len(files) == 0 && !more:
+	case len(files) == 0:
 		o.printf("no file has lost data; for a snapshot, run dfs fsck --snapshot NAME\n")
 		if pool, err := o.client.PoolStatus(ctx); err == nil { // the list is right without it
 			o.showDamagedSnapshots(pool)
@@ -32,15 +32,12 @@ func (o *operator) listLost(ctx context.Context, asJSON bool) error {
 			o.printf("%q (inode %d): %s\n", f.Path, f.Ino, f.Text)
 		}
 	}
-	if more {
-		o.notice("the list is incomplete, because the check has found too many problems; upgrade the nodes")
-	}
 	if len(files) > 0 && !slices.ContainsFunc(files, func(f admin.LostFile) bool { return !f.Zeroed }) {
 		return errors.New(errors.KindCorrupt,
 			"restore these files from a backup with dfs restore --lost TARGET, or remove them; "+
 				"to keep them as they are, run: dfs fsck --accept-loss PATH")
 	}
-	if len(files) > 0 || more {
+	if len(files) > 0 {
 		return errors.New(errors.KindCorrupt,
 			"these files cannot be read whole: bring their disks back (see: dfs disk ls), "+
 				"or restore them from a backup with dfs restore --lost TARGET")

@@ -71,7 +71,7 @@ func addPoolSettings(c *cobra.Command) *poolFlags {
 func newPoolEnableCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "enable [CLUSTER]", Short: "start keeping large files on the pool's disks",
 		Long: `Keep the contents of large files on the disks from dfs disk add. Existing files move in the background.
-Enabling cannot be undone, so upgrade every node and every full mount first. For three boxes, give --parity 1.
+Enabling cannot be undone. For three boxes, give --parity 1.
 
 On one box, add --across disks. The store has the names of all files, so dfs keeps a standby of it on a pool disk with
 enough room. If the store's disk dies, dfs node adopt recovers all synced changes.
@@ -89,8 +89,8 @@ enough room. If the store's disk dies, dfs node adopt recovers all synced change
 
 func newPoolSetCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "set [CLUSTER]", Short: "change the redundancy, the standby, or the wait before healing",
-		Long: `Existing data is converted in the background, while it is in use. Before the first --parity, upgrade every node,
-every full mount and every machine that runs dfs backup. A change of --across is refused unless all data fits afterwards.
+		Long: `Existing data is converted in the background, while it is in use.
+A change of --across is refused unless all data fits afterwards.
 
 A single box keeps a standby of its store on a pool disk. --standby chooses that disk, by its path or its id in
 dfs disk ls. The old standby stays until the new one is whole. Each fsync waits for the standby's disk.
@@ -109,14 +109,7 @@ dfs disk ls. The old standby stays until the new one is whole. Each fsync waits 
 	})
 }
 
-// setPool uses the older calls where they suffice, because every leader serves those.
 func (o *operator) setPool(ctx context.Context, l poolFlags, result string) error {
-	switch isPlain := l.Parity == 0 && !l.DryRun && l.Spread == (pool.Spread{}); {
-	case isPlain && l.Enable:
-		return o.changed(result)(o.client.EnablePool(ctx, l.PoolSettings))
-	case isPlain:
-		return o.changed(result)(o.client.SetPool(ctx, l.PoolSettings))
-	}
 	f, err := o.client.SetPoolLayoutAcross(ctx, l.PoolLayout, l.Spread)
 	switch {
 	case l.DryRun && !l.setsLayout():

@@ -30,7 +30,7 @@ func newSessionListCommand(wait *time.Duration) *cobra.Command {
 		Long: `List the sessions: one for each mount, and one for each node that serves thin clients.
 
 LEASE is the time left and the full length. DIRTY is the data that is not durable yet, as of the
-session's last report. A dash means that the session has reported nothing, as older versions do.
+session's last report. A dash means that the session has reported nothing yet.
 
 An absent session belongs to a mount that sleeps, is cut off or has crashed. It keeps its locks until
 another session needs one.`,
@@ -42,18 +42,9 @@ another session needs one.`,
 
 func (o *operator) printSessions(list []admin.Session) {
 	table("SESSION\tHOST\tMOUNT POINT\tPID\tVERSION\tSTATE\tLEASE\tLOCKS\tDIRTY", sessionRow)(o, list)
-	for _, s := range list {
-		if s.CannotAnnounce {
-			o.notice(cannotAnnounceLine(s.Name)) // a script would take it for a row on the standard output
-		}
-	}
 	if slices.ContainsFunc(list, func(s admin.Session) bool { return s.State == lockstate.Absent }) {
 		o.notice(absenceAdvice)
 	}
-}
-
-func cannotAnnounceLine(session string) string {
-	return escape.Line(session) + " runs an older dfs, so dfs watch and mounts with -o notify miss its changes"
 }
 
 func sessionRow(s admin.Session) string {

@@ -151,9 +151,6 @@ func (f *statusFlags) print(o *operator, s *admin.Status) error {
 	o.printSnapshotStatus(s.Snapshots)
 	o.printJobStatus(s)
 	o.printAbsent(s.Absent)
-	for _, name := range s.CannotAnnounce {
-		o.printf("%s\n", cannotAnnounceLine(name))
-	}
 	f.printAdvice(o, s)
 	return nil
 }

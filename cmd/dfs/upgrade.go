@@ -59,13 +59,9 @@ func (o *operator) printUpgrade(s *admin.UpgradeStatus) {
 	addRows("session", s.Sessions)
 	for _, c := range s.ThinClients {
 		rows = append(rows, fmt.Sprintf("thin\t%s\t%s\t-",
-			escape.Line(c.Name), escape.Line(cmp.Or(c.Version, "3888cbe or older"))))
+			escape.Line(c.Name), escape.Line(cmp.Or(c.Version, "unknown"))))
 	}
 	o.printTable(rows)
-	if s.UnlistedSessions > 0 {
-		o.printf("\nsessions not shown: %d. The leader runs release 0.1, which cannot list mounts: "+
-			"upgrade the nodes, then repeat this command\n", s.UnlistedSessions)
-	}
 	o.printf("\nactive features: %s\n", featureList(s.Active))
 	switch {
 	case len(s.Pending) == 0 && versionsDiffer(s):

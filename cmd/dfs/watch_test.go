@@ -5,7 +5,6 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/admin"
 	"dfs/internal/cli/changes"
 	"dfs/internal/vocab/feed"
 )
@@ -35,24 +34,5 @@ func TestWatchLines(t *testing.T) {
 				t.Errorf("got %q, %v; want the line %q", &out, err, want)
 			}
 		}
-	}
-}
-
-func TestOldSessionsAreNamed(t *testing.T) {
-	const want = `desk:/a\nb (pid 7) runs an older dfs, so dfs watch and mounts with -o notify miss its changes` + "\n"
-	old := admin.Session{CannotAnnounce: true}
-	old.Name = "desk:/a\nb (pid 7)"
-	var out, messages strings.Builder
-	o := &operator{out: &out, progress: newStepLine(&messages)}
-
-	o.printSessions([]admin.Session{{}, old})
-	if strings.Count(out.String(), "\n") != 3 || messages.String() != want {
-		t.Errorf("session ls prints:\n%s\nand on standard error:\n%s", &out, &messages)
-	}
-
-	out.Reset()
-	err := new(statusFlags).print(o, &admin.Status{Verdict: admin.Healthy, CannotAnnounce: []string{old.Name}})
-	if err != nil || !strings.Contains(out.String(), "\n"+want+"healthy") {
-		t.Errorf("status prints:\n%s\nerror: %v", &out, err)
 	}
 }

@@ -36,7 +36,6 @@ type linkedNode struct {
 	server   *grpc.Server
 
 	cut, dead   atomic.Bool
-	released    atomic.Bool // it does not announce that it orders locks
 	failsWrites atomic.Bool
 	loseReplies atomic.Bool // a cut link still carries requests
 
@@ -110,19 +109,6 @@ func (n *linkedNode) gap(t *testing.T, length time.Duration) {
 	})
 }
 
-// nodeStream is an Attach stream of a linkedNode.
-type nodeStream struct {
-	grpc.ServerStream
-	node *linkedNode
-}
-
-func (s nodeStream) SendMsg(m any) error {
-	if reply, ok := m.(*filepb.AttachResponse); ok && s.node.released.Load() {
-		reply.OrdersLocks = false
-	}
-	return s.ServerStream.SendMsg(m)
-}
-
 // nodeFiles is the file system of a linkedNode.
 type nodeFiles struct {
 	*fs.Server
@@ -142,10 +128,7 @@ func startLinked(t *testing.T, disk *fstest.Disk, locks *fstest.Locks) *linkedNo
 		Open: func(context.Context) (filerpc.FileSystem, error) {
 			return filetest.WithoutSnapshots(nodeFiles{n.files, n}), nil
 		}})
-	n.server = grpc.NewServer(append(cluster.ServerOptions(nil), grpc.ChainStreamInterceptor(
-		func(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-			return handler(srv, nodeStream{ss, n})
-		}))...)
+	n.server = grpc.NewServer(cluster.ServerOptions(nil)...)
 	n.rpc.Register(n.server)
 	cluster.Register(n.server, n)
 	go func() { _ = n.server.Serve(n.listener) }()
@@ -349,13 +332,6 @@ func TestLostLocksAreReported(t *testing.T) {
 			t.Errorf("a file without a lock failed over after %v", took)
 		}
 		wantLost(w, 15*time.Second-userTimeout)
-	})
-	inGapWorld(t, "the node is of an earlier release", func(t *testing.T, w *gapWorld) {
-		w.first.released.Store(true)
-		w.connect()
-		must(t, w.lock(fs.LockWrite))
-		w.first.gap(t, shortGap)
-		wantLost(w, userTimeout)
 	})
 	inGapWorld(t, "a rival has come and gone", func(t *testing.T, w *gapWorld) {
 		must(t, w.lock(fs.LockWrite))

@@ -110,7 +110,7 @@ type Client interface {
 	// PutCost describes the recent Puts. It is zero before the first.
 	PutCost() PutCost
 	// ClusterSpace asks the leader. With settle, the leader first frees what no snapshot holds, for a few seconds at most.
-	// An older leader leaves the Store zero, and one without a pool the Pool.
+	// Without a pool, the Pool is zero.
 	ClusterSpace(ctx context.Context, settle bool) (space.Cluster, error)
 }
 

@@ -1,8 +1,5 @@
 package space
 
-// LegacyFreeBytesMin is the free space below which status warns of a member up to release 0.3, which has no ballast.
-const LegacyFreeBytesMin = 256 << 20
-
 // filling is true from 85% on. That is above the store's limit, so an outage of the pool alone causes no such warning.
 func filling(used, size uint64) bool { return size > 0 && used*100 >= size*85 }
 

@@ -8,7 +8,7 @@
 //	healthy   otherwise, even with one member
 //
 // Shortages (why writes fail with ENOSPC) and warnings (what is slow, or will soon fail) never change the verdict.
-// So a cluster can be "healthy but full". A figure that an older node does not report causes no warning.
+// So a cluster can be "healthy but full".
 // A lasting limit of encryption that the operator may have chosen is only a note, which nobody is notified of.
 // An absent session is not even that, because a laptop may sleep.
 //

@@ -12,12 +12,12 @@ import (
 	"dfs/wal"
 )
 
-// capacityBytes returns the size of store that the disk of a replying node allows, or an estimate for release 0.3.
+// capacityBytes returns the size of store that the disk of a replying node allows.
 func (n Node) capacityBytes() uint64 {
 	if disk := n.Details.Disk; disk != nil {
 		return disk.CapacityBytes
 	}
-	return space.EstimateOffer(n.Details.DeviceUsedBytes, n.Details.DeviceFreeBytes)
+	return 0
 }
 
 func byCapacity(a, b Node) int { return cmp.Compare(a.capacityBytes(), b.capacityBytes()) }
@@ -72,14 +72,8 @@ func (n Node) fullDisk(kind WarningKind) Warning {
 
 // fillingDisk is silent about a disk that the shortages report.
 func fillingDisk(n Node, shortages []Warning) []Warning {
-	switch d := n.Details; {
-	case concerns(shortages, n.ID):
-	case n.lacksRoom():
+	if n.lacksRoom() && !concerns(shortages, n.ID) {
 		return []Warning{n.fullDisk(WarnFilling)}
-	case d.Disk == nil && d.DeviceUsedBytes > 0 && d.DeviceFreeBytes < space.LegacyFreeBytesMin:
-		return n.warning(WarnFilling, fmt.Sprintf("the disk of node %s has only %s free, and a node of its release stops "+
-			"when its disk is full", n.ID, parse.SizeText(d.DeviceFreeBytes)),
-			"free space on that disk, or move to a larger one with dfs node replace")
 	}
 	return nil
 }

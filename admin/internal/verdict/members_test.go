@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
 )
 
 var verdictCases = map[string]struct {
@@ -52,11 +53,13 @@ func TestVerdict(t *testing.T) {
 
 func TestLimitedBy(t *testing.T) {
 	for _, c := range []struct {
-		freeGiB, capacityGiB uint64 // of node b, beside two with 100; of the cluster
-		want                 string
+		offerGiB, capacityGiB uint64 // of node b, beside two with 100; of the cluster
+		want                  string
 	}{{20, 17, "b"}, {98, 87, ""}, {20, 5, ""}} {
 		r := healthyReports("a", "b", "c")
-		r["a:1"].DeviceFreeBytes, r["b:1"].DeviceFreeBytes, r["c:1"].DeviceFreeBytes = 100<<30, c.freeGiB<<30, 100<<30
+		for addr, gib := range map[string]uint64{"a:1": 100, "b:1": c.offerGiB, "c:1": 100} {
+			r[addr].Disk = &raftstore.DiskStatus{CapacityBytes: gib << 30}
+		}
 		r["a:1"].Space.CapacityBlocks = c.capacityGiB << 18
 		if got := Judge(r.figures(), time.Now()).LimitedBy; got != c.want {
 			t.Errorf("%+v: got %q", c, got)

@@ -44,7 +44,6 @@ var warningCases = map[string]struct {
 	"84%":             {func(r reports) { r["a:1"].Space = blockstore.Space{CapacityBlocks: 1e6, UsedBlocks: 84e4} }, `^$`},
 	"85%": {func(r reports) { r["a:1"].Space = blockstore.Space{CapacityBlocks: 1e6, UsedBlocks: 85e4} },
 		`^filling : .*85% is used, and 585.9 MiB is left`},
-	"node's disk":       {func(r reports) { r["c:1"].DeviceUsedBytes, r["c:1"].DeviceFreeBytes = 1<<40, 1<<20 }, `^filling c: .*1.0 MiB free`},
 	"fresh certificate": {func(r reports) { r["c:1"].CertificateExpires = time.Now().Add(31 * day) }, `^$`},
 	"old certificate":   {func(r reports) { r["c:1"].CertificateExpires = time.Now().Add(9 * day) }, `^certificate c: .*expires in 9 days`},
 	"failed scrub":      {func(r reports) { r["b:1"].Repairs.ScrubError = "timed out" }, `^scrub b: .*timed out.*dfs scrub --node b.*\n$`},

@@ -230,7 +230,7 @@ func (p pool) warnings() []Warning {
 	if !p.isKnown() {
 		return nil
 	}
-	return slices.Concat(slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.unguarded(), p.narrowing())
+	return slices.Concat(slowPoolDisks(p.Nodes, p.dfs), p.unerased(), p.narrowing())
 }
 
 // narrowing names the cheap remedy first. A returning or new disk writes a small part of what narrowing does.

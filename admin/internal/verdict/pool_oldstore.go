@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"dfs/internal/base/escape"
 	"dfs/internal/pool/report"
@@ -27,9 +26,7 @@ func oldStore(f *Figures) []Warning {
 			fault.Cause += fmt.Sprintf(" (first found on %s of node %s)", escape.ShellWord(n.Disks[i].Path), n.ID)
 		}
 	}
-	if !p.MissesOldStore {
-		fault.Cause += ", so the files are read-only"
-	}
+	fault.Cause += ", so the files are read-only"
 	return []Warning{fault}
 }
 
@@ -44,33 +41,5 @@ func (p pool) oldStoreRemedy() string {
 			"with dfs node adopt; "
 	}
 	remedy += "to go on with this store, " + goOn + ", which makes the files writable again, and erases that data and any newer standby permanently"
-	if nodes := p.unguardedNodes(); len(nodes) > 0 {
-		return fmt.Sprintf("upgrade the nodes whose release would not keep that data (%s); then, %s", strings.Join(nodes, ", "), remedy)
-	}
 	return remedy
-}
-
-// unguardedNodes returns the nodes whose release does not notice an old store. An older leader says nothing of the others.
-func (p pool) unguardedNodes() (nodes []string) {
-	if p.MissesOldStore {
-		return []string{p.leader}
-	}
-	for _, n := range p.Nodes {
-		if n.MissesOldStore && len(n.Disks) > 0 {
-			nodes = append(nodes, n.ID)
-		}
-	}
-	return nodes
-}
-
-func (p pool) unguarded() (warnings []Warning) {
-	harm := "would erase newer files if the store were rolled back"
-	if p.hasWholeStandby() {
-		harm += ", and erases data that the store's standby may still point to"
-	}
-	for _, node := range p.unguardedNodes() {
-		warnings = append(warnings, Warning{Kind: WarnUnguarded, Node: node, Next: "upgrade node " + node,
-			Cause: "node " + node + " runs an older release, which " + harm})
-	}
-	return warnings
 }

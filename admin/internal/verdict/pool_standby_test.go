@@ -31,12 +31,6 @@ func failFirstDisk(f *Figures) {
 	f.Pool.Nodes[0].Disks[0] = report.Disk{ID: "d1", Path: "/srv/disk1", State: report.Failed}
 }
 
-func addOlderStorageNode(f *Figures) {
-	f.Pool.Home = ""
-	f.Pool.Nodes = append(f.Pool.Nodes,
-		report.Node{ID: "s", Up: true, Storage: true, MissesOldStore: true, Disks: []report.Disk{{State: report.OK}}})
-}
-
 // The box has neither a mirror nor a backup job. The patterns match the summary, followed by a line for each warning.
 var standbyVerdictCases = map[string]struct {
 	standby report.Standby
@@ -52,10 +46,6 @@ var standbyVerdictCases = map[string]struct {
 	"moving": {following, func(f *Figures) { f.Pool.Standby.MovingTo = "/srv/disk2" }, `^healthy: .*has all synced.*$`},
 	"unable to move": {following, func(f *Figures) { f.Pool.Standby.Problem = "no other disk has room" },
 		`^healthy: .*has all synced.*\nstandby_cannot_move: .* on disk d1: no other disk has room\. Next: add a disk .*--standby DIR.*$`},
-	"following, with an older storage node": {following, addOlderStorageNode,
-		`^healthy: the only node is up; if .*has all synced.*\nmisses_old_store: node s .*rolled back, and erases .*standby.*$`},
-	"off, with an older storage node": {switchedOff, addOlderStorageNode,
-		`^healthy: the only node is up; there is no second copy\nmisses_old_store: node s .*rolled back\. Next.*$`},
 
 	"off": {standby: switchedOff,
 		want: `^healthy: .*no second copy\nstore_unprotected: .*Next: keep a standby with dfs pool set --standby auto.*job add.*$`},

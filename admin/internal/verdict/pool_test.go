@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/raftstore"
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
@@ -85,13 +86,6 @@ var poolVerdictCases = map[string]struct {
 	}, `^degraded: CRITICAL: the pool's disks hold data that this store does not know \(first found on ` +
 		`'/my disk' of node b\), so the files are read-only; 1 B of file data is lost; 1 more may fail\. ` +
 		`Next: if a newer store exists.*dfs pool resume --accept-old-store.*newer standby permanently$`},
-	"an old store and an older node": {func(p *pooledCluster) {
-		p.Safety.Recovered, p.Safety.NewerDisk, p.Nodes[3].MissesOldStore = true, "db", true
-	}, `Next: upgrade the nodes whose release would not keep that data \(s\); then, if a newer.*\nmisses_old_store: node s runs`},
-	"an old store and an older leader": {func(p *pooledCluster) {
-		p.Safety.Recovered, p.MissesOldStore, p.Nodes[1].Disks[0].EraseProblem = true, true, report.OldStore
-	}, `^degraded: CRITICAL: the pool's disks hold data that this store does not know; [^;]*\. Next: upgrade .*\(a\)`},
-	"an older leader": {func(p *pooledCluster) { p.MissesOldStore = true }, `^healthy.*\nmisses_old_store: node a runs.*$`},
 	"slow disk": {func(p *pooledCluster) {
 		p.Nodes[3].Disks[0].Slow, p.Nodes[3].Disks[0].WriteBytesPerSecond = true, 1<<20
 	},
@@ -170,7 +164,8 @@ var poolVerdictCases = map[string]struct {
 	"full pool and no fallback": {func(p *pooledCluster) { p.AvailableBytes, p.reports["a:1"].Space.UsedBlocks = 0, 8e5 },
 		`^healthy but full: the pool is full, so writes of large files fail.*dfs disk add DIR --node NODE -c \S+$`},
 	"full store": {func(p *pooledCluster) {
-		p.reports["a:1"].Space.UsedBlocks, p.reports["a:1"].DeviceFreeBytes, p.reports["c:1"].DeviceFreeBytes = 1e6, 1<<40, 1<<40
+		large := &raftstore.DiskStatus{CapacityBytes: 1 << 40}
+		p.reports["a:1"].Space.UsedBlocks, p.reports["a:1"].Disk, p.reports["c:1"].Disk = 1e6, large, large
 	}, `^healthy but full: the store is full.*node b is the smallest voter.*dfs node replace$`},
 	"14 days left": {func(p *pooledCluster) { p.overview.PoolBytesPerDay = 10 << 30 }, `^healthy.*$`},
 	"7 days left": {func(p *pooledCluster) { p.overview.PoolBytesPerDay = 20 << 30 },

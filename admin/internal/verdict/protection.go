@@ -50,7 +50,7 @@ func againstPoolDisk(p pool) protection.Line {
 	case !p.isKnown():
 		return unreported()
 	}
-	spare := max(p.SurvivesDisks, p.Safety.Survives) // an older leader reports only the second
+	spare := p.SurvivesDisks
 	switch {
 	case spare <= 0:
 		return unprotected("some data has no redundancy left", "")

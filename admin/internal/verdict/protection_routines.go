@@ -20,7 +20,6 @@ func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
 	case keep.GetHourly()+keep.GetDaily()+keep.GetWeekly() == 0:
 		return unprotected("", f.Commands.Line(protection.Schedule))
 	}
-	isOlderLeader := s.NewestScheduledUnixNanos == nil
 	switch newest := s.GetNewestScheduledUnixNanos(); {
 	case s.GetFailure().GetError() != "":
 		l = unprotected("scheduled snapshots fail", "")
@@ -28,8 +27,6 @@ func againstDeletion(f *Figures, now time.Time) (l protection.Line) {
 		l = protected("snapshot " + ago(time.Unix(0, newest), now))
 	case s.GetAwaitsFirstFile():
 		l = protected("snapshots begin with the first file")
-	case isOlderLeader && s.GetCount() > 0:
-		l = protected("by a schedule")
 	default:
 		l = unprotected("the schedule has made no snapshot yet", "")
 	}
@@ -104,8 +101,6 @@ func againstUnnoticed(f *Figures) (l protection.Line) {
 	switch {
 	case f.Watch == nil:
 		return unreported()
-	case f.Watch.GetWorking() == nil:
-		return protection.Line{State: protection.Unknown, Fact: "the leader is too old to say; see dfs notify ls"}
 	case len(kinds) == 0 && len(f.Watch.GetFailing()) == 0:
 		return unprotected("nobody is told", f.Commands.setUp("notify add URL"))
 	case len(kinds) == 0:

@@ -96,8 +96,8 @@ func TestProtectionAgainstAPoolDisk(t *testing.T) {
 		"unknown: the leader has not reported it":            when(settling),
 		"no: some data has no redundancy left":               when(func(f *Figures) { f.Pool.SurvivesDisks = 0 }),
 		"no: two pool disks are on one drive":                when(func(f *Figures) { f.Pool.Nodes[0].Disks[1].SharesDriveWith = "d1" }),
-		"yes: 3 copies; 2 disks may fail": when(func(f *Figures) { // as an older leader reports it
-			f.Pool = &report.Pool{Copies: 3, Safety: report.Safety{Survives: 2}}
+		"yes: 3 copies; 2 disks may fail": when(func(f *Figures) {
+			f.Pool = &report.Pool{Copies: 3, SurvivesDisks: 2}
 		}),
 	})
 }
@@ -132,13 +132,13 @@ func TestProtectionAgainstDeletion(t *testing.T) {
 	}
 	aged := func(age time.Duration) protectionCase { return when(takenAt(new(noon.Add(-age).UnixNano()))) }
 	checkLines(t, protection.Deletion, map[string]protectionCase{
-		"yes: snapshot 12 minutes ago | dfs snapshot undelete PATH": when(),
-		"yes: snapshot a moment ago | dfs snapshot undelete PATH":   aged(-time.Hour),
-		"yes: snapshot an hour ago | dfs snapshot undelete PATH":    aged(119 * time.Minute),
-		"yes: snapshot 6 days ago | dfs snapshot undelete PATH":     aged(6 * day),
-		"yes: by a schedule | dfs snapshot undelete -c a:1 PATH":    when(takenAt(nil), noTLS),
-		"no: the schedule has made no snapshot yet":                 when(takenAt(new(int64(0)))),
-		"unknown: the leader has not reported it":                   when(func(f *Figures) { f.Snapshots = nil }),
+		"yes: snapshot 12 minutes ago | dfs snapshot undelete PATH":        when(),
+		"yes: snapshot a moment ago | dfs snapshot undelete PATH":          aged(-time.Hour),
+		"yes: snapshot an hour ago | dfs snapshot undelete PATH":           aged(119 * time.Minute),
+		"yes: snapshot 6 days ago | dfs snapshot undelete PATH":            aged(6 * day),
+		"yes: snapshot 12 minutes ago | dfs snapshot undelete -c a:1 PATH": when(noTLS),
+		"no: the schedule has made no snapshot yet":                        when(takenAt(new(int64(0)))),
+		"unknown: the leader has not reported it":                          when(func(f *Figures) { f.Snapshots = nil }),
 
 		"yes: snapshots begin with the first file | dfs snapshot undelete PATH": when(takenAt(new(int64(0))),
 			func(f *Figures) { f.Snapshots.AwaitsFirstFile = true }),
@@ -184,15 +184,14 @@ func TestProtectionAgainstUnnoticedFaults(t *testing.T) {
 	working := func(kinds ...string) func(*Figures) { return func(f *Figures) { f.Watch.Working.Kinds = kinds } }
 	failing := func(f *Figures) { f.Watch.Failing = []*watchpb.Target{{Kind: "mail"}} }
 	checkLines(t, protection.Unnoticed, map[string]protectionCase{
-		"yes: you are told by mail, ntfy while the box runs":       when(),
-		"yes: you are told by mail, ntfy while the node runs":      when(func(f *Figures) { f.Watch.Working.HasAlarm = false }),
-		"yes: you are told by mail, ntfy":                          when(failing).with("b", "c"),
-		"yes: you are told by heartbeat":                           when(working("heartbeat")),
-		"no: nobody is told | sudo dfs setup":                      when(working()),
-		"no: nobody is told | dfs notify add URL -c a:1":           when(working(), noTLS),
-		"no: every target fails | dfs notify test":                 when(working(), failing),
-		"unknown: the leader has not reported it":                  when(func(f *Figures) { f.Watch = nil }),
-		"unknown: the leader is too old to say; see dfs notify ls": when(func(f *Figures) { f.Watch.Working = nil }),
+		"yes: you are told by mail, ntfy while the box runs":  when(),
+		"yes: you are told by mail, ntfy while the node runs": when(func(f *Figures) { f.Watch.Working.HasAlarm = false }),
+		"yes: you are told by mail, ntfy":                     when(failing).with("b", "c"),
+		"yes: you are told by heartbeat":                      when(working("heartbeat")),
+		"no: nobody is told | sudo dfs setup":                 when(working()),
+		"no: nobody is told | dfs notify add URL -c a:1":      when(working(), noTLS),
+		"no: every target fails | dfs notify test":            when(working(), failing),
+		"unknown: the leader has not reported it":             when(func(f *Figures) { f.Watch = nil }),
 	})
 }
 

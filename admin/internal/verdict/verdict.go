@@ -42,7 +42,7 @@ type Figures struct {
 	// The leader's reports. Each is nil if the cluster lacks the feature, or if the leader did not reply.
 	Pool       *report.Pool
 	Snapshots  *snapshotpb.OverviewResponse
-	Holdings   *snapshotpb.Holdings // also nil unless NeedsHoldings, and from a leader of release 0.3
+	Holdings   *snapshotpb.Holdings // also nil unless NeedsHoldings
 	Watch      *watchpb.OverviewResponse
 	BackupJobs []backupjob.Job // see SetBackupJobs
 	Quotas     []quota.Report

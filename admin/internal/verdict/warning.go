@@ -38,7 +38,6 @@ const (
 	ShortDisk      WarningKind = "disk_full"
 
 	WarnUnerased     WarningKind = "unerased"
-	WarnUnguarded    WarningKind = "misses_old_store"
 	WarnSlowDisk     WarningKind = "slow_disk"
 	WarnSlowLink     WarningKind = "slow_link"
 	WarnScrub        WarningKind = "scrub"

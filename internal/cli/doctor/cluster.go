@@ -172,8 +172,6 @@ func (p probe) judgeClock(c check) {
 	switch offset := p.ClockOffset; {
 	case p.failure != "":
 		c.add(Skipped, "the clock of "+p.node+" is unknown", "")
-	case offset == nil:
-		c.add(Skipped, "the version of "+p.node+" does not report its clock", "")
 	case offset.Abs()-p.RoundTrip/2 > offsetMax:
 		direction := "ahead of"
 		if *offset < 0 {

@@ -97,11 +97,11 @@ func (f fakeCluster) Status(context.Context) (*admin.Status, error) {
 }
 
 func TestCluster(t *testing.T) {
-	cluster := fakeCluster{"late": {ClockOffset: new(-time.Minute)}, "old": {},
+	cluster := fakeCluster{"late": {ClockOffset: new(-time.Minute)},
 		"far": {RoundTrip: 4 * time.Second, ClockOffset: new(2 * time.Second)}}
 	for words, level := range map[string]Level{
 		"degraded": Problem, "a slow disk": Warning, "cannot use node gone": Problem, "this machine to node far takes 4s": Warning,
-		"node late to node far": Warning, "node late is 1m0s behind": Warning, "node far is within 4s": OK, "node old does not report": Skipped,
+		"node late to node far": Warning, "node late is 1m0s behind": Warning, "node far is within 4s": OK,
 	} {
 		want(t, level, words, func(c check) { checkCluster(t.Context(), c.report, Subject{Cluster: cluster}) })
 	}

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
@@ -51,9 +50,6 @@ func ask[Q, R any](ctx context.Context, c *Client, m method[Q, R], request Q) (r
 		reply, err = m(accountpb.NewAccountsClient(conn), ctx, request)
 		return err
 	})
-	if errors.Is(err, errors.KindNotImpl) {
-		err = errors.New(errors.KindNotSupported, "the leader's version has no accounts: upgrade every node and mount first")
-	}
 	return reply, err
 }
 

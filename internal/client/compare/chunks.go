@@ -54,10 +54,7 @@ func (d *doubt) observe(copies []Copy) {
 
 // page adds one page to the result.
 func (c *Comparer) page(ctx context.Context, after *Chunk, limit uint32) (next *Chunk, _ error) {
-	request := &blockpb.ChunkHashesRequest{MinApplied: c.stateIndex}
-	if len(c.Old) == 0 {
-		request.Limit = limit
-	}
+	request := &blockpb.ChunkHashesRequest{MinApplied: c.stateIndex, Limit: limit}
 	if after != nil {
 		request.After = toWire(*after)
 	}
@@ -82,7 +79,6 @@ func (c *Comparer) page(ctx context.Context, after *Chunk, limit uint32) (next *
 
 // judge removes the doubts that a round decides.
 func (c *Comparer) judge(doubts map[Chunk]*doubt, r round) {
-	roundsAreOrdered := len(c.Old) == 0 // an old member does not wait for an index
 	for id, d := range doubts {
 		d.observe(r.copies[id])
 		switch {
@@ -93,7 +89,7 @@ func (c *Comparer) judge(doubts map[Chunk]*doubt, r round) {
 			if sameIndex(d.copies) {
 				delete(doubts, id)
 			}
-		case d.sightings >= sightingsMin, roundsAreOrdered && d.steady >= steadyRounds:
+		case d.sightings >= sightingsMin, d.steady >= steadyRounds:
 			c.Differences = append(c.Differences, Difference{Chunk: id, Copies: d.copies})
 			delete(doubts, id)
 		}

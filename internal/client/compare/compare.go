@@ -2,9 +2,6 @@
 //
 // It compares the state machines, which include the pool's table, and then the chunks, a page at a time. It pauses no
 // replica. A difference counts once it was seen twice, because a hash may be wrong too.
-//
-// Members of releases up to 0.6 hash no state, and always send the hashes of all their chunks. With such a member the
-// whole store is one page, and nothing is repaired.
 package compare
 
 import (
@@ -33,7 +30,7 @@ func order(a, b Chunk) int {
 	return cmp.Or(cmp.Compare(a.VDisk, b.VDisk), cmp.Compare(a.Chunk, b.Chunk))
 }
 
-// Copy is what one replica holds. It is zero for an absent chunk, and for the state of a member that hashes none.
+// Copy is what one replica holds. It is zero for an absent chunk.
 type Copy struct {
 	Index uint64 // of the chunk's last change, or at which the state was hashed
 	Hash  string
@@ -50,8 +47,7 @@ type Result struct {
 	Chunks      int
 	Unsettled   int // of the Chunks: at different log entries whenever they were asked for
 	Differences []Difference
-	States      []Copy   // in the order of the members; nil unless they differ
-	Old         []string // the members that hash no state
+	States      []Copy // in the order of the members; nil unless they differ
 	Repaired    []string
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/client/checkrecord"
 	"dfs/internal/testing/expect"
 	"dfs/internal/wire/blockpb"
@@ -24,7 +23,7 @@ const fakeChunks = 10
 
 // fakeMember is the connection to a replica with chunks of vdisk 0.
 type fakeMember struct {
-	state     string // empty for an old release
+	state     string
 	chunks    map[uint64]Copy
 	onRequest func(count uint64) // precedes each request for chunks
 	requests  uint64
@@ -87,8 +86,6 @@ func (s *fakeStream) SendMsg(in any) error {
 
 func (s *fakeStream) RecvMsg(out any) error {
 	switch hash, isState := out.(*checkpb.StateHash); {
-	case isState && s.member.state == "":
-		return errors.Of(errors.KindNotImpl)
 	case isState:
 		hash.Hash = []byte(s.member.state)
 	case s.request == nil:
@@ -123,10 +120,6 @@ var comparisons = []struct {
 		left: checkrecord.Findings{Chunks: 1, Tied: true}},
 	{name: "after a tie", members: "abc", left: checkrecord.Findings{Chunks: 2, Tied: true, Outvoted: []string{"c"}},
 		damage: func(m fakes) { m["a"].chunks[1], m["b"].chunks[1], m["c"].chunks[9] = wrong, otherWrong, wrong }},
-	{name: "an old member", members: "abc", damage: func(m fakes) { m["a"].state, m["b"].chunks[9] = "", wrong },
-		left: checkrecord.Findings{Chunks: 1, Outvoted: []string{"b"}}},
-	{name: "an old member decides no state", members: "abc", damage: func(m fakes) { m["a"].state, m["b"].state = "", "wrong" },
-		left: checkrecord.Findings{State: true, Tied: true}},
 	{name: "a hash that is wrong once", members: "abc", damage: func(m fakes) { m["a"].differUntil(2, wrong) }},
 	{name: "a block without a good copy", members: "abc", left: checkrecord.Findings{Unsettled: 1},
 		damage: func(m fakes) { m["a"].chunks[2], m["b"].chunks[2] = Copy{7, "lost"}, Copy{7, "lost"} }},

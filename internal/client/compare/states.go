@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/wire/checkpb"
 )
 
@@ -14,7 +13,7 @@ func (c *Comparer) differingStates(ctx context.Context) (states []Copy, err erro
 		if states, err = c.hashStates(ctx); err != nil {
 			return nil, err
 		}
-		if sameHash(slices.DeleteFunc(slices.Clone(states), func(s Copy) bool { return s.Hash == "" })) {
+		if sameHash(states) {
 			return nil, nil
 		}
 	}
@@ -33,9 +32,6 @@ func (c *Comparer) hashStates(ctx context.Context) ([]Copy, error) {
 			return err
 		}
 		copied, err := stream.Recv()
-		if errors.Is(err, errors.KindNotImpl) {
-			return nil
-		}
 		streams[i], indexes[i] = stream, copied.GetIndex()
 		return err
 	})
@@ -43,17 +39,8 @@ func (c *Comparer) hashStates(ctx context.Context) ([]Copy, error) {
 		return nil, err
 	}
 	c.stateIndex = slices.Max(indexes)
-	c.Old = nil
-	for i, m := range c.Members {
-		if streams[i] == nil {
-			c.Old = append(c.Old, m.ID)
-		}
-	}
 	states := make([]Copy, len(c.Members))
 	return states, c.each(func(i int, _ Member) error {
-		if streams[i] == nil {
-			return nil
-		}
 		_ = streams[i].Send(&checkpb.StateIndex{Index: c.stateIndex}) // Recv has the error
 		reply, err := streams[i].Recv()
 		states[i] = Copy{Index: reply.GetIndex(), Hash: string(reply.GetHash())}

@@ -31,10 +31,10 @@ func (c *Comparer) vote() (repairs map[string]*checkpb.RepairRequest, tied bool)
 		}
 		return repairs[id]
 	}
-	right, _ := majority(c.States)
-	tied = c.States != nil && right == "" // members without a hash have no vote
+	right, found := majority(c.States)
+	tied = c.States != nil && !found
 	for i, state := range c.States {
-		if !tied && state.Hash != "" && state.Hash != right {
+		if !tied && state.Hash != right {
 			of(i).State = true
 		}
 	}
@@ -66,7 +66,7 @@ func (c *Comparer) Findings() checkrecord.Findings {
 // mayRepair refuses beside a tie, because no member is known to be a sound source then.
 func (c *Comparer) mayRepair() bool {
 	f := c.Findings()
-	return c.Repair && len(c.Old) == 0 && f.Differs() && !f.Tied
+	return c.Repair && f.Differs() && !f.Tied
 }
 
 // repair has the outvoted members copy from the others, one at a time.

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/encryptionpb"
@@ -57,9 +56,6 @@ func Change(ctx context.Context, target *config.Target, wait time.Duration, requ
 		reply, err = encryptionpb.NewEncryptionClient(conn).Change(ctx, request.toWire())
 		return err
 	})
-	if errors.Is(err, errors.KindNotImpl) {
-		err = errors.New(errors.KindNotSupported, "the leader's version has no encryption: upgrade every node and mount first")
-	}
 	if err != nil || request.CheckOnly {
 		return changed, err
 	}

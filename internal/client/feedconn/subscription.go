@@ -116,9 +116,6 @@ func isLeaderLost(err error) bool {
 }
 
 func (s *Subscription) noteRefusal(err error) {
-	if errors.Is(err, errors.KindNotImpl) {
-		err = errors.New(errors.KindNotSupported, "the leader runs a version that has no feed of changes: upgrade all nodes")
-	}
 	if !s.isBegun && !s.isBroken {
 		s.refused <- err
 	}
@@ -180,9 +177,6 @@ func (s *Subscription) beatsToMiss() int32 {
 }
 
 func (s *Subscription) take(reply *lockpb.SubscribeResponse) {
-	for _, name := range reply.GetTooOld() {
-		s.opt.Warn("the changes of " + string(name) + " are not reported, because its version of dfs is too old: upgrade it")
-	}
 	if s.isBroken || !s.isBegun && s.isLate.Load() {
 		s.Push(feed.NewGap("the leader has changed, or the connection to it was lost"))
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,9 +94,8 @@ func TestEachBreakHasAGap(t *testing.T) {
 		l.create(t, s, "[create]")
 		time.Sleep((missedMax + 2) * Heartbeat)
 		l.create(t, s, "[gap create]")
-		l.replies <- &lockpb.SubscribeResponse{TooOld: [][]byte{[]byte("attic")}}
-		if text := <-l.warnings; !strings.Contains(text, "attic") {
-			t.Errorf("the first warning is %q", text)
+		if len(l.warnings) > 0 {
+			t.Errorf("a short break causes the warning %q", <-l.warnings)
 		}
 	})
 }
@@ -117,7 +115,7 @@ func TestLateSubscriptionBeginsWithAGap(t *testing.T) {
 func TestRefusedSubscriptionKeepsItsLeader(t *testing.T) {
 	withLeader(t, func(t *testing.T, l *fakeLeader, s *Subscription) {
 		l.failures <- l.UnimplementedFeedServer.Subscribe(nil, nil)
-		if err := s.Await(t.Context()); !strings.Contains(fmt.Sprint(err), "upgrade all nodes") {
+		if err := s.Await(t.Context()); !errors.Is(err, errors.KindNotImpl) {
 			t.Errorf("Await: %v", err)
 		}
 		if s.cluster.KnownLeader() == "" {

@@ -90,10 +90,9 @@ type Attachment struct {
 	turn    Gate                    // held by who opens the session
 	session *filepb.SessionResponse // the client's, as opened here; nil: not yet
 
-	number      uint64       // see filepb.Handle.Attachment
-	ordersLocks bool         // the node knows that number
-	lockCalls   atomic.Int64 // calls without a reply that may have changed a file lock
-	heard       time.Time    // when the node last listed the members; guarded by Conn.mu
+	number    uint64       // see filepb.Handle.Attachment
+	lockCalls atomic.Int64 // calls without a reply that may have changed a file lock
+	heard     time.Time    // when the node last listed the members; guarded by Conn.mu
 }
 
 // New makes a connection to the cluster with these nodes, without a node yet. wait bounds the search for one that
@@ -296,7 +295,6 @@ func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWa
 		return nil, got.err
 	}
 	a.Incarnation = got.incarnation
-	a.ordersLocks = got.ordersLocks
 	var calls grpc.ClientConnInterface = optionalConn{cc}
 	if got.confined {
 		calls = provingConn{calls, &c.proofs}
@@ -312,7 +310,6 @@ func (c *Conn) attach(ctx context.Context, addr string, watch *cluster.RefusalWa
 type attached struct {
 	incarnation string
 	confined    bool
-	ordersLocks bool
 	err         error
 }
 
@@ -322,7 +319,7 @@ func (a *Attachment) listen(life context.Context, id []byte, first chan<- attach
 	if err == nil {
 		var answer *filepb.AttachResponse
 		answer, err = stream.Recv()
-		first <- attached{string(answer.GetIncarnation()), answer.GetConfined(), answer.GetOrdersLocks(), err}
+		first <- attached{string(answer.GetIncarnation()), answer.GetConfined(), err}
 	} else {
 		first <- attached{err: err}
 	}

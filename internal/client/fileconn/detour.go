@@ -37,7 +37,7 @@ func (c *Conn) dropLocked() {
 	a := c.current
 	a.close()
 	c.current = nil
-	if c.detour == nil && a.ordersLocks && c.mayHoldLocksLocked(a) {
+	if c.detour == nil && c.mayHoldLocksLocked(a) {
 		c.detour = &detour{from: a, over: make(chan struct{})}
 	}
 }

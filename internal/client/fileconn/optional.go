@@ -10,7 +10,6 @@ import (
 )
 
 // OptionalKey is the metadata of a request that is not worth ending an absence. Such a request may fail with KindBusy.
-// Released nodes ignore the key.
 const OptionalKey = "dfs-optional"
 
 // optionalConn passes the mark of away.Optional on to the node.

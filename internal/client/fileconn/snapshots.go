@@ -3,7 +3,6 @@ package fileconn
 import (
 	"context"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 
@@ -11,12 +10,12 @@ import (
 // above tell the snapshots apart.
 const InoBits = 48
 
-// Snapshots lists the cluster's snapshots, oldest first. A node that predates snapshots has none.
+// Snapshots lists the cluster's snapshots, oldest first.
 func (c *Conn) Snapshots(ctx context.Context) (list []*filepb.Snapshot, err error) {
 	err = c.Query(ctx, "listing snapshots", func(ctx context.Context, a *Attachment) error {
 		reply, err := a.Files.ListSnapshots(ctx, &filepb.Empty{})
 		list = reply.GetSnapshots()
-		return errors.Ignore(err, errors.KindNotImpl)
+		return err
 	})
 	return list, err
 }

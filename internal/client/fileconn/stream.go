@@ -32,8 +32,7 @@ type StreamTarget interface {
 // Stream gathers consecutive writes into chunks, and keeps several in flight. Whatever fails, the process included, the
 // file gains a prefix of the stream, unless somebody else extends it between two calls of Flush.
 //
-// A node orders writes by the file's size. So chunks go one at a time if they overwrite, if the file has
-// O_APPEND, or if the node is too old to order them.
+// A node orders writes by the file's size. So chunks go one at a time if they overwrite, or if the file has O_APPEND.
 //
 // A Stream holds up to 13 buffers, and none after Flush. Without a buffer it writes through. It is not safe for
 // concurrent use. After an error, no write is in flight, and every call returns that error.
@@ -250,6 +249,3 @@ func (p *pacer) end(took time.Duration) {
 	}
 	p.gap = min(took/chunksMax*7/8, gapMax)
 }
-
-// OrdersWrites reports whether the node knows filepb.WriteInOrder. It may be called only within a Change.
-func (a *Attachment) OrdersWrites() bool { return a.session.GetOrdersWrites() }

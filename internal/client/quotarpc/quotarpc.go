@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
@@ -52,12 +51,9 @@ func (c Client) Recall(ctx context.Context, tree uint64) error {
 	return err
 }
 
-// Room implements quota.Leader. An older leader has no trees.
+// Room implements quota.Leader.
 func (c Client) Room(ctx context.Context, tree uint64) (quota.Room, uint64, error) {
 	r, err := ask(ctx, c, quotapb.QuotasClient.Room, &quotapb.TreeRequest{Tree: tree})
-	if errors.Is(err, errors.KindNotImpl) {
-		err = nil
-	}
 	room := quota.Room{Limit: amountOf(r.GetLimit()), Free: amountOf(r.GetFree()), Counting: r.GetCounting()}
 	return room, r.GetIndex(), err
 }
@@ -65,13 +61,5 @@ func (c Client) Room(ctx context.Context, tree uint64) (quota.Room, uint64, erro
 // Activate activates quotas, or names the node or mount that is too old.
 func (c Client) Activate(ctx context.Context) error {
 	_, err := ask(ctx, c, quotapb.QuotasClient.Activate, &quotapb.Empty{})
-	return ExplainOlder(err)
-}
-
-// ExplainOlder replaces the error of a leader without the quota service.
-func ExplainOlder(err error) error {
-	if errors.Is(err, errors.KindNotImpl) {
-		return errors.New(errors.KindNotSupported, "the leader's version has no quotas: upgrade every node and mount first")
-	}
 	return err
 }

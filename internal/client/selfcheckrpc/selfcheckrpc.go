@@ -84,7 +84,7 @@ func (s *Sender) Report(f selfcheck.Failure) {
 	s.sending.Go(func() { s.deliver(f) })
 }
 
-// deliver retries after every error, because an older leader may be upgraded or replaced.
+// deliver retries after every error, until the Sender is closed.
 func (s *Sender) deliver(f selfcheck.Failure) {
 	err := s.send(s.ctx, f)
 	if err != nil {

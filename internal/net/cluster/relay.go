@@ -13,7 +13,7 @@ import (
 	"dfs/internal/base/parse"
 )
 
-// callerKey names the trailer of Info that has the caller's address, as the node sees it. Older nodes send none.
+// callerKey names the trailer of Info that has the caller's address, as the node sees it.
 const callerKey = "dfs-caller"
 
 func reportCaller(ctx context.Context) {

@@ -21,22 +21,18 @@ import (
 	"dfs/internal/wire/linkpb"
 )
 
-func TestProbeOfNewOldAndStoppedNodes(t *testing.T) {
-	for _, hasService := range []bool{true, false} {
-		listener := expect.Value(net.Listen("tcp", "127.0.0.1:0"))
-		server := grpc.NewServer(cluster.ServerOptions(nil)...)
-		if hasService {
-			Register(t.Context(), server, nil, nil)
-		}
-		go func() { _ = server.Serve(listener) }()
-		to := Peer{Address: listener.Addr().String()}
-		if got := Probe(t.Context(), nil, to); got.Outcome != Passes || !got.IsLocal {
-			t.Errorf("with the service %t: %+v", hasService, got)
-		}
-		server.Stop()
-		if got := Probe(t.Context(), nil, to); got.Outcome != Refused {
-			t.Errorf("stopped: %+v", got)
-		}
+func TestProbeOfARunningAndAStoppedNode(t *testing.T) {
+	listener := expect.Value(net.Listen("tcp", "127.0.0.1:0"))
+	server := grpc.NewServer(cluster.ServerOptions(nil)...)
+	Register(t.Context(), server, nil, nil)
+	go func() { _ = server.Serve(listener) }()
+	to := Peer{Address: listener.Addr().String()}
+	if got := Probe(t.Context(), nil, to); got.Outcome != Passes || !got.IsLocal {
+		t.Errorf("running: %+v", got)
+	}
+	server.Stop()
+	if got := Probe(t.Context(), nil, to); got.Outcome != Refused {
+		t.Errorf("stopped: %+v", got)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
@@ -128,7 +127,7 @@ func echo(ctx context.Context, dial transport.DialFunc, address string) error {
 	padding := make([]byte, min(cmp.Or(interfaceOf(socket).MTU, ethernetPacketBytes), paddingBytesMax))
 	return callOver(socket, func(conn *grpc.ClientConn) error {
 		_, err := linkpb.NewLinksClient(conn).Echo(ctx, &linkpb.Padding{Padding: padding})
-		return errors.Ignore(err, errors.KindNotImpl) // an older node has replied
+		return err
 	})
 }
 

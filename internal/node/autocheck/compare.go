@@ -2,10 +2,8 @@ package autocheck
 
 import (
 	"context"
-	"strings"
 	"time"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/base/pace"
 	"dfs/internal/client/checkrecord"
 	"dfs/internal/client/compare"
@@ -75,9 +73,6 @@ func comparePages(ctx context.Context, c *compare.Comparer, pass checkrecord.Pas
 	pacer := pace.Start()
 	if err := c.CompareStates(ctx); err != nil {
 		return nil, err
-	}
-	if len(c.Old) > 0 { // they would read their whole stores at full speed
-		return nil, errors.New(errors.KindNotSupported, "node %s has to be upgraded first", strings.Join(c.Old, ", "))
 	}
 	for began := time.Now(); ; {
 		pacer.Rest(ctx)

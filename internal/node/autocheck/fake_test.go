@@ -39,7 +39,7 @@ type fakeCluster struct {
 type fakeConditions struct {
 	poolFree             uint64
 	healing, memberOff   bool
-	hashes               []string // of each member's chunks; empty for an old release
+	hashes               []string // of each member's chunks
 	pages                uint64   // of the store; each takes a second
 	problems             []fsck.Problem
 	fsckTakes            time.Duration
@@ -165,8 +165,6 @@ func (m *fakeMember) SendMsg(in any) error {
 func (m *fakeMember) RecvMsg(out any) error {
 	page, isPage := out.(*blockpb.ChunkHashesResponse)
 	switch {
-	case m.hash == "":
-		return errors.Of(errors.KindNotImpl)
 	case !isPage:
 		return nil
 	case m.request == nil:

@@ -18,7 +18,6 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/chans"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/pace"
 	"dfs/internal/client/checkrecord"
@@ -77,7 +76,7 @@ func New(opt Options) *Runner {
 type check struct {
 	name     string
 	attempts func(*checkrecord.Record) *checkrecord.Attempts
-	// run records its result. KindNotSupported skips the check until it is next due.
+	// run records its result.
 	run func(context.Context, checkrecord.Record) error
 }
 
@@ -180,7 +179,7 @@ func (r *Runner) attempt(ctx context.Context, c check, before checkrecord.Record
 	}
 	return r.update(ctx, func(record *checkrecord.Record) {
 		a := c.attempts(record)
-		if failure == nil || errors.Is(failure, errors.KindNotSupported) {
+		if failure == nil {
 			*a = checkrecord.Attempts{Due: a.NextDue(before.Schedule, time.Now())}
 		}
 		a.Attempted = time.Now()

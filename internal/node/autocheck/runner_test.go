@@ -66,18 +66,6 @@ func TestAbsentMemberPostponesWithoutAnAlarm(t *testing.T) {
 	})
 }
 
-func TestOldMemberSkipsOnlyTheComparison(t *testing.T) {
-	simulate(t, func(t *testing.T, c *fakeCluster) {
-		c.set(func() { c.hashes = []string{"x", "", "x"} })
-		c.startNow()
-		r := c.after(time.Hour)
-		expect.Match(t, "node b has to be upgraded", r.Compare.Error)
-		if r.Compare.Setbacks > 0 || c.now().read > 0 || c.now().fscks != 1 {
-			t.Errorf("%+v, %+v", r, c.now())
-		}
-	})
-}
-
 func TestMemberThatJoinsBreaksNoTie(t *testing.T) {
 	simulate(t, func(t *testing.T, c *fakeCluster) {
 		for _, hashes := range [][]string{{"x", "y"}, {"x", "y", "x"}, {"x", "y", "x"}} {

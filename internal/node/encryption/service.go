@@ -126,8 +126,6 @@ func (s *Service) AddMember(ctx context.Context, id blockstore.NodeID, addr stri
 	}
 	node := encryptionrpc.Ask(ctx, s.opt.Dial, addr)
 	switch {
-	case errors.Is(node.Err, errors.KindNotImpl):
-		return errors.New(errors.KindTooNew, "cannot add the node at %s: its version has no encryption; upgrade it", addr)
 	case node.Err != nil:
 		return errors.New(errors.KindUnavailable, "cannot ask the node at %s about its encryption: %w", addr, node.Err)
 	case vault.State(node.State.Store) == vault.Plain:

@@ -115,7 +115,7 @@ func (i *Issuer) useToken(ctx context.Context, r *roster.Roster, request *exchan
 	}
 	if t.Role.IsServer() && r.Encryption != nil && !request.Encrypts {
 		return errors.New(errors.KindNotSupported, "the cluster is encrypted, and this machine cannot encrypt its "+
-			"directories or runs a dfs that is too old; the token was not used")
+			"directories; the token was not used")
 	}
 	t.Used++
 	used := *t // makePlace may remove the token with its creator

@@ -9,8 +9,7 @@ import (
 	"dfs/internal/wire/snapshotpb"
 )
 
-// BackupRuns is the cluster's record of the runs of dfs backup. Calls retry until ctx ends. They give KindNotImpl if
-// the leader's version has no such record.
+// BackupRuns is the cluster's record of the runs of dfs backup. Calls retry until ctx ends.
 type BackupRuns struct{ Cluster *cluster.Cluster }
 
 // Last returns the newest run into a place, or an empty run.

@@ -16,12 +16,8 @@ import (
 	"dfs/lockserver"
 )
 
-const (
-	// flushWait is how long Resolve waits for the sessions to flush. Those of the first release never reply.
-	flushWait = 2 * time.Second
-	// tooOldMax bounds the sessions that one reply names.
-	tooOldMax = 64
-)
+// flushWait is how long Resolve waits for the sessions to flush.
+const flushWait = 2 * time.Second
 
 type feedService struct {
 	lockpb.UnimplementedFeedServer
@@ -43,46 +39,22 @@ func (s *feedService) Subscribe(_ *lockpb.SubscribeRequest, stream lockpb.Feed_S
 	}
 	heartbeat := time.NewTicker(feedconn.Heartbeat)
 	defer heartbeat.Stop()
-	old := oldSessions{locks: s.locks.Inspector()}
-	for reply := (&lockpb.SubscribeResponse{TooOld: old.unreported()}); ; {
-		reply.Notices = feedconn.ToWire(queue.Take(feed.BatchMax))
+	for {
+		reply := &lockpb.SubscribeResponse{Notices: feedconn.ToWire(queue.Take(feed.BatchMax))}
 		hasMore := len(reply.GetNotices()) == feed.BatchMax
 		if err := stream.Send(reply); err != nil {
 			return err
 		}
-		reply = &lockpb.SubscribeResponse{}
 		if hasMore {
 			continue
 		}
 		select {
 		case <-queue.Filled():
 		case <-heartbeat.C:
-			reply.TooOld = old.unreported()
 		case <-subscribed.Done():
 			return errors.Of(errors.KindNotLeader)
 		}
 	}
-}
-
-// oldSessions finds the sessions that cannot announce, for one subscriber.
-type oldSessions struct {
-	locks    lockserver.Inspector
-	reported map[uint64]bool
-}
-
-func (o *oldSessions) unreported() (names [][]byte) {
-	list, _ := o.locks.Sessions(0) // an error ends the subscription too
-	before := o.reported
-	o.reported = map[uint64]bool{}
-	for _, s := range list {
-		if before[s.ID] {
-			o.reported[s.ID] = true
-		} else if s.CannotAnnounce && len(names) < tooOldMax {
-			o.reported[s.ID] = true
-			names = append(names, []byte(s.Name))
-		}
-	}
-	return names
 }
 
 // Resolve implements lockpb.FeedServer. It follows no symbolic link, whose target is a path on some client.

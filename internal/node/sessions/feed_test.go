@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -66,46 +65,26 @@ func lead(ctx context.Context, t *testing.T) *feedService {
 	return &feedService{locks: locks}
 }
 
-// oldClerk is the stream of a session that does not know the feed.
-type oldClerk chan *lockserver.ClientMsg
-
-func (oldClerk) Send(*lockserver.ServerMsg) error { return nil }
-
-func (c oldClerk) Recv() (*lockserver.ClientMsg, error) {
-	if m, ok := <-c; ok {
-		return m, nil
-	}
-	return nil, errors.Of(errors.KindUnavailable)
-}
-
 type subscriber struct {
 	grpc.ServerStream
 	t       *testing.T
 	replies int
-	tooOld  [][]byte
 }
 
 func (s *subscriber) Context() context.Context { return s.t.Context() }
 
-func (s *subscriber) Send(reply *lockpb.SubscribeResponse) error {
+func (s *subscriber) Send(*lockpb.SubscribeResponse) error {
 	s.replies++
-	s.tooOld = append(s.tooOld, reply.GetTooOld()...)
 	return nil
 }
 
-func TestFeedHeartbeatsNameAnOldSessionOnce(t *testing.T) {
+func TestAnIdleFeedSendsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*feedconn.Heartbeat)
 		defer cancel()
-		s, old, stream := lead(ctx, t), make(oldClerk, 2), &subscriber{t: t}
-		defer close(old)
-		old <- &lockserver.ClientMsg{Hello: &lockserver.Hello{Token: blockstore.Token{1}, Name: "attic"}}
-		old <- &lockserver.ClientMsg{Claims: &lockserver.Claims{Done: true}}
-		time.AfterFunc(feedconn.Heartbeat/2, func() { _ = s.locks.Serve(ctx, old) })
-		err := s.Subscribe(nil, stream)
-		isNamedOnce := len(stream.tooOld) == 1 && string(stream.tooOld[0]) == "attic"
-		if !errors.Is(err, errors.KindNotLeader) || stream.replies != 4 || !isNamedOnce {
-			t.Errorf("%v after %d replies, which name %q", err, stream.replies, stream.tooOld)
+		s, stream := lead(ctx, t), &subscriber{t: t}
+		if err := s.Subscribe(nil, stream); !errors.Is(err, errors.KindNotLeader) || stream.replies != 4 {
+			t.Errorf("%v after %d replies", err, stream.replies)
 		}
 	})
 }

@@ -121,7 +121,7 @@ func (s *Service) hasBegun(number uint64) (begun bool) {
 	return begun
 }
 
-// hasCatalog is false while members of release 0.1 may run. A command for the catalog would stop them.
+// hasCatalog is false until a cluster that release 0.1 has founded has activated the catalog.
 func (s *Service) hasCatalog() (isActive bool) {
 	s.replica.View(func(state *blockstore.State, _ uint64) { isActive = state.Features().Has(blockstore.FeatureCatalog) })
 	return isActive

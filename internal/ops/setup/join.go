@@ -93,11 +93,7 @@ func (s *staging) enrolNode(ctx context.Context, t token.Token, opt NodeOptions)
 		place.FreeBytes = &free
 	}
 	identity, err := s.enrol(ctx, t, enrol.Options{Name: p.id, Place: place})
-	switch taken := errors.Is(err, errors.KindExist); {
-	case taken && opt.Replace && !p.storage:
-		return errors.New(errors.KindExist, "%w\nnodes of an earlier release ignore --replace: in that case, run "+
-			"dfs node remove --force %s on one of them, and repeat this command", err, p.id)
-	case taken && opt.ID == "" && !opt.Replace:
+	if errors.Is(err, errors.KindExist) && opt.ID == "" && !opt.Replace {
 		identity, err = s.enrol(ctx, t, enrol.Options{Name: distinctID(p.id, p.advertise), Place: place})
 	}
 	if cause != nil && errors.Is(err, errors.KindNotSupported) {

@@ -20,9 +20,6 @@ func (n *Node) ReturnDisks(ctx context.Context, outcome func(path string, err er
 	}
 	defer client.Close()
 	pool, err := client.PoolStatus(ctx)
-	if errors.Is(err, errors.KindNotSupported) { // the leader's release has no pool
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -43,11 +43,8 @@ func encodeDone(sample time.Duration) []byte {
 	return frame{frameDone, fields.Append(nil, uint64(min(sample, patienceMax).Milliseconds()))}.encode()
 }
 
-// diskTime decodes a done frame. Older nodes send no time. They count as slow, so that they get large batches.
+// diskTime decodes a done frame.
 func (f frame) diskTime() time.Duration {
-	if len(f.body) == 0 {
-		return diskTimeMax
-	}
 	r := &fields.Reader{Rest: f.body}
 	return time.Duration(r.UpTo(uint64(patienceMax.Milliseconds()))) * time.Millisecond
 }

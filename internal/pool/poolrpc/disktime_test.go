@@ -43,9 +43,3 @@ func TestOneSpinUpHardlyCounts(t *testing.T) {
 		t.Errorf("the estimate is %v", got)
 	}
 }
-
-func TestAnOlderNodeCountsAsSlow(t *testing.T) {
-	if got := (frame{typ: frameDone}).diskTime(); got != diskTimeMax {
-		t.Errorf("an empty reply means %v", got)
-	}
-}

@@ -40,7 +40,7 @@
 //	slot      slot | inode | piece | mask | a checksum u32 for each block; the blocks follow the frame
 //	rows      slot | rows; then, unless the head is unreadable: inode | piece | mask | a checksum u32 for each block,
 //	          and for each stored row of parity; the rows follow the frame
-//	done      the longest disk time of this and the later copies, in ms; empty from older nodes
+//	done      the longest disk time of this and the later copies, in ms
 //	list      n × (slot | inode | piece | mask)
 //	failure   disk | error kind | text
 package poolrpc

@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/base/errors"
 	"dfs/internal/space"
 	"dfs/internal/wire/poolpb"
 )
@@ -16,7 +15,7 @@ const askTimeout = 5 * time.Second
 
 type poolMethod[Q, R any] func(poolpb.PoolClient, context.Context, Q, ...grpc.CallOption) (R, error)
 
-// askLeader repeats a request until a leader replies. An older leader is KindNotSupported.
+// askLeader repeats a request until a leader replies.
 func askLeader[Q, R any](ctx context.Context, c *Client, method poolMethod[Q, R], q Q) (reply R, err error) {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
@@ -24,18 +23,12 @@ func askLeader[Q, R any](ctx context.Context, c *Client, method poolMethod[Q, R]
 		reply, err = method(poolpb.NewPoolClient(conn), ctx, q)
 		return err
 	})
-	if errors.Is(err, errors.KindNotImpl) {
-		err = errors.New(errors.KindNotSupported, "the leader's version has no pool")
-	}
 	return reply, err
 }
 
 // ClusterSpace is pool.Client's ClusterSpace.
 func (c *Client) ClusterSpace(ctx context.Context, settle bool) (space.Cluster, error) {
 	s, err := askLeader(ctx, c, poolpb.PoolClient.Space, &poolpb.SpaceRequest{Settle: settle})
-	if errors.Is(err, errors.KindNotSupported) {
-		return space.Cluster{}, nil
-	}
 	return space.Cluster{Store: space.Store{Capacity: s.GetStoreCapacity(), Used: s.GetStoreUsed()}, Pool: SpaceOf(s)}, err
 }
 

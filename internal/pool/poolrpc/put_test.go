@@ -201,14 +201,6 @@ func TestFullServerEvictsIdleConnections(t *testing.T) {
 	})
 }
 
-func TestOlderLeaderHasNoPool(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		if space, err := w.client("client").Space(t.Context()); err != nil || space.Enabled {
-			t.Fatalf("%+v, %v", space, err)
-		}
-	})
-}
-
 func TestPutsFillTheLink(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.socketBytes = 2 * slot.PieceBytes

@@ -1,10 +1,7 @@
 // Package report is the pool's status, as the leader sends it and the commands print it with --json.
 package report
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // OldStore describes a store that is older than its pool. It is also the EraseProblem of the disks.
 const OldStore = "the pool's disks hold data that this store does not know"
@@ -23,7 +20,7 @@ type Pool struct {
 	Home string `json:"home,omitempty"`
 	// Switching is set from a change of Home until all data is converted.
 	Switching bool `json:"switching,omitempty"`
-	// SurvivesDisks is how many more disks may fail without a loss. It is 0 from a leader that knows no Home.
+	// SurvivesDisks is how many more disks may fail without a loss.
 	SurvivesDisks int `json:"survives_disks"`
 	// MirroredStore is the member whose store lies on a mirror, by its owner's word.
 	MirroredStore string `json:"mirrored_store,omitempty"`
@@ -31,7 +28,7 @@ type Pool struct {
 	UnmirroredDrive string `json:"unmirrored_drive,omitempty"`
 	// Standby is nil unless the leader is the only voter, and of a release that keeps a standby.
 	Standby *Standby `json:"standby,omitempty"`
-	// MissesOldStore says that the leader's release does not notice a store that is older than the pool's disks.
+	// MissesOldStore is always false. It must be sent, because a command of release 0.8 takes its absence for true.
 	MissesOldStore bool `json:"misses_old_store"`
 
 	UsedBytes      uint64 `json:"used_bytes"`
@@ -59,13 +56,8 @@ type Pool struct {
 	Nodes  []Node `json:"nodes"`
 }
 
-// IsStoreOld reports whether the pool erases nothing, because its disks are newer than the store. An older leader does
-// not know that, but passes on what the disks say.
-func IsStoreOld(p *Pool) bool {
-	saysSo := func(d Disk) bool { return d.EraseProblem == OldStore }
-	hasSuchDisk := func(n Node) bool { return slices.ContainsFunc(n.Disks, saysSo) }
-	return p.Safety.NewerDisk != "" || p.MissesOldStore && slices.ContainsFunc(p.Nodes, hasSuchDisk)
-}
+// IsStoreOld reports whether the pool erases nothing, because its disks are newer than the store.
+func IsStoreOld(p *Pool) bool { return p.Safety.NewerDisk != "" }
 
 // Layout is the data that has one number of data shards, and of spare shards. One data shard means whole copies.
 type Layout struct {
@@ -135,7 +127,7 @@ type Node struct {
 	SilentSeconds uint64 `json:"silent_seconds"`
 	Disks         []Disk `json:"disks"`
 
-	// MissesOldStore says that the node's release does not show the leader an old store, and erases for such a store.
+	// MissesOldStore is always false.
 	MissesOldStore bool `json:"misses_old_store,omitempty"`
 }
 

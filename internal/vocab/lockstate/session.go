@@ -62,11 +62,11 @@ type Session struct {
 	Version    string        `json:"version,omitempty"` // empty until the session has connected to this leader
 	Lease      time.Duration `json:"lease_ns"`
 	Locks      int           `json:"locks"` // that it holds or waits for
-	// Usage is the session's last report, or nil if it has sent none to this leader. The first release sends none.
+	// Usage is the session's last report, or nil if it has sent none to this leader.
 	Usage *Usage `json:"usage"`
 	// UsageAge is the time since Usage arrived.
 	UsageAge time.Duration `json:"usage_age_ns"`
-	// CannotAnnounce says that the session is too old for the feed, so no watcher learns of its changes.
+	// CannotAnnounce is always false.
 	CannotAnnounce bool `json:"cannot_announce,omitempty"`
 }
 

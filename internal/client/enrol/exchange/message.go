@@ -39,7 +39,7 @@ type Request struct {
 	Place
 }
 
-// Place says where a new node goes in the cluster. Earlier releases neither send nor read it.
+// Place says where a new node goes in the cluster.
 type Place struct {
 	Address string `json:"address,omitempty"` // at which the members will reach the node
 	Replace bool   `json:"replace,omitempty"` // the node succeeds the lost member that has its id or its address

@@ -29,8 +29,7 @@ func zeroedBy(r fsck.Repair) []wal.Span {
 	return nil
 }
 
-// blocksToZero returns, by inode, what this round and the later ones will zero. The repairs cover only this round, and
-// a node of release 0.6 sends no blocks with its losses.
+// blocksToZero returns, by inode, what this round and the later ones will zero. The repairs cover only this round.
 func blocksToZero(report *admin.FsckReport) map[uint64][]wal.Span {
 	blocks := map[uint64][]wal.Span{}
 	for _, loss := range report.Losses {

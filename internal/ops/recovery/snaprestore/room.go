@@ -22,7 +22,7 @@ import (
 
 // Room is what a restore may fill.
 type Room struct {
-	Cluster space.Cluster // not checked if the store's capacity is 0, as from an older leader
+	Cluster space.Cluster // not checked if the store's capacity is 0
 	// StoreGrows says that the store shares a file system with a pool disk, so that its capacity follows its use.
 	StoreGrows bool
 	Quotas     []quota.Report
