@@ -12,6 +12,5 @@
 #define displaced       (leftDirty && C[0].dirty && mayWrite(1))
 #define claimedAnew     (resumed && C[0].epoch == 2)
 #define fencedAtOnce    (hurried && ticks == 1 && !W[0].live && R[leader].s[1].hold == Exclusive && !R[leader].s[0].known)
-#define endedAtReleased (savedWrite && closed && C[0].epoch == RELEASED)
 
 #include "lease.pml"

@@ -11,7 +11,6 @@ reader="$small -DREADING"
 writer="$small -DHELD -DWRITER0"
 restless="$base -DREADING -DIDLE0 -DSTREAMS=3 -DMODES=1 -DGRANTS=3"
 patient="$base -DSTEADY -DPATIENT -DSTREAMS=2 -DGRANTS=3"
-released="$small -DHELD -DNR=2 -DRELEASED=2 -DTICKS=1"
 leaders="$reader -DNR=3 -DHALT -DNO_WRITES -DTICKS=1"
 
 # The full model. name | sizes | what
@@ -22,8 +21,6 @@ comes-and-goes  | $restless | streams break at any time; fences at any time
 successor       | $writer -DSESSIONS=2 -DSTREAMS=3 | a lapsed or fenced client opens a new session
 reader-failover | $reader -DNR=2 | a shared lock and a change of leader; the old one goes on
 writer-failover | $writer -DNR=2 | the same with an exclusive lock
-reader-released | $reader -DNR=2 -DRELEASED=2 | the new leader ignores the mark
-writer-released | $released | the same with an exclusive lock; time goes on once
 three-leaders   | $leaders | two changes of leader; a mark commits late
 END
 }
@@ -42,8 +39,6 @@ RENEW_LAPSED    | $restless | lockserver/table_session.go Renew, clerk.go renewe
 NO_MARK_CHECK   | $reader -DNR=2 | lockserver/server_absence.go endMarked | a new leader fences marked writers
 NO_MARK_REFUSAL | $reader -DNR=2 | lockserver/server_absence.go endMarked | it refuses them from the start of its term
 NO_MARK_EPOCH   | $leaders | lockserver/server_absence.go markedWriters | it waits for a lease if the writer has attached since the mark
-TRUST_RELEASED  | $reader -DNR=2 -DRELEASED=2 | lockserver/clerk_away.go welcomedLocked | an expired client lapses under a released leader
-EMPTY_CLAIMS    | $released | lockserver/clerk_conn.go connect | a lapsed client sends no claims, not even empty ones
 NO_LAPSE_FLUSH  | $patient | lockserver/clerk_away.go endLapsed | a lapsed client flushes before its End
 END
 }
@@ -52,7 +47,6 @@ END
 losses() {
 	cat <<END
 NO_ABSENT_FENCE | $patient
-EMPTY_CLAIMS    | $released
 END
 }
 
@@ -65,6 +59,5 @@ displaced       | patient | a rival gets the exclusive lock of an absent client 
 succeeded       | successor | a lapsed client makes its dirty data durable, ends, and is renewed in a new session
 claimedAnew     | writer-failover | an absent client without a mark keeps its lock and its data under a new leader
 fencedAtOnce    | three-leaders | a new leader grants the lock of a marked writer without waiting for a lease
-endedAtReleased | writer-released | an expired client makes its dirty data durable under a released leader, and ends
 END
 }

@@ -49,9 +49,6 @@
 #ifndef MODES
 #define MODES 2         /* 1: exclusive only, 2: shared too */
 #endif
-#ifndef RELEASED
-#define RELEASED 0      /* the reign of a released binary, which knows nothing of absence */
-#endif
 
 #define None 0
 #define Shared 1
@@ -161,7 +158,6 @@ typedef clerk {
 	unsigned writes : 3;
 	bit untold;             /* IMPLICIT: given up while not attached */
 #ifdef ABSENCE
-	bit absence;            /* a Welcome of this session had absence */
 	bit lapsed;
 #endif
 	bit stale;              /* ghost: the cached block is not the newest */
@@ -424,18 +420,14 @@ inline serve(c) {
 		if
 		:: stopped(c) -> printf("   refused\n")
 #ifdef ABSENCE
-		/* Welcome: its number says lapsed, its mode absence. A lapsed session stays absent, and may be fenced at once. */
-		:: !stopped(c) && sess.lapse == Lapsed -> sess.stream = st; down[c]!Welcome, r, st, 1, 1, 0
+		/* Welcome: its number says lapsed. A lapsed session stays absent, and may be fenced at once. */
+		:: !stopped(c) && sess.lapse == Lapsed -> sess.stream = st; down[c]!Welcome, r, st, 1, 0, 0
 #endif
 		:: else -> sess.stream = st; sess.claiming = 1; sess.queue = None; sess.expires = TTL;
-#ifdef ABSENCE
-#ifndef NO_RETURN
+#if defined(ABSENCE) && !defined(NO_RETURN)
 			sess.absent = 0;
 #endif
-			down[c]!Welcome, r, st, 0, r != RELEASED, 0
-#else
 			down[c]!Welcome, r, st, 0, 0, 0
-#endif
 		fi
 #ifdef ABSENCE
 	:: k == End && liveStream(c) && r == leader && stateEpoch == r && W[c].live && W[c].gen == sess.gen ->
@@ -542,9 +534,9 @@ inline doom(c) {
 #if !defined(ABSENCE) || defined(NO_ABSENCE)
 #define mayBeAbsent(c) false
 #elif defined(NO_READY)
-#define mayBeAbsent(c) (c == 0 && r != RELEASED && !sess.doomed)
+#define mayBeAbsent(c) (c == 0 && !sess.doomed)
 #else
-#define mayBeAbsent(c) (c == 0 && r != RELEASED && !sess.doomed && sess.ready)
+#define mayBeAbsent(c) (c == 0 && !sess.doomed && sess.ready)
 #endif
 inline expire(c) {
 	/* Tick: the lease ran out. -DNO_LEASE_OVER: a doomed session is fenced at once */
@@ -750,20 +742,11 @@ inline tellRelease(c) {
 }
 
 #ifdef ABSENCE
-#ifdef TRUST_RELEASED
-#define mayHaveLapsed(c) false
-#else
-#define mayHaveLapsed(c) (!m && C[c].absence && C[c].lease == 0)        /* a released leader ignores the mark */
-#endif
-/* welcomedLocked: a lapsed client sends no claims, not even empty ones */
+/* lapsedLocked: a lapsed client sends no claims, not even empty ones */
 inline claimUnlessLapsed(c) {
-	C[c].lapsed = C[c].lapsed || n || mayHaveLapsed(c);
-	C[c].absence = C[c].absence || m;
+	C[c].lapsed = C[c].lapsed || n;
 	if
-	:: C[c].lapsed -> printf("client %d has lapsed\n", c); C[c].claimed = None;
-#ifdef EMPTY_CLAIMS
-		up[c]!Claims, e, st, 0, None, C[c].floor
-#endif
+	:: C[c].lapsed -> printf("client %d has lapsed\n", c); C[c].claimed = None
 	:: else -> up[c]!Claims, e, st, C[c].given, C[c].claimed, C[c].floor
 	fi
 }
@@ -992,7 +975,7 @@ inline ends(c) {
 		C[c].asked = None; C[c].claimed = None; C[c].conn = 0; C[c].at = 0; C[c].lease = 0; C[c].sent = 0; C[c].age = 0;
 		C[c].given = 0; C[c].stale = 0; C[c].untold = 0;
 #ifdef ABSENCE
-		C[c].absence = 0; C[c].lapsed = 0;
+		C[c].lapsed = 0;
 #endif
 #ifdef REPLAY
 		C[c].dirty = C[c].dirty || C[c].inflight > 0;
@@ -1122,7 +1105,7 @@ inline lateMark(c, old) {
 #endif
 inline endMarked(c) {
 	if
-	:: W[c].marked && leader != RELEASED ->
+	:: W[c].marked ->
 #ifdef GOAL
 		hurried = 1;
 #endif
@@ -1324,7 +1307,6 @@ init {
 		R[1].s[0].hold = Exclusive; R[1].s[0].number = 1; R[1].number = 1;
 #endif
 #ifdef ABSENCE
-		C[0].absence = 1;
 		anyAsked = 1;           /* the two are not alike, so it need not be known who was first */
 #endif
 #ifdef READING
