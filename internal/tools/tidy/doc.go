@@ -11,7 +11,7 @@
 //   - No note of work left undone stands in the code.
 //   - A message or a guide that advises to delete files has a listed reason (advice_test.go).
 //   - Imports point down (the rules are the table in imports_test.go).
-//   - Only an adapter in a compat.go asks by type assertion what a part of dfs can do.
+//   - No code asks by type assertion what a part of dfs can do.
 //   - Neither code nor documents name directories of the machine they were written on, and what a document
 //     links to is there, headings included.
 package tidy

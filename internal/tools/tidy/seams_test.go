@@ -3,7 +3,6 @@ package tidy
 import (
 	"go/ast"
 	"go/types"
-	"path"
 	"strings"
 	"testing"
 )
@@ -11,7 +10,7 @@ import (
 // messageReaders get protobuf messages of any type from gRPC. They ask what a message contains, not what a part can do.
 var messageReaders = []string{"internal/wire/codec", "internal/client/fileconn/proof.go"}
 
-// TestNoOptionalInterfaces: only an adapter in a compat.go may ask whether a value has one of dfs's interfaces.
+// TestNoOptionalInterfaces: no product code may ask whether a value has one of dfs's interfaces.
 func TestNoOptionalInterfaces(t *testing.T) {
 	files := sources(t)
 	interfaces := map[string]bool{}
@@ -25,7 +24,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 		}
 	}
 	for _, s := range files {
-		if s.test || s.generated || path.Base(s.path) == "compat.go" || under(s.path, messageReaders) {
+		if s.test || s.generated || under(s.path, messageReaders) {
 			continue
 		}
 		for _, typ := range assertedTypes(s.file) {
