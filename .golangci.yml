@@ -9,9 +9,6 @@ linters:
       # A request is carried as raft made it, with the field that older versions of raft look at.
       - path: blockstore/raftstore/.*frame
         text: "SA1019: .*AppendEntriesRequest..Leader is deprecated"
-      # These released names are deprecated only for other programs.
-      - linters: [staticcheck]
-        text: "SA1019: .* is deprecated: for dfs's own use"
       # Encrypted stores and backups use X25519 keys. Another key type would need a new format version.
       - linters: [staticcheck]
         text: "SA1019: filippo.io/age.* is deprecated: .*not post-quantum"
