@@ -30,7 +30,7 @@ sed "s/@VERSION@/$version/; s/@DATE@/$(date -uR -d "@$SOURCE_DATE_EPOCH")/" "$he
 
 size=$(du -sk --apparent-size "$stage" | cut -f1)
 mkdir "$stage/DEBIAN"
-install -m 755 "$here"/debian/{postinst,prerm,postrm} "$stage/DEBIAN"
+install -m 755 "$here"/debian/{preinst,postinst,prerm,postrm} "$stage/DEBIAN"
 install -m 644 "$here/debian/conffiles" "$stage/DEBIAN"
 sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE@/$size/" "$here/debian/control" >"$stage/DEBIAN/control"
 (cd "$stage" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum >DEBIAN/md5sums)

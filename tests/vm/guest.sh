@@ -11,7 +11,7 @@ unit_mount=dfs-mount@mnt-unit.service
 say() { echo "---- $(cut -d. -f1 /proc/uptime) s: $*"; }
 property() { systemctl show --value --property "$2" "$1"; }
 differs() { [ "$(property "$1" "$2")" != "$3" ]; }
-install_package() { dpkg --install "/payload/dfs_$1_amd64.deb" | cat; } # no progress display in a pipe
+install_package() { dpkg --install "/payload/dfs_0.0.$1_amd64.deb" | cat; } # no progress display in a pipe
 mount_pids() { pgrep -f '(mount\.dfs|dfs mount) ' | sort; }
 
 eventually() {

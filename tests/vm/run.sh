@@ -34,7 +34,7 @@ fi
 # The second package has the same files and a higher version, for the upgrade.
 rm -rf $payload $payload.img
 for version in 1 2; do
-	DEB_VERSION=$version DEB_COMPRESSION=none make --no-print-directory deb ARCHS=amd64 DIST=$payload >/dev/null
+	DEB_VERSION=0.0.$version DEB_COMPRESSION=none make --no-print-directory deb ARCHS=amd64 DIST=$payload >/dev/null
 done
 if [[ $steps =~ coherence|notify ]]; then
 	"$go" test -c -o $payload/coherence.test ./tests/coherence
