@@ -77,7 +77,7 @@ func (c *Client) admit(ctx context.Context, s *Status, id, addr string, progress
 	for deadline := time.Now().Add(startWait); ; {
 		var err error
 		if node.status, err = c.joinerAt(ctx, s, id, addr); err == nil {
-			return node, cmp.Or(node.hasFeatures(s), node.reaches(s))
+			return node, cmp.Or(node.fitsLeader(s), node.reaches(s))
 		}
 		if kind := errors.KindOf(err); kind == errors.KindForeign || kind == errors.KindExist {
 			return node, err

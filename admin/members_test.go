@@ -37,6 +37,7 @@ func TestRefusedTakeOverChangesNothing(t *testing.T) {
 			f.reports["c:2"] = healthyReports("a", "b", "c")["c:1"]
 			f.reports["c:2"].Address = "c:2"
 		}},
+		"upgrade node d to 0.8":      {errors.KindTooNew, func(f *fakeCluster) { f.reports["a:1"].Version = "0.9.0" }},
 		"has not found this cluster": {errors.KindUnavailable, func(f *fakeCluster) { f.reports["c:1"].Cluster = "" }},
 		"the leader cannot connect": {errors.KindUnavailable, func(f *fakeCluster) {
 			f.change = func(call string) error {

@@ -127,14 +127,21 @@ func upgradeStatusOf(reply *upgradepb.StatusResponse) *UpgradeStatus {
 	return s
 }
 
-// hasFeatures refuses a node that lacks an active feature. The leader would refuse it too, but a replacement may have
-// removed the old member by then.
-func (n candidate) hasFeatures(s *Status) error {
-	if s.Leader == nil || n.status.SupportedFeatures.Has(s.Leader.ActiveFeatures) {
+// fitsLeader refuses a node of a distant release, or one that lacks an active feature. The leader would refuse it too,
+// but a replacement may have removed the old member by then.
+func (n candidate) fitsLeader(s *Status) error {
+	if s.Leader == nil {
+		return nil
+	}
+	leader := version.Program{Name: "node " + string(s.Leader.Node), Version: s.Leader.Version}
+	if c := version.Compare(version.Program{Name: "node " + n.id, Version: n.status.Version}, leader); c != nil {
+		return refused(errors.KindTooNew, c.Cause, c.Next)
+	}
+	if n.status.SupportedFeatures.Has(s.Leader.ActiveFeatures) {
 		return nil
 	}
 	return refused(errors.KindTooNew,
 		fmt.Sprintf("node %s runs dfs %s, which lacks features that the cluster uses (%v)",
-			n.id, version.OfPeer(n.status.Version), s.Leader.ActiveFeatures&^n.status.SupportedFeatures),
+			n.id, n.status.Version, s.Leader.ActiveFeatures&^n.status.SupportedFeatures),
 		fmt.Sprintf("restart the node with dfs %s, which the leader runs", s.Leader.Version))
 }

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 )
 
 // sim runs a script in virtual time with n nodes, of which the first leads.
@@ -671,7 +672,7 @@ func TestLying(t *testing.T) {
 		forged := &pipe{up: make(chan *ClientMsg, 10), down: make(chan *ServerMsg, 10), served: make(chan struct{})}
 		forged.ctx, forged.cancel = context.WithCancel(t.Context())
 		defer forged.cancel()
-		forged.up <- &ClientMsg{Hello: &Hello{Writer: k.Session().Writer, Token: blockstore.Token{1}}}
+		forged.up <- &ClientMsg{Hello: &Hello{Writer: k.Session().Writer, Token: blockstore.Token{1}, Version: version.Current()}}
 		if err := c.nodes[0].server.Serve(t.Context(), serverEnd{forged}); !errors.Is(err, errors.KindWrongToken) {
 			t.Errorf("a forged token: %v", err)
 		}

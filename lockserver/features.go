@@ -1,6 +1,8 @@
 package lockserver
 
 import (
+	"fmt"
+
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/version"
@@ -47,20 +49,36 @@ func newHello(session blockstore.Session) *Hello {
 func (t *Table) announced(id blockstore.WriterID, first *ClientMsg) {
 	h := first.Hello
 	t.sessions[id].feed = sessionFeed{isNew: h.Writer == 0}
-	t.sessions[id].version, t.sessions[id].features = version.OfPeer(h.Version), h.Features
+	t.sessions[id].version, t.sessions[id].features = h.Version, h.Features
 	t.sessions[id].drains.isSupported = h.DrainsCloses
 }
 
+// checkVersion refuses a client of a distant release, also when it reattaches. The kind makes the client end its
+// session, so that it rescues its unsent files, and show the text.
+func (s *Server) checkVersion(h *Hello) error {
+	name := h.Name
+	s.p.View(func(state *blockstore.State, _ uint64) {
+		if info, isLive := state.Writer(h.Writer); isLive {
+			name = info.Name
+		}
+	})
+	err := version.Check(version.Program{Name: fmt.Sprintf("client %q", name), Version: h.Version}, version.This("the leader"))
+	if err == nil {
+		return nil
+	}
+	s.o.Logger.Warn("refused a session", "err", err)
+	return errors.New(errors.KindSessionEnded, "%v", err)
+}
+
 // checkFeatures refuses a new session that lacks an active feature. The state machine would refuse it too, but does
-// not know the versions. The kind is one that makes the first release stop retrying and show the text.
+// not know the versions.
 func (s *Server) checkFeatures(h *Hello) error {
 	var missing blockstore.Features
 	s.p.View(func(state *blockstore.State, _ uint64) { missing = state.Features() &^ h.Features })
 	if missing == 0 {
 		return nil
 	}
-	err := errors.New(errors.KindSessionEnded, "this client runs dfs %s, which lacks features that the cluster uses (%v); "+
-		"the leader runs dfs %s: upgrade the client, or mount with -o via", version.OfPeer(h.Version), missing, version.Current())
-	s.o.Logger.Warn("refused a session of an older version", "name", h.Name, "version", version.OfPeer(h.Version))
-	return err
+	s.o.Logger.Warn("refused a session of an older version", "name", h.Name, "version", h.Version)
+	return errors.New(errors.KindSessionEnded, "this client runs dfs %s, which lacks features that the cluster uses (%v); "+
+		"the leader runs dfs %s: upgrade the client, or mount with -o via", h.Version, missing, version.Current())
 }

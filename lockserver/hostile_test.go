@@ -1,6 +1,7 @@
 package lockserver
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"runtime"
@@ -9,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 )
 
 // Clients that say what no honest client says, and networks that do what no honest network does. What must hold: nobody
@@ -16,16 +18,17 @@ import (
 
 // rawClient is a session whose every message the test writes.
 type rawClient struct {
-	t      *testing.T
-	link   *link
-	stream ClientStream
-	ses    blockstore.Session
-	epoch  blockstore.Epoch
-	seq    uint64
-	ttl    time.Duration // 0: the server's default, 10s
-	err    error
-	held   map[LockID]Grant
-	revoke func(Revoke) []Release // what it answers; nil: nothing
+	version string // "" announces that of this build
+	t       *testing.T
+	link    *link
+	stream  ClientStream
+	ses     blockstore.Session
+	epoch   blockstore.Epoch
+	seq     uint64
+	ttl     time.Duration // 0: the server's default, 10s
+	err     error
+	held    map[LockID]Grant
+	revoke  func(Revoke) []Release // what it answers; nil: nothing
 }
 
 // raw opens a session, claims nothing and begins to send keep-alives.
@@ -48,7 +51,7 @@ func (k *rawClient) hello(must bool) bool {
 	if err == nil {
 		k.stream = stream
 		k.t.Cleanup(func() { stream.Close(nil) })
-		k.send(&ClientMsg{Hello: &Hello{Writer: k.ses.Writer, Token: k.ses.Token, TTL: k.ttl}})
+		k.send(&ClientMsg{Hello: &Hello{Writer: k.ses.Writer, Token: k.ses.Token, TTL: k.ttl, Version: cmp.Or(k.version, version.Current())}})
 		var m *ServerMsg
 		if m, err = stream.Recv(); err == nil {
 			k.ses.Writer, k.epoch, k.err = m.Welcome.Writer, m.Epoch, nil
@@ -460,7 +463,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	sim(t, 1, func(t *testing.T, c *fakeCluster) {
 		b := c.client(ClerkOptions{})
 		d := &deafStream{ctx: t.Context(), hello: make(chan *ClientMsg, 10)}
-		d.hello <- &ClientMsg{Hello: &Hello{Token: blockstore.Token{1}, TTL: 5 * time.Second}}
+		d.hello <- &ClientMsg{Hello: &Hello{Token: blockstore.Token{1}, TTL: 5 * time.Second, Version: version.Current()}}
 		d.hello <- &ClientMsg{Claims: &Claims{Done: true}}
 		d.hello <- &ClientMsg{Acquires: []Request{{1, Exclusive}}}
 		served := make(chan error, 1)

@@ -136,6 +136,9 @@ func (s *Server) admit(ctx context.Context, stream ServerStream) (*serverStream,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
+	if err := s.checkVersion(h); err != nil {
+		return nil, nil, err
+	}
 	writer, err := s.writerOf(ctx, h)
 	if err != nil {
 		return nil, nil, err

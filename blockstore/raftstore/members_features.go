@@ -100,8 +100,12 @@ func (ms *membership) openTerm(ctx context.Context) error {
 	return nil
 }
 
-// checkFeatures refuses a node that lacks an active feature (KindTooNew). The caller holds admitting.
+// checkFeatures refuses a node of a distant release, or one that lacks an active feature (KindTooNew). The caller holds
+// admitting.
 func (ms *membership) checkFeatures(ctx context.Context, c *identity.Card) error {
+	if err := ms.discovery.CheckVersion(c); err != nil {
+		return err
+	}
 	if c.Features.Has(blockstore.AnnouncedFeatures()) {
 		return nil
 	}
@@ -112,7 +116,7 @@ func (ms *membership) checkFeatures(ctx context.Context, c *identity.Card) error
 	ms.applier.View(func(s *blockstore.State, _ uint64) { needed |= s.Features() })
 	if missing := needed &^ c.Features; missing != 0 {
 		return errors.New(errors.KindTooNew, "cannot add node %s: it runs dfs %s, which lacks features that the cluster "+
-			"uses (%v); the leader runs dfs %s: upgrade the node", c.Node, version.OfPeer(c.Version), missing, version.Current())
+			"uses (%v); the leader runs dfs %s: upgrade the node", c.Node, c.Version, missing, version.Current())
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (n *testNode) editCard(t *testing.T, edit func(*identity.Card)) {
 	})
 }
 
-func asFirstRelease(c *identity.Card) { c.Version, c.Features = "", 0 }
+func withoutFeatures(c *identity.Card) { c.Features = 0 }
 
 func (n *testNode) activeFeatures() blockstore.Features { return n.Status().ActiveFeatures }
 
@@ -37,7 +37,7 @@ func TestActivationNeedsEveryMember(t *testing.T) {
 		c.start("a")
 		l := c.leader()
 		activate := func() error { return l.ActivateFeatures(c.ctx(time.Minute), blockstore.FeatureCatalog, 0) }
-		c.joins("b", l).editCard(t, asFirstRelease)
+		c.joins("b", l).editCard(t, withoutFeatures)
 		checkRefusals(t, []refusal{{"an old non-voter", activate(), errors.KindBusy, "node b"}})
 		c.stop("b")
 		checkRefusals(t, []refusal{{"a silent non-voter", activate(), errors.KindBusy, "node b"}})
@@ -55,13 +55,13 @@ func TestOldNodeIsNotAddedDuringActivation(t *testing.T) {
 		c.start("a")
 		l := c.leader()
 		c.joins("b", l).editCard(t, func(*identity.Card) { time.Sleep(time.Second) }) // keeps the activation's check open
-		c.startWith("c", joining(l)).editCard(t, asFirstRelease)
+		c.startWith("c", joining(l)).editCard(t, withoutFeatures)
 		ctx, activated := c.ctx(time.Minute), make(chan error)
 		go func() { activated <- l.ActivateFeatures(ctx, blockstore.FeatureCatalog, 0) }()
 		synctest.Wait()
 		added := l.AddNonvoter(ctx, "c", addrOf("c"))
 		must(t, <-activated)
-		checkRefusals(t, []refusal{{"adding it", added, errors.KindTooNew, "runs dfs 0978fdd"}})
+		checkRefusals(t, []refusal{{"adding it", added, errors.KindTooNew, "lacks features"}})
 	})
 }
 
@@ -80,5 +80,16 @@ func TestTheFirstLeaderHasTheFoundingFeatures(t *testing.T) {
 		if got := c.leader().activeFeatures(); got != blockstore.SupportedFeatures {
 			t.Errorf("the leader starts with %v", got)
 		}
+	})
+}
+
+func TestANodeOfADistantReleaseIsNotAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, "a")
+		c.start("a")
+		l := c.leader()
+		c.startWith("b", joining(l)).editCard(t, func(card *identity.Card) { card.Version = "9524aa8" })
+		added := l.AddNonvoter(c.ctx(time.Minute), "b", addrOf("b"))
+		checkRefusals(t, []refusal{{"adding it", added, errors.KindTooNew, "node b runs dfs 9524aa8"}})
 	})
 }

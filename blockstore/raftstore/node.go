@@ -135,6 +135,11 @@ func (n *Node) run() {
 				n.startFailed(err)
 			}
 		})
+		spawn(func() {
+			if err := n.discovery.CheckVersions(ctx, n.peerAddresses()); err != nil {
+				n.startFailed(err)
+			}
+		})
 	}
 	spawn(func() { n.watchRaft(ctx, r) })
 	spawn(func() { n.elections.Run(r, n.life.closing) })

@@ -45,8 +45,9 @@ func (f *FileServer) heal() {
 	}
 }
 
-// admit lets the session use a leader only if that continues the history which the file server has seen.
-func (b *backend) admit(ctx context.Context, leader *grpc.ClientConn, err error) error {
+// admit lets the session use a leader only if that continues the history which the file server has seen, and
+// runs a neighbouring release.
+func (b *backend) admit(ctx context.Context, leader grpc.ClientConnInterface, err error) error {
 	if store := b.written.Load(); store != nil {
 		b.history.NoteWrite(store.LastIndex())
 	}
@@ -57,6 +58,9 @@ func (b *backend) admit(ctx context.Context, leader *grpc.ClientConn, err error)
 	}
 	if other := b.history.Err(); other != nil {
 		return errors.New(errors.KindSessionEnded, "%w", other)
+	}
+	if err == nil && !b.history.IsKept() {
+		return checkLeaderVersion(ctx, leader)
 	}
 	return err
 }

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
+	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/filepb"
 )
 
@@ -31,8 +33,23 @@ func (c *tlsCluster) thinClient(t *testing.T, name string, options ...grpc.DialO
 	conn := succeeded(grpc.NewClient(c.addrs[0], append(cluster.DialOptions(nil, cluster.Dialer(dial)), options...)...))
 	t.Cleanup(func() { _ = conn.Close() })
 	client := thinClient{filepb.NewFilesClient(conn), conn, []byte(rand.Text()[:16])}
-	succeeded(succeeded(client.Attach(t.Context(), &filepb.AttachRequest{Client: client.id})).Recv())
+	if err := client.attachAs(t, "0.8.0"); err != nil {
+		t.Fatal(err)
+	}
 	return client
+}
+
+func (c thinClient) attachAs(t *testing.T, version string) error {
+	ctx := metadata.AppendToOutgoingContext(t.Context(), lockstate.ThinVersionKey, version)
+	_, err := succeeded(c.Attach(ctx, &filepb.AttachRequest{Client: c.id})).Recv()
+	return err
+}
+
+func TestAThinClientBefore08IsRefused(t *testing.T) {
+	client := startTLSCluster(t, succeeded(pki.NewCA()), 1).thinClient(t, "desk")
+	if err := client.attachAs(t, "9524aa8"); !errors.Is(err, errors.KindTooNew) {
+		t.Error(err)
+	}
 }
 
 func (c thinClient) create(t *testing.T, name string) *filepb.Handle {

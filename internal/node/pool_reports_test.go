@@ -15,8 +15,13 @@ func TestANodeReportsOnlyItsOwnDisks(t *testing.T) {
 	storage, member := poolpb.NewPoolClient(c.leader(t, pki.RoleStorage)), poolpb.NewPoolClient(c.leader(t, pki.RoleNode))
 	report := func(node string, isStorage bool) *poolpb.ReportRequest {
 		return &poolpb.ReportRequest{Node: node, Address: c.addrs[0], Storage: isStorage,
-			Features: uint64(blockstore.FeaturePool),
-			Disks:    []*poolpb.DiskReport{{Id: 1, Path: "/d", Cluster: c.nodes[0].Replica().ClusterID(), FreeBytes: 1 << 30}}}
+			Version: "0.8.0", Features: uint64(blockstore.FeaturePool),
+			Disks: []*poolpb.DiskReport{{Id: 1, Path: "/d", Cluster: c.nodes[0].Replica().ClusterID(), FreeBytes: 1 << 30}}}
+	}
+	old := report("the-storage", true)
+	old.Version = "9524aa8"
+	if _, err := storage.Report(t.Context(), old); !errors.Is(err, errors.KindTooNew) {
+		t.Errorf("the report of release 0.7: %v", err)
 	}
 	for _, in := range []*poolpb.ReportRequest{report("other", true), report("the-storage", false)} {
 		if _, err := storage.Report(t.Context(), in); !errors.Is(err, errors.KindPermission) {

@@ -31,7 +31,7 @@ type Options struct {
 }
 
 // AdmitFunc takes the outcome of opening a stream, and returns the one that counts. ctx ends with the stream.
-type AdmitFunc func(ctx context.Context, leader *grpc.ClientConn, err error) error
+type AdmitFunc func(ctx context.Context, leader grpc.ClientConnInterface, err error) error
 
 // New makes a clerk of the cluster's lock service, without opening its session: its holder
 // and its OnEpoch can still be set, then Start.

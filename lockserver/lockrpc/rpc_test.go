@@ -12,6 +12,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/lockpb"
 	"dfs/lockserver"
@@ -212,7 +213,7 @@ func TestFollowerTellsTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &clientStream{BidiStreamingClient: stream, cancel: cancel, c: c, addr: g.nodes[1].addr}
-	s.Send(&lockserver.ClientMsg{Hello: &lockserver.Hello{Token: blockstore.Token{1}}})
+	s.Send(&lockserver.ClientMsg{Hello: &lockserver.Hello{Token: blockstore.Token{1}, Version: version.Current()}})
 	if _, err := s.Recv(); !errors.Is(err, errors.KindNotLeader) {
 		t.Fatalf("a follower answers %v", err)
 	}

@@ -19,7 +19,7 @@ func main() { print(version.Current()) }
 func TestVersion(t *testing.T) {
 	tier.Long(t)
 	repo := t.TempDir()
-	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/base/version", repo)
+	run(t, checkout, "cp", "-r", "--parents", ".gitattributes", "packaging/version.sh", "internal/base/version", "internal/base/errors", repo)
 	write(t, repo+"/go.mod", "module dfs\n\ngo 1.26.0\n")
 	write(t, repo+"/main.go", versionProgram)
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)

@@ -13,12 +13,15 @@ var verdictCases = map[string]struct {
 	change  func(r reports)
 	summary string
 }{
-	"all up":       {func(reports) {}, `^healthy: all 3 nodes are up; 1 more may fail$`},
-	"a little lag": {func(r reports) { r["b:1"].AppliedIndex -= LagMax }, `^healthy`},
-	"much lag":     {func(r reports) { r["b:1"].AppliedIndex -= LagMax + 1 }, `^degraded: node b is catching up; one more failure .*--wait-healthy`},
-	"held by fsck": {func(r reports) { r["b:1"].AppliedIndex, r["b:1"].Held = 1, true }, `^healthy`},
-	"replays":      {func(r reports) { r["b:1"].Ready = false }, `^degraded: .*b is catching up`},
-	"cut off":      {func(r reports) { r["b:1"].Role, r["b:1"].Leader = "Candidate", "" }, `^degraded: .*b does not hear from the leader`},
+	"all up":                {func(reports) {}, `^healthy: all 3 nodes are up; 1 more may fail$`},
+	"a little lag":          {func(r reports) { r["b:1"].AppliedIndex -= LagMax }, `^healthy`},
+	"much lag":              {func(r reports) { r["b:1"].AppliedIndex -= LagMax + 1 }, `^degraded: node b is catching up; one more failure .*--wait-healthy`},
+	"held by fsck":          {func(r reports) { r["b:1"].AppliedIndex, r["b:1"].Held = 1, true }, `^healthy`},
+	"neighbouring releases": {func(r reports) { r.setVersions("0.8.0", "0.9.0", "0.9.1") }, `^healthy`},
+	"a distant release": {func(r reports) { r.setVersions("0.9.0", "9524aa8", "0.9.0") },
+		`^degraded: node b runs dfs 9524aa8, which is too old for dfs 0.9.0 on node a; 1 more.*Next: upgrade node b to 0.8`},
+	"replays": {func(r reports) { r["b:1"].Ready = false }, `^degraded: .*b is catching up`},
+	"cut off": {func(r reports) { r["b:1"].Role, r["b:1"].Leader = "Candidate", "" }, `^degraded: .*b does not hear from the leader`},
 	"deposed": {func(r reports) { r["b:1"].Role, r["b:1"].Leader, r["b:1"].Term = "Leader", "b", 1 },
 		`^degraded: node b does not hear from the leader; one more failure stops the file system`},
 	"failed":     {func(r reports) { r["c:1"].Failure = "disk error\nmore" }, `^degraded: .*c has failed: disk error; .*Next: start node c`},
@@ -39,6 +42,10 @@ var verdictCases = map[string]struct {
 		r["a:1"].Space = blockstore.Space{CapacityBlocks: 9999, UsedBlocks: 9999}
 		delete(r, "c:1")
 	}, `^degraded and full: the store is full.*c does not answer`},
+}
+
+func (r reports) setVersions(a, b, c string) {
+	r["a:1"].Version, r["b:1"].Version, r["c:1"].Version = a, b, c
 }
 
 func TestVerdict(t *testing.T) {

@@ -90,7 +90,7 @@ func Judge(f *Figures, now time.Time) Judgement {
 		j.Full = len(j.Shortages) > 0
 		damage := slices.Concat(oldStore(f), pool.damage(), storeDamage(f)) // later remedies assume the right store
 		j.Critical = len(damage) > 0
-		j.Faults = slices.Concat(damage, linkFaults, memberFaults(f))
+		j.Faults = slices.Concat(damage, linkFaults, versionFaults(f), memberFaults(f))
 		j.Faults = append(j.Faults, pool.faults(j.Faults, networkOf(f))...)
 		j.Survives = survives(f)
 		j.conclude(f, space)

@@ -39,6 +39,7 @@ type Tracker struct {
 	seen    *clusterpb.Point        // replaced, and never changed
 	age     clusterpb.Age
 	isOther bool
+	isKept  bool // the last reply came from a leader that keeps its history
 
 	instances sync.Map // from a node's gRPC target to the instance of its last admitted read
 }
@@ -82,6 +83,7 @@ func (t *Tracker) confirm(ctx context.Context, node clusterpb.HistoryClient) err
 		return err
 	}
 	t.mu.Lock()
+	t.isKept = err == nil
 	t.age = reply.GetAge()
 	t.isOther = t.isOther || reply.GetIsOther()
 	t.advanceLocked(reply.GetNow())
@@ -109,6 +111,13 @@ func (t *Tracker) NoteOtherCluster() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.isOther = t.node != nil
+}
+
+// IsKept is false after a Join with a leader of release 0.8 or older, which keeps no history.
+func (t *Tracker) IsKept() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.isKept
 }
 
 // Err returns ErrOther or nil.

@@ -146,6 +146,9 @@ func textOf(st *status.Status) string {
 	if st.Code() == codes.Unauthenticated { // a TLS port's reply to a plain client
 		return st.Message()
 	}
+	if st.Code() == codes.Unimplemented {
+		return "the node does not know this request, so it runs another release of dfs: use the same on both (" + st.Message() + ")"
+	}
 	return "rpc failed: " + st.Code().String() + ": " + st.Message()
 }
 

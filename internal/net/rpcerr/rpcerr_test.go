@@ -62,6 +62,13 @@ func TestCodesWithoutDetail(t *testing.T) {
 	}
 }
 
+func TestAnUnknownRequestNamesTheCause(t *testing.T) {
+	err := FromStatus(status.Error(codes.Unimplemented, "unknown service dfs.Pool"))
+	if !strings.Contains(err.Error(), "another release") || !strings.Contains(err.Error(), "dfs.Pool") {
+		t.Error(err)
+	}
+}
+
 func TestTextIsBoundedAndValid(t *testing.T) {
 	err := ToStatus(errors.New(errors.KindNotExist, "no such file: %s", "\xff\xfe"+strings.Repeat("é", textBytesMax)))
 	st, _ := status.FromError(err)

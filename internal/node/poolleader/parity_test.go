@@ -61,7 +61,7 @@ func TestParityAndOlderReleasesExcludeEachOther(t *testing.T) {
 		s.must(err)
 		reportWith := func(features blockstore.Features) error {
 			_, err := poolpb.NewPoolClient(leader).Report(ctx, &poolpb.ReportRequest{Node: "box", Address: "box:1",
-				Storage: true, Version: "0.4", Features: uint64(features)})
+				Storage: true, Version: "0.8.0", Features: uint64(features)})
 			return err
 		}
 		oldBackup := func() (snapshots, changes error) {
@@ -73,7 +73,7 @@ func TestParityAndOlderReleasesExcludeEachOther(t *testing.T) {
 
 		s.must(reportWith(blockstore.FeaturePool))
 		_, err = s.arrange(&poolpb.ArrangeRequest{Parity: 1})
-		s.fails(err, errors.KindBusy, "node box runs dfs 0.4, which has no parity")
+		s.fails(err, errors.KindBusy, "node box runs dfs 0.8.0, which has no parity")
 		s.await("the silence of box", func(p report.Pool) bool { return p.Nodes[2].ID == "box" && !p.Nodes[2].Up })
 		_, err = s.arrange(&poolpb.ArrangeRequest{Parity: 1})
 		s.fails(err, errors.KindBusy, "node box does not reply")

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/base/version"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
 	"dfs/internal/wire/poolpb"
@@ -96,6 +97,10 @@ func (t *term) checkReport(ctx context.Context, in *poolpb.ReportRequest) error 
 		max(len(in.Disks), len(in.Copies), len(in.Strays), len(in.Discarded)) > listMax ||
 		slices.ContainsFunc(in.Disks, malformed) {
 		return errors.New(errors.KindInvalid, "the report of the pool disks is malformed")
+	}
+	reporter := version.Program{Name: "node " + in.Node, Version: in.Version}
+	if err := version.Check(reporter, version.This("the leader")); err != nil {
+		return err
 	}
 	needed := blockstore.FeaturePool | t.features()&(blockstore.FeatureParity|blockstore.FeatureOneBox)
 	if lacks := needed &^ blockstore.Features(in.Features); lacks != 0 {

@@ -96,7 +96,7 @@ func TestTheLeaderSendsItsTime(t *testing.T) {
 		conn, err := s.client.Conn(s.leader() + ":1")
 		s.must(err)
 		reply, err := poolpb.NewPoolClient(conn).Report(s.t.Context(),
-			&poolpb.ReportRequest{Node: "s", Address: "s:1", Features: uint64(blockstore.FeaturePool)})
+			&poolpb.ReportRequest{Node: "s", Address: "s:1", Version: "0.8.0", Features: uint64(blockstore.FeaturePool)})
 		s.must(err)
 		if sent := time.Unix(0, reply.UnixNanos); time.Since(sent).Abs() > time.Second {
 			s.t.Errorf("the leader has sent %v at %v", sent, time.Now())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,7 +17,9 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"dfs/internal/base/stats"
+	"dfs/internal/base/version"
 	"dfs/internal/net/answers"
+	"dfs/internal/net/rpcerr"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/sessionpb"
@@ -26,7 +29,7 @@ import (
 const announcedBytesMax = 512
 
 // ThinClients counts the calls of a node's thin clients, and lists the clients. A client is a connection with an open
-// Attach stream. The node does the counting, so clients of every version have figures.
+// Attach stream. It is refused if it is older than release 0.8.
 type ThinClients struct {
 	sessionpb.UnimplementedThinClientsServer
 	node     string
@@ -58,6 +61,10 @@ func (t *ThinClients) track(server any, stream grpc.ServerStream, info *grpc.Str
 		c := &thinClient{since: time.Now(), description: lockstate.ThinClient{ID: rand.Uint64(), Node: t.node,
 			Name: announced(ctx, lockstate.ThinNameKey), Version: announced(ctx, lockstate.ThinVersionKey)}}
 		c.description.Name = cmp.Or(c.description.Name, "thin client at "+p.Addr.String())
+		client := version.Program{Name: fmt.Sprintf("client %q", c.description.Name), Version: c.description.Version}
+		if err := version.CheckThin(client, version.This("node "+t.node)); err != nil {
+			return rpcerr.ToStatus(err)
+		}
 		if _, known := t.attached.LoadOrStore(p.Addr, c); !known {
 			defer t.attached.Delete(p.Addr)
 			if label := announced(ctx, lockstate.ThinLabelKey); label != "" {

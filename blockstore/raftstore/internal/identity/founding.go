@@ -93,6 +93,9 @@ func (d *Discovery) tryFound(ctx context.Context) (missing string, err error) {
 			return "", errors.New(errors.KindForeign, "the bootstrap list says that node %s is at %s, but there is "+
 				"node %s: correct the list", id, addr, c.Node)
 		}
+		if err := d.CheckVersion(c); err != nil {
+			return "", err
+		}
 		if slices.Contains(c.Founders, Founder{self.Node, d.Bootstrap[self.Node], self.Incarnation}) {
 			return "", d.adopt(c.Cluster, c.Founders, d.Founding)
 		}
@@ -130,6 +133,9 @@ func (d *Discovery) tryJoin(ctx context.Context) (missing string, err error) {
 		case c.Cluster == "":
 			missing = "node " + string(c.Node) + " has no cluster yet"
 		default:
+			if err := d.CheckVersion(c); err != nil {
+				return "", err
+			}
 			return "", d.adopt(c.Cluster, nil, 0)
 		}
 	}

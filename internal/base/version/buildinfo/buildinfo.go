@@ -43,6 +43,9 @@ func choose(number, linked, stamp string, info *debug.BuildInfo) Source {
 	if commit.short != "" {
 		version += "+" + commit.short
 	}
+	if hasNumber := strings.Contains(linked, "."); linked != "" && !hasNumber { // its peers need the number
+		linked = number + "+" + linked
+	}
 	return Source{Version: cmp.Or(linked, version), Commit: commit.full}
 }
 
