@@ -9,7 +9,6 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/client/enrol"
 	"dfs/internal/testing/tier"
-	"dfs/tests/harness"
 )
 
 const passphrase = "five words that nobody guesses"
@@ -113,34 +112,15 @@ func (s *site) disksOnADesk() {
 	for dir, image := range s.a.Disks {
 		desk.Plug(s.t, image, dir)
 	}
-	desk.refuseOlderRelease()
 	for dir := range s.a.Disks {
 		desk.run(typed(s.key)+"dfs unlock --check "+dir, "")
 		desk.wantState(dir, vault.Locked)
 		desk.run(typed(s.key)+"dfs unlock "+dir, "")
 	}
 	desk.run("cd "+store+"/encrypted && cat node.json "+poolDisk+"/encrypted/label.json", `"a"`)
-	desk.refuseOlderRelease()
 	desk.CutPower(s.t)
 	powerOn(s.nodes...)
 	s.checkHealthy()
-}
-
-// refuseOlderRelease checks that the last release without encryption neither uses nor changes the box's encrypted disks.
-// It may leave an empty lock file, and an empty directory for its blocks.
-func (b *box) refuseOlderRelease() {
-	b.t.Helper()
-	const list = "find " + store + " " + poolDisk + " -mindepth 1 ! -path " + store + "/lock ! -path " + store + "/blocks " +
-		"-printf '%p %s %T@ %U\\n' | sort"
-	const at = "127.0.0.1:7480"
-	old := harness.Release04.Binary(b.t)
-	server := old + " server --id a --listen " + at + " --bootstrap a=" + at
-	b.run(list+" >before", "")
-	b.fails(server+withStore, "newer dfs")
-	b.fails(old+" node recover --yes"+withStore, "newer dfs")
-	b.fails(server+" --data /var/lib/old & "+old+" status --wait-healthy "+at+" && "+
-		old+" disk add -c "+at+" --node a "+poolDisk+"; code=$?; kill $!; wait; exit $code", "newer dfs")
-	b.run(list+" | diff before -", "")
 }
 
 // manualMode changes the mode while c is off.

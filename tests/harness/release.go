@@ -19,12 +19,9 @@ type Release struct {
 	source          func() (string, error)
 }
 
-// ReleaseCommit is the commit of the oldest release. scripts/lint.sh names it too.
-const ReleaseCommit = "0978fdd7a9cb5fc62bb2cbd400128722997325b2"
-
-// The releases.
+// The releases. Tests run only the last one. The others are built to record their stored data.
 var (
-	Release01 = newRelease("0.1", ReleaseCommit)
+	Release01 = newRelease("0.1", "0978fdd7a9cb5fc62bb2cbd400128722997325b2")
 	Release02 = newRelease("0.2", "3888cbe24fea357ab67749a43ec27f14620b1051")
 	Release03 = newRelease("0.3", "57b2533a04763edb9680093a00da9bb599b71828")
 	Release04 = newRelease("0.4", "bc62a6f93856d91d3fac22b7b87d658a2cdfe421")
@@ -32,7 +29,6 @@ var (
 	Release06 = newRelease("0.6", "dfe29e150da5e2aecc94ea8e626d04985ec0cba7")
 	Release07 = newRelease("0.7", "9524aa83a0104b39856643043379a9285e685611")
 	Release08 = newRelease("0.8", "67f211f2daeb2ac12993ed3d751cd88865204d28")
-	Releases  = []Release{Release01, Release02, Release03, Release04, Release05, Release06, Release07, Release08}
 )
 
 func newRelease(version, commit string) Release {
@@ -53,18 +49,6 @@ func (r Release) Source(t testing.TB) string {
 func (r Release) Binary(t testing.TB) string {
 	t.Helper()
 	return filepath.Join(r.Source(t), "bin", "dfs")
-}
-
-// ReleaseSource returns the Source of the oldest release.
-func ReleaseSource(t testing.TB) string {
-	t.Helper()
-	return Release01.Source(t)
-}
-
-// ReleaseBinary returns the path of the oldest release's binary.
-func ReleaseBinary(t testing.TB) string {
-	t.Helper()
-	return Release01.Binary(t)
 }
 
 // cachedRelease builds a release unless the cache has it. The final rename keeps half-built trees out of the cache.

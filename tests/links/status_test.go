@@ -219,12 +219,3 @@ func TestStatusBlamesNoSlowOrLossyLink(t *testing.T) {
 		}
 	}
 }
-
-func TestStatusBlamesNoReleasedNode(t *testing.T) {
-	tier.Long(t)
-	s := startSite(t, testcluster.Options{Release: harness.Release05})
-	s.awaitHealthy(t)
-	s.UseBinary(harness.Binary(t))
-	s.Followers()[0].Restart()
-	s.awaitHealthy(t)
-}

@@ -9,7 +9,6 @@ import (
 
 	"dfs/internal/testing/hop"
 	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -30,7 +29,6 @@ func walkFromAfar(t *testing.T, c *testcluster.Cluster) (listingBytes int64) {
 	near.Unmount()
 	near.Start()
 	must(t, far.Host.SetLink(hop.Both(hop.Shape{Delay: 10 * time.Millisecond})))
-	c.UseBinary(harness.Binary(t))
 	far.Start()
 
 	before := far.Host.Traffic()
@@ -49,9 +47,4 @@ func TestWalkFromAfar(t *testing.T) {
 	if bytes := walkFromAfar(t, c); bytes > walkedFiles*1024 {
 		t.Errorf("the listing of %d files has received %d bytes", walkedFiles, bytes)
 	}
-}
-
-func TestWalkFromAfarOnReleasedNodes(t *testing.T) {
-	tier.Long(t)
-	walkFromAfar(t, testcluster.Start(t, testcluster.Options{Hosts: true, Mounts: 2, Release: harness.Release05}))
 }

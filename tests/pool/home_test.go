@@ -116,14 +116,6 @@ func TestOneBoxGrowsAndTheOtherOneSurvives(t *testing.T) {
 	s.verify("on the second box alone")
 }
 
-func TestAReleasedLeaderCannotIgnoreAcross(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Release: harness.Release06, Nodes: 1, NoPool: true})
-	c.UseBinary(harness.Binary(t))
-	c.Refuses(t, "no pool across disks: upgrade every node first", strings.Fields(enableOnOneBox)...)
-}
-
 func TestARunningHomeNodeIsNotReplaced(t *testing.T) {
 	tier.Long(t)
 	s := newSite(t, testcluster.Options{Nodes: 1, NoPool: true, Plain: true})

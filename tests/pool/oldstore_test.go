@@ -219,36 +219,3 @@ func TestOneDiskComesFromANewerClone(t *testing.T) {
 	s.Check()
 	s.verify("after the resume")
 }
-
-// The released leader takes the mark for a recovery. The nodes of this build still keep their disks' data.
-func TestAReleasedNodeLeadsAnOldStore(t *testing.T) {
-	tier.Long(t)
-	release, current := harness.Release07.Binary(t), harness.Binary(t)
-	s := newSite(t, testcluster.Options{})
-	a := s.Nodes[0]
-	lead := func(binary string) {
-		s.UseBinary(binary)
-		a.Restart()
-		s.UseBinary(current)
-		harness.Eventually(t, patience, "node a to lead", func() bool {
-			_, _ = s.Try("node", "stepdown", "--to", a.ID) // it fails until the node is back
-			return s.WaitLeader() == a
-		})
-	}
-	s.writeSeries("older", 1, mib)
-	var old image
-	s.reboot(func() { old = s.takeImage(s.stores()...) })
-	s.writeSeries("newer", 4, mib)
-	s.reboot(func() { s.putBack(old) })
-	s.advice(admin.FaultOldStore)
-
-	lead(release)
-	if warning := s.advice(admin.WarnUnguarded); warning.Node != a.ID {
-		t.Errorf("the warning does not name the leader: %+v", warning)
-	}
-	expect.Match(t, `^upgrade the nodes .*\(a\); then`, s.advice(admin.FaultOldStore).Next)
-	lead(current)
-	s.paste(s.advice(admin.FaultOldStore), "dfs pool resume")
-	s.Run("status", "--wait-healthy")
-	s.verify("after the resume")
-}

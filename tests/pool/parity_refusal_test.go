@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"dfs/internal/pool/report"
 	"dfs/internal/testing/smalldisk"
@@ -108,89 +107,4 @@ func (s *site) checkDryRun() {
 	if p.Work.ConvertBytes > 0 || p.Parity != 0 || p.HealAfterSeconds != 600 || s.parityIsActive() {
 		s.t.Errorf("a dry run has changed the pool: %+v", p)
 	}
-}
-
-func TestParityAndTheLastReleaseWithoutIt(t *testing.T) {
-	tier.Long(t)
-	release, current := harness.Release03.Binary(t), harness.Binary(t)
-	s := newSite(t, testcluster.Options{Release: harness.Release03, Copies: 2, DiskBytes: 64 * mib, HealAfter: time.Hour})
-	s.addBoxes(1, 64*mib)
-	s.writeFilms(2)
-	thin, backup := s.Mount("-o", "via"), filepath.Join(s.Dir, "backup")
-	s.upgradeForParity(backup)
-
-	s.Says(t, "converting", "pool", "set", "--parity", "1")
-	s.waitLayout(layout{data: 3, spare: 1})
-	s.UseBinary(release)
-	s.Refuses(t, "upgrade", "mount", "--foreground", s.NewDisk(0).Dir)
-	s.Refuses(t, "too old for the parity.*upgrade", "backup", backup)
-	s.Refuses(t, "upgrade", "fsck", "--repair")
-	s.Says(t, "survives the loss of 1 more", "pool", "status")
-	s.Says(t, "in effect", "pool", "set", "--heal-after", "2h")
-	s.want["from the thin client"] = harness.WriteRandom(t, thin.Path("from the thin client"), "thin", 1, 5*mib)
-	harness.SameTree(t, "through the released thin client", s.want, harness.Hashes(t, thin.Dir))
-
-	for _, n := range []*harness.Node{s.Storage[0], s.Followers()[0]} {
-		s.UseBinary(release)
-		s.checkDowngradeIsRefused(n)
-		s.UseBinary(current)
-		s.restart(n)
-	}
-	s.waitLayout(layout{data: 3, spare: 1})
-	if p := s.PoolStatus(); p.Parity != 1 || p.Copies != 2 || p.HealAfterSeconds != 2*3600 {
-		t.Errorf("the settings after the released dfs pool set: %+v", p)
-	}
-	s.Run("backup", backup)
-	harness.SameTree(t, "the backup", s.want, s.BackupHashes(t, backup))
-	s.Says(t, " 0 bad slots", "scrub")
-	s.Check()
-}
-
-// upgradeForParity upgrades one process at a time, and tries --parity before each. The release's backup command works
-// until the end.
-func (s *site) upgradeForParity(backup string) {
-	parity := []string{"pool", "set", "--parity", "1"}
-	s.UseBinary(harness.Binary(s.t))
-	s.Refuses(s.t, "leader's release.*upgrade every node", parity...)
-	s.Refuses(s.t, "leader's release.*upgrade every node", "pool", "set", "--copies", "3", "--dry-run")
-	s.Says(s.t, "in effect", "pool", "set", "--copies", "2")
-
-	last := s.Nodes[2]
-	s.restart(s.Nodes[0])
-	s.restart(s.Nodes[1])
-	for s.WaitLeader() == last {
-		s.UseBinary(harness.Release03.Binary(s.t))
-		s.restart(last)
-		s.UseBinary(harness.Binary(s.t))
-	}
-	s.Refuses(s.t, "node c runs dfs 57b2533, which has no parity: upgrade it", parity...)
-	s.restart(last)
-	s.Refuses(s.t, "node s1 runs dfs 57b2533, which has no parity: upgrade it", parity...)
-	s.kill(s.Storage[0])
-	s.Refuses(s.t, "node s1 does not reply", parity...)
-	s.restart(s.Storage[0])
-	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", append(parity, "--dry-run")...)
-	s.Refuses(s.t, "mount.*has no parity: upgrade or unmount it", parity...)
-	if s.parityIsActive() {
-		s.t.Fatal("parity is active, although every --parity was refused")
-	}
-
-	s.UseBinary(harness.Release03.Binary(s.t))
-	s.verify("through a released mount")
-	s.Run("backup", backup)
-	s.UseBinary(harness.Binary(s.t))
-	s.mount.Unmount()
-	s.mount.Start()
-}
-
-// checkDowngradeIsRefused starts a node with the selected binary. It must say why it cannot work, and keep its shards.
-func (s *site) checkDowngradeIsRefused(n *harness.Node) {
-	s.t.Helper()
-	n.Process().Stop()
-	before := harness.Hashes(s.t, n.Disks[0].Dir)
-	must(s.t, os.Truncate(n.Log, 0))
-	n.Start()
-	s.waitLog(n, "upgrade it")
-	n.Process().Stop()
-	harness.SameTree(s.t, "the disk of node "+n.ID, before, harness.Hashes(s.t, n.Disks[0].Dir))
 }

@@ -17,12 +17,12 @@ import (
 	"dfs/tests/harness"
 )
 
-// TestParityStory follows one pool from the last release without parity to the rebuilding of a box.
+// TestParityStory follows one pool from two copies to parity, and to the rebuilding of a box.
 func TestParityStory(t *testing.T) {
 	tier.Long(t)
 	const diskBytes = 48 * mib
 	s := newSite(t, testcluster.Options{
-		Release: harness.Release03, NodeFlags: smallStore, Copies: 2, DiskBytes: diskBytes, HealAfter: time.Hour,
+		NodeFlags: smallStore, Copies: 2, DiskBytes: diskBytes, HealAfter: time.Hour,
 	})
 	s.writeFilms(3)
 	s.Run("snapshot", "create", "before")
@@ -33,7 +33,6 @@ func TestParityStory(t *testing.T) {
 	s.Run("backup", "init", repository)
 	s.Run("backup", repository)
 
-	s.UseBinary(harness.Binary(t))
 	s.EraseAfter(0) // for checkDiskUse
 	for _, n := range s.Nodes {
 		s.restart(n)

@@ -16,17 +16,17 @@ const storeBytes = 48 * mib
 
 var smallStore = []string{"--capacity", fmt.Sprint(storeBytes)}
 
-// TestPoolStory follows one cluster from the last release without a pool to a restore of its backup.
+// TestPoolStory follows one cluster from before its pool to a restore of its backup.
 func TestPoolStory(t *testing.T) {
 	tier.Long(t)
-	s := newSite(t, testcluster.Options{Release: harness.Release02, NodeFlags: smallStore, NoPool: true})
+	s := newSite(t, testcluster.Options{NodeFlags: smallStore, NoPool: true})
 	s.write("old film", 6*mib+123)
 	s.write("old note", 2000)
 	s.write("only in the snapshot", mib)
 	s.Run("snapshot", "create", "before")
 	snapshot := maps.Clone(s.want)
 	s.remove("only in the snapshot")
-	s.upgradeToPool()
+	s.addPool()
 
 	for i := range 6 {
 		s.write(fmt.Sprint("film ", i), storeBytes/2)
@@ -66,30 +66,13 @@ func TestPoolStory(t *testing.T) {
 	s.CheckNoErrorLogged()
 }
 
-// upgradeToPool upgrades one process at a time. No older node or mount may meet the pool.
-func (s *site) upgradeToPool() {
-	s.UseBinary(harness.Binary(s.t))
-	s.Refuses(s.t, "upgrade every node", "pool", "enable")
-	s.refusesDisk("upgrade it", s.Nodes[0], s.NewDisk(0).Dir)
-	for _, n := range s.Nodes {
-		s.Refuses(s.t, "upgrade|copies need", "pool", "enable", "--copies", "2")
-		n.Process().Stop()
-		n.Start()
-		s.WaitReady()
-	}
+// addPool gives each node a disk, and waits until the old film has moved there.
+func (s *site) addPool() {
+	s.Refuses(s.t, "copies need", "pool", "enable", "--copies", "2")
 	for i, n := range s.Nodes {
 		n.AddDisk(s.NewDisk(int64(128+32*i) * mib))
 	}
-	s.Refuses(s.t, "upgrade or unmount", "pool", "enable", "--copies", "2")
-	s.mount.Unmount()
-	s.mount.Start()
 	s.Says(s.t, "not enabled", "pool", "status")
 	s.Says(s.t, "enabled.*snapshot", "pool", "enable", "--copies", "2", "--heal-after", "5s")
 	s.WaitPool("the old film to move", func(p report.Pool) bool { return p.UsedBytes >= 6*mib })
-
-	s.UseBinary(harness.Release02.Binary(s.t))
-	s.Refuses(s.t, "upgrade", "backup", filepath.Join(s.Dir, "old backup"))
-	s.Refuses(s.t, "upgrade", "mount", "--foreground", s.NewDisk(0).Dir)
-	s.Says(s.t, "old film", "ls", "/")
-	s.UseBinary(harness.Binary(s.t))
 }

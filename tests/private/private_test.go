@@ -9,7 +9,6 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/enrol"
 	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
 
@@ -55,18 +54,6 @@ func (s *site) strangers(t *testing.T) {
 	s.stranger.fails(t, "dfs read --wait 1s --config other "+at+" /diary", "another cluster")
 	s.stranger.fails(t, s.joinLine, "used")
 	s.stranger.fails(t, "dfs config print", "no configuration")
-}
-
-// The oldest release knows no TLS.
-func TestStrangerWithTheOldestRelease(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	network := harness.NewNetwork(t, 1)
-	box, stranger := newMachine(t, network, "box"), newMachine(t, network, "stranger")
-	at := box.Address + ":7470"
-	box.Must(t, "dfs init", "address +"+at)
-	box.Must(t, "echo "+secret+" | dfs write /diary && dfs read /diary", secret)
-	stranger.fails(t, harness.ReleaseBinary(t)+" read --wait 1s -c "+at+" /diary", at)
 }
 
 func (s *site) client(t *testing.T) {

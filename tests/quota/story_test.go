@@ -15,44 +15,8 @@ import (
 	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/quota"
 	"dfs/posixclient"
-	"dfs/tests/harness"
 	"dfs/wal"
 )
-
-func TestUpgradeToQuotas(t *testing.T) {
-	tier.Long(t)
-	s := newSite(t, testcluster.Options{Plain: true, NoPool: true, Release: harness.Release02})
-	oldThin := s.Mount("-o", "via")
-	s.want(nil, write(s.m, "q/old", mib))
-	s.want(nil, os.Chmod(s.m.Path("q"), 0o777)) // a thin client's root is squashed
-	s.UseBinary(harness.Binary(t))
-	for _, m := range []*harness.Mount{s.Mount(), s.Mount("-o", "via")} {
-		s.want(nil, syscall.Statfs(m.Path("q/old"), new(syscall.Statfs_t)))
-		m.Unmount()
-	}
-	set := []string{"quota", "set", "/q", "--size", "2M"}
-	for _, n := range s.Nodes {
-		s.dfs(1, "has no quotas: upgrade (it|every)", set...)
-		n.Process().Stop()
-		n.Start()
-		s.WaitReady()
-		if n == s.Nodes[0] && s.WaitLeader() != n { // a new leader names the older node
-			s.Run("node", "stepdown", "--to", n.ID)
-		}
-	}
-	s.want(nil, write(s.m, "q/later", 0))
-	s.m.Sync()
-	s.dfs(1, "upgrade or unmount", set...)
-	s.m.Unmount()
-	s.m.Start()
-	s.dfs(0, "/q", set...)
-	s.exact("/q")
-	s.want(nil, write(oldThin, "q/thin", 8192))
-	s.want(syscall.ENOSPC, write(oldThin, "q/thin", mib))
-	s.UseBinary(harness.Release02.Binary(t))
-	s.dfs(1, "quotas.*upgrade", "mount", "--foreground", t.TempDir())
-	s.UseBinary(harness.Binary(t))
-}
 
 func TestQuotasSurvive(t *testing.T) {
 	tier.Long(t)

@@ -109,3 +109,17 @@ func leaveLapsedSession(t *testing.T, c *harness.Cluster) {
 	desktop.Unmount()
 	awaitLogLine(t, c.Nodes[0].Log, "released the shared locks", "absent session")
 }
+
+// awaitLogLine waits for a line that has both texts.
+func awaitLogLine(t *testing.T, log, first, second string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, first+" and "+second+" in "+log, func() bool {
+		for line := range strings.Lines(harness.Tail(log, 200)) {
+			if strings.Contains(line, first) && strings.Contains(line, second) {
+				t.Log(line)
+				return true
+			}
+		}
+		return false
+	})
+}

@@ -12,14 +12,12 @@ import (
 
 const editedBytes = 8 << 20
 
-// TestCatchUpWithSnapshots has a node of one build copy layers from nodes of the other. Only between two nodes of this
-// build do the unchanged blocks stay where they are.
+// TestCatchUpWithSnapshots has a node of one build copy layers from nodes of the other. The unchanged blocks stay where
+// they are.
 func TestCatchUpWithSnapshots(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, []harness.Release{harness.Release06}, func(t *testing.T, b builds) { missANight(t, b) })
-	t.Run("this build alone", func(t *testing.T) {
-		current := harness.Binary(t)
-		if bytes := missANight(t, builds{release: current, first: current, second: current}); bytes > editedBytes/32 {
+	bothWays(t, func(t *testing.T, b builds) {
+		if bytes := missANight(t, b); bytes > editedBytes/32 {
 			t.Errorf("%d bytes were fetched for a few edits", bytes)
 		}
 	})

@@ -155,13 +155,17 @@ func TestOpensReleasedData(t *testing.T) {
 			addresses := storedAddresses(t, i)
 			archive := filepath.Join("testdata", harness.Release01.Version, f.name+".tar.xz")
 			if recording(archive) {
-				c := f.start(t, releaseBinary(t), t.TempDir(), addresses)
+				c := f.start(t, harness.Release01.Binary(t), t.TempDir(), addresses)
 				f.write(t, c)
 				pack(t, archive, c.Dir, "node-a", "node-b", "node-c")
 			}
 			dir := t.TempDir()
 			unpack(t, archive, dir)
-			checkOpened(t, f.start(t, harness.Binary(t), dir, addresses), tree)
+			c := f.start(t, harness.Binary(t), dir, addresses)
+			checkOpened(t, c, tree)
+			harness.Eventually(t, time.Minute, "the features to activate themselves", func() bool {
+				return len(upgradeStatus(t, c).Pending) == 0
+			})
 		})
 	}
 }

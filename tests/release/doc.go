@@ -1,5 +1,5 @@
-// Package release tests dfs's two promises: what the manual of release 0.8 shows keeps working, and what any release in
-// harness.Releases has stored opens.
+// Package release tests dfs's two promises: what the manual of release 0.8 shows keeps working, and what any release
+// has stored opens.
 //
 // # The interface
 //
@@ -24,12 +24,12 @@
 // # The wire
 //
 // Nodes, mounts, thin clients and operator commands of this build and of 0.8 run against each other, as in a rolling
-// upgrade. The older releases take turns at such tests, although nothing is promised for their programs.
+// upgrade. Releases that are further apart refuse each other.
 //
 // # The release's binary
 //
-// Tests that run the release build it from this repository's history and keep it in the user's cache directory. They
-// belong to make test-long. The other tests need only testdata.
+// Tests that run release 0.8 build it from this repository's history and keep it in the user's cache directory. They
+// belong to make test-long. The other tests need only testdata, and an older release is built only to record that.
 // Everything in testdata is derived from the release, never from this build, by
 //
 //	go test ./tests/release -record VERSION

@@ -203,14 +203,7 @@ func TestMixedUnlock(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.Encryption)
 	t.Parallel()
-	for _, r := range []harness.Release{harness.Release05, promised} {
-		t.Run(r.Version, func(t *testing.T) {
-			unlockBeside(t, binaryInTurn(t, r)) // its build needs the checkout, which may lie in /tmp
-		})
-	}
-}
-
-func unlockBeside(t *testing.T, release string) {
+	release := promised.Binary(t) // its build needs the checkout, which may lie in /tmp
 	harness.InOwnTmp(t, func(t *testing.T) {
 		storedAddresses(t, encryptedSite)
 		s := openEncryptedSite(t)

@@ -2,6 +2,7 @@ package release
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -54,4 +55,13 @@ func TestParityCommands(t *testing.T) {
 		s.run("pool status --wait-idle")
 		return s.lineFacts(parityLines, strings.NewReplacer())
 	})
+}
+
+const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl\n"
+
+func keyFile(t *testing.T) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "key.pub")
+	must(t, os.WriteFile(file, []byte(publicKey), 0o644))
+	return file
 }

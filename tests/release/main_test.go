@@ -41,9 +41,6 @@ func recordApart(t *testing.T, run func(t *testing.T)) {
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// releaseBinary is binaryInTurn for the oldest release.
-func releaseBinary(t *testing.T) string { return binaryInTurn(t, harness.Release01) }
-
 // output runs a program in dir and returns its standard output. The error includes its standard error.
 func output(dir, program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)

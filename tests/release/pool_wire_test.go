@@ -18,7 +18,7 @@ import (
 // TestMixedPool has a leader of one build manage disks and mounts of both, heal a disk, and enforce a quota.
 func TestMixedPool(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, []harness.Release{harness.Release03, promised}, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 3)
 		c.EnablePool(harness.Pool{HealAfter: time.Hour})
 		mounts := []*harness.Mount{c.Mount()}
@@ -56,7 +56,7 @@ func TestMixedPool(t *testing.T) {
 // TestMixedParity has each build cut, store and decode shards of the other.
 func TestMixedParity(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, []harness.Release{harness.Release04, promised}, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 3)
 		c.EnablePool(harness.Pool{HealAfter: time.Hour})
 		mounts := []*harness.Mount{c.Mount()}
@@ -70,9 +70,7 @@ func TestMixedParity(t *testing.T) {
 		c.WaitPool("the conversion", func(p report.Pool) bool { return p.Idle && hasOnlyLayout(p, 2, 1) })
 		mounts = append(mounts, c.Mount())
 		checkBulkSharing(t, mounts)
-		for _, m := range mounts {
-			m.Unmount()
-		}
+		unmountAll(mounts...)
 		c.Run("scrub")
 		c.Check()
 
@@ -121,7 +119,7 @@ func checkSharedQuota(t *testing.T, c *harness.Cluster, mounts []*harness.Mount)
 // build, and continues with the stored jobs, credentials and repositories.
 func TestJobsChangeBuilds(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, []harness.Release{harness.Release03, promised}, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		servers := map[string]*targettest.Server{
 			"sftp": targettest.SFTP(t, t.TempDir(), ""), "s3": targettest.S3(t, t.TempDir()),
 		}
@@ -144,11 +142,6 @@ func TestJobsChangeBuilds(t *testing.T) {
 		for name, server := range servers {
 			s.env = server.Environ()
 			s.run("backup job run " + name)
-			if b.first == b.release && b.version == harness.Release03.Version { // its job has deleted the manifest
-				s.binary = b.second
-				s.run("backup prune --leftovers " + server.URL("r"))
-				s.binary = b.first
-			}
 			s.run("backup job run " + name)
 			if kept := s.backupNumbers(server.URL("r")); !slices.Equal(kept, []int{2, 3}) {
 				t.Errorf("job %s has left the backups %v", name, kept)

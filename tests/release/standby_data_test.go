@@ -15,6 +15,9 @@ import (
 	"dfs/tests/harness"
 )
 
+// A standby fits on a roomy disk, and not on a tight one.
+const roomyDiskBytes, tightDiskBytes = 1 << 30, 64 << 20
+
 // loneDisks are the pool disks of both archives of 0.8.
 var loneDisks = []string{"disk-1", "disk-2", "disk-3"}
 

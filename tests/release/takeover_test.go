@@ -17,7 +17,7 @@ import (
 func TestMountTakesOver(t *testing.T) {
 	tier.Long(t)
 	var oneAtATime sync.Mutex // a parallel mountWithHighNumber could get the killed mount's number
-	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 1)
 		oneAtATime.Lock()
 		defer oneAtATime.Unlock()
@@ -32,7 +32,7 @@ func TestMountTakesOver(t *testing.T) {
 			return !fuse.Lingers(connection)
 		})
 		c.UseBinary(b.second)
-		m.DropFlag(plainFUSE) // release 0.1 lacks it
+		m.DropFlag(plainFUSE) // release 0.8 lacks it
 		m.Start()
 		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
 		must(t, err)

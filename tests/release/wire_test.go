@@ -15,10 +15,7 @@ import (
 )
 
 // builds are the binaries of a test that mixes two builds.
-type builds struct {
-	release, first, second string
-	version                string // of the release
-}
+type builds struct{ release, first, second string }
 
 // start starts a cluster of the first binary. The release founds it.
 func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster {
@@ -30,39 +27,23 @@ func (b builds) start(t *testing.T, nodes int, args ...string) *harness.Cluster 
 	return c
 }
 
-// unmount uses the second binary, as later commands do. But dfs umount of 0.1 does not know the type fuseblk.dfs.
-func (b builds) unmount(t *testing.T, c *harness.Cluster, mounts ...*harness.Mount) {
-	t.Helper()
-	c.UseBinary(b.second)
-	if b.version == harness.Release01.Version {
-		c.UseBinary(harness.Binary(t))
+// bothWays runs a test with the last release as its first binary and this build as its second, and the other way round.
+func bothWays(t *testing.T, test func(t *testing.T, b builds)) {
+	t.Parallel()
+	release, current := promised.Binary(t), harness.Binary(t)
+	for name, b := range map[string]builds{
+		"release first": {release, release, current}, "this build first": {release, current, release},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b)
+		})
 	}
-	for _, m := range mounts {
-		m.Unmount()
-	}
-	c.UseBinary(b.second)
 }
 
-// bothWays runs a test with each release as its first binary and this build as its second, and the other way round.
-// A cluster of this build activates revival, so only a release with that feature can come second.
-func bothWays(t *testing.T, releases []harness.Release, test func(t *testing.T, b builds)) {
-	t.Parallel()
-	for _, r := range releases {
-		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			release, current := binaryInTurn(t, r), harness.Binary(t)
-			for name, b := range map[string]builds{
-				"release first": {release, release, current, r.Version}, "this build first": {release, current, release, r.Version},
-			} {
-				if b.second == release && r.Version <= harness.Release06.Version {
-					continue
-				}
-				t.Run(name, func(t *testing.T) {
-					t.Parallel()
-					test(t, b)
-				})
-			}
-		})
+func unmountAll(mounts ...*harness.Mount) {
+	for _, m := range mounts {
+		m.Unmount()
 	}
 }
 
@@ -83,7 +64,7 @@ func checkSharing(t *testing.T, name string, mounts ...*harness.Mount) {
 func TestClients(t *testing.T) {
 	tier.Long(t)
 	tree := expectedTree(t)
-	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 1)
 		native := c.Mount()
 		c.UseBinary(b.second)
@@ -113,7 +94,7 @@ func TestClients(t *testing.T) {
 		if _, err := c.Try("stat", "/missing"); err == nil || !strings.Contains(err.Error(), "no such file") {
 			t.Errorf("dfs stat of a missing file: %v", err)
 		}
-		b.unmount(t, c, native, full, thin)
+		unmountAll(native, full, thin)
 		c.Run("status")
 		c.Run("scrub")
 		c.Check()
@@ -145,7 +126,7 @@ func checkFileLocks(t *testing.T, name string, mounts ...*harness.Mount) {
 // Each build has to vote for the other, and each has to acknowledge the other's writes.
 func TestMixedCluster(t *testing.T) {
 	tier.Long(t)
-	bothWays(t, harness.Releases, func(t *testing.T, b builds) {
+	bothWays(t, func(t *testing.T, b builds) {
 		c := b.start(t, 3, smallLog...)
 		startAs := func(binary string, n *harness.Node) {
 			c.UseBinary(binary)
@@ -187,7 +168,7 @@ func TestMixedCluster(t *testing.T) {
 		for _, m := range mounts {
 			checkFile(t, m.Path("filler"), filler)
 		}
-		b.unmount(t, c, mounts...)
+		unmountAll(mounts...)
 		c.Check()
 	})
 }

@@ -265,8 +265,6 @@ func TestRefusals(t *testing.T) {
 	}
 	plain := harness.Start(t, harness.Options{Nodes: 1})
 	m.refuses("plain cluster.*dfs secure", "--config", config.None, "--cluster", plain.Addresses())
-	old := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true, Release: harness.Release03})
-	m.refuses("upgrade", "--config", old.Config)
 	if exists("/etc/dfs") || exists("/var/lib/dfs-share") {
 		t.Error("a refusal has made directories")
 	}

@@ -21,7 +21,6 @@ const (
 	BothTiers    = "all"    // for go test without the runner
 	SecondRun    = "second" // of an inconclusive test
 	SeedVariable = "DFS_SEED"
-	TurnVariable = "DFS_TURN" // the number of the turn; empty in a run without turns
 )
 
 // The reasons with which this package skips a test. internal/tools/testrun looks for them in the test's output.
@@ -56,12 +55,6 @@ func Slow(t *testing.T) {
 	if testing.Short() {
 		t.Skip(OtherRunTag + "make test ALL=1")
 	}
-}
-
-// IsTurnOf reports whether case i of n runs now. In a run with turns, the cases follow one another. Otherwise all run.
-func IsTurnOf(i, n int) bool {
-	turn, err := strconv.Atoi(os.Getenv(TurnVariable))
-	return err != nil || turn%n == i
 }
 
 // Seed returns the seed for a test's random choices, and logs it. That is DFS_SEED, which make test-long takes from

@@ -42,7 +42,6 @@ func (r *runner) run(ctx context.Context, m mode, patterns []string) error {
 			return err
 		}
 		packages, r.report.waiting = takeTurn(packages, groups, turn)
-		r.env = append(r.env, fmt.Sprint(tier.TurnVariable, "=", turn))
 	}
 	if m.isLong {
 		seed := tier.SeedVariable + "=" + seedOfRun()

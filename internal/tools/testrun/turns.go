@@ -16,8 +16,7 @@ const turn = 10
 // the number and deal anew.
 const groupCount = 12
 
-// releaseSuite checks the compatibility promises, so all its tests start in every turn. It lets the older releases take
-// turns itself.
+// releaseSuite checks the compatibility promises, so all its tests run in every turn.
 const releaseSuite = suitePrefix + "release"
 
 // fixedStories names the tests that a suite runs in every turn. The other suites have a short test as their story.
