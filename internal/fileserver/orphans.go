@@ -38,8 +38,8 @@ func CollectOrphans(ctx context.Context, replica retiredSource, kept away.KeptOr
 		nextRound time.Time
 		hasFailed bool // the last round
 	)
-	opt := Options{Name: "orphan collector", Logger: log, FS: fs.Options{Kept: kept}}
-	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace}
+	opt := Options{Name: "orphan collector", Logger: log}
+	opt.FS = fs.Options{CacheBytes: collectorCacheBytes, OrphanInterval: orphanGrace, Kept: kept}
 	isNew := func(w blockstore.WriterID) bool {
 		_, found := slices.BinarySearch(visited, w)
 		return !found
