@@ -151,10 +151,6 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 	}
 	o.printf("node %s runs job %s %s, next at %s; to try it now: dfs backup job run %[2]s%[5]s\n",
 		j.Node, j.Name, jobSchedule(j), jobTime(j.Due), configArgument(f.command))
-	if !j.Guarded {
-		o.notice("warning: node " + j.Node + " is older than this command. It ignores --read-back, and prunes the " +
-			"backups of any file system in the target. Upgrade it, and repeat this command")
-	}
 	if j.Keep == (backupjob.Retention{}) {
 		o.notice("the job keeps every backup; to bound the repository, repeat this command with --keep-daily 30")
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"dfs/blockstore"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/wire/snapshotpb"
@@ -17,7 +16,6 @@ import (
 // id, the newest backed-up snapshot that its own state descends from.
 //
 // An origin is stored as a run into a place that no directory has, with the snapshot's index as the mount point.
-// Nodes of release 0.3 can therefore store it too.
 
 const originDirectory = "00000000"
 
@@ -38,7 +36,7 @@ func RecordOrigin(ctx context.Context, runs Runs, h archive.Header, to flow.Repo
 		return runs.Record(ctx, &snapshotpb.BackupRun{DirectoryId: originDirectory, Place: originPlace(h.Cluster),
 			MountPoint: strconv.FormatUint(uint64(h.Snapshot.View), 10)})
 	})
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotImpl) {
+	if err != nil && ctx.Err() == nil {
 		to.Noticef("warning: the cluster has not recorded this backup as its own, so a later one may need "+
 			"--allow-foreign: %v", err)
 	}

@@ -66,8 +66,7 @@ func (c Cluster) findLosses(ctx context.Context, checking func(admin.FsckProgres
 		cause := report.HeldBecause
 		return nil, errors.New(errors.KindOf(cause), "the search for lost files needs a snapshot: %w", cause)
 	case report.LossesOmitted:
-		return nil, errors.New(errors.KindNotSupported, "a node of release 0.6 or older cannot name all lost files; "+
-			"upgrade the nodes")
+		return nil, errors.New(errors.KindNotSupported, "the check has not named all lost files")
 	}
 	return report, nil
 }

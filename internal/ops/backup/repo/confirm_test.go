@@ -94,17 +94,6 @@ func TestPruneStoresTheListThatItShows(t *testing.T) {
 	}
 }
 
-// Release 0.4 makes an Unproven manifest exhaustive by itself, and otherwise prunes the members that are beside no gap.
-func TestRebuiltManifestRestrainsRelease04(t *testing.T) {
-	w := twoYears(t)
-	w.dropManifest()
-	must(t, w.prune(1))
-	m := w.manifest()
-	if m.Coverage != format.Unconfirmed || slices.ContainsFunc(m.Members, func(b format.Member) bool { return !b.BesideGap }) {
-		t.Errorf("%+v", m)
-	}
-}
-
 func TestConfirmationOnAFullTarget(t *testing.T) {
 	w := twoYears(t)
 	w.dropManifest()

@@ -79,9 +79,6 @@ func (v *Inventory) SaveManifest(ctx context.Context, l *Lock) error {
 func (v *Inventory) Enrol(ctx context.Context) error {
 	for _, n := range v.Names(format.KindRoot) {
 		b := v.Manifest.Ensure(n)
-		if v.Manifest.Coverage != format.Exhaustive {
-			b.BesideGap = true
-		}
 		if b.Cluster != "" {
 			continue
 		}

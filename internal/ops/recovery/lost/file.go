@@ -65,7 +65,7 @@ func (f *file) add(loss fsck.Loss, list zeroed.List) {
 	case fsck.LostData:
 		f.lost = loss.Blocks
 		if len(f.lost) == 0 {
-			f.giveUp("a node of release 0.6 or older does not say which data is lost; upgrade the nodes")
+			f.giveUp("the check does not say which of its data is lost")
 		}
 	case fsck.LastShards:
 		f.remains = loss.Blocks

@@ -23,7 +23,7 @@ type Coverage uint8
 
 // The numbers are part of the stored format.
 const (
-	// Unproven is read like Unconfirmed, but never written: release 0.4 would make it Exhaustive without asking.
+	// Unproven is read like Unconfirmed, but never written. Release 0.4 stored it.
 	Unproven Coverage = iota
 	// Exhaustive says that there is no other backup. So an object that no member needs is a leftover.
 	Exhaustive
@@ -40,7 +40,7 @@ type Member struct {
 	Series     string
 	Snapshot   archive.Point
 	Incomplete bool
-	// BesideGap keeps release 0.4 from pruning this member while the manifest is not exhaustive.
+	// BesideGap is part of the stored format, and has no effect.
 	BesideGap bool
 }
 
