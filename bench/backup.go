@@ -95,10 +95,6 @@ func memoryRow(command string, size, large, small int64) result {
 func sampleBackup(c config, size int64) (s backupSample, err error) {
 	dir := filepath.Join(c.dir, "backups")
 	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
-	// dfs begins no chain, but continues one whose first backup was interrupted.
-	if err := cmp.Or(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "000001.partial"), nil, 0o600)); err != nil {
-		return s, err
-	}
 	if err := s.backUp(c, dir, size); err != nil {
 		return s, err
 	}

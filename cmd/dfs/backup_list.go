@@ -43,7 +43,7 @@ is the space that a restore needs. No data is read; dfs backup verify reads ever
 	}
 	asJSON := c.Flags().Bool("json", false, "print the list as JSON")
 	flags := &targetFlags{command: c}
-	return offline(c, 1, flags.open(func(ctx context.Context, o *operator, in backups) error {
+	return offline(c, 1, flags.withChainFlag().open(func(ctx context.Context, o *operator, in backups) error {
 		listing, err := in.List(ctx)
 		switch {
 		case err != nil:

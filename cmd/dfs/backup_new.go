@@ -44,17 +44,40 @@ func (f *backupFlags) checkEncryption(ctx context.Context, o *operator) error {
 	return nil
 }
 
-// start makes a repository of a directory that holds no backups, and then backs up.
+// start makes a repository of a directory that is none, and then backs up.
 func (f *backupFlags) start(t *targetFlags) action {
-	return func(ctx context.Context, o *operator) error {
-		path := o.operands[0]
-		if path != backupset.Pipe && !backupset.IsRepository(path) && !backupset.HoldsChain(path) {
-			if err := f.createUnasked(ctx, o, t); err != nil {
-				return err
-			}
+	return func(ctx context.Context, o *operator) (err error) {
+		switch path := o.operands[0]; {
+		case path == backupset.Pipe || backupset.IsRepository(path):
+		case backupset.HoldsChain(path):
+			err = f.switchChain(ctx, o)
+		default:
+			err = f.createUnasked(ctx, o, t)
+		}
+		if err != nil {
+			return err
 		}
 		return t.open(f.run)(ctx, o)
 	}
+}
+
+// switchChain creates a repository beside the files of a chain.
+func (f *backupFlags) switchChain(ctx context.Context, o *operator) error {
+	if err := f.checkEncryption(ctx, o); err != nil {
+		return err
+	}
+	source, err := o.cluster().OpenSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	chain := backupset.Chain{Path: o.operands[0], Observer: o.observer()}
+	if err := chain.Switch(ctx, source.Cluster, f.options); err != nil {
+		return err
+	}
+	o.notice("dfs no longer adds to a chain, so it has created " + f.repositoryKind() + " repository in " +
+		escape.Name(chain.Path) + ", for this backup and all later ones")
+	return nil
 }
 
 // createUnasked refuses a directory that has lost its backups, which dfs backup init accepts.

@@ -28,7 +28,7 @@ needed; with --identity, the command also decrypts all that it reads.`,
 	}
 	newDecoder := addIdentityFlag(c)
 	percent := c.Flags().Uint("percent", 100, "read new objects, and only `N` percent of the others, in turn")
-	return offline(c, 1, addTargetFlags(c).open(func(ctx context.Context, o *operator, in backups) error {
+	return offline(c, 1, addTargetFlags(c).withChainFlag().open(func(ctx context.Context, o *operator, in backups) error {
 		if *percent > 100 {
 			return usage(c, stderrors.New("--percent must be from 0 to 100"))
 		}
@@ -82,10 +82,7 @@ func newBackupPruneCommand() *cobra.Command {
 count. Nothing is removed from a repository unless its newest backup is whole. No key is needed.
 The last backup whose snapshot has passed fsck always stays.
 If a repository holds several file systems, the flags apply to each alone. If it has lost its manifest,
-nothing is removed until you confirm the list of backups with --leftovers.
-
-A chain takes only --keep, and its old backups can go only after dfs backup --full. The backups to
-keep are read first. A damaged one does not count, so an older one stays, and the exit code is 1.`,
+nothing is removed until you confirm the list of backups with --leftovers. A chain is never pruned.`,
 		Example: "  dfs backup prune --keep-daily 7 --keep-weekly 4 --keep-monthly 12 /backup/dfs",
 	}
 	keep := addRetentionFlags(c)
@@ -110,34 +107,24 @@ keep are read first. A damaged one does not count, so an older one stays, and th
 		}
 		pruned, err := in.Prune(ctx,
 			backupset.PruneOptions{Options: options, Decoder: decoder, CheckKey: c.Flags().Changed("identity")})
-		o.printRemoved(pruned.Removed, options.DryRun, in.inRepository)
+		o.printRemoved(pruned.Removed, options.DryRun)
 		if pruned.Doubt != "" {
 			o.notice("warning: " + pruned.Doubt)
 		}
-		switch {
-		case err != nil:
-			return err
-		case in.inRepository:
+		if err == nil {
 			o.printFreed(pruned, options.DryRun)
-		case len(pruned.Removed) == 0:
-			o.printf("nothing to remove: every backup is among the newest %d or the last sound one, "+
-				"or in the chain of one\n", keep.Last)
 		}
-		return nil
+		return err
 	}))
 }
 
-func (o *operator) printRemoved(removed []backupset.Backup, dryRun, inRepository bool) {
+func (o *operator) printRemoved(removed []backupset.Backup, dryRun bool) {
 	verb := "removed"
 	if dryRun {
 		verb = "would remove"
 	}
 	for _, b := range removed {
-		if inRepository {
-			o.printf("%s backup %d of %s\n", verb, b.Number, b.Taken.Format(timeLayout))
-		} else {
-			o.printf("%s %s (%s)\n", verb, b.Path, parse.SizeText(uint64(b.Bytes)))
-		}
+		o.printf("%s backup %d of %s\n", verb, b.Number, b.Taken.Format(timeLayout))
 	}
 }
 
@@ -166,7 +153,7 @@ A name that DEST does not take, such as why?.txt on exFAT, is changed and listed
 		}
 		return nil
 	}
-	return offline(c, 3, addTargetFlags(c).open(func(ctx context.Context, o *operator, from backups) error {
+	return offline(c, 3, addTargetFlags(c).withChainFlag().open(func(ctx context.Context, o *operator, from backups) error {
 		decoder, err := newDecoder()
 		if err != nil {
 			return err

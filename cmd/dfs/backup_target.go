@@ -21,6 +21,7 @@ import (
 type targetFlags struct {
 	command *cobra.Command
 	rate    string
+	chain   bool // read the chain, although its directory is a repository too
 }
 
 // repositoryFlags have no meaning for a chain or a pipe.
@@ -31,6 +32,12 @@ var retentionFlags = []string{"keep", "keep-daily", "keep-weekly", "keep-monthly
 func addTargetFlags(c *cobra.Command) *targetFlags {
 	f := &targetFlags{command: c}
 	c.Flags().StringVar(&f.rate, "limit-rate", "", "transfer at most `SIZE` bytes per second, such as 2M")
+	return f
+}
+
+// withChainFlag defines --chain, for a command that reads backups.
+func (f *targetFlags) withChainFlag() *targetFlags {
+	f.command.Flags().BoolVar(&f.chain, "chain", false, "read the chain that TARGET held before it became a repository")
 	return f
 }
 
@@ -75,8 +82,8 @@ func explainChain(path string, err error) error {
 	if err == nil || backupset.IsRepository(path) || !backupset.HoldsChain(path) {
 		return err
 	}
-	return errors.New(errors.KindOf(err), "%s holds a chain of backups, and cannot become a repository; keep it for "+
-		"restores, and create a repository in a new directory with dfs backup init", escape.Name(path))
+	return errors.New(errors.KindOf(err), "%s holds a chain of backups, and no repository; the next dfs backup into it "+
+		"creates one beside the chain", escape.Name(path))
 }
 
 // backups is the open TARGET of a command.
@@ -90,7 +97,11 @@ type backups struct {
 func (f *targetFlags) open(run func(context.Context, *operator, backups) error) action {
 	return func(ctx context.Context, o *operator) error {
 		path := o.operands[0]
-		if backupset.IsRepository(path) {
+		if backupset.IsRepository(path) && !f.chain {
+			if backupset.HoldsChain(path) {
+				o.notice(escape.Name(path) + " also holds older backups in a chain, which dfs never prunes. To read " +
+					"them, add --chain to ls, verify, extract or restore: dfs backup ls --chain " + escape.ShellWord(path))
+			}
 			r, err := f.openRepository(ctx, o)
 			if err != nil {
 				return err
@@ -99,6 +110,9 @@ func (f *targetFlags) open(run func(context.Context, *operator, backups) error) 
 			return run(ctx, o, backups{Set: r, inRepository: true, isEncrypted: r.IsEncrypted()})
 		}
 		for _, name := range repositoryFlags {
+			if err := exclusiveFlags(f.command, "chain", name); err != nil {
+				return err
+			}
 			if f.command.Flags().Changed(name) {
 				advice := explainChain(path, stderrors.New("mount its disk, or create one with dfs backup init"))
 				return usage(f.command, fmt.Errorf("--%s needs a repository, and %s is none: %w", name, path, advice))

@@ -68,7 +68,7 @@ unless all files are whole.`,
 		}
 		return restored.ReportLosses(ctx)
 	}
-	return explainRestore(refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).open(run))))
+	return explainRestore(refuseNonPaths(operate(c, 1, nil, addTargetFlags(c).withChainFlag().open(run))))
 }
 
 func (o *operator) printRestored(r backupset.Restored, asJSON bool) error {

@@ -64,43 +64,17 @@ func TestMishaps(t *testing.T) {
 		name string
 		run  func(desk)
 	}{
-		{"prune after damage", pruneAfterDamage},
-		{"a chain is no repository", chainIsNoRepository},
 		{"no local path", noLocalPath},
 		{"forgotten recipient", forgottenRecipient},
 		{"disk not mounted", diskNotMounted},
-		{"full backup fills the disk", fullBackupFillsTheDisk},
+		{"no room beside a chain", noRoomBesideAChain},
+		{"killed switch", killedSwitch},
 		{"first backup fails", firstBackupFails},
 		{"destination refuses files", destinationRefusesFiles},
 		{"directory inside the cluster", directoryInsideTheCluster}, // last, because it adds data
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(desk{t, c, m, t.TempDir()}) })
 	}
-}
-
-func chainIsNoRepository(d desk) {
-	testcluster.BeginChain(d.T, d.dir+"/usb")
-	d.dfs(0, "000001.dfsb: full", "backup", "usb")
-	d.dfs(0, "000002.dfsb: incremental", "backup", "usb")
-	for words, code := range map[string]int{"job add nightly usb": 1, "init usb": 1, "mount usb .": 1, "prune --keep-daily 7 usb": 2} {
-		d.dfs(code, "usb holds a chain of backups", strings.Fields("backup "+words)...)
-	}
-}
-
-func pruneAfterDamage(d desk) {
-	testcluster.BeginChain(d.T, d.dir)
-	d.dfs(0, "", "backup", ".")
-	d.dfs(0, "", "backup", "--full", ".")
-	f, err := os.OpenFile(d.dir+"/000002.dfsb", os.O_WRONLY, 0)
-	must(d.T, err)
-	_, err = f.WriteAt(make([]byte, 4096), 1<<19)
-	must(d.T, err)
-	must(d.T, f.Close())
-	d.dfs(1, "000002.dfsb is damaged", "backup", "prune", "--keep", "1", ".")
-	d.wantNames(d.dir, "000001.dfsb 000001.passed-fsck 000002.damaged 000002.dfsb 000002.passed-fsck directory.json")
-	d.dfs(0, "", "backup", "--full", ".")
-	d.dfs(0, "removed", "backup", "prune", "--keep", "1", ".")
-	d.wantNames(d.dir, "000003.dfsb 000003.passed-fsck directory.json")
 }
 
 func noLocalPath(d desk) {
@@ -122,65 +96,36 @@ func noLocalPath(d desk) {
 	}
 }
 
-func forgottenRecipient(d desk) {
-	testcluster.BeginChain(d.T, d.dir)
-	recipient := strings.TrimSpace(d.dfs(0, "age1", "backup", "keygen", "key"))
-	d.dfs(0, "", "backup", "-r", recipient, ".")
-	for _, flag := range []string{"--full", "--json", "--no-encryption"} {
-		d.dfs(1, "--full --no-encryption", "backup", flag, ".")
-	}
-	d.dfs(2, "exclude each other", "backup", "--full", "--no-encryption", "-r", recipient, ".")
-	d.wantNames(d.dir, "000001.dfsb 000001.passed-fsck directory.json key")
-	d.dfs(0, "full", "backup", "--full", "--no-encryption", ".")
-	d.dfs(0, "incremental", "backup", ".")
-}
-
 func diskNotMounted(d desk) {
 	usb := smalldisk.New(d.T, "8m")
 	must(d.T, os.Symlink(usb, d.dir+"/usb"))
-	testcluster.BeginChain(d.T, usb+"/dfs")
+	testcluster.AddToChain(d.T, d.cluster.Try, usb+"/dfs")
 	d.dfs(0, "full", "backup", "usb/dfs")
 	must(d.T, unix.Unmount(usb, unix.MNT_DETACH))
 	snapshots := func() int { return strings.Count(d.dfs(0, "", "snapshot", "ls"), "\n") }
 	before := snapshots()
-	d.dfs(1, "was on the mount point "+usb+" last time", "backup", "usb/dfs")
+	d.dfs(1, "was on the mount point "+usb+" and held a repository last time", "backup", "usb/dfs")
 	d.dfs(1, "--moved", "backup", "--full", d.dir+"/usb/dfs/")
 	d.wantNames(usb, "")
 	if snapshots() != before {
 		d.Error("a refused run left a snapshot")
 	}
 	must(d.T, unix.Mount("none", usb, "tmpfs", 0, "size=8m")) // disks may take turns
-	testcluster.BeginChain(d.T, usb+"/dfs")
+	testcluster.AddToChain(d.T, d.cluster.Try, usb+"/dfs")
 	d.dfs(0, "full", "backup", "usb/dfs")
 	must(d.T, unix.Unmount(usb, unix.MNT_DETACH))
 	d.dfs(0, "full", "backup", "--moved", "usb/dfs")
 	d.dfs(0, "incremental", "backup", "usb/dfs")
 }
 
-func fullBackupFillsTheDisk(d desk) {
-	disk := smalldisk.New(d.T, "3m")
-	testcluster.BeginChain(d.T, disk)
-	d.dfs(0, "", "backup", disk)
-	for range 2 {
-		d.dfs(1, "is full", "backup", "--full", disk)
-	}
-	must(d.T, os.WriteFile(d.mount.Path("later"), nil, 0o644))
-	wantText(d.T, d.dfs(0, "the old chain continues", "backup", disk), "000002.dfsb: incremental")
-	d.wantNames(disk, "000001.dfsb 000001.passed-fsck 000002.dfsb 000002.passed-fsck directory.json")
-	d.dfs(0, "", "backup", "extract", disk, "/", "out")
-	harness.SameTree(d.T, "extracted", harness.Hashes(d.T, d.mount.Dir), harness.Hashes(d.T, d.dir+"/out"))
-}
-
 func firstBackupFails(d desk) {
-	const warning = "has not finished"
-	disk := smalldisk.New(d.T, "1m")
-	testcluster.BeginChain(d.T, disk)
-	d.wantAbsent(d.dfs(0, "", "status"), warning)
+	disk := smalldisk.New(d.T, "3m")
+	d.wantAbsent(d.dfs(0, "", "status"), unfinished)
 	d.dfs(1, "is full", "backup", disk)
-	d.dfs(4, warning, "status", "--strict")
+	d.dfs(4, unfinished, "status", "--strict")
 	must(d.T, unix.Mount("none", disk, "tmpfs", unix.MS_REMOUNT, "size=8m"))
-	d.dfs(0, "resuming", "backup", disk)
-	d.wantAbsent(d.dfs(0, "", "status"), warning)
+	d.dfs(0, "full backup", "backup", disk)
+	d.wantAbsent(d.dfs(0, "", "status"), unfinished)
 }
 
 // newDisk mounts a new file system of 16 MiB.
@@ -223,7 +168,6 @@ func directoryInsideTheCluster(d desk) {
 	const warning = "inside a mount of the cluster that it backs up"
 	other := harness.Start(d.T, harness.Options{Nodes: 1})
 	d.wantAbsent(d.dfs(0, "", "backup", other.Mount().Path("backups")), warning)
-	testcluster.BeginChain(d.T, d.mount.Path("backups"))
 	d.dfs(0, warning, "backup", d.mount.Path("backups"))
 	must(d.T, os.Chmod(d.mount.Dir, 0o777)) // a thin client's root is squashed
 	d.dfs(0, warning, "backup", d.cluster.Mount("--via").Path("more"))

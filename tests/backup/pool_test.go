@@ -14,35 +14,29 @@ import (
 	"dfs/tests/harness"
 )
 
-// A chain of release 0.2 restores into a pool, and the new cluster is backed up while its disks change.
+// The chain of a cluster without a pool restores into a pool, and the new cluster is backed up while its disks change.
 func TestBackupsWithAPool(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	old := testcluster.Start(t, testcluster.Options{Release: harness.Release02, Nodes: 1, NoPool: true})
+	old := testcluster.Start(t, testcluster.Options{Plain: true, Nodes: 1, NoPool: true})
 	m, dir := old.Mount(), filepath.Join(t.TempDir(), "old")
 	harness.WriteRandom(t, m.Path("film"), "film", 1, 48<<20)
-	files := []string{backUp(t, old, dir).File}
-	old.UseBinary(harness.Binary(t))
+	full, _ := testcluster.AddToChain(t, old.Try, dir)
 	work(t, []*harness.Mount{m})
-	files = append(files, backUp(t, old, dir).File)
+	incremental, _ := testcluster.AddToChain(t, old.Try, dir)
 	want := harness.Hashes(t, m.Dir)
 
 	c := testcluster.Start(t, testcluster.Options{NodeFlags: []string{"--capacity", "32M"}, NoPool: true})
 	c.Refuses(t, "too small", "restore", dir)
 	c.EnablePool(harness.Pool{})
-	restoreDuringHealing(t, c, files)
+	restoreDuringHealing(t, c, []string{full, incremental})
 	m = c.Mount()
 	harness.SameTree(t, "restored", want, harness.Hashes(t, m.Dir))
 	c.Check()
 
 	dir = filepath.Join(t.TempDir(), "new")
-	testcluster.BeginChain(t, dir) // release 0.2 reads no repository
 	c.WaitIdle()
-	first := backUp(t, c, dir)
-	c.UseBinary(harness.Release02.Binary(t))
-	c.Refuses(t, "too old for the cluster's pool", "backup", dir)
-	c.Refuses(t, "too old for the cluster's pool", "snapshot", "diff", first.Snapshot)
-	c.UseBinary(harness.Binary(t))
+	backUp(t, c, dir)
 	drained := c.PoolStatus().Nodes[0].Disks[0].ID
 	c.Nodes[0].AddDisk(c.NewDisk(512 << 20))
 	c.Run("disk", "drain", drained)

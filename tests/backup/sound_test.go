@@ -23,28 +23,28 @@ func TestBackupsOfADamagedFileSystem(t *testing.T) {
 	must(t, os.Mkdir(m.Path("photos"), 0o755))
 	harness.WriteRandom(t, m.Path("photos/one"), "one", 1, 1<<20)
 	want := harness.Hashes(t, m.Dir)
-	targets := []string{d.dir + "/repository", d.dir + "/chain"}
-	d.dfs(0, "", "backup", "init", targets[0])
-	testcluster.BeginChain(t, targets[1])
-	for _, target := range targets {
-		d.wantAbsent(d.dfs(0, "", "backup", target), "fsck")
-	}
+	target, chain := d.dir+"/repository", d.dir+"/chain"
+	d.dfs(0, "", "backup", "init", target)
+	d.wantAbsent(d.dfs(0, "", "backup", target), "fsck")
+	testcluster.AddToChain(t, c.Try, chain)
 	d.wantAbsent(status(), warning)
 	c.CheckNoErrorLogged()
 
 	destroyInode(t, c, m.Path("photos"))
-	for _, target := range targets {
-		d.dfs(0, warning, "backup", "--full", target)
-		d.dfs(0, "failed fsck", "backup", "ls", target)
-		d.dfs(0, warning, "backup", "verify", target)
-		d.dfs(0, "", "backup", "prune", "--keep", "1", target)
-		harness.SameTree(t, "the last sound backup", want, c.BackupHashes(t, "--at", "1", target))
+	d.dfs(0, warning, "backup", "--full", target)
+	d.dfs(0, "", "backup", "prune", "--keep", "1", target)
+	testcluster.AddToChain(t, c.Try, chain)
+	must(t, os.Rename(chain+"/000002.passed-fsck", chain+"/000002.failed-fsck"))
+	for _, dir := range []string{target, chain} {
+		d.dfs(0, "failed fsck", "backup", "ls", dir)
+		d.dfs(0, warning, "backup", "verify", dir)
+		harness.SameTree(t, "the last sound backup", want, c.BackupHashes(t, "--at", "1", dir))
 	}
 	d.dfs(0, warning, "backup", "-")
 	wantText(t, status(), warning)
 
 	c.Run("fsck", "--repair")
-	d.dfs(0, "", "backup", targets[0])
+	d.dfs(0, "", "backup", target)
 	d.wantAbsent(status(), warning)
-	d.dfs(0, "backups kept: 1", "backup", "prune", "--keep", "1", targets[0])
+	d.dfs(0, "backups kept: 1", "backup", "prune", "--keep", "1", target)
 }

@@ -37,7 +37,6 @@ func command(t *testing.T, c *testcluster.Cluster, args ...string) *exec.Cmd {
 }
 
 type backupReport struct {
-	File     string `json:"file"`
 	Full     bool   `json:"full"`
 	Read     int64  `json:"bytes_read"`
 	Written  int64  `json:"bytes_written"`
@@ -91,8 +90,9 @@ func TestStory(t *testing.T) {
 
 	dir, key := filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key")
 	recipient := strings.TrimSpace(old.Run("backup", "keygen", key))
-	testcluster.BeginChain(t, dir)
+	chain := filepath.Join(t.TempDir(), "chain")
 	full := backUp(t, old, "-r", recipient, dir)
+	firstFile, _ := testcluster.AddToChain(t, old.Try, chain, "-r", recipient)
 	first := harness.Hashes(t, mounts[0].Dir)
 	f, err := os.OpenFile(mounts[1].Path("user0/data"), os.O_WRONLY, 0)
 	must(t, err)
@@ -103,10 +103,11 @@ func TestStory(t *testing.T) {
 	must(t, os.RemoveAll(mounts[2].Path("user1/notes")))
 	must(t, os.Rename(mounts[0].Path("user2"), mounts[0].Path("renamed")))
 	third := backUp(t, old, "-r", recipient, dir)
+	_, snapshot := testcluster.AddToChain(t, old.Try, chain, "-r", recipient)
 	if !full.Full || second.Full || third.Full || second.Read*100 > full.Read*3 || full.Written < 12<<20 {
 		t.Fatalf("backups %+v, %+v, %+v", full, second, third)
 	}
-	if list := old.Run("snapshot", "ls"); strings.Count(list, "\n") != 3 || !strings.Contains(list, third.Snapshot) {
+	if list := old.Run("snapshot", "ls"); strings.Count(list, "\n") != 4 || !strings.Contains(list, third.Snapshot) {
 		t.Errorf("snapshots:\n%s", list)
 	}
 	want := harness.Hashes(t, mounts[0].Dir)
@@ -121,10 +122,13 @@ func TestStory(t *testing.T) {
 	}
 
 	fresh := testcluster.Start(t, testcluster.Options{Plain: true, NoPool: true})
-	wantText(t, fresh.Run("backup", "verify", "-i", key, dir), "000003.dfsb: the incremental backup of snapshot "+third.Snapshot+" is intact")
-	harness.SameTree(t, "extracted from the first backup", first, fresh.BackupHashes(t, "-i", key, "--at", "1", dir))
-	interruptRestore(t, fresh, key, full.File)
-	fresh.Run("restore", "-i", key, dir)
+	wantText(t, fresh.Run("backup", "verify", "-i", key, dir), "backup 3 of snapshot "+third.Snapshot+" is intact")
+	wantText(t, fresh.Run("backup", "verify", "-i", key, chain), "000002.dfsb: the incremental backup of snapshot "+snapshot+" is intact")
+	for _, from := range []string{dir, chain} {
+		harness.SameTree(t, "extracted from the first backup", first, fresh.BackupHashes(t, "-i", key, "--at", "1", from))
+	}
+	interruptRestore(t, fresh, key, firstFile)
+	fresh.Run("restore", "-i", key, chain)
 	wantText(t, fresh.Run("ls", "/"), "renamed")
 	restored := fresh.Mount()
 	harness.SameTree(t, "restored", want, harness.Hashes(t, restored.Dir))

@@ -24,13 +24,12 @@ func TestQuotasSurvive(t *testing.T) {
 	s := newSite(t, single)
 	chain, repository := filepath.Join(s.Dir, "chain"), filepath.Join(s.Dir, "repository")
 	s.Run("backup", "init", repository)
-	testcluster.BeginChain(t, chain)
 	for _, dir := range []string{"/q/in", "/q"} {
 		s.want(nil, write(s.m, dir+"/file", mib))
 		s.want(nil, os.Chmod(s.m.Path(dir), 0o777))
 		s.limit(dir, "--size", "3M", "--files", "10")
 		s.exact(dir)
-		s.Run("backup", chain)
+		testcluster.AddToChain(t, s.Try, chain)
 		s.Run("backup", repository)
 	}
 	want := s.counted()

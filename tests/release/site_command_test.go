@@ -25,7 +25,7 @@ var siteLines = []string{
 	"session ls --json", "session evict 9999", "lock ls --json",
 	"snapshot create --json third", "snapshot create third", "snapshot ls --json", "snapshot diff --json early late",
 	"snapshot schedule --json", "snapshot rm third", "snapshot rm third", "snapshot create --config desk fourth",
-	"backup --json plain", "backup encrypted", "backup ls --json plain", "backup ls --json encrypted",
+	"backup ls --json plain", "backup encrypted", "backup --json plain", "backup ls --json encrypted",
 	"backup verify plain", "backup verify missing", "backup prune --keep 1 plain", "backup prune --keep 1 encrypted",
 	"backup extract plain /missing out", "backup extract encrypted /large out", "backup keygen backup.key",
 	"restore plain", "restore --json --config EMPTY plain", "bench --json --size 2M --files 20 --time 100ms MOUNT",

@@ -78,12 +78,9 @@ func TestOpensReleasedSite(t *testing.T) {
 
 	must(t, os.WriteFile(filepath.Join(dir, "large"), pattern("new", 100_000), 0o644))
 	s.run("snapshot rm early")
-	for _, text := range s.backUp() {
-		var result struct{ Full bool }
-		must(t, json.Unmarshal([]byte(text), &result))
-		if result.Full {
-			t.Errorf("the released chain was not continued: %s", text)
-		}
+	s.runAll("backup plain", "backup encrypted --recipient "+s.recipient())
+	if list := s.run("snapshot ls"); strings.Count(list, "backup-") != 2 {
+		t.Errorf("the snapshots of the chains have stayed:\n%s", list)
 	}
 	for _, chain := range []string{"plain", "encrypted"} {
 		checkChain(t, s, chain, tree)
@@ -123,21 +120,21 @@ func checkEarlyFiles(t *testing.T, dir string) {
 	}
 }
 
-// checkChain reads all three backups of a chain: the release's full and incremental ones, and this build's.
+// checkChain reads the release's full and incremental backups, and this build's in the repository beside them.
 func checkChain(t *testing.T, s *site, chain string, tree []string) {
 	t.Helper()
-	s.run("backup verify " + chain)
+	s.runAll("backup verify "+chain, "backup verify --chain "+chain)
 	from := s.path(chain)
 	if chain == "encrypted" {
 		from += " --identity " + s.path("backup.key")
 	}
 	target := newSite(t, s.binary)
-	target.run("backup extract --at 1 " + from + " / early")
+	target.run("backup extract --chain --at 1 " + from + " / early")
 	checkEarlyFiles(t, target.path("early"))
 	target.run("backup extract " + from + " /large newest")
 	checkFile(t, target.path("newest"), pattern("new", 100_000))
 	target.found(harness.FreeAddress(t))
-	target.run("restore --at 2 " + from)
+	target.run("restore --chain " + from)
 	dir := target.mount(siteNodes[0])
 	checkTree(t, tree, dir)
 	target.run("umount " + dir)

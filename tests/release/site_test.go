@@ -154,12 +154,20 @@ func (s *site) mount(config string, flags ...string) string {
 	return dir
 }
 
-// backUp continues the plain and the encrypted chain, and returns the two results as JSON.
-func (s *site) backUp() []string {
+// recipient returns the public key of the encrypted backups.
+func (s *site) recipient() string {
 	s.t.Helper()
-	recipient, err := os.ReadFile(s.path("backup.pub"))
+	text, err := os.ReadFile(s.path("backup.pub"))
 	must(s.t, err)
-	return []string{s.run("backup --json plain"), s.run("backup --json encrypted --recipient " + string(recipient))}
+	return string(text)
+}
+
+// addToChains adds a backup to the plain and to the encrypted chain.
+func (s *site) addToChains() {
+	s.t.Helper()
+	dfs := func(args ...string) (string, error) { return s.try(strings.Join(args, " ")) }
+	testcluster.AddToChain(s.t, dfs, s.path("plain"))
+	testcluster.AddToChain(s.t, dfs, s.path("encrypted"), "--recipient", s.recipient())
 }
 
 // fill makes logins, and writes the expected tree in two steps. Each step ends with a snapshot and backups.
@@ -169,16 +177,14 @@ func (s *site) fill() {
 	s.run("login --config guest --name guest " + s.run("token create --role client --uid 0 --subtree /dir --read-only"))
 	s.run("login --config stolen --name stolen " + s.run("token create --role admin"))
 	s.run("cert revoke admin@stolen")
-	testcluster.BeginChain(s.t, s.path("plain"))
-	testcluster.BeginChain(s.t, s.path("encrypted"))
 	must(s.t, os.WriteFile(s.path("backup.pub"), []byte(s.run("backup keygen backup.key")), 0o644))
 	dir := s.mount("desk")
 	writeLargeFiles(s.t, dir)
 	s.run("snapshot create early")
-	s.backUp()
+	s.addToChains()
 	writeSmallChanges(s.t, dir)
 	s.run("snapshot create late")
-	s.backUp()
+	s.addToChains()
 	s.run("snapshot schedule --weekly 2")
 	s.run("umount " + dir)
 }

@@ -211,10 +211,9 @@ func badArguments(d desk) {
 func releasedNames(d desk) {
 	recipient := d.dfs(0, "age1", "backup", "keygen", "key")
 	for _, name := range []string{"init", "mount", "job"} {
-		testcluster.BeginChain(d.T, filepath.Join(d.dir, name))
-		d.dfs(0, "000001.dfsb", "backup", "-r", recipient, "./"+name)
-		must(d.T, os.WriteFile(filepath.Join(d.dir, name, "config"), []byte("a note"), 0o600))
-		d.dfs(0, `000002.dfsb",`, "backup", "--json", "-r", recipient, name)
+		testcluster.AddToChain(d.T, d.cluster.Try, filepath.Join(d.dir, name), "-r", recipient)
+		d.dfs(0, name+"/roots/000001", "backup", "--json", "-r", recipient, name)
+		d.dfs(0, name+"/roots/000002", "backup", "-r", recipient, name)
 	}
 	d.dfs(2, "unknown flag", "backup", "init", "--full", "r")
 	d.dfs(0, "created", "backup", "init", "r")

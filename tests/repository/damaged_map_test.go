@@ -14,7 +14,6 @@ import (
 	"dfs/internal/pool/report"
 	"dfs/internal/pool/slot"
 	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
 	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 )
@@ -67,34 +66,14 @@ func (d desk) rotMaps(names ...string) {
 	d.mount.Start()
 }
 
-// shareWithRelease takes a repository whose first backup is the only complete one. Release 0.3 must read that backup,
-// and must neither use an incomplete one nor let it displace the first.
-func (d desk) shareWithRelease(target string) {
-	run := func(code int, args ...string) {
-		cmd := d.command(args...)
-		cmd.Path = harness.Release03.Binary(d.T)
-		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code {
-			d.Fatalf("dfs %q of 0.3: %v; want exit code %d:\n%s", args, err, code, out)
-		}
-	}
-	run(0, "backup", "ls", target)
-	run(1, "backup", "extract", target, "/", "released.last")
-	run(1, "backup", "verify", target)
-	run(1, "backup", "prune", "--keep", "1", target)
-	run(0, "backup", "extract", "--at", "1", target, "/", "released.first")
-}
-
 func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const size = 2 << 20
 	d := newDesk(t, harness.Options{Pool: &harness.Pool{}, Args: []string{"--checkpoint", "1M"}})
-	targets := []string{"repository", "chain"}
-	d.dfs(0, "", "backup", "init", "repository")
-	testcluster.BeginChain(t, d.dir+"/chain")
-	for _, target := range targets {
-		d.dfs(0, "full", "backup", target)
-	}
+	const target = "repository"
+	d.dfs(0, "", "backup", "init", target)
+	d.dfs(0, "full", "backup", target)
 	must(t, os.Mkdir(d.mount.Path("dir"), 0o755))
 	for _, name := range []string{"dir/removed", "repaired", "sound"} {
 		harness.WriteRandom(t, d.mount.Path(name), name, 1, size)
@@ -104,18 +83,15 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 
 	d.dfs(1, "/dir/removed", "fsck")
 	d.dfs(1, "/dir/removed", "pool", "status", "--lost")
-	for _, target := range targets {
-		d.dfs(1, `"/dir/removed" is damaged`, "backup", target)
-		d.dfs(1, "backup 3 is incomplete", "backup", target)
-		d.dfs(0, "incomplete", "backup", "ls", target)
-		d.dfs(1, "incomplete", "backup", "verify", target)
-		d.dfs(1, "incomplete", "backup", "extract", target, "/repaired", target+".lost")
-		d.dfs(0, "", "backup", "extract", "--at", "3", target, "/sound", target+".sound")
-		smalldisk.Run(d.T, "cmp", d.mount.Path("sound"), filepath.Join(d.dir, target+".sound"))
-		d.dfs(0, "", "backup", "prune", "--keep", "1", target)
-		d.dfs(0, "", "backup", "extract", "--at", "1", target, "/", target+".first")
-	}
-	d.shareWithRelease("repository")
+	d.dfs(1, `"/dir/removed" is damaged`, "backup", target)
+	d.dfs(1, "backup 3 is incomplete", "backup", target)
+	d.dfs(0, "incomplete", "backup", "ls", target)
+	d.dfs(1, "incomplete", "backup", "verify", target)
+	d.dfs(1, "incomplete", "backup", "extract", target, "/repaired", target+".lost")
+	d.dfs(0, "", "backup", "extract", "--at", "3", target, "/sound", target+".sound")
+	smalldisk.Run(d.T, "cmp", d.mount.Path("sound"), filepath.Join(d.dir, target+".sound"))
+	d.dfs(0, "", "backup", "prune", "--keep", "1", target)
+	d.dfs(0, "", "backup", "extract", "--at", "1", target, "/", target+".first")
 	fresh := desk{T: t, cluster: harness.Start(t, harness.Options{Nodes: 1}), dir: d.dir}
 	fresh.cluster.WaitReady()
 	fresh.dfs(1, `"/repaired" is damaged`, "restore", "repository")
@@ -125,11 +101,9 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	must(t, os.Remove(d.mount.Path("dir/removed")))
 	repair := d.dfs(0, "(/repaired)", "fsck", "--repair")
 	d.dfs(0, "", "snapshot", "rm", regexp.MustCompile(`auto-before-repair-\S+`).FindString(repair))
-	for _, target := range targets {
-		d.dfs(0, "incremental", "backup", target)
-		d.dfs(0, "", "backup", "extract", target, "/", target+".last")
-		d.wantTree(filepath.Join(d.dir, target+".last"))
-	}
+	d.dfs(0, "incremental", "backup", target)
+	d.dfs(0, "", "backup", "extract", target, "/", target+".last")
+	d.wantTree(filepath.Join(d.dir, target+".last"))
 	d.cluster.WaitPool("the lost slots to be freed", func(p report.Pool) bool { return p.UsedBytes == size })
 	d.cluster.Check()
 }

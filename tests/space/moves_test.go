@@ -46,18 +46,16 @@ type bothBackups struct {
 func newBothBackups(t *testing.T, c *testcluster.Cluster) bothBackups {
 	b := bothBackups{t, c, t.TempDir()}
 	c.Run("backup", "init", filepath.Join(b.dir, "repository"))
-	testcluster.BeginChain(t, filepath.Join(b.dir, "chain"))
 	return b
 }
 
 // run backs up to both, and returns the larger growth in bytes.
 func (b bothBackups) run() (growth int64) {
-	for _, name := range []string{"chain", "repository"} {
-		before := b.size()
-		b.c.Run("backup", filepath.Join(b.dir, name))
-		growth = max(growth, b.size()-before)
-	}
-	return growth
+	before := b.size()
+	testcluster.AddToChain(b.t, b.c.Try, filepath.Join(b.dir, "chain"))
+	between := b.size()
+	b.c.Run("backup", filepath.Join(b.dir, "repository"))
+	return max(between-before, b.size()-between)
 }
 
 func (b bothBackups) size() (total int64) {

@@ -3,7 +3,7 @@
 //
 //	backupset          both formats behind one interface, for the commands
 //	repo, target       the format of repositories, and the places that store them
-//	chain              the format of chains: a full backup and the incremental ones after it
+//	chain              the format of pipes and stored chains: a full backup and the incremental ones after it
 //	archive            headers, frames and keys; one archive is one backup of a chain
 //	online             connects to a running cluster
 //	restore            loads a backup into a cluster

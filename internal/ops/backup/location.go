@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -83,11 +84,22 @@ func (l Location) Check(ctx context.Context, runs Runs, dir string, moved bool) 
 		return err
 	}
 	was, err := lastMountPoint(ctx, runs, l.place)
-	if was != "" && was != l.mountPoint {
-		return errors.New(errors.KindForeign, "%s was on the mount point %s last time, and is now on %s; "+
-			"mount its disk, or add --moved if the change is intended", dir, was, l.mountPoint)
+	return cmp.Or(err, l.checkMountPoint(dir, was))
+}
+
+// CheckChain refuses a chain that was on another mount point in its last run. The place may have held a repository
+// meanwhile, because disks take turns, and each gets its repository in its own run.
+func (l Location) CheckChain(ctx context.Context, runs Runs, dir string) error {
+	was, err := lastMountPoint(ctx, runs, l.place)
+	return cmp.Or(err, l.checkMountPoint(dir, strings.TrimSuffix(was, heldRepository)))
+}
+
+func (l Location) checkMountPoint(dir, was string) error {
+	if was == "" || was == l.mountPoint {
+		return nil
 	}
-	return err
+	return errors.New(errors.KindForeign, "%s was on the mount point %s last time, and is now on %s; "+
+		"mount its disk, or add --moved if the change is intended", dir, was, l.mountPoint)
 }
 
 // lastMountPoint returns the mount point of the last run into a place, or "" if the cluster has recorded none.
@@ -97,25 +109,12 @@ func lastMountPoint(ctx context.Context, runs Runs, place string) (string, error
 }
 
 func lastRun(ctx context.Context, runs Runs, place string) (*snapshotpb.BackupRun, error) {
-	last, err := flow.Fetch(ctx, func(ctx context.Context) (*snapshotpb.BackupRun, error) {
-		return runs.Last(ctx, place)
-	})
-	if errors.Is(err, errors.KindNotImpl) {
-		return &snapshotpb.BackupRun{}, nil
-	}
-	return last, err
-}
-
-// Record reports a run into the directory with this id to the cluster. unfinished is the snapshot of a backup that is
-// yet to finish, or "". A failure gives only a notice.
-func (l Location) Record(ctx context.Context, runs Runs, id, unfinished string, to flow.Reporter) {
-	run := &snapshotpb.BackupRun{DirectoryId: id, Place: l.place, MountPoint: l.mountPoint, Unfinished: unfinished}
-	record(ctx, runs, run, to)
+	return flow.Fetch(ctx, func(ctx context.Context) (*snapshotpb.BackupRun, error) { return runs.Last(ctx, place) })
 }
 
 func record(ctx context.Context, runs Runs, run *snapshotpb.BackupRun, to flow.Reporter) {
 	err := flow.Bounded(ctx, func(ctx context.Context) error { return runs.Record(ctx, run) })
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotImpl) && !errors.Is(err, errors.KindNotSupported) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotSupported) {
 		to.Noticef("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/wal"
 )
 
 // Writer writes an archive from start to end. After an error, the output is valid up to its last whole frame.
@@ -29,9 +28,6 @@ func NewWriter(out io.Writer, h Header) (*Writer, error) {
 
 // Size returns the length of the archive so far, in bytes.
 func (w *Writer) Size() int64 { return w.at.offset }
-
-// Last returns the address of the last block so far, and false before the first frame.
-func (w *Writer) Last() (wal.Addr, bool) { return w.at.last, w.at.frames > 0 }
 
 // Append writes a frame, whose blocks must lie after all earlier ones.
 func (w *Writer) Append(f Frame) error {
@@ -105,7 +101,3 @@ func (r *Reader) Next() (Frame, error) {
 	r.at.advance(f)
 	return f, nil
 }
-
-// Continue returns a Writer that goes on after the last frame that Next returned. The caller makes out append at the
-// Writer's Size.
-func (r *Reader) Continue(out io.Writer) *Writer { return &Writer{out: out, at: r.at} }

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/chain"
 	"dfs/internal/ops/backup/online"
@@ -55,46 +53,32 @@ func HoldsChain(path string) bool {
 	return err == nil && len(listing.Entries)+len(listing.Partial) > 0
 }
 
-// Save implements Set.
+// Save implements Set for Pipe. A directory takes further backups only after Switch, as a Repository.
 func (c Chain) Save(ctx context.Context, from online.Cluster, o SaveOptions) (Saved, error) {
+	if c.Path != Pipe {
+		return Saved{}, errors.New(errors.KindNotExist, "%s is no repository", escape.Name(c.Path))
+	}
 	source, err := from.OpenSnapshots(ctx)
 	if err != nil {
 		return Saved{}, err
 	}
 	defer source.Close()
 	start := time.Now()
-	options := chain.Options{Snapshot: o.Snapshot, Full: o.Full, NoEncryption: o.NoEncryption, Moved: o.Moved,
-		Recipients: o.Recipients, Reporter: c.Observer.Begin("backing up")}
-	var saved Saved
-	if c.Path == Pipe {
-		saved.Result, err = c.saveToPipe(ctx, from, source.Cluster, o.Since, options)
-	} else {
-		saved.Result, err = chain.ToDirectory(ctx, source.Cluster, c.Path, options)
-	}
-	saved.Took = time.Since(start)
-	if saved.Incomplete {
-		saved.Err = chain.ErrIncomplete(saved.Number)
-	}
-	return saved, err
-}
-
-func (c Chain) saveToPipe(ctx context.Context, from online.Cluster, source backup.Cluster, since string,
-	o chain.Options,
-) (backup.Result, error) {
+	options := chain.Options{Recipients: o.Recipients, Reporter: c.Observer.Begin("backing up")}
 	name, release, err := from.NamedOrTemporary(ctx, o.Snapshot, "backup")
 	if err != nil {
-		return backup.Result{}, err
+		return Saved{}, err
 	}
 	defer release()
-	o.Snapshot = name
-	result, err := chain.ToStream(ctx, source, c.Stdout, since, o)
+	options.Snapshot = name
+	result, err := chain.ToStream(ctx, source.Cluster, c.Stdout, o.Since, options)
 	if err != nil {
-		return result, err
+		return Saved{}, err
 	}
 	if err := c.Stdout.Sync(); err != nil {
-		return result, fmt.Errorf("the backup may be incomplete: %w", err)
+		return Saved{}, fmt.Errorf("the backup may be incomplete: %w", err)
 	}
-	return result, nil
+	return Saved{Result: result, Took: time.Since(start)}, nil
 }
 
 // List implements Set.
@@ -146,15 +130,17 @@ func (c Chain) explain(found *chain.Listing) {
 	}
 }
 
-// Prune implements Set.
-func (c Chain) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
-	removed, err := chain.Prune(ctx, c.Path, chain.PruneOptions{Keep: o.Keep.Last, DryRun: o.DryRun,
-		Decoder: o.Decoder, Reporter: c.Observer.Begin("verifying")})
-	var pruned Pruned
-	for _, e := range slices.Backward(removed) {
-		pruned.Removed = append(pruned.Removed, describeEntry(e))
+// Prune implements Set, and removes nothing. That is no error, because a script may back up only after its prune.
+func (c Chain) Prune(context.Context, PruneOptions) (Pruned, error) {
+	listing, err := chain.List(c.Path)
+	if err != nil {
+		return Pruned{}, err
 	}
-	return pruned, err
+	if _, err := listing.Find(""); err != nil {
+		return Pruned{}, err
+	}
+	return Pruned{Kept: len(listing.Entries), Doubt: "dfs does not prune a chain. The next backup into its directory " +
+		"creates a repository there, which this command will prune"}, nil
 }
 
 // Extract implements Set.

@@ -56,8 +56,7 @@ func (c Chain) verifyDirectory(ctx context.Context, o VerifyOptions) error {
 	}
 	switch {
 	case len(damaged) > 0:
-		return errors.New(errors.KindCorrupt, "%d of %d backups cannot be restored; dfs backup --full starts a new chain",
-			len(damaged), len(listing.Entries))
+		return errors.New(errors.KindCorrupt, "%d of %d backups cannot be restored", len(damaged), len(listing.Entries))
 	case newest.Incomplete:
 		return chain.ErrIncomplete(newest.Number)
 	}

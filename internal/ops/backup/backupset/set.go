@@ -3,8 +3,8 @@
 //	Chain        a directory of archives, or one file or pipe; package chain does the work
 //	Repository   a local or remote repository; the packages below repo do the work
 //
-// IsRepository says which of them a TARGET is. Results are data for the caller to print. Errors and notices are
-// sentences for the user.
+// IsRepository says which of them a TARGET is. After Chain.Switch a directory holds both, and the repository has the
+// newer backups. Results are data for the caller to print. Errors and notices are sentences for the user.
 package backupset
 
 import (
@@ -53,7 +53,7 @@ type SaveOptions struct {
 	Full         bool               // read and write everything
 	Recipients   archive.Recipients // a repository's are fixed, and Save refuses others
 	NoEncryption bool               // allow a plain backup after encrypted ones
-	Moved        bool               // for a chain: allow another mount point than in the last run
+	Moved        bool               // for Switch: allow another mount point than in the last run
 	Since        string             // for a pipe: write only the changes since this snapshot
 	AllowForeign bool               // for a repository: accept the backups of another file system
 }
@@ -114,16 +114,16 @@ type Verified struct {
 	Verdict    backup.Verdict
 }
 
-// PruneOptions are the options of Prune. A chain uses only Keep.Last and DryRun of the embedded ones.
+// PruneOptions are the options of Prune.
 type PruneOptions struct {
 	prune.Options
 	Decoder  *archive.Decoder
-	CheckKey bool // for a repository: first check that Decoder opens the newest backup. A chain tries any key it gets.
+	CheckKey bool // first check that Decoder opens the newest backup
 }
 
-// Pruned is the result of Prune. A chain reports only Removed.
+// Pruned is the result of Prune.
 type Pruned struct {
-	Removed []Backup // oldest first. Of a repository's backup, only Number and Taken are known.
+	Removed []Backup // oldest first. Only Number and Taken are known.
 	Kept    int
 	Freed   uint64 // bytes
 	Doubt   string // why more stays than the retention asks for, with the remedy

@@ -2,8 +2,6 @@ package chain
 
 import (
 	"cmp"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,9 +11,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/base/hostfile/lockfile"
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 )
@@ -86,7 +82,7 @@ func List(dir string) (*Listing, error) {
 	}
 	for _, number := range numbered(names, partialSuffix) {
 		e := &Entry{Number: number, Path: fileOf(dir, number, partialSuffix)}
-		if err := e.inspect(); !errors.Is(err, errors.KindNotExist) { // else a run has just finished it
+		if err := e.inspect(); !errors.Is(err, errors.KindNotExist) { // else a run of 0.8 has just finished it
 			l.Partial = append(l.Partial, e)
 		}
 	}
@@ -202,53 +198,14 @@ func (l *Listing) Find(at string) (*Entry, error) {
 	return named, nil
 }
 
-// encrypted reports whether the newest readable backup is encrypted. An unfinished one counts if there is no other.
-func (l *Listing) encrypted() bool {
-	for _, e := range slices.Backward(slices.Concat(l.Partial, l.Entries)) {
-		if e.Header != (archive.Header{}) {
-			return e.Header.Encrypted()
-		}
+// ID returns the id in the names of the directory's snapshots, or "" if it cannot be read. No backup depends on it.
+func (l *Listing) ID() string {
+	var stored struct {
+		ID string `json:"id"`
 	}
-	return false
-}
-
-func (l *Listing) nextNumber() int {
-	if len(l.Entries) == 0 {
-		return 1
+	b, err := os.ReadFile(filepath.Join(l.Dir, idFile))
+	if err != nil || jsonfile.Decode(b, idMagic, idVersion, &stored) != nil {
+		return ""
 	}
-	return l.Entries[len(l.Entries)-1].Number + 1
-}
-
-// lockDirectory keeps other runs and prunes out until the returned file is closed.
-func lockDirectory(dir string) (*os.File, error) {
-	lock, err := lockfile.LockDir(dir)
-	if errors.Is(err, errors.KindBusy) {
-		return nil, errors.New(errors.KindBusy, "another backup or prune is running in %s; wait for it to end", dir)
-	}
-	return lock, err
-}
-
-type directoryID struct {
-	ID string `json:"id"`
-}
-
-// idOf returns the id of a directory. It makes one if there is none.
-func idOf(dir string) (string, error) {
-	var id directoryID
-	path := filepath.Join(dir, idFile)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, errors.KindNotExist) {
-		var random [4]byte
-		_, _ = rand.Read(random[:]) // never fails
-		if b, err = jsonfile.Encode(idMagic, idVersion, directoryID{hex.EncodeToString(random[:])}); err == nil {
-			err = durable.WriteFile(dir, idFile, b)
-		}
-	}
-	if err != nil {
-		return "", err
-	}
-	if err := jsonfile.Decode(b, idMagic, idVersion, &id); err != nil {
-		return "", errors.New(errors.KindOf(err), "%s: %w; removing the file loses no backup", path, err)
-	}
-	return id.ID, nil
+	return stored.ID
 }

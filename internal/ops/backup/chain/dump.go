@@ -2,6 +2,7 @@ package chain
 
 import (
 	"context"
+	"io"
 	"sync"
 
 	"dfs/blockstore"
@@ -13,14 +14,11 @@ import (
 	"dfs/wal"
 )
 
-// dump writes the frames of one archive. A frame ends only between chunks, so a dump can continue after any frame.
+// dump writes one archive.
 type dump struct {
 	snapshots logical.Store
 	header    archive.Header
-	out       *archive.Writer
 	encoder   *archive.Encoder
-	// wrote is called after each frame with the bytes of blocks that were read for it.
-	wrote func(read uint64)
 }
 
 // frameBuffer holds the blocks of a frame, and then its payload.
@@ -34,31 +32,38 @@ type encodedFrame struct {
 	read   uint64 // bytes
 }
 
-// run writes all frames after those that out has, and the index.
-func (d *dump) run(ctx context.Context) error {
-	err := flow.Pipeline(ctx, d.planFrames, d.encode, func(_ context.Context, e encodedFrame) error {
-		if err := d.out.Append(e.frame); err != nil {
+// run writes the header, the frames and the index.
+func (d *dump) run(ctx context.Context, out io.Writer, report flow.Reporter) (backup.Result, error) {
+	result := backup.Result{Header: d.header}
+	w, err := archive.NewWriter(out, d.header)
+	if err != nil {
+		return result, err
+	}
+	var total uint64 // unknown in an incremental backup
+	if d.header.Full() {
+		total = d.header.UsedBlocks * wal.BlockSize
+	}
+	err = flow.Pipeline(ctx, d.planFrames, d.encode, func(_ context.Context, e encodedFrame) error {
+		if err := w.Append(e.frame); err != nil {
 			return err
 		}
 		frameBuffers.Put(e.buffer)
-		d.wrote(e.read)
+		result.Read += e.read
+		report.Advance(result.Read, total)
 		return nil
 	})
 	if errors.Is(err, errors.KindStale) {
-		return errors.New(errors.KindStale, "a snapshot was removed while the backup read it; run the backup again: %w", err)
-	} else if err != nil {
-		return err
+		err = errors.New(errors.KindStale, "a snapshot was removed while the backup read it; run the backup again: %w", err)
+	} else if err == nil {
+		err = w.Finish()
 	}
-	return d.out.Finish()
+	result.Written = uint64(w.Size())
+	return result, err
 }
 
 func (d *dump) planFrames(ctx context.Context, emit func(backup.Plan) error) error {
-	var after *blockstore.ChunkID
-	if last, ok := d.out.Last(); ok {
-		after = new(blockstore.ChunkOf(last))
-	}
 	var p backup.Plan
-	err := d.snapshots.Changes(ctx, d.header.Base.View, d.header.Snapshot.View, after, func(c blockstore.Change) error {
+	err := d.snapshots.Changes(ctx, d.header.Base.View, d.header.Snapshot.View, nil, func(c blockstore.Change) error {
 		if !p.Fits(c) {
 			if err := emit(p); err != nil {
 				return err

@@ -1,34 +1,47 @@
 package chain
 
 import (
+	"bytes"
+	"cmp"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup"
+	"dfs/internal/ops/backup/archive"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
 	"dfs/wal"
 )
 
+// backupIncomplete adds a backup with zeros in place of lost data, as release 0.8 stored it.
 func (w *world) backupIncomplete(dir string) {
 	w.t.Helper()
-	if !w.backup(dir, Options{}).Incomplete {
-		w.t.Fatal("the backup counts as complete")
+	name, number, base := w.nextInChain(dir)
+	header := expect.Value(w.cluster().Header(ctx, expect.Value(backup.FindSnapshot(w.list, name)), base))
+	header.Cluster, header.Base = w.id, base.Snapshot
+	var mu sync.Mutex
+	var skipped []wal.Span
+	d := dump{snapshots: w.cluster().Logical(), header: header, encoder: expect.Value(archive.NewEncoder(archive.Recipients{}))}
+	d.snapshots.Skip = func(span wal.Span) error {
+		mu.Lock()
+		defer mu.Unlock()
+		skipped = append(skipped, span)
+		return nil
 	}
+	var out bytes.Buffer
+	expect.Value(d.run(ctx, &out, w.reporter()))
+	d.snapshots.NameSkipped(ctx, header.Snapshot.View, skipped, w.reporter())
 	w.wantNotice(`"/file" is damaged`)
-}
-
-func (w *world) backupComplete(dir string) {
-	w.t.Helper()
-	if w.backup(dir, Options{}).Incomplete {
-		w.t.Fatal("the backup counts as incomplete")
-	}
+	path := fileOf(dir, number, completeSuffix)
+	must(w.t, cmp.Or(os.WriteFile(path, out.Bytes(), 0o600), os.WriteFile(markIncomplete.of(path), nil, 0o600)))
 }
 
 func wantRestored(t *testing.T, dir string, files map[string][]byte) {
@@ -44,7 +57,7 @@ func wantRestored(t *testing.T, dir string, files map[string][]byte) {
 	}
 }
 
-func TestChainSkipsLostData(t *testing.T) {
+func TestIncompleteChainRestoresWithZeros(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage   func(*fstest.Disk, wal.Addr)
 		block    uint64
@@ -57,7 +70,7 @@ func TestChainSkipsLostData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, dir := pooledWorld(t, roomy), t.TempDir()
 			m := w.mount()
-			w.backupComplete(dir)
+			w.backup(dir, Options{})
 			files := map[string][]byte{"file": random(1, 2<<20), "other": random(2, 1<<20)}
 			for name, data := range files {
 				m.write(name, 0, data)
@@ -78,22 +91,10 @@ func TestChainSkipsLostData(t *testing.T) {
 			_, err := ToStream(ctx, w.cluster(), io.Discard, "", Options{Snapshot: "s"})
 			wantError(t, err, errors.KindCorrupt, "")
 
-			full := w.backup(dir, Options{Snapshot: "s", Full: true})
-			must(t, os.Rename(full.Path, fileOf(dir, full.Number, partialSuffix)))
-			if r := w.backup(dir, Options{Snapshot: "s"}); !r.Resumed || !r.Incomplete {
-				t.Errorf("resumed behind the damage: %+v", r)
-			}
-			keepOne := PruneOptions{Keep: 1, Decoder: newDecoder(t)}
-			if removed, err := Prune(ctx, dir, keepOne); err != nil || len(removed) > 0 {
-				t.Errorf("the prune removed %d backups: %v", len(removed), err)
-			}
-
 			must(t, w.mount().Unlink(ctx, root, fs.RootIno, "file"))
-			w.backupComplete(dir)
-			removed, err := Prune(ctx, dir, keepOne)
-			marks, _ := filepath.Glob(filepath.Join(dir, "*"+string(markIncomplete)))
-			if err != nil || len(removed) != 3 || len(marks) > 0 {
-				t.Errorf("the prune removed %d backups, and left %q: %v", len(removed), marks, err)
+			w.backup(dir, Options{})
+			if links := chainAt(t, dir, ""); len(links) != 2 || links[1].Incomplete {
+				t.Errorf("the last backup needs %d files, or is incomplete", len(links))
 			}
 		})
 	}
@@ -105,10 +106,10 @@ func TestRotInTheBaseCostsNothing(t *testing.T) {
 	m.write("file", 1<<20, data)
 	m.move("file")
 	m.write("file", 1<<20, data[:wal.BlockSize])
-	w.backupComplete(dir)
+	w.backup(dir, Options{})
 	m.punch("file", 2<<20, 1<<20)
 	clear(data[1<<20:])
 	w.copies[1].Rot(layout.DataAddr(uint64(m.ino("file")), filemap.Base))
-	w.backupComplete(dir)
+	w.backup(dir, Options{})
 	wantRestored(t, dir, map[string][]byte{"file": slices.Concat(make([]byte, 1<<20), data)})
 }

@@ -2,12 +2,10 @@ package chain
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
-	"time"
 
+	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/ops/backup"
 )
 
@@ -15,9 +13,9 @@ import (
 type mark string
 
 const (
-	// The backup has zeros in place of data that the cluster has lost. It is no base, and does not count in a prune.
+	// The backup has zeros in place of data that the cluster has lost.
 	markIncomplete mark = ".incomplete"
-	// A verification has found damage in the file. Neither it nor a backup that needs it is a base.
+	// A verification has found damage in the file.
 	markDamaged mark = ".damaged"
 	// fsck's verdict on the backup's snapshot.
 	markPassedFsck mark = ".passed-fsck"
@@ -32,26 +30,6 @@ func (m mark) isOn(path string) bool {
 	return err == nil
 }
 
-func (m mark) set(path string) error {
-	return durable.WriteFile(filepath.Dir(path), filepath.Base(m.of(path)), nil)
-}
-
-func (m mark) remove(path string) error {
-	if err := os.Remove(m.of(path)); !errors.Is(err, errors.KindNotExist) {
-		return err
-	}
-	return nil
-}
-
-func removeMarks(path string) error {
-	for _, m := range []mark{markIncomplete, markDamaged, markPassedFsck, markFailedFsck} {
-		if err := m.remove(path); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func verdictOf(path string) backup.Verdict {
 	switch {
 	case markFailedFsck.isOn(path):
@@ -62,25 +40,14 @@ func verdictOf(path string) backup.Verdict {
 	return backup.Unchecked
 }
 
-func setVerdict(path string, v backup.Verdict) error {
-	switch v {
-	case backup.Passed:
-		return markPassedFsck.set(path)
-	case backup.Failed:
-		return markFailedFsck.set(path)
-	}
-	return nil
+// IsMarked reports whether a backup's file is marked as incomplete. A mark that cannot be examined counts.
+func IsMarked(path string) bool {
+	_, err := os.Lstat(markIncomplete.of(path))
+	return !errors.Is(err, errors.KindNotExist) && !errors.Is(err, errors.KindNameTooLong)
 }
 
-// lastPassed is the argument of backup.Cluster.Judge.
-func (l *Listing) lastPassed() (taken time.Time) {
-	for _, e := range l.Entries {
-		switch e.Verdict {
-		case backup.Passed:
-			taken = e.Header.Snapshot.Time()
-		case backup.Failed:
-			taken = time.Time{}
-		}
-	}
-	return taken
+// ErrIncomplete is the error of a command that has found an incomplete backup in a chain.
+func ErrIncomplete(number int) error {
+	return errors.New(errors.KindCorrupt, "backup %d is incomplete: it has zeros in place of data that the cluster "+
+		"could not read. dfs fsck names the files: %s. Then back up again", number, advice.ForDamagedFiles)
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -130,7 +131,7 @@ func TestMoveIsNoChangeButAHoleIs(t *testing.T) {
 	fresh := newWorld(t, roomy)
 	fresh.mustRestore(dir)
 	fresh.wantFile("file", data)
-	_, err := ToDirectory(ctx, withoutPool, t.TempDir(), Options{})
+	_, err := ToStream(ctx, withoutPool, io.Discard, "", Options{Snapshot: w.list[2].Name})
 	wantError(t, err, errors.KindAgain, "the pool was enabled")
 }
 
@@ -293,7 +294,7 @@ func TestLostSlotMakesABackupIncomplete(t *testing.T) {
 	}
 	w.backupIncomplete(dir)
 	m.set("file", fs.SetAttr{Size: new(uint64(0))})
-	w.backupComplete(dir)
+	w.backup(dir, Options{})
 }
 
 func TestLostOldSlotDoesNotHideAChange(t *testing.T) {
@@ -306,9 +307,7 @@ func TestLostOldSlotDoesNotHideAChange(t *testing.T) {
 	w.disk.Pool().Lose(slot.Ref{Segment: old})
 	m.write("file", 0, zeros)
 	m.move("file")
-	if r := w.backup(dir, Options{}); r.Incomplete {
-		t.Error("the backup depends on replaced data")
-	}
+	w.backup(dir, Options{}) // fails if it depends on the replaced data
 	fresh := newWorld(t, roomy)
 	fresh.mustRestore(dir)
 	fresh.wantFile("file", zeros)

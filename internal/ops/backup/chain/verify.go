@@ -47,29 +47,17 @@ func Verify(ctx context.Context, source Source, d *archive.Decoder, report flow.
 	return good, err
 }
 
-// check reads the backup's own file. Known damage counts unless the frames are decoded, because the checksums of a
+// Verify reads the backup's own file. Known damage counts unless the frames are decoded, because the checksums of a
 // damaged frame may fit.
-func (e *Entry) check(ctx context.Context, d *archive.Decoder, report flow.Reporter) ([]Verified, error) {
+func (e *Entry) Verify(ctx context.Context, d *archive.Decoder, report flow.Reporter) ([]Verified, error) {
 	good, err := Verify(ctx, FromDisk(e), d, report)
-	if err == nil && !d.CanDecode(e.Header) && markDamaged.isOn(e.Path) {
+	if err != nil || !markDamaged.isOn(e.Path) {
+		return good, err
+	}
+	if !d.CanDecode(e.Header) {
 		return nil, errors.New(errors.KindCorrupt,
 			"%s was found damaged earlier; to check it again, verify it with --identity", e.Path)
 	}
-	return good, err
-}
-
-// Verify reads the backup's own file, and records whether it is damaged. The next run builds on no damaged backup.
-func (e *Entry) Verify(ctx context.Context, d *archive.Decoder, report flow.Reporter) ([]Verified, error) {
-	good, err := e.check(ctx, d, report)
-	var unsaved error
-	switch marked := markDamaged.isOn(e.Path); {
-	case !marked && errors.Is(err, errors.KindCorrupt):
-		unsaved = markDamaged.set(e.Path)
-	case marked && err == nil:
-		unsaved = markDamaged.remove(e.Path)
-	}
-	if unsaved != nil {
-		report.Noticef("warning: the finding is not recorded, so the next backup will not know it: %v", unsaved)
-	}
-	return good, err
+	report.Noticef("the empty file %s marks an intact backup as damaged, and can be removed", markDamaged.of(e.Path))
+	return good, nil
 }

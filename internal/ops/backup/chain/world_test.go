@@ -3,12 +3,13 @@ package chain
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"dfs/internal/ops/backup/restore"
 	"dfs/internal/testing/expect"
 	"dfs/internal/testing/fstest"
+	"dfs/internal/wire/snapshotpb"
 	"dfs/lockserver"
 	"dfs/wal"
 )
@@ -47,10 +49,8 @@ type world struct {
 	list    []blockstore.Snapshot
 	copies  map[blockstore.View]*fstest.Disk
 	readers map[blockstore.View]*fstest.Store
-	// failRead, if positive, counts down the reads of snapshots. The last one and all after it fail.
-	failRead atomic.Int64
-	notices  []string
-	recall   func() error // of the last restore's grants
+	notices []string
+	recall  func() error // of the last restore's grants
 }
 
 func newWorld(t testing.TB, capacity uint64) *world {
@@ -61,7 +61,7 @@ func newWorld(t testing.TB, capacity uint64) *world {
 }
 
 func (w *world) cluster() backup.Cluster {
-	c := backup.Cluster{ID: w.id, Reader: w, Runs: releasedLeader{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
+	c := backup.Cluster{ID: w.id, Reader: w, Runs: noRuns{}, CreateSnapshot: w.create, RemoveSnapshot: w.remove}
 	if p := w.disk.Pool(); p != nil {
 		c.Pool = p
 	}
@@ -102,38 +102,11 @@ func (w *world) remove(_ context.Context, name string) error {
 	return nil
 }
 
-func (w *world) snapshotNames() (names []string) {
-	for _, s := range w.list {
-		names = append(names, s.Name)
-	}
-	return names
-}
-
 func (w *world) Snapshots(context.Context) ([]blockstore.Snapshot, error) {
 	return slices.Clone(w.list), nil
 }
 
-func (w *world) At(v blockstore.View) blockstore.Reader { return failingReader{w.readers[v], w} }
-
-type failingReader struct {
-	blockstore.Reader
-	w *world
-}
-
-func (r failingReader) Read(ctx context.Context, spans []wal.Span, minIndex uint64) ([]blockstore.ReadResult, uint64, error) {
-	for {
-		switch left := r.w.failRead.Load(); {
-		case left == 1:
-			return nil, 0, errors.New(errors.KindUnavailable, "no node replies")
-		case left == 0 || r.w.failRead.CompareAndSwap(left, left-1):
-			return r.Reader.Read(ctx, spans, minIndex)
-		}
-	}
-}
-
-func (r failingReader) ReadInto(ctx context.Context, spans []wal.Span, minIndex uint64, blocks [][]byte) error {
-	return blockstore.ReadFunc(r.Read).ReadInto(ctx, spans, minIndex, blocks)
-}
+func (w *world) At(v blockstore.View) blockstore.Reader { return w.readers[v] }
 
 var blocksOf = fstest.BlocksOf
 
@@ -210,16 +183,38 @@ func newDecoder(t testing.TB, keys ...string) *archive.Decoder {
 	return d
 }
 
-func (w *world) backup(dir string, o Options) backup.Result {
+// noRuns keeps no record of runs.
+type noRuns struct{}
+
+func (noRuns) Last(context.Context, string) (*snapshotpb.BackupRun, error) { return nil, nil }
+func (noRuns) Record(context.Context, *snapshotpb.BackupRun) error         { return nil }
+
+// nextInChain takes a snapshot for the next backup in dir. base is the newest complete backup, or zero.
+func (w *world) nextInChain(dir string) (name string, number int, base archive.Header) {
 	w.t.Helper()
-	result, err := w.tryBackup(dir, o)
-	must(w.t, err)
-	return result
+	must(w.t, os.MkdirAll(dir, 0o700))
+	entries := expect.Value(List(dir)).Entries
+	for _, e := range entries {
+		if !e.Incomplete {
+			base = e.Header
+		}
+	}
+	name = fmt.Sprint("backup", len(w.copies)+1)
+	must(w.t, w.create(ctx, name))
+	return name, len(entries) + 1, base
 }
 
-func (w *world) tryBackup(dir string, o Options) (backup.Result, error) {
-	o.Reporter = w.reporter()
-	return ToDirectory(ctx, w.cluster(), dir, o)
+// backup adds a backup of a new snapshot to the chain in dir.
+func (w *world) backup(dir string, o Options) backup.Result {
+	w.t.Helper()
+	name, number, base := w.nextInChain(dir)
+	o.Snapshot, o.Reporter = name, w.reporter()
+	var out bytes.Buffer
+	result, err := ToStream(ctx, w.cluster(), &out, base.Name, o)
+	must(w.t, err)
+	result.Number, result.Path = number, fileOf(dir, number, completeSuffix)
+	must(w.t, os.WriteFile(result.Path, out.Bytes(), 0o600))
+	return result
 }
 
 func chainAt(t testing.TB, dir, at string) []*Entry {

@@ -12,19 +12,25 @@ import (
 
 // CheckAlone refuses a local repository whose directory holds other files too. Like Init, it accepts hidden files.
 func CheckAlone(dir string) error {
-	own := []string{"lost+found", fillerName}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		name := e.Name()
+		if !isOwnName(name) && name != "lost+found" && !strings.HasPrefix(name, ".") &&
+			!strings.HasSuffix(name, target.TemporarySuffix) {
+			return errors.New(errors.KindNotEmpty, "%q is no part of the repository; move it out of %q", name, dir)
+		}
+	}
+	return err
+}
+
+// isOwnName reports whether a repository uses a name at its top, other than for a temporary object or the manifest.
+func isOwnName(name string) bool {
+	own := []string{fillerName}
 	for _, n := range Config().Copies() {
 		own = append(own, n.String())
 	}
 	for kind := format.KindPack; kind <= format.KindLock; kind++ {
 		own = append(own, kind.Dir())
 	}
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		name := e.Name()
-		if !slices.Contains(own, name) && !strings.HasPrefix(name, ".") && !strings.HasSuffix(name, target.TemporarySuffix) {
-			return errors.New(errors.KindNotEmpty, "%q is no part of the repository; move it out of %q", name, dir)
-		}
-	}
-	return err
+	return slices.Contains(own, name)
 }

@@ -55,20 +55,54 @@ func At(a target.Address) bool {
 
 // Init creates a repository in an empty target.
 func Init(ctx context.Context, t target.Target, a target.Address, to archive.Recipients) (*Repository, error) {
+	found, err := foreignNames(ctx, t, a)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) > 0 {
+		return nil, errors.New(errors.KindNotEmpty, "%s is not empty: it has %q; give a new directory", a, found[0])
+	}
+	return create(ctx, t, a, to, newID())
+}
+
+// InitBeside creates a repository among other files, which no procedure touches. It takes the given id if that is valid.
+func InitBeside(ctx context.Context, t target.Target, a target.Address, to archive.Recipients, id string) error {
+	found, err := foreignNames(ctx, t, a)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(found, isOwnName); i >= 0 {
+		return errors.New(errors.KindNotEmpty, "a repository needs the name %q; move that file out of %s", found[i], a)
+	}
+	if !format.IsID(id) {
+		id = newID()
+	}
+	_, err = create(ctx, t, a, to, id)
+	return err
+}
+
+func newID() string { return fmt.Sprintf("%08x", uint32(format.NewID())) }
+
+// foreignNames lists the top of a target that is to become a repository, without hidden files and without what an
+// interrupted create leaves.
+func foreignNames(ctx context.Context, t target.Target, a target.Address) (names []string, _ error) {
 	if _, err := Open(ctx, t, a); err == nil {
 		return nil, errors.New(errors.KindExist, "%s is a repository already", a)
 	}
 	list, err := t.List(ctx, ".")
-	if err != nil {
-		return nil, err
-	}
 	for _, o := range list {
 		if !strings.HasPrefix(o.Name, ".") && !strings.HasSuffix(o.Name, target.TemporarySuffix) &&
 			o.Name != "lost+found" && (o.Name != fillerName || o.Size != fillerBytes) {
-			return nil, errors.New(errors.KindNotEmpty, "%s is not empty: it has %q; give a new directory", a, o.Name)
+			names = append(names, o.Name)
 		}
 	}
-	r := &Repository{Target: t, Address: a, ID: fmt.Sprintf("%08x", uint32(format.NewID())), Recipients: to}
+	return names, err
+}
+
+// create writes the config last. The target is no repository until then.
+func create(ctx context.Context, t target.Target, a target.Address, to archive.Recipients, id string,
+) (*Repository, error) {
+	r := &Repository{Target: t, Address: a, ID: id, Recipients: to}
 	config, err := format.Config{ID: r.ID, Recipients: to.Texts()}.Encode()
 	if err != nil {
 		return nil, err

@@ -21,7 +21,6 @@ import (
 	"dfs/internal/ops/backup"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/chain"
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/save"
 	"dfs/internal/ops/backup/target"
@@ -343,9 +342,7 @@ func (w *world) backUp() {
 		UsedBlocks: uint64(used), NextInode: expect.Value(s.store.TakeInodes(ctx, 1)).First}}
 	source := backup.Cluster{ID: w.id, Reader: s, Pool: s.disk.Pool(), Runs: s}
 	if !w.isRepository {
-		options := chain.Options{Snapshot: "night", Full: true, Recipients: w.recipients}
-		_, err := chain.ToDirectory(ctx, source, w.dir, options)
-		must(w, err)
+		w.addToChain(source)
 		return
 	}
 	if !repo.At(w.address()) {

@@ -18,6 +18,9 @@ type Config struct {
 
 var configID = regexp.MustCompile(`^[0-9a-f]{8}$`)
 
+// IsID reports whether text can be the ID of a config.
+func IsID(text string) bool { return configID.MatchString(text) }
+
 // Encode returns the object.
 func (c Config) Encode() ([]byte, error) { return jsonfile.Encode(ConfigMagic, version, c) }
 
@@ -26,7 +29,7 @@ func DecodeConfig(b []byte) (c Config, _ error) {
 	if err := jsonfile.Decode(b, ConfigMagic, version, &c); err != nil {
 		return Config{}, errors.New(errors.KindOf(err), "the config cannot be used: %w", err)
 	}
-	if !configID.MatchString(c.ID) {
+	if !IsID(c.ID) {
 		return Config{}, errors.New(errors.KindCorrupt, "the config has an invalid id")
 	}
 	return c, nil

@@ -144,7 +144,7 @@ func (r *run) prepare(ctx context.Context) (err error) {
 	return r.repairCopies(ctx)
 }
 
-func (r *run) prefix() string { return "backup-" + r.repo.ID + "-" }
+func (r *run) prefix() string { return backup.SnapshotPrefix(r.repo.ID) }
 
 // lastFinished returns the number of this cluster's last backup as its snapshots show it, or 0. A finished backup
 // removes the older snapshots, so the oldest is its own.
