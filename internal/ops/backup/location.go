@@ -114,7 +114,7 @@ func lastRun(ctx context.Context, runs Runs, place string) (*snapshotpb.BackupRu
 
 func record(ctx context.Context, runs Runs, run *snapshotpb.BackupRun, to flow.Reporter) {
 	err := flow.Bounded(ctx, func(ctx context.Context) error { return runs.Record(ctx, run) })
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.KindNotSupported) {
+	if err != nil && ctx.Err() == nil {
 		to.Noticef("warning: the cluster has not recorded this run, so dfs status may be wrong about it: %v", err)
 	}
 }

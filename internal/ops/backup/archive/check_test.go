@@ -76,7 +76,7 @@ func TestWriterFindsAFlipInAWaitingFrame(t *testing.T) {
 	var out bytes.Buffer
 	wantFailedCheck(t, "the frame", expect.Value(NewWriter(&out, sampleHeader)).Append(f))
 	if _, err := expect.Value(NewReader(&out)).Next(); err == nil || stderrors.Is(err, io.EOF) {
-		t.Error("a resumed backup would keep the frame")
+		t.Error("a reader would accept the frame")
 	}
 }
 

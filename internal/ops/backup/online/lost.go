@@ -65,8 +65,6 @@ func (c Cluster) findLosses(ctx context.Context, checking func(admin.FsckProgres
 	case report.HeldBecause != nil:
 		cause := report.HeldBecause
 		return nil, errors.New(errors.KindOf(cause), "the search for lost files needs a snapshot: %w", cause)
-	case report.LossesOmitted:
-		return nil, errors.New(errors.KindNotSupported, "the check has not named all lost files")
 	}
 	return report, nil
 }
