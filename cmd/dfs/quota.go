@@ -39,8 +39,7 @@ func newQuotaCommand() *cobra.Command {
 func newQuotaSetCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "set [CLUSTER] PATH", Short: "set or change the quota of a directory",
 		Long: `Limit a directory and all below it. PATH starts at the root of dfs. A limit that you leave out stays.
-Existing files are counted in the background. From the first quota on, the cluster refuses
-nodes and full mounts whose version has no quotas. That cannot be undone.`,
+Existing files are counted in the background.`,
 		Example: "  dfs quota set /photos --size 500G\n  dfs quota set /mail --size none --files 100000"}
 	var limits admin.QuotaLimits
 	c.Flags().Func("size", "the most space, as a `SIZE` such as 500G, or none", sizeLimitFlag(&limits.Bytes))

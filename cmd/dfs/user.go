@@ -58,8 +58,7 @@ type userAddition struct {
 func newUserAddCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "add [CLUSTER] NAME", Short: "add an account with a private home",
 		Long: `Add an account. It gets the private folder /home/NAME, and shares /home/shared with all accounts.
-The command asks for a password. From the first account on, the cluster refuses nodes and full
-mounts whose version has no accounts. That cannot be undone.`,
+The command asks for a password.`,
 		Example: `  dfs user add anna --quota 200G
   dfs user add ben --uid 1000 --key ~/.ssh/id_ed25519.pub
   dfs user add anna --adopt    # after a restore`}

@@ -85,8 +85,7 @@ func OneDiskLimits(capacity, least, most uint64) bool {
 	return least < most/10*9 && capacity >= least/4*3
 }
 
-// EstimateOffer returns the bytes that a member with default limits offers from a disk of its own. It is for messages.
-func EstimateOffer(usedBytes, freeBytes uint64) uint64 {
-	replica := Replica{Blocks: int64(usedBytes), Stored: int64(usedBytes), LogMax: defaultLogMax}
-	return uint64(FileSystem{Replica: replica, Free: int64(freeBytes)}.Divide().Capacity)
+// EstimateOffer returns the bytes that a new member with default limits offers from a disk of its own. It is for messages.
+func EstimateOffer(freeBytes uint64) uint64 {
+	return uint64(FileSystem{LogMax: defaultLogMax, Free: int64(freeBytes)}.Divide().Capacity)
 }

@@ -113,7 +113,7 @@ func lackingWraps(f *Figures, e *Encryption, d Directory) (warnings []Warning) {
 	case d.Recovery != e.Recovery:
 		warn(WarnWrap, d.name()+" opens only with another recovery key, whose public half is "+escape.Name(d.Recovery),
 			"keep that key; if this lasts while a node leads, read the log of node "+d.Node+
-				", upgrade all nodes, and run dfs encryption set --new-recovery-key")
+				", and run dfs encryption set --new-recovery-key")
 	case isStore && e.Passphrase && !d.Passphrase:
 		warn(WarnWrap, "the current passphrase does not open "+d.name(), readLog)
 	}

@@ -34,7 +34,7 @@ func (d Dir) Advance(name string, to Successor) (changed bool, _ error) {
 	case errors.Is(err, errors.KindTooNew):
 		return false, err
 	case err != nil && !isDamage(err) && !d.mayReplace(name, wrap{}, to):
-		return false, errors.New(errors.KindOf(err), "%w; if that lasts, upgrade all nodes, and run: dfs encryption set "+
+		return false, errors.New(errors.KindOf(err), "%w; if that lasts, run: dfs encryption set "+
 			"--new-recovery-key", err)
 	case err != nil:
 	case old.Public == to.Public && old.Made >= to.Made:

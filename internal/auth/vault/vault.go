@@ -32,7 +32,7 @@
 //
 // A refusal loses nothing, because the wrap's own key still opens the vault. Each running node reports the DateOf its
 // wraps. The leader dates a new recovery key after all of those, and after the key before, whatever the clocks say. So
-// the next new key ends a refusal, unless the leader or the vault's node is of release 0.5.
+// the next new key ends a refusal.
 package vault
 
 import (

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// placeAge is how long a directory's place is trusted. A session that is too old to announce may have moved it.
+	// placeAge is how long a directory's place is trusted.
 	placeAge = time.Minute
 	// doubtfulAge replaces placeAge for what the store says within flushWait of a gap, when it may still lack a move.
 	doubtfulAge = 100 * time.Millisecond

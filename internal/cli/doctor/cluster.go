@@ -153,9 +153,7 @@ func checkLinks(c check, s *admin.Status) {
 	case len(s.Nodes) < 2:
 	case s.Leader == nil:
 		c.add(Skipped, "the links between the nodes are unknown without a leader", "")
-	case s.Leader.Stats == nil:
-		c.add(Skipped, "the leader's version does not measure the links between the nodes", "")
-	default:
+	case s.Leader.Stats != nil:
 		for _, p := range s.Leader.Stats.Peers {
 			if p.RoundTrip.Count() > 0 && replies(s, string(p.Node)) {
 				judgeRoundTrip(c, fmt.Sprintf("node %s to node %s", s.Leader.Node, p.Node), p.RoundTrip.Quantile(0.5))

@@ -90,7 +90,7 @@ func (w *wizard) describeOutlook(p *plan) {
 		p.outlook = append(p.outlook, "The pool will hold about "+parse.SizeText(w.poolBytes(false))+". "+w.survivalText())
 	case w.isFirstBox() && store != nil:
 		p.outlook = append(p.outlook, "Without a pool, the store holds all files, up to about "+
-			parse.SizeText(space.EstimateOffer(0, store.FreeBytes))+". "+w.survivalText())
+			parse.SizeText(space.EstimateOffer(store.FreeBytes))+". "+w.survivalText())
 	case w.enablesPool():
 		p.outlook = append(p.outlook, "The pool will hold about as much as all boxes but the largest. Large files will "+
 			"survive the loss of any one box or disk.")

@@ -87,7 +87,7 @@ func (s *service) run(r *round) {
 // askTimeMax bounds the question for a node's links.
 const askTimeMax = ProbeTimeMax + time.Second
 
-// Ask returns the links from the node behind conn. It returns none if the node is too old, or does not reply.
+// Ask returns the links from the node behind conn. It returns none if the node does not reply.
 func Ask(ctx context.Context, conn grpc.ClientConnInterface, node string) (links []Link) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeMax)
 	defer cancel()

@@ -17,7 +17,7 @@
 //	        +------+---------+-------------+---------+
 //
 // Only a hello that is answered with reason 0 goes to a listener: one of version 1 to Raft, one of
-// version 2, which a node of an older binary refuses as too new, to Append. So a
+// version 2 to Append. So a
 // node of another cluster never speaks Raft with this one, and nobody takes a node
 // whose disk was emptied for the member it was: the incarnation (a random number
 // that a data directory gets when it is made) is the one asked for, or the

@@ -96,7 +96,7 @@ func (s *Service) Recall(ctx context.Context, in *quotapb.TreeRequest) (*quotapb
 
 func (s *Service) recall(ctx context.Context, tree uint64) error {
 	var holders map[uint64]bool
-	var none bool // then sessions may be too old for a barrier
+	var none bool
 	err := s.view(func(t *quota.Table, _ uint64) { holders, none = t.Holders(tree), len(t.Trees) == 0 })
 	if err != nil || none && len(holders) == 0 {
 		return err

@@ -19,8 +19,8 @@ import (
 // upkeepPauseMax lies between two attempts to write a wrap or to store a key, once several have failed.
 const upkeepPauseMax = time.Minute
 
-// undatedKeyWait is how long leaders must name a recovery key without a date, before it replaces another. A leader of
-// release 0.5 may name an old key for a moment: when it was deposed, or before it has read its roster from the log.
+// undatedKeyWait is how long leaders must name a recovery key without a date, before it replaces another. Release 0.5
+// stored no dates, and a leader that was deposed may name an old key for a moment.
 const undatedKeyWait = 5 * time.Second
 
 // lockedError is the problem of a drive whose own disk is mounted, but locked.
@@ -208,7 +208,7 @@ func (k *keeper) keepWrapped(ctx context.Context, key recoveryKey) error {
 	}
 	if stderrors.Is(err, vault.ErrNotNewer) {
 		k.log.Warn("a pool disk keeps another recovery key than the cluster's", "cause", err,
-			"next", "keep both keys, upgrade all nodes, and run dfs encryption set --new-recovery-key")
+			"next", "keep both keys, and run dfs encryption set --new-recovery-key")
 		return nil
 	}
 	if err == nil {

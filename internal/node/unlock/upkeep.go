@@ -74,7 +74,7 @@ func (u *Unlocker) keepTypedWraps(s situation) error {
 func (u *Unlocker) advance(name, forWhom, flag string, to vault.Recipient) error {
 	changed, err := u.opt.Store.Advance(name, vault.Successor{Recipient: to})
 	if stderrors.Is(err, vault.ErrNotNewer) {
-		return errors.New(errors.KindOf(err), "%s: %w; keep both, upgrade all nodes, and run: dfs encryption set %s", forWhom, err, flag)
+		return errors.New(errors.KindOf(err), "%s: %w; keep both, and run: dfs encryption set %s", forWhom, err, flag)
 	}
 	if changed && err == nil {
 		u.noteWrapped(forWhom)

@@ -38,7 +38,7 @@ func (n *Node) reportCapacityDrop(ctx context.Context, report func(CapacityDrop)
 	}
 	store := status.Leader.Space
 	drop := CapacityDrop{Node: n, UsedBytes: store.UsedBlocks * wal.BlockSize,
-		BeforeBytes: store.CapacityBlocks * wal.BlockSize, AfterBytes: space.EstimateOffer(0, uint64(free))}
+		BeforeBytes: store.CapacityBlocks * wal.BlockSize, AfterBytes: space.EstimateOffer(uint64(free))}
 	if drop.AfterBytes < drop.BeforeBytes/10*9 {
 		report(drop)
 	}
