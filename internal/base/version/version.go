@@ -7,6 +7,7 @@ package version
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"sync"
 
 	"dfs/internal/base/errors"
@@ -83,6 +84,7 @@ type release struct{ major, minor int }
 var unnumbered = release{0, 7}
 
 func releaseOf(version string) (r release) {
+	version = strings.TrimPrefix(version, "v") // 0.8 announces the VERSION that make was given
 	if _, err := fmt.Sscanf(version, "%d.%d", &r.major, &r.minor); err != nil {
 		return unnumbered
 	}

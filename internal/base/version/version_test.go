@@ -9,7 +9,7 @@ import (
 func TestAReleaseRunsBesideItsNeighbours(t *testing.T) {
 	self := Program{"node a", "0.9.0+abc1234"}
 	for announced, want := range map[string]string{
-		"0.8.0+67f211f": "", "0.9.0": "", "0.9.3+abc1234-dirty": "", "0.10.0": "",
+		"0.8.0+67f211f": "", "v0.8.0": "", "0.9.0": "", "0.9.3+abc1234-dirty": "", "0.10.0": "",
 		"9524aa8":  "node b runs dfs 9524aa8, which is too old for dfs 0.9.0+abc1234 on node a: upgrade node b to 0.8 or newer",
 		"":         "node b runs dfs 0978fdd, which is too old for dfs 0.9.0+abc1234 on node a: upgrade node b to 0.8 or newer",
 		"0.7.9":    "node b runs dfs 0.7.9, which is too old for dfs 0.9.0+abc1234 on node a: upgrade node b to 0.8 or newer",

@@ -4,6 +4,7 @@ package buildinfo
 import (
 	"cmp"
 	_ "embed"
+	"fmt"
 	"runtime/debug"
 	"strings"
 )
@@ -43,7 +44,7 @@ func choose(number, linked, stamp string, info *debug.BuildInfo) Source {
 	if commit.short != "" {
 		version += "+" + commit.short
 	}
-	if hasNumber := strings.Contains(linked, "."); linked != "" && !hasNumber { // its peers need the number
+	if _, err := fmt.Sscanf(linked, "%d.%d", new(int), new(int)); linked != "" && err != nil { // its peers need the number
 		linked = number + "+" + linked
 	}
 	return Source{Version: cmp.Or(linked, version), Commit: commit.full}

@@ -18,6 +18,7 @@ func TestChoose(t *testing.T) {
 	}{
 		"make":                   {"1.2.0+01234567", clone, commit, "false", Source{"1.2.0+01234567", commit}},
 		"make VERSION=mine":      {"mine", clone, "", "", Source{"1.2.0+mine", ""}},
+		"make VERSION=my.build":  {"my.build", clone, "", "", Source{"1.2.0+my.build", ""}},
 		"go build":               {"", clone, commit, "false", Source{"1.2.0+0123456", commit}},
 		"go build, changed tree": {"", clone, commit, "true", Source{"1.2.0+0123456-dirty", commit}},
 		"archive":                {"", archived + " 1767323045 fedcba9\n", "", "", Source{"1.2.0+fedcba9", archived}},
