@@ -21,7 +21,8 @@ import (
 //
 //  1. Make dfs status report the directory's first backup as unfinished. So a refusal, a failure or a crash shows at
 //     once. The repository's first finished backup ends the warning.
-//  2. Refuse what would change the nature of the backups unnoticed, and a disk without room.
+//  2. Refuse what would change the nature of the backups unnoticed, a disk without room, and a cluster that takes
+//     no snapshot.
 //  3. Create the repository. Its config is the one atomic step: from then on every command, also of release 0.8, takes
 //     the directory for a repository, so none takes the chain's last backup for the newest.
 //
@@ -48,6 +49,11 @@ func (c Chain) Switch(ctx context.Context, from backup.Cluster, o SaveOptions) e
 	backup.RecordChainEnd(ctx, from.Runs, listing.ID(), snapshots, c.Observer.Begin("backing up"))
 	if err := checkSwitch(ctx, from, listing, o); err != nil {
 		return err
+	}
+	if o.Snapshot == "" {
+		if err := trySnapshot(ctx, from, listing.ID()); err != nil {
+			return err
+		}
 	}
 	a, err := target.Parse(c.Path)
 	if err != nil {
@@ -84,6 +90,16 @@ func checkSwitch(ctx context.Context, from backup.Cluster, l *chain.Listing, o S
 		return err
 	}
 	return checkRoom(l)
+}
+
+// trySnapshot takes a snapshot and removes it. The repository's first run removes the chain's snapshot before it takes
+// its own. If it then got none, dfs status would never again warn about the directory.
+func trySnapshot(ctx context.Context, from backup.Cluster, id string) error {
+	name := backup.SnapshotPrefix(id) + "trial"
+	if err := errors.Ignore(from.CreateSnapshot(ctx, name), errors.KindExist); err != nil {
+		return err
+	}
+	return errors.Ignore(from.RemoveSnapshot(ctx, name), errors.KindNotExist)
 }
 
 // mayBeEncrypted goes by the newest readable header. That of an unfinished backup counts if there is no other.

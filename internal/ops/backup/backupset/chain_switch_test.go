@@ -32,10 +32,13 @@ type storedChain struct {
 	blockstore.SnapshotReader
 	dir, cluster string
 	runs         map[string]*snapshotpb.BackupRun // by place
+	noSnapshots  error                            // why the cluster takes none
+	taken        map[string]bool
 }
 
 func newStoredChain(t *testing.T, to archive.Recipients) *storedChain {
-	s := &storedChain{T: t, dir: t.TempDir(), cluster: "one", runs: map[string]*snapshotpb.BackupRun{}}
+	s := &storedChain{T: t, dir: t.TempDir(), cluster: "one", runs: map[string]*snapshotpb.BackupRun{},
+		taken: map[string]bool{}}
 	var file bytes.Buffer
 	header := archive.Header{Cluster: s.cluster, Name: chainSnapshot, Snapshot: archive.Point{View: 1, UnixNano: 1},
 		Recipients: to.Digest()}
@@ -72,7 +75,19 @@ func (s *storedChain) Record(_ context.Context, run *snapshotpb.BackupRun) error
 }
 
 func (s *storedChain) source() backup.Cluster {
-	return backup.Cluster{ID: s.cluster, Reader: s, Runs: s}
+	create := func(_ context.Context, name string) error {
+		if s.taken[name] {
+			return errors.Of(errors.KindExist)
+		} else if s.noSnapshots == nil {
+			s.taken[name] = true
+		}
+		return s.noSnapshots
+	}
+	remove := func(_ context.Context, name string) error {
+		delete(s.taken, name)
+		return nil
+	}
+	return backup.Cluster{ID: s.cluster, Reader: s, Runs: s, CreateSnapshot: create, RemoveSnapshot: remove}
 }
 
 func (s *storedChain) trySwitch(o SaveOptions) error {
@@ -179,6 +194,18 @@ func TestSwitchChecksTheMountPoint(t *testing.T) {
 	}
 	s.wantRefusal(SaveOptions{}, errors.KindForeign, "was on the mount point /mnt/usb")
 	s.wantSwitch(SaveOptions{Moved: true})
+}
+
+func TestSwitchNeedsAClusterThatTakesSnapshots(t *testing.T) {
+	s := newStoredChain(t, archive.Recipients{})
+	s.noSnapshots = errors.New(errors.KindTimeout, "check that mount")
+	s.wantRefusal(SaveOptions{Full: true}, errors.KindTimeout, "check that mount")
+	s.noSnapshots = nil
+	s.taken["backup-"+chainID+"-trial"] = true // by a run that was killed
+	s.wantSwitch(SaveOptions{})
+	if len(s.taken) > 0 {
+		t.Errorf("snapshots are left: %v", s.taken)
+	}
 }
 
 func TestSwitchOverwritesNoFile(t *testing.T) {
