@@ -90,6 +90,6 @@ until you press Ctrl-C or unmount DIR.`,
 		if err := cmp.Or(err, fuse.CheckMountPoint(dir)); err != nil {
 			return err
 		}
-		return r.Browse(ctx, decoder, dir, log)
+		return explainChain(o.operands[0], r.Browse(ctx, decoder, dir, log))
 	})
 }

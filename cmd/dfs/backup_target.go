@@ -77,8 +77,12 @@ func (f *targetFlags) openRepository(ctx context.Context, o *operator) (*backups
 	return r, explainChain(o.operands[0], err)
 }
 
-// explainChain replaces the error of a command that needs a repository, if its TARGET holds a chain.
+// explainChain replaces the error of a command that needs a repository or a backup in it, if its TARGET holds a chain.
 func explainChain(path string, err error) error {
+	if stderrors.Is(err, backupset.ErrNoBackups) && backupset.HoldsChain(path) {
+		return errors.New(errors.KindOf(err), "the first backup into the repository in %s has not finished, so its "+
+			"chain has the newest backups. To read them, add --chain to ls, verify, extract or restore", escape.Name(path))
+	}
 	if err == nil || backupset.IsRepository(path) || !backupset.HoldsChain(path) {
 		return err
 	}
@@ -107,7 +111,7 @@ func (f *targetFlags) open(run func(context.Context, *operator, backups) error) 
 				return err
 			}
 			defer r.Close()
-			return run(ctx, o, backups{Set: r, inRepository: true, isEncrypted: r.IsEncrypted()})
+			return explainChain(path, run(ctx, o, backups{Set: r, inRepository: true, isEncrypted: r.IsEncrypted()}))
 		}
 		for _, name := range repositoryFlags {
 			if err := exclusiveFlags(f.command, "chain", name); err != nil {

@@ -90,7 +90,9 @@ func noRoomBesideAChain(d desk) {
 	resize("5m") // enough by the estimate, but the repository also has its filler
 	d.dfs(1, "is full", "backup", disk)
 	d.dfs(4, unfinished, "status", "--strict")
-	d.dfs(1, "--chain", "backup", "extract", disk, "/", "out")
+	for _, words := range [][]string{{"backup", "extract", disk, "/", "out"}, {"backup", "mount", disk, "."}, {"restore", disk}} {
+		d.wantAbsent(d.dfs(1, "--chain", words...), "make one")
+	}
 	harness.SameTree(d.T, "extracted", harness.Hashes(d.T, d.mount.Dir), d.cluster.BackupHashes(d.T, "--chain", disk))
 	resize("8m")
 	d.night(disk)

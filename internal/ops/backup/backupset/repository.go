@@ -29,6 +29,9 @@ type Repository struct {
 
 var _ Set = (*Repository)(nil)
 
+// ErrNoBackups is in the error of a Repository that has no backup to read.
+var ErrNoBackups = repo.ErrNoBackups
+
 // IsRepository reports whether a TARGET is to be opened as a Repository. Any other is a Chain.
 func IsRepository(text string) bool {
 	a, err := target.Parse(text)

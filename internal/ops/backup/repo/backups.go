@@ -2,6 +2,7 @@ package repo
 
 import (
 	"context"
+	stderrors "errors"
 	"slices"
 	"strconv"
 
@@ -94,7 +95,10 @@ func (r *Repository) Find(ctx context.Context, at string) (*format.Root, error) 
 	return nil, errors.New(errors.KindNotExist, "there is no backup %q; see %s", at, r.Command("backup ls"))
 }
 
+// ErrNoBackups is in the error of NoBackups.
+var ErrNoBackups = stderrors.New("no finished backup")
+
 // NoBackups returns the error for a repository without roots.
 func (r *Repository) NoBackups() error {
-	return errors.New(errors.KindNotExist, "%s has no finished backup; make one with %s", r.Address, r.Command("backup"))
+	return errors.New(errors.KindNotExist, "%s has %w; make one with %s", r.Address, ErrNoBackups, r.Command("backup"))
 }
