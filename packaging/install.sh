@@ -156,8 +156,4 @@ if systemd_sees_us; then
 	systemctl daemon-reload
 	[ "$1" != install ] || systemctl start dfs-mount-points.{path,service}
 	[ "$1" != install ] || systemctl try-restart dfs-alarm.service
-	# A unit that an earlier release has started lacks the target that orders its shutdown.
-	if systemctl --quiet is-active dfs.service 'dfs-mount@*.service'; then
-		systemctl --no-block start dfs-running.target dfs-mounted.target
-	fi
 fi

@@ -52,7 +52,7 @@ func newLoneBox(t *testing.T) loneBox {
 	b.url = webhook.URL + "/secret"
 	// In a container, systemd ignores the lines for devices in /dev.
 	b.container = boot(t, map[string]string{"fstab": "/run/ssd /mnt/ssd ext4 nofail 0 0\n"})
-	b.run("cd /dev && mknod -m 666 full c 1 7 && mknod -m 666 tty c 5 0 && mknod -m 666 ptmx c 5 2") // for PrivateDevices=
+	b.addDevices()
 	number := strings.TrimSpace(read("/sys/block/" + strings.TrimPrefix(b.device, "/dev/") + "/dev"))
 	b.run("mknod /run/ssd b " + strings.Replace(number, ":", " ", 1) + " && systemctl restart mnt-ssd.mount")
 	return b

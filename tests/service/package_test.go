@@ -13,18 +13,23 @@ import (
 func TestThePackageSkipsNoReleaseWhileDfsRuns(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := boot(t, nil)
+	c := boot(t, map[string]string{"fstab": ""})
+	c.run("umount --all --lazy --internal-only --no-canonicalize --types fuse.dfs,fuseblk.dfs") // its copies of other tests' mounts
 	const installing = "0.9.0+20270108.120000.abc1234"
 	preinst := expect.Value(os.Getwd()) + "/../../packaging/debian/preinst upgrade "
 	isSkip := map[string]bool{"0~git20261201.120000.9524aa8": true, "0.11.0+1": true, "0.8.0+1": false, "0.9.0+1": false, "0.10.2+1": false}
-	for installed := range isSkip {
-		c.run(preinst + installed + " " + installing)
-	}
-	c.run("dfs init --allow-tmpfs --listen " + harness.FreeAddress(t))
-	for installed, want := range isSkip {
-		out, err := c.try(preinst + installed + " " + installing)
-		if isRefused := err != nil && strings.Contains(out, "systemctl stop"); isRefused != want || !want && err != nil {
-			t.Errorf("from %s: %v\n%s", installed, err, out)
+	check := func(when string, isRunning bool) {
+		for installed, isSkip := range isSkip {
+			out, err := c.try(preinst + installed + " " + installing)
+			if want := isSkip && isRunning; (err != nil) != want || strings.Contains(out, "systemctl stop") != want {
+				t.Errorf("%s, from %s: %v\n%s", when, installed, err, out)
+			}
 		}
 	}
+	check("without dfs", false)
+	c.addDevices()
+	c.run("dfs init --allow-tmpfs --listen " + harness.FreeAddress(t))
+	check("with a node", true)
+	c.run("mkdir /mnt/dfs && dfs mount /mnt/dfs && systemctl stop dfs")
+	check("with a mount", true)
 }

@@ -103,3 +103,8 @@ func (c container) await(script string) {
 		return err == nil
 	})
 }
+
+// addDevices makes the device files that the node's unit needs for PrivateDevices=.
+func (c container) addDevices() {
+	c.run("cd /dev && mknod -m 666 full c 1 7 && mknod -m 666 tty c 5 0 && mknod -m 666 ptmx c 5 2")
+}
