@@ -147,7 +147,7 @@ func textOf(st *status.Status) string {
 		return st.Message()
 	}
 	if st.Code() == codes.Unimplemented {
-		return "the node does not know this request, so it runs another release of dfs: use the same on both (" + st.Message() + ")"
+		return "the node does not know this request: it is a storage node, or runs another release of dfs (" + st.Message() + ")"
 	}
 	return "rpc failed: " + st.Code().String() + ": " + st.Message()
 }

@@ -181,8 +181,8 @@ func (r *reportSet) refusal(tab *table.Table, node string, d *poolpb.DiskReport,
 	case !known && len(tab.Disks) >= table.DisksMax:
 		return fmt.Sprintf("the pool has its limit of %d disks", table.DisksMax), false
 	case !known && isNewAndPlain(d):
-		return fmt.Sprintf("the cluster encrypts its new disks, and this one is plain; upgrade node %s if its dfs is older, "+
-			"move the directory's contents aside, and add it again; or to use it as it is, on that node run: dfs disk add %s %s",
+		return fmt.Sprintf("the cluster encrypts its new disks, and this one is plain; "+
+			"move the directory's contents aside, and add it again; or to use it as it is, on node %s run: dfs disk add %s %s",
 			node, vault.AdmitFlag, escape.ShellWord(d.Path)), false
 	case !known || old.Node == node:
 		return "", false
