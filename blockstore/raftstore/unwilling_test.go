@@ -13,6 +13,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/net/mux"
 	"dfs/internal/testing/simdisk"
 	"dfs/wal"
@@ -41,7 +42,7 @@ func TestOddCards(t *testing.T) {
 		checkRefusals(t, []refusal{
 			{"garbage", add("x"), errors.KindCorrupt, "cannot read"},
 			{"no word of its disk", add(`{"node":"odd"}`), errors.KindUnavailable, "cannot add node odd"},
-			{"an odd cluster", add(`{"node":"odd","cluster":"x"}`), errors.KindForeign, "belongs to cluster x"},
+			{"an odd cluster", add(`{"node":"odd","cluster":"x","version":"` + version.Current() + `"}`), errors.KindForeign, "belongs to cluster x"},
 			{"joining that", <-c.startWith("b", joining(&testNode{id: "odd"})).fatal, errors.KindCorrupt, "no cluster id"},
 		})
 		if got := l.Members(); len(got) != 1 {

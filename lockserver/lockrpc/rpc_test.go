@@ -12,7 +12,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/version"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/lockpb"
 	"dfs/lockserver"
@@ -213,7 +212,7 @@ func TestFollowerTellsTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &clientStream{BidiStreamingClient: stream, cancel: cancel, c: c, addr: g.nodes[1].addr}
-	s.Send(&lockserver.ClientMsg{Hello: &lockserver.Hello{Token: blockstore.Token{1}, Version: version.Current()}})
+	s.Send(&lockserver.ClientMsg{Hello: &lockserver.Hello{Token: blockstore.Token{1}}})
 	if _, err := s.Recv(); !errors.Is(err, errors.KindNotLeader) {
 		t.Fatalf("a follower answers %v", err)
 	}

@@ -26,7 +26,7 @@ func (h *Host) connect() {
 	h.down = hop.New(random(2), func(packet []byte) { _, _ = h.device.Write(packet) })
 }
 
-// For dfs's own packages: SetLink shapes the host's link, until the next call or Network.Heal. The MTU outlasts
+// SetLink shapes the host's link, until the next call or Network.Heal. The MTU outlasts
 // Heal. The routes to the host get that MTU too, so that open connections adopt it.
 func (h *Host) SetLink(link hop.Link) error {
 	if mtu := cmp.Or(link.MTU, ethernetMTU); h.mtu.Swap(int64(mtu)) != int64(mtu) {
@@ -39,7 +39,7 @@ func (h *Host) SetLink(link hop.Link) error {
 	return nil
 }
 
-// For dfs's own packages: Traffic returns what has crossed the host's link.
+// Traffic returns what has crossed the host's link.
 func (h *Host) Traffic() hop.Traffic { return hop.Traffic{Up: h.up.Passed(), Down: h.down.Passed()} }
 
 func (h *Host) setRoutes(mtu int) error {
