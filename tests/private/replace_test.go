@@ -46,7 +46,7 @@ func TestJoinReplace(t *testing.T) {
 
 	// The founder's data directory is new, and root's. That could be a mount point without its disk.
 	a.Must(t, "systemctl stop && rm -r /var/lib/dfs/node && mkdir /var/lib/dfs/node", "")
-	a.Must(t, "dfs adopt-disk && systemctl restart", "")
+	a.Must(t, "dfs adopt-disk && ! systemctl restart", "")
 	a.Await(t, "tail -n 1 /var/log/node.log", "is the data disk mounted.*dfs join --replace")
 	a.fails(t, "dfs join --replace --data /var/lib/other", "edit /etc/dfs/dfs.yaml")
 	a.Must(t, "dfs join --replace", "(?s)lost node a is removed.*node a votes")
