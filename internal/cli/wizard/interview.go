@@ -3,17 +3,12 @@ package wizard
 import (
 	"context"
 	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
-	"dfs/internal/base/escape"
-	"dfs/internal/cli/wizard/dialog"
-	"dfs/internal/observe/notify"
-	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
 )
 
@@ -96,75 +91,3 @@ func (w *wizard) settle(ctx context.Context, given string, q question, take func
 }
 
 type question struct{ intro, text, proposal string }
-
-func (w *wizard) chooseNotify(ctx context.Context) error {
-	isOpen := w.knowsCluster() && (w.cluster == nil || len(w.cluster.notified) == 0)
-	if w.Notify == "" && !isOpen {
-		return nil
-	}
-	q := question{text: "Whom should dfs tell?", proposal: None, intro: "dfs can send a message when a disk dies or a " +
-		"backup fails. Type a URL:\n  ntfy://ntfy.sh/A-SECRET-TOPIC                 a phone with the app ntfy\n" +
-		"  smtp://USER:PASSWORD@HOST?to=ADDRESS          e-mail\n  https://HOST/PATH                             a webhook"}
-	return w.settle(ctx, w.Notify, q, func(answer string) error {
-		if dialog.IsNone(answer) {
-			w.Notify = None
-			return nil
-		}
-		if _, err := parseTarget(answer); err != nil {
-			return err
-		}
-		w.Notify = answer
-		return nil
-	})
-}
-
-func parseTarget(url string) (*notify.Target, error) {
-	return notify.Parse(notify.Settings{URL: url, After: notify.DefaultAfter})
-}
-
-// chooseTies asks only with a new mount, so that a later run does not repeat the questions.
-func (w *wizard) chooseTies(ctx context.Context) error {
-	if w.Ties != nil {
-		return w.checkTies()
-	}
-	w.Ties = []string{}
-	isMountNew := w.mountDir() != "" && w.mountAt(w.mountDir()) == mountpoint.State{}
-	if !w.asks() || !w.isBox() || !isMountNew {
-		return nil
-	}
-	for _, s := range w.services {
-		if w.isTied(ctx, s.unit) {
-			continue
-		}
-		w.dialog.Say(escape.Sprintf("%s is installed. If it keeps files in %s, it should start after that mount, and "+
-			"restart with it. It then does not run without the mount, and restarts now.", s.title, w.mountDir()))
-		wantsTie, err := w.dialog.Confirm(ctx, "Tie "+s.title+" to the mount?", "no")
-		if err != nil {
-			return err
-		}
-		if wantsTie {
-			w.Ties = append(w.Ties, s.unit)
-		}
-	}
-	return nil
-}
-
-func (w *wizard) checkTies() error {
-	units := []string{}
-	for _, name := range w.Ties {
-		isNamed := func(s service) bool { return strings.EqualFold(name, s.unit) || strings.EqualFold(name, s.title) }
-		switch i := slices.IndexFunc(w.services, isNamed); {
-		case name == None:
-		case !slices.ContainsFunc(tieable, isNamed):
-			return refusal("--tie %q: give docker, samba or none", name)
-		case i < 0:
-			return refusal("--tie %s: that service is not installed", name)
-		case w.mountDir() == "":
-			return refusal("--tie needs a mount: leave out --mount none")
-		default:
-			units = append(units, w.services[i].unit)
-		}
-	}
-	w.Ties = units
-	return nil
-}

@@ -29,11 +29,6 @@ const standbyWait = 10 * time.Second
 // because the settings also name forgotten disks, which never appear.
 const listingWait = 3 * time.Second
 
-// tieable are the services that setup offers to tie to the mount.
-var tieable = []service{{"docker", "Docker"}, {"smbd", "Samba"}}
-
-type service struct{ unit, title string }
-
 // machine is what a round finds.
 type machine struct {
 	volumes  []*volume.Volume

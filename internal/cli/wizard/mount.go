@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"dfs/internal/base/escape"
@@ -130,26 +129,7 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 				shell("find", dir, "-maxdepth", "0", "-empty", "-user", "root", "-exec", "chown", w.Owner+":", "{}", "+"),
 				shell("sync", dir)}})
 	}
-	for _, s := range w.services {
-		if slices.Contains(w.Ties, s.unit) && !w.isTied(ctx, s.unit) {
-			p.add(tieStep(ctx, s, dir, cmp.Or(m.Unit, systemd.MountUnit(dir))))
-		}
-	}
-}
-
-// tieStep first checks the mount, without which the service would stay down. It keeps a tie that the owner has written,
-// and leaves a disabled service off.
-func tieStep(ctx context.Context, s service, dir, mountUnit string) step {
-	lines, path := systemd.TieLines(dir), unitsDir+s.unit+".service.d/with-dfs.conf"
-	if old, _ := os.ReadFile(path); len(old) > 0 && string(old) != strings.Join(lines, "\n")+"\n" { // none without a file
-		path = strings.TrimSuffix(path, ".conf") + "-" + systemd.FstabUnit(dir) + ".conf"
-	}
-	commands := append([]command{shell("systemctl", "is-active", mountUnit)}, writeFile(path, lines...)...)
-	if !systemd.IsEnabled(ctx, s.unit) {
-		return step{title: "Tie " + s.title + " to the mount.", commands: append(commands, shell("systemctl", "daemon-reload"))}
-	}
-	return step{title: "Tie " + s.title + " to the mount, and restart it.",
-		commands: append(commands, shell("systemctl", "enable", s.unit), shell("systemctl", "restart", s.unit))}
+	w.planTies(ctx, p)
 }
 
 // mountStep leaves a mount that was made by hand in place, because programs may be using it.
@@ -171,10 +151,4 @@ func (w *wizard) mountStep(dir string, works bool) step {
 func isNewFileSystem(dir string) bool {
 	var stat syscall.Stat_t
 	return syscall.Stat(dir, &stat) == nil && stat.Uid == 0 && isEmpty(dir)
-}
-
-func (w *wizard) isTied(ctx context.Context, service string) bool {
-	dir := w.mountDir()
-	isTied, _ := systemd.IsTied(ctx, service, []string{systemd.ReadyTarget(dir), systemd.FstabUnit(dir)}) // false after an error
-	return isTied
 }

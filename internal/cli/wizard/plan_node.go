@@ -185,32 +185,3 @@ func (w *wizard) planSnapshots(p *plan) {
 		commands: []command{dfs("snapshot", "schedule", "--hourly", strconv.Itoa(schedule.Hourly), "--daily", strconv.Itoa(schedule.Daily),
 			"--weekly", strconv.Itoa(schedule.Weekly))}})
 }
-
-// planNotify takes a target with the same server for the same target, because the cluster hides the rest of a URL.
-func (w *wizard) planNotify(p *plan) {
-	target, err := parseTarget(w.Notify)
-	if err != nil { // the topic was skipped
-		return
-	}
-	isSame := func(t admin.NotifyTarget) bool { return t.Destination == target.String() }
-	if w.cluster != nil && slices.ContainsFunc(w.cluster.notified, isSame) {
-		p.chores = append(p.chores, "Messages go to "+escape.Line(target.String())+" already. To try that, run dfs notify "+
-			"test. If its URL is wrong, see dfs notify ls and dfs notify rm.")
-		return
-	}
-	add, test, isAdded := dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test"), false
-	p.add(step{title: "Tell " + strings.TrimSuffix(target.String(), "/…") + " when something breaks, and send a test.",
-		commands: []command{add, test},
-		act: func(ctx context.Context) error {
-			if !isAdded {
-				if err := w.run(ctx, add); err != nil {
-					return err
-				}
-			}
-			isAdded = true
-			if err := w.run(ctx, test); err != nil {
-				return refusal("%w\nThe target stays. If its URL is wrong, see dfs notify ls and dfs notify rm.", err)
-			}
-			return nil
-		}})
-}

@@ -1,0 +1,68 @@
+package wizard
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"dfs/admin"
+	"dfs/internal/base/escape"
+	"dfs/internal/cli/wizard/dialog"
+	"dfs/internal/observe/notify"
+)
+
+// This file has the target for messages.
+
+func (w *wizard) chooseNotify(ctx context.Context) error {
+	isOpen := w.knowsCluster() && (w.cluster == nil || len(w.cluster.notified) == 0)
+	if w.Notify == "" && !isOpen {
+		return nil
+	}
+	q := question{text: "Whom should dfs tell?", proposal: None, intro: "dfs can send a message when a disk dies or a " +
+		"backup fails. Type a URL:\n  ntfy://ntfy.sh/A-SECRET-TOPIC                 a phone with the app ntfy\n" +
+		"  smtp://USER:PASSWORD@HOST?to=ADDRESS          e-mail\n  https://HOST/PATH                             a webhook"}
+	return w.settle(ctx, w.Notify, q, func(answer string) error {
+		if dialog.IsNone(answer) {
+			w.Notify = None
+			return nil
+		}
+		if _, err := parseTarget(answer); err != nil {
+			return err
+		}
+		w.Notify = answer
+		return nil
+	})
+}
+
+func parseTarget(url string) (*notify.Target, error) {
+	return notify.Parse(notify.Settings{URL: url, After: notify.DefaultAfter})
+}
+
+// planNotify takes a target with the same server for the same target, because the cluster hides the rest of a URL.
+func (w *wizard) planNotify(p *plan) {
+	target, err := parseTarget(w.Notify)
+	if err != nil { // the topic was skipped
+		return
+	}
+	isSame := func(t admin.NotifyTarget) bool { return t.Destination == target.String() }
+	if w.cluster != nil && slices.ContainsFunc(w.cluster.notified, isSame) {
+		p.chores = append(p.chores, "Messages go to "+escape.Line(target.String())+" already. To try that, run dfs notify "+
+			"test. If its URL is wrong, see dfs notify ls and dfs notify rm.")
+		return
+	}
+	add, test, isAdded := dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test"), false
+	p.add(step{title: "Tell " + strings.TrimSuffix(target.String(), "/…") + " when something breaks, and send a test.",
+		commands: []command{add, test},
+		act: func(ctx context.Context) error {
+			if !isAdded {
+				if err := w.run(ctx, add); err != nil {
+					return err
+				}
+			}
+			isAdded = true
+			if err := w.run(ctx, test); err != nil {
+				return refusal("%w\nThe target stays. If its URL is wrong, see dfs notify ls and dfs notify rm.", err)
+			}
+			return nil
+		}})
+}
