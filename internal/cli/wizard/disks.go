@@ -44,6 +44,11 @@ func hasFiles(dir string, except ...string) bool {
 
 func hasRecoveredFiles(dir string) bool { return !isEmpty(filepath.Join(dir, lostAndFound)) }
 
+// hasOtherFiles is for a pool disk that is new, so all that its file system has is the owner's.
+func hasOtherFiles(v *volume.Volume) bool {
+	return hasFiles(v.Point, poolSubdir) && usedPoolDir(v.Point) == ""
+}
+
 // usedPoolDir returns the pool disk of any cluster that dir is or has, or "".
 func usedPoolDir(dir string) string {
 	for _, path := range []string{dir, filepath.Join(dir, poolSubdir)} {

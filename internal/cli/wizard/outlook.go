@@ -59,11 +59,6 @@ func suitsStandbyBetter(v, other *volume.Volume) bool {
 
 func (w *wizard) fitsStandby() bool { return w.standbyVolume() != nil }
 
-// hasOtherFiles is for a pool disk that is new, so all that its file system has is the owner's.
-func hasOtherFiles(v *volume.Volume) bool {
-	return hasFiles(v.Point, poolSubdir) && usedPoolDir(v.Point) == ""
-}
-
 // poolBytes estimates the size of a new pool across disks, now or after the other files have moved in.
 func (w *wizard) poolBytes(hasMovedIn bool) uint64 {
 	free, standby := map[string]uint64{}, w.standbyVolume()
