@@ -88,7 +88,7 @@ func (m *Manager) observe() *situation {
 			p.isSSD = d.IsSSD
 			p.logBytes = standbydir.RoomBytes(0, d.SizeBytes())
 			p.roomBytes = standbydir.RoomBytes(s.storeBytes, d.SizeBytes())
-			p.isExposed = strength(d.Protection().State) < strength(m.protection)
+			p.isExposed = isExposed(d.Protection().State, m.protection)
 		}
 		s.places = append(s.places, p)
 	}
@@ -103,6 +103,8 @@ func protectionOf(data string) vault.State {
 	state, _ := vault.At(data).State() // the node has just opened it
 	return state
 }
+
+func isExposed(disk, store vault.State) bool { return strength(disk) < strength(store) }
 
 func strength(s vault.State) int {
 	switch {
