@@ -12,6 +12,7 @@ import (
 	"dfs/internal/ops/backup/repo"
 	"dfs/internal/ops/backup/repo/format"
 	"dfs/internal/ops/backup/repo/load"
+	"dfs/internal/testing/expect"
 	"dfs/internal/testing/targettest"
 	"dfs/internal/testing/tier"
 	"dfs/wal"
@@ -262,6 +263,19 @@ func TestFullTarget(t *testing.T) {
 	w.wantWhole(1)
 	if len(w.stored.Names("roots/")) != 2 || len(w.stored.Names("ballast")) != 1 || len(w.stored.Names("packs/fo")) != 1 {
 		t.Fatalf("after the prune: %v", w.stored.Names(""))
+	}
+}
+
+func TestAFullTargetGetsAdviceThatHelps(t *testing.T) {
+	w := newWorld(t)
+	w.entropy = 4096
+	for _, advice := range []string{"larger target", "larger target", "--keep 1", "--keep 1", "--keep 2"} {
+		w.write(5, 0, 10)
+		w.stored.Capacity = w.stored.Bytes() + 4<<10
+		_, err := w.tryBackup()
+		wantError(t, err, errors.KindNoSpace, advice)
+		w.stored.Capacity = 0
+		expect.Value(w.tryBackup())
 	}
 }
 

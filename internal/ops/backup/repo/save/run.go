@@ -82,11 +82,23 @@ func Run(ctx context.Context, c backup.Cluster, to *repo.Repository, o Options) 
 		err = errors.New(errors.KindInterrupted, "the backup was interrupted; the same command continues it")
 	case errors.Is(err, errors.KindNoSpace):
 		err = errors.New(errors.KindNoSpace, "%w. Earlier backups are intact, and the same command continues once "+
-			"there is room; see what this would free: %s", err, to.Command("backup prune --dry-run --keep 7"))
+			"there is room; %s", err, r.roomAdvice())
 	case errors.Is(err, errors.KindStale):
 		err = errors.New(errors.KindStale, "a snapshot was removed while the backup read it; run it again: %w", err)
 	}
 	return r.result, err
+}
+
+// roomAdvice names a prune only if that would remove a backup.
+func (r *run) roomAdvice() string {
+	var backups int
+	if r.inventory != nil {
+		backups = len(r.inventory.Names(format.KindRoot))
+	}
+	if backups < 2 {
+		return "free space there, or choose a larger target"
+	}
+	return "see what this would free: " + r.repo.Command(fmt.Sprint("backup prune --dry-run --keep ", backups/2))
 }
 
 func (r *run) steps(ctx context.Context) (err error) {
