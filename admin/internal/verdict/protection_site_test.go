@@ -3,6 +3,7 @@ package verdict
 import (
 	"testing"
 
+	"dfs/internal/client/backupjob"
 	"dfs/internal/vocab/protection"
 )
 
@@ -14,5 +15,18 @@ func TestWhatStaysInTheBoxBurnsWithIt(t *testing.T) {
 			f.KeysOnBox = map[string]bool{"j": true}
 		}),
 		"yes: job j sent a backup 9 hours ago": when(func(f *Figures) { f.BackupJobs[0].KeyFile = "/srv/key" }),
+	})
+}
+
+func TestABackupOnAMountedShareLeavesTheBox(t *testing.T) {
+	onShare := func(isLocal bool) protectionCase {
+		return when(func(f *Figures) {
+			f.BackupJobs[0].Target = "/mnt/nas/dfs"
+			f.BackupJobs[0].Place = backupjob.Place{IsMountedShare: true, ServerIsLocal: isLocal}
+		})
+	}
+	checkLines(t, protection.SiteLoss, map[string]protectionCase{
+		"yes: job j sent a backup 9 hours ago":          onShare(false),
+		"no: no backup leaves its box | sudo dfs setup": onShare(true),
 	})
 }

@@ -99,12 +99,22 @@ type Job struct {
 	// SharesDriveWith is TheStore, or the path of a pool disk of the job's node, if the target lay on a drive of that
 	// when it was last opened. It is empty if dfs cannot tell.
 	SharesDriveWith string `json:"shares_drive_with,omitempty"`
-	// ServerIsLocal says that the target's server was the job's own machine when it was last opened.
+	Place
+}
+
+// Place says where a job's target was when it was last opened.
+type Place struct {
+	// ServerIsLocal says that the target's server was the job's own machine.
 	ServerIsLocal bool `json:"server_is_local,omitempty"`
+	// IsMountedShare says that the target was a directory of a server, such as one through NFS.
+	IsMountedShare bool `json:"is_mounted_share,omitempty"`
 }
 
 // LeavesBox reports whether the job sends its backups to another machine.
-func (j Job) LeavesBox() bool { return !path.IsAbs(j.Target) && !j.ServerIsLocal }
+func (j Job) LeavesBox() bool {
+	hasServer := !path.IsAbs(j.Target) || j.IsMountedShare
+	return hasServer && !j.ServerIsLocal
+}
 
 // TheStore is a value of Job.SharesDriveWith.
 const TheStore = "store"

@@ -33,9 +33,9 @@ type Replica interface {
 // Outcome is what a Worker has learned, also after an error.
 type Outcome struct {
 	Repository, Recipients string // the id and the digest; empty if the repository was not accepted
-	ServerIsLocal          bool   // as in the job
-	Verified               bool   // the next two fields are known
-	Whole                  bool   // the new backup can be restored
+	Place                  backupjob.Place
+	Verified               bool // the next two fields are known
+	Whole                  bool // the new backup can be restored
 	Damage                 string
 	Added                  bool   // the run has stored a backup
 	Number                 uint32 // of that backup

@@ -137,6 +137,6 @@ func (o Outcome) identify(j *backupjob.Job) {
 		others := slices.DeleteFunc(slices.Clone(j.Repositories), func(id string) bool { return id == o.Repository })
 		j.Repositories = append([]string{o.Repository}, others[:min(len(others), repositoriesMax-1)]...)
 		j.Recipients = o.Recipients
-		j.ServerIsLocal = o.ServerIsLocal
+		j.Place = o.Place
 	}
 }

@@ -7,16 +7,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net/netip"
-	"net/url"
 	"slices"
 	"time"
 
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
-	"dfs/internal/net/cluster"
-	"dfs/internal/net/transport"
 	"dfs/internal/node"
 	"dfs/internal/node/jobs"
 	"dfs/internal/ops/backup"
@@ -75,22 +71,7 @@ func open(ctx context.Context, j jobs.Task, patience time.Duration) (*repo.Repos
 		return nil, jobs.Outcome{}, errors.New(errors.KindExist, "job %s backs up to this repository (id %s) already; "+
 			"to replace it, first run dfs backup job rm %[1]s", rival, r.ID)
 	}
-	return r, jobs.Outcome{Repository: r.ID, Recipients: digest, ServerIsLocal: isLocalServer(ctx, a, options)}, nil
-}
-
-// isLocalServer reports whether the server of a target is this machine, under any name.
-func isLocalServer(ctx context.Context, a target.Address, o target.Options) bool {
-	server := &url.URL{Host: a.Host}
-	if a.Scheme == target.S3 {
-		server, _ = url.Parse(o.Credentials.Endpoint) // the target has opened with it
-	}
-	if server == nil || server.Host == "" {
-		return false
-	}
-	addrs, _ := transport.Resolve(ctx, server.Hostname())
-	return slices.ContainsFunc(addrs, func(ip netip.Addr) bool {
-		return cluster.SameHost(netip.AddrPortFrom(ip, 0).String())
-	})
+	return r, jobs.Outcome{Repository: r.ID, Recipients: digest, Place: target.Locate(ctx, a, options.Credentials)}, nil
 }
 
 // rivalOf returns the name of another job with the same repository, or "". Each would prune the other's backups.
