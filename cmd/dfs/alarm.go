@@ -39,7 +39,7 @@ func alarmDir(configured *config.Config) string {
 // warnOfAlarmCopy names the exception that a new target makes to the encryption of a lone box.
 func (o *operator) warnOfAlarmCopy(ctx context.Context) {
 	if s, err := o.client.StatusWithEncryption(ctx); err == nil && s.Encryption != nil && len(s.Nodes) == 1 {
-		o.printf("warning: to report a dead or locked store, the box keeps this URL unencrypted on its system disk. " +
-			"Whoever gets that disk can read any password in the URL, so use one that serves only for these messages\n")
+		o.notice("warning: to report a dead or locked store, the box keeps this URL unencrypted on its system disk. " +
+			"Whoever gets that disk can read any password in the URL, so use one that serves only for these messages")
 	}
 }

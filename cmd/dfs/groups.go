@@ -12,7 +12,7 @@ func addCommands(root *cobra.Command) {
 		}
 	}
 	group("Set up a machine:", newSetupCommand(), newInitCommand(), newJoinCommand(), newLoginCommand(),
-		newSecureCommand(), newAdoptDiskCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
+		newSecureCommand(), newAdoptDiskCommand(), newStartNodeCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
 	group("Run, mount and share:",
 		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
 		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())

@@ -30,6 +30,13 @@ func newAdoptDiskCommand() *cobra.Command {
 	}
 }
 
+func newStartNodeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "start-node", Short: "start the node unless it runs, and wait for its disks; dfs setup runs this", Hidden: true,
+		Args: noArgs, RunE: func(c *cobra.Command, _ []string) error { return setup.Start(c.Context()) },
+	}
+}
+
 func newRefreshSandboxCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "refresh-sandbox", Short: "keep dead disks out of the node's unit; dfs-sandbox.service runs this", Hidden: true,
@@ -93,6 +100,8 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 			switch {
 			case opt.AllowUnencrypted && !encrypt:
 				return usage(c, fmt.Errorf("%s needs --encrypt", vault.AdmitFlag))
+			case opt.Recipient != "" && !encrypt:
+				return usage(c, fmt.Errorf("--recipient needs --encrypt"))
 			case from != "" && encrypt:
 				return usage(c, fmt.Errorf("--from keeps the data as it is: leave out --encrypt, and run dfs encryption enable later"))
 			case from != "":
@@ -119,6 +128,7 @@ Without systemd, or with a --config other than /etc/dfs, the output says how to 
 	}
 	addNodeFlags(c, &opt)
 	c.Flags().BoolVar(&encrypt, "encrypt", false, "encrypt the stores and pool disks of this cluster")
+	c.Flags().StringVar(&opt.Recipient, "recipient", "", "with --encrypt, the public `KEY` of a recovery key that you have already")
 	c.Flags().StringVar(&from, "from", "", "move a plain node to TLS: install the `DIR` that dfs secure wrote for the node in --data")
 	return c
 }

@@ -131,16 +131,18 @@ func TestUnreachableBackupTarget(t *testing.T) {
 		"echo [127.0.0.1]:2222 $(cat .ssh/id_ed25519.pub) >.ssh/known_hosts", "")
 	// Nothing listens on the box's own loopback yet.
 	const target = " --backup sftp://ann@127.0.0.1:2222/var/lib/far/dfs --backup-key-file " + keys + "/backup"
-	b.fails(sudo+"dfs setup --yes"+withDisks+target, "(?s)refused.*the other steps are done")
-	b.wantProtection(protection.SiteLoss, protection.Unnoticed)
-	b.wantMount()
-	b.run("ls "+keys, "^$")
-
-	s := b.onTerminal("dfs setup --notify none" + target)
+	b.refuses(sudo+"dfs setup --yes"+withDisks+target, "(?s)refused.*nothing was changed")
+	s := b.onTerminal("dfs setup --encrypt=false --notify http://127.0.0.1:2222/" + withDisks + " --owner ann")
+	s.answers("Where should backups go", "sftp://ann@127.0.0.1:2222/dfs")
+	s.answers(`refused(?s:.*)Where should backups go`, "none")
 	s.answers("Carry out this plan", "yes")
 	s.answers("Try this step again", "yes")
 	s.answers("Try this step again", "")
+	s.shows("the other steps are done")
 	s.ends(1)
+	b.run("dfs notify rm $(dfs notify ls | awk '/2222/ { print $1 }')", "")
+	b.wantProtection(protection.SiteLoss, protection.Unnoticed)
+	b.wantMount()
 
 	t.Log("the server comes up")
 	b.run("mkdir /run/sshd && install -d -o ann /var/lib/far && install -m 644 .ssh/id_ed25519.pub /run/authorized && "+
@@ -154,6 +156,10 @@ func TestUnreachableBackupTarget(t *testing.T) {
 	s.answers("No backup leaves its box yet", "")
 	s.shows(nothingToAdd)
 	s.ends(0)
+
+	t.Log("the repository is there already")
+	b.run("dfs backup job rm nightly", "")
+	b.run("dfs setup --yes --dry-run"+target, `(?s)prune none.*\ndfs backup job add nightly \S+ --every 24h --at '03:00' --key-file`)
 }
 
 func TestExpiredToken(t *testing.T) {

@@ -40,7 +40,7 @@ func setUpAtTerminal(t *testing.T) {
 	s.answers(`Encrypt the disks\?`, "Y")
 	s.answers(`Where should backups go\?`, "/mnt/spare/my backups")
 	s.answers(`Whom should dfs tell\?`, hook.url)
-	s.shows(`pool disk /mnt/old films/pool(?s:.*)CANNOT BE UNDONE(?s:.*)The pool will hold(?s:.*)NOT protected`)
+	s.shows(`pool disk /mnt/old films/pool(?s:.*)The pool will hold(?s:.*)NOT protected`)
 	s.answers(`Carry out this plan\?`, "yes ")
 	recoveryKey := s.shows(keyForm)
 	s.answers("Type yes when", "")
@@ -54,6 +54,7 @@ func setUpAtTerminal(t *testing.T) {
 		t.Error("the screen shows the passphrase")
 	}
 
+	wantPromiseKept(t, s.screen())
 	b.wantComplete(hook)
 	b.run("cat '/mnt/old films/film'", "^a film\n$")
 	b.run("echo "+backupKey+" >backup.key && dfs backup verify --identity backup.key '/mnt/spare/my backups'", "")
@@ -77,7 +78,7 @@ func setUpWithYes(t *testing.T) {
 	b.plugNew("/mnt/spare", "/mnt/unnamed")
 	hook := b.newWebhook()
 	command := sudo + "dfs setup --yes" + withDisks + " --backup /mnt/spare --notify " + hook.url
-	b.run(command, "")
+	wantPromiseKept(t, b.run(command, ""))
 	b.wantComplete(hook)
 	b.run(command, nothingToAdd)
 	b.run("ls -A /mnt/unnamed", `^lost\+found\n$`)

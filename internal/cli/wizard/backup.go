@@ -1,7 +1,6 @@
 package wizard
 
 import (
-	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -9,20 +8,23 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
+	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/dialog"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/ops/backup/target"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
+	"dfs/wal"
 )
 
 // firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
 const firstBackupWait = 20 * time.Second
-
-var networkTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "virtiofs", "9p", "fuse.sshfs", "fuse.rclone"}
 
 // nightly lacks the target.
 var nightly = backupjob.Settings{Name: "nightly", EverySeconds: 24 * 60 * 60, At: "03:00",
@@ -48,7 +50,7 @@ func (w *wizard) backupTargets() (targets []string) {
 
 func (w *wizard) chooseBackup(ctx context.Context) error {
 	if w.Backup != "" {
-		return w.takeBackup(w.Backup)
+		return w.takeBackup(ctx, w.Backup)
 	}
 	if !w.knowsCluster() || slices.ContainsFunc(w.jobs(), admin.BackupJob.LeavesBox) || w.Yes {
 		return nil
@@ -63,50 +65,71 @@ func (w *wizard) chooseBackup(ctx context.Context) error {
 	}
 	return w.settle(ctx, "", q, func(answer string) error {
 		if _, err := strconv.Atoi(answer); err != nil {
-			return w.takeBackup(answer)
+			return w.takeBackup(ctx, answer)
 		}
 		paths, err := w.pathsIn(answer)
 		if err != nil {
 			return err
 		}
-		return w.takeBackup(paths[0])
+		return w.takeBackup(ctx, paths[0])
 	})
 }
 
-func (w *wizard) takeBackup(answer string) (err error) {
+func (w *wizard) takeBackup(ctx context.Context, answer string) (err error) {
 	if dialog.IsNone(answer) {
 		w.Backup = None
 		return nil
 	}
-	a, err := target.Parse(answer)
-	if err == nil && !a.Remote() {
-		answer, err = w.backupDir(answer)
-	}
+	a, err := w.backupAddress(answer)
 	if err != nil {
 		return err
 	}
-	isJob := func(j admin.BackupJob) bool { return j.Target == answer }
-	isKeyDue := w.encryptsBackups(a) && !slices.ContainsFunc(w.jobs(), isJob) && !hasRepository(answer)
-	if isKeyDue && w.BackupKeyFile != "" && filepath.Clean(w.BackupKeyFile) == filepath.Clean(w.RecoveryKeyFile) {
-		return refusal("the backup key needs a file of its own: give --backup-key-file another name")
-	}
-	if v := w.volumeOf(answer); w.BackupKeyFile != "" && v != nil && v == w.volumeOf(resolved(w.BackupKeyFile)) {
+	if v := w.volumeOf(a.String()); w.BackupKeyFile != "" && v != nil && v == w.volumeOf(resolved(w.BackupKeyFile)) {
 		return refusal("the backup key must not lie on the disk of the backups: give --backup-key-file another place")
 	}
-	if isKeyDue && hostfile.Exists(w.BackupKeyFile) {
-		_, err = recipientIn(w.BackupKeyFile)
-	} else if isKeyDue {
-		err = w.checkKeyFile(backupKey, w.BackupKeyFile)
+	if !w.hasJobFor(a.String()) {
+		if w.repository, err = reach(ctx, a); err != nil {
+			return err
+		}
+		if err := w.checkBackupKey(w.repository); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		w.Backup = answer
-	}
-	return err
+	w.Backup = a.String()
+	return nil
 }
 
-// encryptsBackups spares a key to the owner whose backups are no more exposed than the files themselves.
-func (w *wizard) encryptsBackups(a target.Address) bool {
-	return a.Remote() || w.isEncrypted() || w.BackupKeyFile != ""
+func (w *wizard) backupAddress(answer string) (target.Address, error) {
+	a, err := target.Parse(answer)
+	if err != nil || a.Remote() {
+		return a, err
+	}
+	dir, err := w.backupDir(answer)
+	if err != nil {
+		return a, err
+	}
+	return target.Parse(dir)
+}
+
+func (w *wizard) hasJobFor(target string) bool {
+	return slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Target == target })
+}
+
+// newJob returns the job that the plan adds. It has no limits if its repository has backups, because it would prune those.
+func (w *wizard) newJob() (job backupjob.Job, isPlanned bool) {
+	if !isGiven(w.Backup) || w.hasJobFor(w.Backup) {
+		return job, false
+	}
+	job = backupjob.Job{Settings: nightly, Place: w.repository.place}
+	job.Target = w.Backup
+	job.KeyFile = w.BackupKeyFile
+	if w.repository.hasBackups {
+		job.Keep = backupjob.Retention{}
+	}
+	for n := 2; slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Name == job.Name }); n++ {
+		job.Name = nightly.Name + "-" + strconv.Itoa(n)
+	}
+	return job, true
 }
 
 func (w *wizard) planBackup(p *plan) {
@@ -114,70 +137,64 @@ func (w *wizard) planBackup(p *plan) {
 		switch {
 		case j.Node != w.config.ServerValue("id"):
 		case j.HasLostCredentials() || !setup.HasJobCredentials(w.config, j.ID):
-			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
+			p.add(jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
 		case filepath.IsAbs(j.Target) && hasRepository(j.Target) && !systemd.HasAdoptedRepository(j.Target):
-			p.add(w.jobStep("Give the backup job "+escape.Line(j.Name)+" its directory again, and run it.", j.Settings))
+			p.add(jobStep("Give the backup job "+escape.Line(j.Name)+" its directory again, and run it.", j.Settings))
 		case j.LastGood.IsZero() && !j.Running:
 			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",
-				commands: []command{dfs("backup", "job", "run", j.Name)},
-				act:      func(ctx context.Context) error { return w.startBackup(ctx, j.Name) }})
+				commands: []command{runJob(j.Name)}})
 		}
 	}
-	a, err := target.Parse(w.Backup)
-	if !isGiven(w.Backup) || err != nil || slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Target == w.Backup }) {
-		return
+	if job, isPlanned := w.newJob(); isPlanned {
+		w.planNewJob(p, job.Settings)
 	}
-	job := nightly
-	job.Target = w.Backup
-	job.KeyFile = w.BackupKeyFile
-	for n := 2; slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Name == job.Name }); n++ {
-		job.Name = nightly.Name + "-" + strconv.Itoa(n)
-	}
-	p.add(w.newJobStep(a, job))
 }
 
-// newJobStep gives no limits to a job whose repository has backups, because it would prune those.
-func (w *wizard) newJobStep(a target.Address, job backupjob.Settings) step {
-	const keepsAll = "The backups that are there stay, and so do all new ones (see: dfs backup job add --help)."
-	title := "Back up to " + escape.Line(job.Target) + ", now and each night at " + job.At + "."
+func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {
+	s, r := jobStep("Back up to "+escape.Line(job.Target)+", now and each night at "+job.At+".", job), w.repository
 	detail := escape.Sprintf("Keep %d daily, %d weekly and %d monthly backups.", job.Keep.Daily, job.Keep.Weekly, job.Keep.Monthly)
-	unlimited := job
-	unlimited.Keep = backupjob.Retention{}
-	s := w.jobStep(title, job)
-	switch create := dfs("backup", "init", job.Target); {
-	case hasRepository(job.Target):
-		s, detail = w.jobStep(title, unlimited), "Use the repository that is there, and prune none of its backups."
-	case w.encryptsBackups(a):
+	var creation []command
+	switch {
+	case r.hasBackups:
+		detail = "Use the repository that is there, and prune none of its backups."
+	case r.exists:
+	case w.encryptsBackups(r.address):
 		detail += " Encrypt them with a key that you keep elsewhere."
-		s.commands = append(w.encryptedInit(job.Target), s.commands...)
+		making, recipient := w.keyCommands(backupKey, w.BackupKeyFile)
+		creation = append(making, dfs("backup", "init", "--recipient", recipient, job.Target))
 	default:
-		s.commands = append([]command{create}, s.commands...)
+		creation = []command{dfs("backup", "init", job.Target)}
 	}
-	s.details = []string{detail}
-	s.act = func(ctx context.Context) error {
-		hasBackups, err := w.prepareRepository(ctx, a)
-		if err != nil {
-			return err
-		}
-		if hasBackups {
-			w.dialog.Item("      ", keepsAll)
-			return w.jobStep(title, unlimited).act(ctx)
-		}
-		return w.jobStep(title, job).act(ctx)
+	s.details, s.commands = []string{detail}, append(creation, s.commands...)
+	p.add(s)
+	if len(r.recipients) > 0 && !hostfile.Exists(w.BackupKeyFile) {
+		p.chores = append(p.chores, "The repository for the backups is there already, so setup makes no key. "+
+			"Make sure that you have the private key of:\n  "+r.recipients[0])
 	}
-	return s
+	if text := w.backupRoomText(); text != "" {
+		p.chores = append(p.chores, text)
+	}
 }
 
-// encryptedInit is for a script.
-func (w *wizard) encryptedInit(place string) []command {
-	if recipient, err := recipientIn(w.BackupKeyFile); err == nil {
-		return []command{dfs("backup", "init", "--recipient", recipient, place)}
+// backupRoomText returns "" if the files fit, or if setup cannot tell: a server does not say how much room it has.
+func (w *wizard) backupRoomText() string {
+	var free unix.Statfs_t
+	if r := w.repository; r.hasBackups || r.address.Remote() || unix.Statfs(fstab.MountPointOf(w.Backup), &free) != nil {
+		return ""
 	}
-	return []command{{verbatim: "recipient=$(dfs backup keygen " + escape.ShellWord(cmp.Or(w.BackupKeyFile, "backup.key")) + ")"},
-		{verbatim: `dfs backup init --recipient "$recipient" ` + escape.ShellWord(place)}}
+	_, fileBytes := w.otherFiles()
+	if w.cluster != nil {
+		fileBytes += w.cluster.pool.UsedBytes + w.cluster.Leader.Space.UsedBlocks*wal.BlockSize
+	}
+	freeBytes := free.Bavail * uint64(free.Frsize)
+	if fileBytes <= freeBytes {
+		return ""
+	}
+	return "Your " + parse.SizeText(fileBytes) + " of files do NOT fit into the backups: " + escape.ShellWord(w.Backup) + " has " +
+		parse.SizeText(freeBytes) + " free. Unless they compress well, each backup will fail. Choose a larger place for backups."
 }
 
-func (w *wizard) jobStep(title string, j backupjob.Settings) step {
+func jobStep(title string, j backupjob.Settings) step {
 	every := time.Duration(j.EverySeconds) * time.Second
 	args := []string{"backup", "job", "add", j.Name, j.Target, "--every", strings.TrimSuffix(every.String(), "0m0s")}
 	if every%time.Hour != 0 {
@@ -194,23 +211,11 @@ func (w *wizard) jobStep(title string, j backupjob.Settings) step {
 	if j.AllowForeign {
 		args = append(args, "--allow-foreign")
 	}
-	return step{title: title, commands: []command{dfs(args...), dfs("backup", "job", "run", j.Name)},
-		act: func(ctx context.Context) error {
-			if err := w.run(ctx, dfs(args...)); err != nil {
-				return err
-			}
-			return w.startBackup(ctx, j.Name)
-		}}
+	return step{title: title, commands: []command{dfs(args...), runJob(j.Name)}}
 }
 
-// startBackup ends only its wait when the time is up.
-func (w *wizard) startBackup(ctx context.Context, job string) error {
-	limited, cancel := context.WithTimeout(ctx, firstBackupWait)
-	defer cancel()
-	err := w.run(limited, dfs("backup", "job", "run", job))
-	if limited.Err() != nil && ctx.Err() == nil {
-		w.dialog.Item("      ", "The backup goes on in the background (see: dfs backup job ls).")
-		return nil
-	}
-	return err
+func runJob(name string) command {
+	c := dfs("backup", "job", "run", name)
+	c.patience, c.ifSlow = firstBackupWait, "The backup goes on in the background (see: dfs backup job ls)."
+	return c
 }

@@ -9,9 +9,13 @@ import (
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/cli/wizard/volume"
+	"dfs/internal/ops/backup/target"
 )
 
 // This file has the rules for a disk of backups: what setup proposes, and what it accepts.
+
+// hostTypes reach the disks of a virtual machine's host.
+var hostTypes = []string{"virtiofs", "9p"}
 
 // proposeBackup returns a disk that is meant for backups, or the only spare one of a box without a pool, or nil.
 func (w *wizard) proposeBackup() *volume.Volume {
@@ -38,7 +42,7 @@ func (w *wizard) backupDir(path string) (string, error) {
 	if v != nil && v.IsSystem {
 		return "", refusal("%s is on the system's file system: is its disk mounted?", name)
 	}
-	if m, _ := mountinfo.At(fstab.MountPointOf(dir)); v == nil && !slices.Contains(networkTypes, m.Type) {
+	if m, _ := mountinfo.At(fstab.MountPointOf(dir)); v == nil && !target.IsShare(m) && !slices.Contains(hostTypes, m.Type) {
 		return "", refusal("%s is neither on a disk of the list nor on a network share", name)
 	}
 	for _, own := range append(w.poolDirs(), w.storeDir()) {

@@ -48,14 +48,18 @@ func (w *wizard) listChores(p *plan) {
 	}
 }
 
-func (w *wizard) movingInText() string {
-	var points []string
-	var otherBytes uint64
+// otherFiles describes the files on the pool's disks that have yet to move in.
+func (w *wizard) otherFiles() (points []string, bytes uint64) {
 	for _, v := range w.poolVolumes() {
 		if hasOtherFiles(v) {
-			points, otherBytes = append(points, escape.ShellWord(v.Point)), otherBytes+v.UsedBytes
+			points, bytes = append(points, escape.ShellWord(v.Point)), bytes+v.UsedBytes
 		}
 	}
+	return points, bytes
+}
+
+func (w *wizard) movingInText() string {
+	points, otherBytes := w.otherFiles()
 	if len(points) == 0 {
 		return ""
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"filippo.io/age"
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/vault"
@@ -20,12 +21,50 @@ import (
 
 // This file has encryption at rest, and the way in which a new key reaches its owner.
 
-type keyKind struct{ name, purpose, flag string }
+type keyKind struct{ name, purpose, flag, file string }
 
 var (
-	recoveryKey = keyKind{"recovery key", "It opens the store and the pool disks.", "--recovery-key-file"}
-	backupKey   = keyKind{"backup key", "Without it, nobody can read the backups.", "--backup-key-file"}
+	recoveryKey = keyKind{"recovery key", "It opens the store and the pool disks.", "--recovery-key-file", "recovery.key"}
+	backupKey   = keyKind{"backup key", "Without it, nobody can read the backups.", "--backup-key-file", "backup.key"}
 )
+
+func (k keyKind) chore(path string) string {
+	return escape.Sprintf("Move %s away from this box. It is the %s. %s", escape.ShellWord(path), k.name, k.purpose)
+}
+
+// keyRequest asks for a new key in a file. Without a path, the key is shown.
+type keyRequest struct {
+	kind keyKind
+	path string
+}
+
+// keyCommands returns the commands that make a key, and the word for its public half. A key file that exists is used.
+func (w *wizard) keyCommands(kind keyKind, path string) (making []command, recipient string) {
+	if recipient, err := recipientIn(path); err == nil {
+		w.keyChores = append(w.keyChores, kind.chore(path))
+		return nil, recipient
+	}
+	return []command{{key: &keyRequest{kind, path}}}, recipientWord
+}
+
+func recipientIn(keyFile string) (string, error) {
+	keys, err := archive.ReadIdentities([]string{keyFile})
+	if err != nil {
+		return "", err
+	}
+	if key, isPlain := keys[0].(*age.X25519Identity); isPlain && len(keys) == 1 {
+		return key.Recipient().String(), nil
+	}
+	return "", refusal("%s is not one key as from dfs backup keygen", escape.ShellWord(keyFile))
+}
+
+func (w *wizard) makeKey(ctx context.Context, r keyRequest) (recipient string, _ error) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return "", err
+	}
+	return key.Recipient().String(), w.handOverKey(ctx, r.kind, key.String(), r.path)
+}
 
 // checkKeyFile makes sure that a new key will reach its owner. path may be empty.
 func (w *wizard) checkKeyFile(kind keyKind, path string) error {
@@ -36,8 +75,9 @@ func (w *wizard) checkKeyFile(kind keyKind, path string) error {
 	case path == "":
 		return nil
 	case hostfile.Exists(path):
-		return refusal("%s exists, and may be the only copy of another key: give %s a new name; "+
-			"a key that an interrupted setup has left there is not used", name, kind.flag)
+		if _, err := recipientIn(path); err != nil {
+			return refusal("%s exists, and may be the only copy of something else: give %s a new name (%w)", name, kind.flag, err)
+		}
 	case unix.Access(filepath.Dir(path), unix.W_OK) != nil:
 		return refusal("%s %s: that directory is missing, or cannot be written", kind.flag, name)
 	}
@@ -55,9 +95,8 @@ func (w *wizard) handOverKey(ctx context.Context, kind keyKind, key, path string
 		if err := archive.WriteKeyFile(path, []byte(key+"\n")); err != nil {
 			return err
 		}
-		chore := escape.Sprintf("Move %s away from this box. It is the %s. %s", escape.ShellWord(path), kind.name, kind.purpose)
-		w.keyChores = append(w.keyChores, chore)
-		w.dialog.Item("      ", chore) // now too, because the run may not reach its end
+		w.keyChores = append(w.keyChores, kind.chore(path))
+		w.dialog.Item(indent, kind.chore(path)) // now too, because the run may not reach its end
 		return nil
 	}
 	w.dialog.Say("This is the " + kind.name + ". " + kind.purpose + " It is shown only now:\n\n  " + key + "\n\n" +

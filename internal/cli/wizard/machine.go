@@ -25,10 +25,6 @@ import (
 // standbyWait is how long the last status waits for the first standby. That of a new store takes a second or two.
 const standbyWait = 10 * time.Second
 
-// listingWait is how long the leader may take to list a new node's disks, which it hears of one by one. It is short,
-// because the settings also name forgotten disks, which never appear.
-const listingWait = 3 * time.Second
-
 // machine is what a round finds.
 type machine struct {
 	volumes  []*volume.Volume
@@ -146,26 +142,15 @@ func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error)
 func settledPool(ctx context.Context, client *admin.Client, own *config.Config) (*admin.Pool, error) {
 	const pause = 200 * time.Millisecond
 	for began := time.Now(); ; {
-		pool, err := client.PoolStatus(ctx)
+		pool, err := setup.ListedPool(ctx, client, own)
 		if err != nil {
 			return nil, err
 		}
 		isBusy := pool.Settling || pool.Standby != nil && pool.Standby.State == report.StandbyBuilding
-		isBusy = isBusy || time.Since(began) < listingWait && !listsDisks(pool, own.ServerValue("id"), own.Disks())
 		if !isBusy || time.Since(began) > standbyWait || retry.Sleep(ctx, pause) != nil {
 			return pool, nil
 		}
 	}
-}
-
-func listsDisks(pool *admin.Pool, id string, dirs []string) bool {
-	var listed []string
-	if node := (&cluster{pool: pool}).poolNode(id); node != nil {
-		for _, d := range node.Disks {
-			listed = append(listed, d.Path)
-		}
-	}
-	return !slices.ContainsFunc(dirs, func(dir string) bool { return !slices.Contains(listed, dir) })
 }
 
 // settledStatus returns nil if there is none, because dfs status says why.

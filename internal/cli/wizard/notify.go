@@ -50,19 +50,6 @@ func (w *wizard) planNotify(p *plan) {
 			"test. If its URL is wrong, see dfs notify ls and dfs notify rm.")
 		return
 	}
-	add, test, isAdded := dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test"), false
 	p.add(step{title: "Tell " + strings.TrimSuffix(target.String(), "/…") + " when something breaks, and send a test.",
-		commands: []command{add, test},
-		act: func(ctx context.Context) error {
-			if !isAdded {
-				if err := w.run(ctx, add); err != nil {
-					return err
-				}
-			}
-			isAdded = true
-			if err := w.run(ctx, test); err != nil {
-				return refusal("%w\nThe target stays. If its URL is wrong, see dfs notify ls and dfs notify rm.", err)
-			}
-			return nil
-		}})
+		commands: []command{dfs("notify", "add", "-").withSecret("URL", w.Notify), dfs("notify", "test")}})
 }

@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"dfs/admin"
+	"dfs/internal/auth/vault"
+	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/volume"
-	"dfs/internal/ops/backup/target"
+	"dfs/internal/node/standby"
 	"dfs/internal/pool/placement"
 	"dfs/internal/pool/slot"
 	"dfs/internal/space"
-	"dfs/internal/vocab/standbydir"
 	"dfs/wal"
 )
 
@@ -29,46 +31,52 @@ func (w *wizard) poolVolumes() (volumes []*volume.Volume) {
 	return volumes
 }
 
-func (w *wizard) standbyBytes(v *volume.Volume) uint64 {
+// standby returns the disk that a lone box will choose for its first standby, or nil, and the room that it takes there.
+func (w *wizard) standby() (_ *volume.Volume, roomBytes uint64) {
 	var storeBytes uint64
 	if w.cluster != nil {
 		storeBytes = w.cluster.Leader.Space.UsedBlocks * wal.BlockSize
 	}
-	return standbydir.RoomBytes(storeBytes, v.SizeBytes)
-}
-
-// standbyVolume returns the disk that a lone box would choose for its first standby, or nil.
-func (w *wizard) standbyVolume() (best *volume.Volume) {
-	store := w.volumeOf(w.storeDir())
-	for _, v := range w.poolVolumes() {
-		fits := space.PoolDiskOffer(v.SizeBytes, v.FreeBytes) >= standbydir.FreeFactor*w.standbyBytes(v)
-		isApart := store == nil || !store.SharesDrive(v)
-		if fits && isApart && (best == nil || suitsStandbyBetter(v, best)) {
-			best = v
-		}
+	var disks []standby.Candidate
+	volumes, store := w.poolVolumes(), w.volumeOf(w.storeDir())
+	for _, v := range volumes {
+		disks = append(disks, standby.Candidate{SizeBytes: v.SizeBytes, FreeBytes: space.PoolDiskOffer(v.SizeBytes, v.FreeBytes),
+			IsSSD: v.Kind == volume.SSD, SharesStoreDrive: store != nil && store.SharesDrive(v), Protection: w.protectionOf(v.Point)})
 	}
-	return best
-}
-
-func suitsStandbyBetter(v, other *volume.Volume) bool {
-	if isSSD := v.Kind == volume.SSD; isSSD != (other.Kind == volume.SSD) {
-		return isSSD
+	if i, roomBytes := standby.Foresee(storeBytes, w.protectionOf(w.storeDir()), disks); i >= 0 {
+		return volumes[i], roomBytes
 	}
-	return v.FreeBytes > other.FreeBytes
+	return nil, 0
 }
 
-func (w *wizard) fitsStandby() bool { return w.standbyVolume() != nil }
+func (w *wizard) getsStandby() bool {
+	v, _ := w.standby()
+	return v != nil
+}
+
+// protectionOf says how a directory is protected after the plan.
+func (w *wizard) protectionOf(dir string) vault.State {
+	state, _ := vault.At(dir).State() // the node reports an error
+	switch {
+	case !w.isEncrypted() || state.IsEncrypted() || state == vault.Admitted:
+		return state
+	case vault.CheckSupport(fstab.MountPointOf(dir)) != nil:
+		return vault.Admitted
+	}
+	return vault.Unlocked
+}
 
 // poolBytes estimates the size of a new pool across disks, now or after the other files have moved in.
 func (w *wizard) poolBytes(hasMovedIn bool) uint64 {
-	free, standby := map[string]uint64{}, w.standbyVolume()
+	free := map[string]uint64{}
+	standbyDisk, standbyBytes := w.standby()
 	for _, v := range w.poolVolumes() {
 		free[v.ID] = v.FreeBytes
 		if hasMovedIn && hasOtherFiles(v) {
 			free[v.ID] += v.UsedBytes
 		}
-		if v == standby {
-			free[v.ID] -= w.standbyBytes(v)
+		if v == standbyDisk {
+			free[v.ID] -= standbyBytes
 		}
 	}
 	usable, _ := placement.Scheme{Spare: 1, WidthMax: slot.WidthMax}.Fill(free)
@@ -106,18 +114,28 @@ func (w *wizard) survivalText() string {
 	}
 	var storeLoss string
 	switch targets := w.backupTargets(); {
-	case w.enablesPool() && w.fitsStandby():
+	case w.enablesPool() && w.getsStandby():
 		survived = append(survived, "the death of the store's disk")
 	case len(targets) > 0:
 		storeLoss = "If the store's disk dies, only the last backup remains. "
 	default:
 		storeLoss = "If the store's disk dies, your files are lost. "
 	}
-	boxLoss := "Fire or theft takes all your files, because no backup leaves the box."
-	if slices.ContainsFunc(w.backupTargets(), target.IsURL) {
-		boxLoss = "After fire or theft, the last backup remains."
+	return "The box will survive " + listOf(survived) + ". " + storeLoss + w.siteLossText()
+}
+
+func (w *wizard) siteLossText() string {
+	jobs := slices.Clone(w.jobs())
+	if job, isPlanned := w.newJob(); isPlanned {
+		jobs = append(jobs, job)
 	}
-	return "The box will survive " + listOf(survived) + ". " + storeLoss + boxLoss
+	switch i := slices.IndexFunc(jobs, admin.BackupJob.LeavesBox); {
+	case i < 0:
+		return "Fire or theft takes all your files, because no backup leaves the box."
+	case jobs[i].KeyFile != "":
+		return "After fire or theft, the last backup remains, if you have moved its key away from the box."
+	}
+	return "After fire or theft, the last backup remains."
 }
 
 func listOf(items []string) string {

@@ -62,9 +62,10 @@ func (s step) lines() []string {
 	return lines
 }
 
+func comment(text string) string { return dialog.Wrap("# ", "# ", text) + "\n" }
+
 // script is the plan for root's shell. What is no step is a comment.
 func (p *plan) script() string {
-	comment := func(text string) string { return dialog.Wrap("# ", "# ", text) + "\n" }
 	parts := []string{comment("The plan of dfs setup. Nothing was changed.") + "set -e\n"}
 	for _, s := range p.steps {
 		part := comment(strings.Join(s.lines(), "\n"))

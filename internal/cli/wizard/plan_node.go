@@ -1,7 +1,6 @@
 package wizard
 
 import (
-	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,8 +9,6 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
-	"dfs/internal/client/config"
-	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
 	"dfs/internal/vocab/protection"
 )
@@ -31,9 +28,7 @@ func (w *wizard) planMembership(p *plan) {
 		p.add(step{title: "Log in to the cluster.", isNeeded: true,
 			commands: []command{dfs("login", "-").withSecret("TOKEN", w.Token.Encode())}})
 	case w.isStopped():
-		p.add(step{title: "Start the node, now and at each boot.", isNeeded: true,
-			commands: []command{shell("systemctl", "enable", "--now", systemd.Unit)},
-			act:      func(ctx context.Context) error { return setup.Start(ctx, w.config) }})
+		p.add(step{title: "Start the node, now and at each boot.", isNeeded: true, commands: []command{dfs("start-node")}})
 		p.hasSequel = true
 	case w.isBox():
 		w.planRunningNode(p)
@@ -58,30 +53,17 @@ func (w *wizard) planRunningNode(p *plan) {
 
 func (w *wizard) initStep() step {
 	s := step{title: "Make a cluster, whose node starts at each boot.", details: w.placeLines(), isNeeded: true}
-	opt, flags := w.Node, w.nodeFlags()
-	opt.ConfigDir = config.SystemDir
+	flags := w.nodeFlags()
+	s.commands = w.makeDiskDirs()
 	if isYes(w.Encrypt) {
-		flags = append(flags, "--encrypt")
+		making, recipient := w.keyCommands(recoveryKey, w.RecoveryKeyFile)
+		s.commands = append(s.commands, making...)
+		flags = append(flags, "--encrypt", "--recipient", recipient)
 		s.details = append(s.details, "Encrypt them. While the box is alone, it waits for dfs unlock after each boot.")
-		s.isFinal = true
 	}
-	s.commands = append(w.makeDiskDirs(), dfs(append([]string{"init"}, flags...)...))
-	s.act = func(ctx context.Context) error {
-		if err := w.run(ctx, w.makeDiskDirs()...); err != nil {
-			return err
-		}
-		if isYes(w.Encrypt) {
-			opt.ShowRecoveryKey = func(key string) error { return w.handOverKey(ctx, recoveryKey, key, w.RecoveryKeyFile) }
-		}
-		node, _, err := setup.Init(ctx, opt)
-		if err != nil || len(opt.Disks) == 0 { // a node without disks does not report
-			return err
-		}
-		if err := node.AwaitDisks(ctx); err != nil {
-			return err
-		}
-		_, err = askCluster(ctx, node.Config) // it waits for the other disks
-		return err
+	s.commands = append(s.commands, dfs(append([]string{"init"}, flags...)...))
+	if len(w.Node.Disks) > 0 {
+		s.commands = append(s.commands, dfs("start-node"))
 	}
 	return s
 }
@@ -145,9 +127,9 @@ func (w *wizard) planPool(p *plan) {
 	switch {
 	case w.enablesPool() && w.isLoneBox():
 		s := step{title: "Keep large files in the pool, with parity across its disks.",
-			isFinal:  true,
+			isFinal:  !w.isFirstBox(), // a new cluster has nothing to go back to
 			commands: []command{dfs("pool", "enable", "--parity", "1", "--across", "disks")}}
-		if w.fitsStandby() {
+		if w.getsStandby() {
 			s.details = []string{"One of them also keeps a standby of the store."}
 		}
 		p.add(s)

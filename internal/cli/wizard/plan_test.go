@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
 )
 
 func TestANewScheduleExpiresNoEarlierSnapshot(t *testing.T) {
@@ -18,16 +17,6 @@ func TestANewScheduleExpiresNoEarlierSnapshot(t *testing.T) {
 	w.planSnapshots(p)
 	if got, want := p.steps[0].commands[0].String(), "dfs snapshot schedule --hourly 24 --daily 61 --weekly 4"; got != want {
 		t.Errorf("the plan has %q; want %q", got, want)
-	}
-}
-
-func TestAReportOfOneDiskIsNotAll(t *testing.T) {
-	pool := &admin.Pool{Nodes: []admin.PoolNode{{ID: "box1", Disks: []report.Disk{{Path: "/b"}}}}}
-	if listsDisks(pool, "box1", []string{"/a", "/b"}) || listsDisks(pool, "box2", []string{"/b"}) {
-		t.Error("an unlisted disk passes for listed")
-	}
-	if !listsDisks(pool, "box1", []string{"/b"}) || !listsDisks(pool, "box2", nil) {
-		t.Error("setup would wait for nothing")
 	}
 }
 

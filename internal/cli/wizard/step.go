@@ -1,10 +1,10 @@
 package wizard
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	stderrors "errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +19,9 @@ import (
 // stopWait is how long a command may take to end after Ctrl-C.
 const stopWait = 10 * time.Second
 
+// indent begins what a step says below its title.
+const indent = "      "
+
 // step is one item of a plan.
 type step struct {
 	title    string
@@ -26,9 +29,7 @@ type step struct {
 	isFinal  bool // the step cannot be undone
 	isNeeded bool // by later steps
 
-	commands []command
-	// act, if set, does what the commands would do. It is for a step that handles a key, or must look before it acts.
-	act func(context.Context) error
+	commands []command // both --dry-run and the run itself have only these
 }
 
 // command is one line for root's shell.
@@ -41,7 +42,15 @@ type command struct {
 	talks bool
 	// verbatim, if set, is the line in a script. It is for a redirection or a substitution.
 	verbatim string
+	// patience, if set, ends the wait for a command whose work goes on in the node. ifSlow is then said.
+	patience time.Duration
+	ifSlow   string
+	// key, if set, replaces words. It gives recipientWord its value.
+	key *keyRequest
 }
+
+// recipientWord stands for the public half of the last key that a command has made.
+const recipientWord = "$recipient"
 
 func dfs(args ...string) command { return command{words: append([]string{"dfs"}, args...)} }
 
@@ -60,8 +69,11 @@ func (c command) withSecret(variable, secret string) command {
 }
 
 func (c command) String() string {
-	line := shellWords(c.words)
+	line := strings.ReplaceAll(shellWords(c.words), escape.ShellWord(recipientWord), `"`+recipientWord+`"`)
 	switch {
+	case c.key != nil:
+		path := cmp.Or(c.key.path, c.key.kind.file)
+		return comment(c.key.kind.chore(path)) + "recipient=$(dfs backup keygen " + escape.ShellWord(path) + ")"
 	case c.verbatim != "":
 		return c.verbatim
 	case c.variable != "":
@@ -72,49 +84,51 @@ func (c command) String() string {
 	return line
 }
 
-func (s step) run(ctx context.Context, w *wizard) error {
-	if s.act != nil {
-		return s.act(ctx)
+// run shows what dfs says on standard error. Standard output has advice on steps that setup takes itself.
+func (w *wizard) run(ctx context.Context, c command) (err error) {
+	if c.key != nil {
+		w.recipient, err = w.makeKey(ctx, *c.key)
+		return err
 	}
-	return w.run(ctx, s.commands...)
-}
-
-// run shows only the warnings of a command that succeeds, because the rest is advice on steps that setup takes itself.
-func (w *wizard) run(ctx context.Context, commands ...command) error {
-	for _, c := range commands {
-		output, err := w.execute(ctx, c)
-		if err != nil {
-			cause := cmp.Or(strings.TrimSpace(output), err.Error())
-			return stderrors.New(shellWords(c.words) + ": " + strings.TrimPrefix(cause, "dfs: "))
-		}
-		for line := range strings.Lines(output) {
-			if _, warning, isWarning := strings.Cut(line, "warning: "); isWarning {
-				w.dialog.Item("      warning: ", strings.TrimSpace(warning))
-			}
-		}
+	limited, cancel := ctx, func() {}
+	if c.patience > 0 {
+		limited, cancel = context.WithTimeout(ctx, c.patience)
+	}
+	defer cancel()
+	var stdout, stderr strings.Builder
+	err = w.execute(limited, c, &stdout, &stderr)
+	switch {
+	case err != nil && limited.Err() != nil && ctx.Err() == nil:
+		w.dialog.Item(indent, c.ifSlow)
+	case err != nil:
+		cause := cmp.Or(strings.TrimSpace(stdout.String()+strings.TrimPrefix(stderr.String(), "dfs: ")), err.Error())
+		return stderrors.New(shellWords(c.words) + ": " + cause)
+	case c.words[0] == "dfs" && stderr.Len() > 0:
+		w.dialog.Item(indent, strings.TrimSpace(stderr.String()))
 	}
 	return nil
 }
 
-func (w *wizard) execute(ctx context.Context, c command) (output string, err error) {
-	program := c.words[0]
+func (w *wizard) execute(ctx context.Context, c command, stdout, stderr io.Writer) (err error) {
+	program, args := c.words[0], slices.Clone(c.words[1:])
 	if program == "dfs" {
 		if program, err = os.Executable(); err != nil {
-			return "", err
+			return err
 		}
 	}
-	var both bytes.Buffer
-	child := exec.CommandContext(ctx, program, c.words[1:]...)
+	if i := slices.Index(args, recipientWord); i >= 0 {
+		args[i] = w.recipient
+	}
+	child := exec.CommandContext(ctx, program, args...)
 	child.Cancel, child.WaitDelay = func() error { return child.Process.Signal(os.Interrupt) }, stopWait
 	namesCluster := func(setting string) bool { return strings.HasPrefix(setting, "DFS_CLUSTER=") }
 	child.Env = append(slices.DeleteFunc(os.Environ(), namesCluster), config.Variable+"="+config.SystemDir)
-	child.Stdin, child.Stdout, child.Stderr = strings.NewReader(c.input), &both, &both
+	child.Stdin, child.Stdout, child.Stderr = strings.NewReader(c.input), stdout, stderr
 	if c.talks && escape.IsTerminal(w.Err) {
 		child.Stderr = w.Err
 	}
 	if c.talks && c.input == "" {
 		child.Stdin = w.In
 	}
-	err = child.Run()
-	return both.String(), err
+	return child.Run()
 }

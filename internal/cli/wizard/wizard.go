@@ -67,8 +67,10 @@ type wizard struct {
 	dialog     *dialog.Dialog
 	isSequel   bool     // this is the second round
 	passphrase string   // from PassphraseFile
-	recipient  string   // of the backup key that the owner has confirmed
+	recipient  string   // of the last key that the owner has got
 	keyChores  []string // for the key files that this run has written
+
+	repository repository // at the target of the new backup job
 
 	hasAddedDisks bool // in the first round
 }
@@ -164,14 +166,18 @@ func (w *wizard) carryOut(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// attempt lets the owner mend the cause in another terminal.
+// attempt lets the owner mend the cause in another terminal. It then goes on with the command that has failed.
 func (w *wizard) attempt(ctx context.Context, s step) error {
-	for {
-		err := s.run(ctx, w)
-		if err == nil || s.isNeeded || ctx.Err() != nil {
+	for rest := s.commands; len(rest) > 0; {
+		err := w.run(ctx, rest[0])
+		if err == nil {
+			rest = rest[1:]
+			continue
+		}
+		if s.isNeeded || ctx.Err() != nil {
 			return err
 		}
-		w.dialog.Item("      failed: ", err.Error())
+		w.dialog.Item(indent+"failed: ", err.Error())
 		if !w.asks() {
 			return err
 		}
@@ -179,6 +185,7 @@ func (w *wizard) attempt(ctx context.Context, s step) error {
 			return err
 		}
 	}
+	return nil
 }
 
 // finish says what is left to the owner.

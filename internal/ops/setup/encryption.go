@@ -116,8 +116,8 @@ func (n *Node) checkEncryption(allowUnencrypted bool) error {
 }
 
 // foundEncrypted gives the staged roster a new recovery key.
-func (s *staging) foundEncrypted(unsupported []string, showKey func(string) error) error {
-	key, recipient, err := vault.NewRecoveryKey()
+func (s *staging) foundEncrypted(unsupported []string, opt NodeOptions) error {
+	recipient, err := recoveryRecipient(opt)
 	if err != nil {
 		return err
 	}
@@ -127,10 +127,19 @@ func (s *staging) foundEncrypted(unsupported []string, showKey func(string) erro
 	}
 	r.Encryption = new(roster.Encryption)
 	r.Encryption.SetRecovery(recipient, time.Now())
-	if err := cmp.Or(r.Save(s.keysDir()), admit(unsupported)); err != nil {
-		return err
+	return cmp.Or(r.Save(s.keysDir()), admit(unsupported))
+}
+
+func recoveryRecipient(opt NodeOptions) (string, error) {
+	if opt.Recipient != "" {
+		_, err := vault.ParseRecipient(opt.Recipient)
+		return opt.Recipient, err
 	}
-	return showKey(key)
+	key, recipient, err := vault.NewRecoveryKey()
+	if err != nil {
+		return "", err
+	}
+	return recipient, opt.ShowRecoveryKey(key)
 }
 
 // EncryptNewStore runs before each start of a member. In an encrypted cluster, it makes a vault of a data directory that

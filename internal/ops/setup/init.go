@@ -69,7 +69,7 @@ func (s *staging) found(ctx context.Context, opt NodeOptions) (tokens []string, 
 		return nil, err
 	}
 	if opt.ShowRecoveryKey != nil {
-		if err := s.foundEncrypted(unsupported, opt.ShowRecoveryKey); err != nil {
+		if err := s.foundEncrypted(unsupported, opt); err != nil {
 			return nil, err
 		}
 	}

@@ -35,6 +35,8 @@ type NodeOptions struct {
 	Replace bool
 	// ShowRecoveryKey, if set, makes Init found an encrypted cluster. It gets the key before anything depends on that.
 	ShowRecoveryKey func(key string) error
+	// Recipient, if set, is the public half of that key. Init then makes and shows none.
+	Recipient string
 	// AllowUnencrypted admits the directories that dfs cannot encrypt to an encrypted cluster.
 	AllowUnencrypted bool
 	// AllowTmpfs admits a new data directory that lies in memory.

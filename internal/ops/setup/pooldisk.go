@@ -206,7 +206,7 @@ func (n *Node) AwaitDisks(ctx context.Context) error {
 		return err
 	}
 	for start := time.Now(); time.Since(start) < reportWait && retry.Sleep(ctx, membersPoll) == nil; {
-		pool, err := client.PoolStatus(ctx)
+		pool, err := ListedPool(ctx, client, n.Config)
 		if err != nil {
 			return err
 		}
@@ -222,4 +222,31 @@ func (n *Node) AwaitDisks(ctx context.Context) error {
 		return nil
 	}
 	return errors.New(errors.KindTimeout, "node %s has not reported to the leader yet; its log says why", n.ID)
+}
+
+// listingWait is how long the leader may take to list a new node's disks, which it hears of one by one. It is short,
+// because the settings also name forgotten disks, which never appear.
+const listingWait = 3 * time.Second
+
+// ListedPool returns the pool's status, once it has the disks of a node's configuration.
+func ListedPool(ctx context.Context, client *admin.Client, own *config.Config) (*admin.Pool, error) {
+	for began := time.Now(); ; {
+		pool, err := client.PoolStatus(ctx)
+		if err != nil || listsDisks(pool, own.ServerValue("id"), own.Disks()) {
+			return pool, err
+		}
+		if time.Since(began) > listingWait || retry.Sleep(ctx, membersPoll) != nil {
+			return pool, nil
+		}
+	}
+}
+
+func listsDisks(pool *admin.Pool, id string, dirs []string) bool {
+	var listed []string
+	if i := slices.IndexFunc(pool.Nodes, func(n admin.PoolNode) bool { return n.ID == id }); i >= 0 {
+		for _, d := range pool.Nodes[i].Disks {
+			listed = append(listed, d.Path)
+		}
+	}
+	return !slices.ContainsFunc(dirs, func(dir string) bool { return !slices.Contains(listed, dir) })
 }

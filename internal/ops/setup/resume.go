@@ -7,8 +7,10 @@ import (
 	"dfs/admin"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/node/jobs"
+	"dfs/internal/ops/systemd"
 )
 
 // This file has what dfs setup needs to continue from any state of a machine.
@@ -47,11 +49,23 @@ func HasJobCredentials(c *config.Config, jobID string) bool {
 	return exists(filepath.Join(data, jobs.DirName, jobID)) || exists(filepath.Join(vault.At(data).Inner(), jobs.DirName, jobID))
 }
 
-// Start enables and starts the service of a configured node, and returns when the leader knows its disks.
-func Start(ctx context.Context, c *config.Config) error {
-	n := nodeOf(c)
-	if err := n.handOver(ctx, false); err != nil || len(c.Disks()) == 0 {
+// Start starts the system's node unless it runs, and returns when the leader lists its disks.
+func Start(ctx context.Context) error {
+	c, err := config.Load(config.SystemDir)
+	if err != nil {
 		return err
+	}
+	if !c.IsNode() {
+		return errors.New(errors.KindInvalid, "this machine has no node: run dfs setup")
+	}
+	n := nodeOf(c)
+	if !systemd.IsActive(ctx, systemd.Unit) {
+		if err := n.handOver(ctx, false); err != nil {
+			return err
+		}
+	}
+	if len(c.Disks()) == 0 { // such a node does not report
+		return nil
 	}
 	return n.AwaitDisks(ctx)
 }
