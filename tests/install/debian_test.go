@@ -53,6 +53,8 @@ none /mnt/mine dfs noauto,user 0 0
 host:/ /mnt/other nfs _netdev 0 0
 /mnt/my\040files/photos /srv/view none bind 0 0
 /mnt/manually /srv/other none bind 0 0
+/mnt/manual/films /srv/tree none nofail,rbind 0 0
+/mnt/manual/disk.img /srv/image ext4 loop 0 0
 `)
 	run(t, "/", "env", "SYSTEMD_FSTAB="+fstab, packaging+"/systemd/dfs-fstab-generator", units)
 	const unit = `mnt-my\x20files.mount`
@@ -68,7 +70,7 @@ host:/ /mnt/other nfs _netdev 0 0
 		want["/"+name+".mount.wants/dfs-mount-points.service"] = link + "dfs-mount-points.service"
 		want["/"+name+".mount.wants/dfs-restart@"+name+".service"] = link + "dfs-restart@.service"
 	}
-	for _, name := range []string{`mnt-my\x20files`, "mnt-manual", "mnt-lazy", "mnt-early", "mnt-mine", "srv-view"} {
+	for _, name := range []string{`mnt-my\x20files`, "mnt-manual", "mnt-lazy", "mnt-early", "mnt-mine", "srv-view", "srv-tree"} {
 		want["/dfs-ready@"+name+".target"] = "-rw-r--r--"
 		want["/"+name+".mount.d/dfs-ready.conf"] = "-rw-r--r--"
 	}
