@@ -145,6 +145,7 @@ uninstall)
 	each_file remove
 	prune_manual
 	remove_man_pages
+	if [[ $prefix =~ ^/usr(/local)?$ ]]; then DPKG_ROOT=$destdir sh "$here/debian/postrm" untie; fi
 	echo "removed $destdir$program; configuration, keys and data stay"
 	;;
 *)

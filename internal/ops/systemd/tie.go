@@ -15,7 +15,15 @@ import (
 // ReadyTarget returns the instance of dfs-ready@.target for dir.
 func ReadyTarget(dir string) string { return "dfs-ready@" + unit.UnitNamePathEscape(dir) + ".target" }
 
-// TieLines returns the lines of with-dfs.conf for the mount at dir.
+// TieFile returns the drop-in that ties a service to the mount at dir. The name has the mount, because a service may be
+// tied to several.
+func TieFile(service, dir string) string {
+	return "/etc/systemd/system/" + strings.TrimSuffix(service, ".service") + ".service.d/with-dfs-" +
+		unit.UnitNamePathEscape(dir) + ".conf"
+}
+
+// TieLines returns the lines of that file, which are those of the example with-dfs.conf. The package's postrm
+// recognizes a tie by them.
 func TieLines(dir string) []string {
 	target := ReadyTarget(dir)
 	return []string{"[Unit]", "Requires=" + target, "After=" + target, "StartLimitIntervalSec=0", "[Install]", "WantedBy=" + target}
