@@ -147,6 +147,7 @@ func (m tied) stopsFirst() {
 }
 
 // TestDoctorAdvisesTheTie follows the advice for a program that is named dockerd, and has a file open in the mount.
+// api.socket stands in for its API.
 func TestDoctorAdvisesTheTie(t *testing.T) {
 	tier.Long(t)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true})
@@ -154,10 +155,13 @@ func TestDoctorAdvisesTheTie(t *testing.T) {
 		"fstab": "none /mnt/my-dfs dfs _netdev,nofail 0 0\n",
 		"systemd/system/docker.service": "[Service]\nType=exec\nStandardOutput=append:/mnt/my-dfs/metadata.db\n" +
 			"ExecStart=/usr/bin/dockerd infinity\n[Install]\nWantedBy=multi-user.target\n",
+		"systemd/system/api.socket":   "[Socket]\nListenStream=/run/docker.sock\nAccept=yes\n",
+		"systemd/system/api@.service": "[Service]\nStandardInput=socket\nExecStart=sh /etc/api.sh\n",
+		"api.sh":                      `sed -n '/^\r$/q' && printf 'HTTP/1.0 200 OK\r\n\r\nnull'`,
 	})
 	m.run("ln -s '" + c.Nodes[0].Config + "' /etc/dfs && cp --remove-destination /usr/bin/sleep /usr/bin/dockerd")
 	m.await("systemctl start /mnt/my-dfs")
-	m.run("systemctl enable --now docker")
+	m.run("systemctl enable --now docker && systemctl start api.socket")
 	doctor := func() string {
 		return m.run("dfs doctor --data /run | grep -A1 '^[a-z]* *containers '")
 	}

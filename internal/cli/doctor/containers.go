@@ -13,7 +13,7 @@ import (
 )
 
 // checkContainers checks that a new mount restarts the containers on it, and never reaches their old instances.
-func checkContainers(ctx context.Context, c check, uses []containers.Use, mounts []mountpoint.State) {
+func checkContainers(ctx context.Context, c check, uses []containers.Use, mounts []mountpoint.State, dockerSocket string) {
 	for _, use := range uses {
 		u := engineUse{Use: use, subject: use.Engine + " uses " + escape.ShellWord(use.Dir)}
 		if i := slices.IndexFunc(mounts, func(s mountpoint.State) bool { return s.Dir == use.Dir }); i >= 0 {
@@ -27,6 +27,7 @@ func checkContainers(ctx context.Context, c check, uses []containers.Use, mounts
 		} else {
 			u.checkOption(c)
 			u.checkTie(ctx, c)
+			u.checkRestart(ctx, c, dockerSocket)
 		}
 		if len(u.Followers) > 0 {
 			c.add(Warning, fmt.Sprintf("%s through a volume above it, which hands each new mount to the old instance of a service "+
@@ -75,7 +76,9 @@ func (u engineUse) checkOption(c check) {
 
 func (u engineUse) checkTie(ctx context.Context, c check) {
 	if u.Unit == "" {
-		c.add(Skipped, u.subject+", but is no system service, so its tie to the mount is unknown", "")
+		if u.Engine != containers.Podman { // which has no daemon
+			c.add(Skipped, u.subject+", but is no system service, so its tie to the mount is unknown", "")
+		}
 		return
 	}
 	units := []string{u.mount.Unit, systemd.ReadyTarget(u.Dir)}
@@ -87,17 +90,38 @@ func (u engineUse) checkTie(ctx context.Context, c check) {
 		c.add(Skipped, u.subject+", but "+err.Error(), "")
 	case !isTied:
 		c.add(Warning, u.subject+", but "+u.Unit+" is not tied to it: containers stay down after a late mount, or on a dead one",
-			tieCommand(u.Unit, u.Dir))
+			tieCommand(ctx, u.Unit, u.Dir))
 	}
 }
 
-// tieCommand names the drop-in after the mount, because the service may have a with-dfs.conf for another one.
-func tieCommand(service, dir string) string {
-	lines := systemd.TieLines(dir)
-	for i := range lines {
-		lines[i] = escape.ShellWord(lines[i])
+// checkRestart checks that the engine's containers end with its service. Otherwise a tie only delays their first start.
+func (u engineUse) checkRestart(ctx context.Context, c check, dockerSocket string) {
+	const stays = ", but does not restart its containers with the mount: they stay on a dead one"
+	switch {
+	case u.Engine == containers.Kubernetes:
+		c.add(Warning, u.subject+stays, "give each container a liveness probe that touches its volume")
+	case u.Engine == containers.Containerd, u.Engine == containers.Podman && u.Unit == "":
+		c.add(Warning, u.subject+stays, "run each container by a system service of its own, and tie that service to the mount")
+	case u.Engine == containers.Docker && u.Unit != "":
+		if state, err := containers.AskDocker(ctx, u.Unit, dockerSocket); err != nil {
+			c.add(Skipped, u.subject+", but does not say whether it has live-restore: "+err.Error(), "")
+		} else if state.LiveRestoreEnabled {
+			c.add(Warning, u.subject+", but has live-restore: its containers stay on a dead mount",
+				"turn live-restore off in Docker's daemon.json; then run: systemctl restart "+escape.ShellWord(u.Unit))
+		}
 	}
-	file := "/etc/systemd/system/" + service + ".d/" + strings.TrimSuffix(systemd.ReadyTarget(dir), "target") + "conf"
-	return fmt.Sprintf(`printf '%%s\n' %s | install -Dm644 /dev/stdin %s && systemctl enable %s && systemctl restart %[3]s`,
-		strings.Join(lines, " "), escape.ShellWord(file), escape.ShellWord(service))
+}
+
+func tieCommand(ctx context.Context, service, dir string) string {
+	return fmt.Sprintf(`printf '%%s\n' %s | install -Dm644 /dev/stdin %s && %s && systemctl restart %s`,
+		shellWords(systemd.TieLines(dir)), escape.ShellWord(systemd.TieFile(service, dir)),
+		shellWords(systemd.TieLoader(ctx, service)), escape.ShellWord(service))
+}
+
+func shellWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = escape.ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
 }

@@ -9,6 +9,7 @@ import (
 	"dfs/internal/ops/containers"
 	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/systemd"
+	"dfs/internal/testing/dockertest"
 	"dfs/internal/testing/expect"
 )
 
@@ -20,7 +21,10 @@ func showService(t *testing.T, properties string) {
 
 func dockerOn(t *testing.T, use containers.Use, mount mountpoint.State) func(check) {
 	use.Engine, use.Unit, use.Dir = "Docker", "docker.service", mount.Dir
-	return func(c check) { checkContainers(t.Context(), c, []containers.Use{use}, []mountpoint.State{mount}) }
+	socket := dockertest.With(t, "{}", "[]")
+	return func(c check) {
+		checkContainers(t.Context(), c, []containers.Use{use}, []mountpoint.State{mount}, socket)
+	}
 }
 
 func TestContainersNeedTheOption(t *testing.T) {
@@ -75,4 +79,31 @@ func TestAdvisedTieIsTheShippedOne(t *testing.T) {
 	if advised := systemd.TieLines("/mnt/dfs"); !slices.Equal(advised, shipped) {
 		t.Errorf("doctor advises %q, but with-dfs.conf has %q", advised, shipped)
 	}
+}
+
+func engineOn(t *testing.T, engine, unit, socket string) func(check) {
+	uses := []containers.Use{{Engine: engine, Unit: unit, Dir: "/mnt/dfs"}}
+	mounts := []mountpoint.State{{Point: mountpoint.Point{Dir: "/mnt/dfs", Unit: "mnt-dfs.mount"}}}
+	return func(c check) { checkContainers(t.Context(), c, uses, mounts, socket) }
+}
+
+func TestATieDoesNotRestartAllContainers(t *testing.T) {
+	showService(t, "Requires=dfs-ready@mnt-dfs.target")
+	live, absent := dockertest.With(t, `{"LiveRestoreEnabled": true}`, "[]"), t.TempDir()+"/absent"
+	want(t, Warning, "has live-restore", engineOn(t, containers.Docker, "docker.service", live))
+	want(t, Skipped, "whether it has live-restore", engineOn(t, containers.Docker, "docker.service", absent))
+	want(t, Warning, "does not restart its containers", engineOn(t, containers.Containerd, "containerd.service", absent))
+	want(t, Warning, "liveness probe", engineOn(t, containers.Kubernetes, "k3s.service", absent))
+	want(t, Warning, "does not restart its containers", engineOn(t, containers.Podman, "", absent))
+	want(t, OK, "is tied", engineOn(t, containers.Podman, "db.service", absent))
+}
+
+func TestAdviceWritesTheFileOfSetup(t *testing.T) {
+	socket := dockertest.With(t, "{}", "[]")
+	showService(t, "UnitFileState=enabled")
+	want(t, Warning, systemd.TieFile("docker", "/mnt/dfs")+" && systemctl enable docker.service && systemctl restart docker.service",
+		engineOn(t, containers.Docker, "docker.service", socket))
+	showService(t, "UnitFileState=generated") // systemctl refuses to enable a unit of Quadlet
+	want(t, Warning, ".conf && systemctl daemon-reload && systemctl restart db.service",
+		engineOn(t, containers.Podman, "db.service", socket))
 }

@@ -81,7 +81,7 @@ func Run(ctx context.Context, s Subject) *Report {
 	for _, state := range s.Mounts {
 		checkMount(r.check("mounts"), state)
 	}
-	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts)
+	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts, containers.DockerSocket)
 	hasFailed := configured && s.Data != "" && checkStoreFailed(r.check("disk"), s.Config)
 	isVault := !hasFailed && checkDataDir(ctx, r.check("disk"), s.Data, configured)
 	if isVault || setup.IsEncrypted(s.Config) {

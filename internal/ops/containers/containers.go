@@ -1,12 +1,14 @@
-// Package containers finds the container engines that use this machine's dfs mounts: Docker, containerd and Kubernetes.
+// Package containers finds the container engines that use this machine's dfs mounts: Docker, Podman, containerd and
+// Kubernetes.
 //
-// It reads only /proc. So it needs no engine's socket, and never waits for a mount. It skips what the caller may not read.
+// Uses reads only /proc. So it needs no engine's socket, and never waits for a mount. It skips what the caller may not read.
 package containers
 
 import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,8 +18,8 @@ import (
 
 // Use is the use of one mount by one engine.
 type Use struct {
-	Engine string   // Docker, containerd or Kubernetes
-	Unit   string   // the engine's system service; "" if it has none
+	Engine string   // such as Docker
+	Unit   string   // the engine's system service, or with Podman the container's; "" if it has none
 	Dir    string   // the mount point
 	Views  []string // the bind mounts of it on the host
 	Writes bool     // a container, or the engine itself, can write to it
@@ -25,11 +27,15 @@ type Use struct {
 	Followers []string
 }
 
-const docker, containerd, kubernetes = "Docker", "containerd", "Kubernetes"
+// The engines.
+const Docker, Podman, Containerd, Kubernetes = "Docker", "Podman", "containerd", "Kubernetes"
 
 // daemons names the engine of each program.
-var daemons = map[string]string{"dockerd": docker, "containerd": containerd,
-	"kubelet": kubernetes, "k3s": kubernetes, "k3s-server": kubernetes, "k3s-agent": kubernetes}
+var daemons = map[string]string{"dockerd": Docker, "containerd": Containerd,
+	"kubelet": Kubernetes, "k3s": Kubernetes, "k3s-server": Kubernetes, "k3s-agent": Kubernetes}
+
+// dockerNamespace matches the arguments of a shim that Docker has started. With userns-remap, the namespace has ids.
+var dockerNamespace = regexp.MustCompile(`-namespace\x00(plugins\.)?moby(-\d+\.\d+)?\x00`)
 
 // process is a directory of /proc.
 type process string
@@ -106,24 +112,47 @@ func Uses(proc string) (uses []Use) {
 // namespace of their own, such as services with PrivateTmp=, merely inherit the host's mounts.
 func engineOf(p process, units map[string]string) (engine, unit string, isContainer bool) {
 	if engine := daemons[p.name()]; engine != "" {
+		if p.unit() != "" && p.unit() == units["dockerd"] { // dockerd may run a containerd of its own
+			engine = Docker
+		}
 		return engine, p.unit(), false
 	}
-	shim := p.parent()
-	if shim.name() != "containerd-shim" { // the kernel cuts containerd-shim-runc-v2 to this
-		return "", "", false
+	switch parent := p.parent(); parent.name() {
+	case "containerd-shim": // the kernel cuts containerd-shim-runc-v2 to this
+		engine, unit = engineOfShim(parent, units)
+	case "conmon":
+		engine, unit = engineOfConmon(parent, units)
 	}
+	return engine, unit, engine != ""
+}
+
+func engineOfShim(shim process, units map[string]string) (engine, unit string) {
 	switch arguments := shim.read("cmdline"); {
-	case strings.Contains(arguments, "-namespace\x00moby\x00"):
-		return docker, units["dockerd"], true
+	case dockerNamespace.MatchString(arguments):
+		return Docker, units["dockerd"]
 	case strings.Contains(arguments, "-namespace\x00k8s.io\x00"):
-		return kubernetes, cmp.Or(units["kubelet"], shim.unit()), true // k3s has both in one unit
+		return Kubernetes, cmp.Or(units["kubelet"], shim.unit()) // k3s has both in one unit
 	}
-	return containerd, shim.unit(), true
+	return Containerd, shim.unit()
+}
+
+func engineOfConmon(conmon process, units map[string]string) (engine, unit string) {
+	switch arguments := conmon.read("cmdline"); {
+	case strings.Contains(arguments, "\x00--exec-process-spec\x00"): // a further command in a container
+		return "", ""
+	case strings.Contains(arguments, "\x00-n\x00k8s_"): // CRI-O
+		return Kubernetes, units["kubelet"]
+	case conmon.unit() == "podman.service": // the API's service, which containers outlive
+		return Podman, ""
+	}
+	return Podman, conmon.unit()
 }
 
 // merge adds a use to that of the same service, or else to the list.
 func merge(uses []Use, use Use) []Use {
-	i := slices.IndexFunc(uses, func(u Use) bool { return u.Dir == use.Dir && u.Unit == use.Unit })
+	i := slices.IndexFunc(uses, func(u Use) bool {
+		return u.Dir == use.Dir && u.Unit == use.Unit && (u.Unit != "" || u.Engine == use.Engine)
+	})
 	if i < 0 {
 		return append(uses, use)
 	}

@@ -66,9 +66,9 @@ func (p fakeProc) want(uses ...Use) {
 }
 
 func TestVolumes(t *testing.T) {
-	reader := Use{Engine: docker, Unit: "docker.service"}
-	writer := Use{Engine: docker, Unit: "docker.service", Writes: true}
-	follower := Use{Engine: docker, Unit: "docker.service", Writes: true, Followers: []string{"11"}}
+	reader := Use{Engine: Docker, Unit: "docker.service"}
+	writer := Use{Engine: Docker, Unit: "docker.service", Writes: true}
+	follower := Use{Engine: Docker, Unit: "docker.service", Writes: true, Followers: []string{"11"}}
 	above := func(tags string) string {
 		return `11 10 8:2 /my\040vols /v rw ` + tags + "- ext4 /dev/sda2 rw\n12 11 0:50 / /v/dfs rw " + tags + "- fuse.dfs none rw\n"
 	}
@@ -107,19 +107,19 @@ func TestEngines(t *testing.T) {
 	p.addContainer(13, "moby", "containerd.service", strings.Replace(volume, "rw", "ro", 1))
 	p.addContainer(15, "default", "containerd.service", volume)
 	p.addContainer(17, "k8s.io", "k3s-agent.service", volume)
-	p.want(Use{Engine: docker, Unit: "docker.service", Writes: true},
-		Use{Engine: containerd, Unit: "containerd.service", Writes: true},
-		Use{Engine: kubernetes, Unit: "k3s-agent.service", Writes: true})
+	p.want(Use{Engine: Docker, Unit: "docker.service", Writes: true},
+		Use{Engine: Containerd, Unit: "containerd.service", Writes: true},
+		Use{Engine: Kubernetes, Unit: "k3s-agent.service", Writes: true})
 
 	p = newProc(t)
 	p.add(3, 1, "kubelet", "/system.slice/kubelet.service", hostTable)
 	p.addContainer(11, "k8s.io", "containerd.service", volume)
-	p.want(Use{Engine: kubernetes, Unit: "kubelet.service", Writes: true})
+	p.want(Use{Engine: Kubernetes, Unit: "kubelet.service", Writes: true})
 
 	p = newProc(t)
 	p.add(2, 1, "dockerd", "/user.slice/user-1000.slice/user@1000.service/app.slice/docker.service", hostTable)
 	p.addContainer(11, "moby", "containerd.service", volume)
-	p.want(Use{Engine: docker, Writes: true})
+	p.want(Use{Engine: Docker, Writes: true})
 }
 
 func TestDataRoot(t *testing.T) {
@@ -127,7 +127,7 @@ func TestDataRoot(t *testing.T) {
 	expect.NoError(t, os.Symlink(dir+"2/metadata.db", p.root+"/2/fd/3"))
 	p.want()
 	expect.NoError(t, os.Symlink(dir+"/docker/volumes/metadata.db", p.root+"/2/fd/4"))
-	p.want(Use{Engine: docker, Unit: "docker.service", Writes: true})
+	p.want(Use{Engine: Docker, Unit: "docker.service", Writes: true})
 }
 
 func TestOtherProcessesAreNoUsers(t *testing.T) {
@@ -136,4 +136,56 @@ func TestOtherProcessesAreNoUsers(t *testing.T) {
 	expect.NoError(t, os.Symlink(dir+"/file", p.root+"/3/fd/3"))
 	expect.NoError(t, os.Mkdir(p.root+"/4", 0o755)) // it is hidden, or has ended
 	p.want()
+}
+
+func TestDockerHasSeveralNamespaces(t *testing.T) {
+	for _, namespace := range []string{"moby-100000.100000", "plugins.moby"} {
+		p := newProc(t)
+		p.addContainer(11, namespace, "containerd.service", volume)
+		p.want(Use{Engine: Docker, Unit: "docker.service", Writes: true})
+	}
+	p := newProc(t)
+	p.addContainer(11, "moby-dick", "containerd.service", volume)
+	p.want(Use{Engine: Containerd, Unit: "containerd.service", Writes: true})
+}
+
+// The snap's dockerd runs a containerd of its own.
+func TestDockersOwnContainerdIsDocker(t *testing.T) {
+	p := newProc(t)
+	p.add(10, 2, "containerd", "/system.slice/docker.service", hostTable)
+	expect.NoError(t, os.Symlink(dir+"/docker/containerd/meta.db", p.root+"/10/fd/3"))
+	p.want(Use{Engine: Docker, Unit: "docker.service", Writes: true})
+}
+
+func TestChildrenOfConmon(t *testing.T) {
+	const scope = "/machine.slice/libpod-conmon-abc.scope"
+	for name, c := range map[string]struct {
+		arguments, group string
+		want             []Use
+	}{
+		"podman run":  {"-n db", scope, []Use{{Engine: Podman, Writes: true}}},
+		"podman exec": {"-n db -e --exec-attach --exec-process-spec /spec", scope, nil},
+		"its API":     {"-n db", "/system.slice/podman.service", []Use{{Engine: Podman, Writes: true}}},
+		"a service":   {"-n db", "/system.slice/db.service", []Use{{Engine: Podman, Unit: "db.service", Writes: true}}},
+		"Quadlet":     {"-n db", "/system.slice/db.service/runtime", []Use{{Engine: Podman, Unit: "db.service", Writes: true}}},
+		"CRI-O": {"-n k8s_db_db_default", "/system.slice/crio-conmon-abc.scope",
+			[]Use{{Engine: Kubernetes, Unit: "kubelet.service", Writes: true}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProc(t)
+			p.add(3, 1, "kubelet", "/system.slice/kubelet.service", hostTable)
+			p.add(10, 1, "conmon "+c.arguments, c.group, hostTable)
+			p.add(11, 10, "postgres", "/machine.slice/libpod-abc.scope", rootFS+volume)
+			p.want(c.want...)
+		})
+	}
+}
+
+func TestEnginesWithoutAServiceStayApart(t *testing.T) {
+	p := newProc(t)
+	p.add(2, 1, "dockerd", "/user.slice/docker.service", hostTable)
+	p.addContainer(11, "moby", "containerd.service", volume)
+	p.add(12, 1, "conmon", "/machine.slice/libpod-conmon-abc.scope", hostTable)
+	p.add(13, 12, "postgres", "/machine.slice/libpod-abc.scope", rootFS+volume)
+	p.want(Use{Engine: Docker, Writes: true}, Use{Engine: Podman, Writes: true})
 }

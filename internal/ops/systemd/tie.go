@@ -12,6 +12,8 @@ import (
 	"dfs/internal/base/errors"
 )
 
+const enabledState = "UnitFileState=enabled"
+
 // ReadyTarget returns the instance of dfs-ready@.target for dir.
 func ReadyTarget(dir string) string { return "dfs-ready@" + unit.UnitNamePathEscape(dir) + ".target" }
 
@@ -29,10 +31,22 @@ func TieLines(dir string) []string {
 	return []string{"[Unit]", "Requires=" + target, "After=" + target, "StartLimitIntervalSec=0", "[Install]", "WantedBy=" + target}
 }
 
+// TieLoader returns the command that makes a new tie count. It enables only a service that is enabled already, which
+// links it to the mount's target.
+func TieLoader(ctx context.Context, service string) []string {
+	// is-enabled also succeeds for a generated unit, which cannot be enabled. Without a reply, the reload reports the error.
+	state, _ := exec.CommandContext(ctx, "systemctl", "show", "--property", "UnitFileState", "--", service).Output()
+	if strings.Contains(string(state), enabledState) {
+		return []string{"systemctl", "enable", service}
+	}
+	return []string{"systemctl", "daemon-reload"}
+}
+
 // ServiceIn returns the system service of a process, or "", given the text of its /proc/PID/cgroup.
 func ServiceIn(table string) string {
-	if group := groupIn(table); strings.HasPrefix(group, "/system.slice/") && path.Ext(group) == ".service" {
-		return path.Base(group)
+	group, _, isService := strings.Cut(groupIn(table)+"/", ".service/") // a service may have groups below its own
+	if isService && strings.HasPrefix(group, "/system.slice/") {
+		return path.Base(group) + ".service"
 	}
 	return ""
 }
@@ -51,6 +65,6 @@ func IsTied(ctx context.Context, service string, units []string) (bool, error) {
 		property, value, _ := strings.Cut(line, "=")
 		names[property] = slices.ContainsFunc(strings.Fields(value), isOfMount)
 	}
-	isEnabled := strings.Contains(string(out), "UnitFileState=enabled")
+	isEnabled := strings.Contains(string(out), enabledState)
 	return (names["Requires"] || names["BindsTo"]) && (names["WantedBy"] || !isEnabled), nil
 }
