@@ -159,7 +159,9 @@ leave_dfs() {
 	[ ! -s "$out/run/output" ]
 	follow $guides/disks.md 'Move the files out without a spare disk'
 	stands_for['apt purge']='apt purge --yes'
+	on box4 'test -s /etc/systemd/system/smbd.service.d/with-dfs-mnt-dfs.conf' # setup has proposed it
 	follow $guides/disks.md 'Remove the service, the mount and the package'
+	on box4 'test ! -e /etc/systemd/system/smbd.service.d && systemctl start smbd'
 	check_photos /srv/new/files/photos
 	check_photos /srv/disk1/out/films/1990
 	[ -z "$(on box4 'pgrep --exact dfs; find /srv/dfs /srv/disk[123] -user dfs ! -name lost+found')" ]

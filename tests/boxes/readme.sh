@@ -38,12 +38,14 @@ start_on_one_box() {
 	plug_blank_disk box1 /srv/disk3 disk3 512M
 	serve_webhook
 	answers=(['Which one gets the store?']='' ['Which ones join the pool?']='/srv/disk1 /srv/disk2 /srv/disk3'
-		['Encrypt the disks?']='' ['Tie Docker to the mount?']='' ['Tie Samba to the mount?']=Y
+		['Encrypt the disks?']='' ['Tie Docker to the mount?']='' ['Tie Samba to the mount?']=''
 		['Where should backups go?']=/srv/backup ['Whom should dfs tell?']=http://desk:8080/ ['Carry out this plan?']='yes ')
 	follow README.md 'Start on one box'
 	stands_for=()
 	take_proposals
 	printed 'are NOT protected'
+	grep -F 'Tie Samba to the mount? [yes]' "$out/logs/box1.screen" # it has only the stock shares
+	grep -F 'Tie Docker to the mount? [no]' "$out/logs/box1.screen" # it is stopped
 	printed_protection 'unnoticed faults'
 	on desk 'test -s messages'
 	on box1 'dfs backup verify /srv/backup/dfs-backup'
@@ -88,6 +90,7 @@ reboot_the_box() {
 
 	say "a second setup adds nothing"
 	enter '' 'box1$ sudo dfs setup'
+	printed 'Tie Docker to the mount'
 	printed 'nothing to add'
 }
 

@@ -16,6 +16,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/cli/wizard/volume"
 	"dfs/internal/client/config"
+	"dfs/internal/ops/containers"
 	"dfs/internal/ops/mountpoint"
 	"dfs/internal/ops/setup"
 	"dfs/internal/ops/systemd"
@@ -30,6 +31,8 @@ type machine struct {
 	volumes  []*volume.Volume
 	mounts   []mountpoint.State
 	services []service // installed
+
+	dockerSocket string
 
 	config    *config.Config // nil on a new machine
 	role      pki.Role       // of the configuration
@@ -68,6 +71,8 @@ func look(ctx context.Context) (m *machine, err error) {
 		return nil, err
 	}
 	m.services = slices.DeleteFunc(slices.Clone(tieable), func(s service) bool { return !systemd.HasUnit(ctx, s.unit) })
+	m.services = oneUnitEach(ctx, m.services)
+	m.dockerSocket = containers.DockerSocket
 	if m.config, err = config.Load(config.SystemDir); errors.Is(err, errors.KindNotExist) {
 		return m, nil
 	} else if err != nil {

@@ -23,7 +23,7 @@ func TestANewScheduleExpiresNoEarlierSnapshot(t *testing.T) {
 // A service that is tied to a failed mount would stay down.
 func TestATieFirstChecksTheMount(t *testing.T) {
 	t.Setenv("PATH", t.TempDir()) // without systemctl, each service is disabled
-	s := tieStep(t.Context(), service{"no-such-service", "None"}, "/mnt/dfs", "dfs-mount@mnt-dfs.service")
+	s := new(wizard).tieStep(t.Context(), service{"no-such-service", "None"}, "/mnt/dfs", "dfs-mount@mnt-dfs.service")
 	if got, want := s.commands[0].words, []string{"systemctl", "is-active", "dfs-mount@mnt-dfs.service"}; !slices.Equal(got, want) {
 		t.Errorf("the step begins with %q; want %q", got, want)
 	}
