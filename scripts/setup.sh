@@ -209,6 +209,8 @@ if [ "$purpose" = long ]; then
 	need rsync rsync
 	need mkfs.exfat exfatprogs
 	need mount.exfat-fuse exfat-fuse
+	need mkfs.ntfs ntfs-3g
+	need mergerfs mergerfs
 	need make make
 	need groff groff-base
 	need lintian lintian

@@ -51,11 +51,10 @@ start_and_test_restore() {
 	plug_blank_disk box4 /srv/disk3 disk3 1G
 	follow $guides/start.md 'Prepare the disks'
 	take_proposals
-	answers+=(['Which one gets the store?']=/srv/dfs ['Which ones join the pool?']='/srv/disk1 /srv/disk2 /srv/disk3'
-		['Encrypt the disks?']='' ['Where should backups go?']=/srv/backup ['Whom should dfs tell?']='')
+	answers+=(['Which one gets the store?']=/srv/dfs ['Which ones join the pool?']=''
+		['Encrypt the disks?']='' ['Where should backups go?']='' ['Whom should dfs tell?']='')
 	follow $guides/start.md 'Run setup'
 	printed_protection
-	answers+=(['Which ones join the pool?']='' ['Where should backups go?']='')
 	on $owner@box4 'mkdir photos && cd photos && echo beach >index && for i in 1 2 3; do head -c 4M /dev/urandom >$i; done
 		sha256sum *' >"$out/run/photos"
 	follow $guides/start.md 'Test a restore'

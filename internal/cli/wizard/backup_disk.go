@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/cli/wizard/volume"
 	"dfs/internal/ops/backup/target"
+	"dfs/internal/ops/systemd"
 )
 
 // This file has the rules for a disk of backups: what setup proposes, and what it accepts.
@@ -19,12 +21,38 @@ var hostTypes = []string{"virtiofs", "9p"}
 
 // proposeBackup returns a disk that is meant for backups, or the only spare one of a box without a pool, or nil.
 func (w *wizard) proposeBackup() *volume.Volume {
-	hasBackups := func(v *volume.Volume) bool { return hasRepository(filepath.Join(v.Point, backupSubdir)) }
-	if i := slices.IndexFunc(w.volumes, hasBackups); i >= 0 && w.config != nil {
-		return w.volumes[i]
+	var withBackups, named, spare []*volume.Volume
+	for _, v := range w.volumes {
+		switch {
+		case onVolume(v, usedBackupDir) != "" && w.config == nil: // those of an earlier cluster
+		case hasRepository(filepath.Join(v.Point, backupSubdir)):
+			withBackups = append(withBackups, v)
+		case isNamedForBackups(v) && !isTaken(v):
+			named = append(named, v)
+		}
 	}
 	if spares := w.spareDrives(nil); len(spares) == 1 && len(w.poolDirs()) == 0 {
-		return spares[0]
+		spare = spares
+	}
+	for _, v := range slices.Concat(withBackups, named, spare) {
+		if _, err := w.backupDir(v.Point); err == nil {
+			return v
+		}
+	}
+	return nil
+}
+
+func isNamedForBackups(v *volume.Volume) bool {
+	return strings.Contains(strings.ToLower(v.Point+" "+v.Label), "backup")
+}
+
+// checkWritable refuses a repository that the node could not write, although setup gives it the directory.
+func (w *wizard) checkWritable(dir string) error {
+	if err := checkReachable(dir); err != nil {
+		return err
+	}
+	if v := w.volumeOf(dir); v != nil && v.HasOneOwner() && !systemd.MayWrite(v.MountOf(resolved(dir)).Point) {
+		return refusal("the node's user may not write to %s: mount it with -o uid=%s", escape.ShellWord(v.Point), systemd.User)
 	}
 	return nil
 }
@@ -53,8 +81,9 @@ func (w *wizard) backupDir(path string) (string, error) {
 	if isInside(dir, cmp.Or(w.mountDir(), defaultMount)) {
 		return "", refusal("%s is inside dfs, and would be lost with it", name)
 	}
-	if !hasRepository(dir) && filepath.Base(dir) != backupSubdir && (hasFiles(dir) || fstab.MountPointOf(dir) == dir) {
+	isInUse := hasFiles(dir) || fstab.MountPointOf(dir) == dir || w.isShared(dir)
+	if !hasRepository(dir) && filepath.Base(dir) != backupSubdir && isInUse {
 		dir = filepath.Join(dir, backupSubdir)
 	}
-	return dir, nil
+	return dir, w.checkWritable(dir)
 }

@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/cli/wizard/volume"
 	"dfs/internal/ops/backup/repo"
@@ -46,7 +47,19 @@ func hasRecoveredFiles(dir string) bool { return !isEmpty(filepath.Join(dir, los
 
 // hasOtherFiles is for a pool disk that is new, so all that its file system has is the owner's.
 func hasOtherFiles(v *volume.Volume) bool {
-	return hasFiles(v.Point, poolSubdir) && usedPoolDir(v.Point) == ""
+	return len(pointsWithFiles(v)) > 0 && onVolume(v, usedPoolDir) == ""
+}
+
+func pointsWithFiles(v *volume.Volume) []string {
+	return slices.DeleteFunc(v.Points(), func(point string) bool { return !hasFiles(point, poolSubdir) })
+}
+
+// onVolume returns the first directory that find returns for a mount point of v, or "".
+func onVolume(v *volume.Volume, find func(point string) string) (dir string) {
+	for _, point := range v.Points() {
+		dir = cmp.Or(dir, find(point))
+	}
+	return dir
 }
 
 // usedPoolDir returns the pool disk of any cluster that dir is or has, or "".
@@ -63,6 +76,16 @@ func usedPoolDir(dir string) string {
 func usedStoreDir(dir string) string {
 	for _, path := range []string{dir, filepath.Join(dir, storeSubdir), filepath.Join(dir, "node")} {
 		if setup.DataStateOf(path) == setup.DataStore {
+			return path
+		}
+	}
+	return ""
+}
+
+// usedBackupDir is usedPoolDir for a repository.
+func usedBackupDir(dir string) string {
+	for _, path := range []string{dir, filepath.Join(dir, backupSubdir)} {
+		if hasRepository(path) {
 			return path
 		}
 	}
@@ -95,9 +118,34 @@ func (w *wizard) newDisks() []string {
 // isSpare reports whether setup may propose a file system without being asked to.
 func (w *wizard) isSpare(v *volume.Volume) bool {
 	isBuiltIn := v.Kind == volume.HardDisk || v.Kind == volume.SSD
-	hasDFS := usedPoolDir(v.Point) != "" || usedStoreDir(v.Point) != ""
-	hasBackups := hasRepository(v.Point) || hasRepository(filepath.Join(v.Point, backupSubdir)) || w.getsBackups(v)
-	return v.SuitsNode() && !v.IsSystem && isBuiltIn && !hasDFS && !hasBackups
+	hasDFS := onVolume(v, usedPoolDir) != "" || onVolume(v, usedStoreDir) != ""
+	isForBackups := onVolume(v, usedBackupDir) != "" || w.getsBackups(v) || isNamedForBackups(v)
+	return v.SuitsNode() && !v.IsSystem && !isTaken(v) && isBuiltIn && !hasDFS && !isForBackups
+}
+
+// isTaken reports whether another program needs the whole file system. SnapRAID's parity grows until its disk is full.
+func isTaken(v *volume.Volume) bool {
+	return v.IsTaken || hostfile.Exists(filepath.Join(v.Point, "snapraid.parity"))
+}
+
+// isShared reports whether other programs may use an empty directory: it is a branch of a union, or the mount that setup
+// has picked among several. dfs then takes a subdirectory, because it closes its directories to other users.
+func (w *wizard) isShared(dir string) bool {
+	v, dir := w.volumeOf(dir), resolved(dir)
+	if v == nil {
+		return false
+	}
+	isBranch := slices.ContainsFunc(v.Branches, func(b volume.Branch) bool { return b.Dir == dir })
+	return isBranch || len(v.Mounts) > 1 && hostfile.Same(dir, v.Point)
+}
+
+// checkReachable refuses a directory that the node could not use even as its owner.
+func checkReachable(dir string) error {
+	if closed := systemd.ClosedParent(resolved(dir)); closed != "" {
+		return refusal("the node's user may not enter %s: mount the disk elsewhere, such as in /srv, or run:\n"+
+			"  sudo setfacl -m u:%s:x %[1]s", escape.ShellWord(closed), systemd.User)
+	}
+	return nil
 }
 
 func (w *wizard) getsBackups(v *volume.Volume) bool {
@@ -152,7 +200,7 @@ func (w *wizard) proposeDisks() []*volume.Volume {
 	own := w.ownDisks()
 	spares := w.spareDrives(own)
 	if len(own) > 0 {
-		spares = slices.DeleteFunc(spares, func(v *volume.Volume) bool { return hasFiles(v.Point, poolSubdir) })
+		spares = slices.DeleteFunc(spares, func(v *volume.Volume) bool { return len(pointsWithFiles(v)) > 0 })
 	}
 	if w.isLoneBox() && len(own)+len(spares) < 2 {
 		return nil
@@ -203,11 +251,11 @@ func (w *wizard) takeStore(path string) error {
 	if err := w.checkUnused(cmp.Or(usedStoreDir(dir), usedPoolDir(dir))); err != nil {
 		return err
 	}
-	if setup.DataStateOf(dir) == setup.DataOther || hasRecoveredFiles(dir) {
+	if setup.DataStateOf(dir) == setup.DataOther || hasRecoveredFiles(dir) || w.isShared(dir) {
 		dir = filepath.Join(dir, storeSubdir)
 	}
 	w.Node.Data = dir
-	return systemd.CheckDataDir(dir)
+	return cmp.Or(systemd.CheckDataDir(dir), checkReachable(dir))
 }
 
 // takeDisks accepts disks or directories for the pool.
@@ -225,10 +273,10 @@ func (w *wizard) takeDisks(paths []string) error {
 		if err := cmp.Or(w.checkUnused(usedPoolDir(dir)), w.checkPoolVolume(dir, known)); err != nil {
 			return err
 		}
-		if hasFiles(dir) {
+		if hasFiles(dir) || w.isShared(dir) {
 			dir = filepath.Join(dir, poolSubdir)
 		}
-		if err := w.checkPoolVolume(dir, known); err != nil { // it may be a link or a mount point
+		if err := cmp.Or(w.checkPoolVolume(dir, known), checkReachable(dir)); err != nil { // it may be a link or a mount point
 			return err
 		}
 		if hasFiles(dir) {
@@ -283,13 +331,13 @@ func (w *wizard) checkUnused(dir string) error {
 func (w *wizard) adoptCommand() string {
 	data, disks := usedStoreDir(systemd.DataDir), ""
 	for _, v := range w.volumes {
-		if dir := usedPoolDir(v.Point); dir != "" {
+		if dir := onVolume(v, usedPoolDir); dir != "" {
 			disks += " --disk " + escape.ShellWord(dir)
 		}
-		data = cmp.Or(data, usedStoreDir(v.Point))
+		data = cmp.Or(data, onVolume(v, usedStoreDir))
 	}
 	if v := w.proposeStore(); data == "" && v != nil && !v.IsSystem {
-		if data = v.Point; hasFiles(data) {
+		if data = v.Point; hasFiles(data) || w.isShared(data) {
 			data = filepath.Join(data, storeSubdir)
 		}
 	}
@@ -303,7 +351,7 @@ func (w *wizard) checkNoEarlierNode() error {
 	}
 	used := usedStoreDir(systemd.DataDir)
 	for _, v := range w.volumes {
-		used = cmp.Or(used, usedStoreDir(v.Point), usedPoolDir(v.Point))
+		used = cmp.Or(used, onVolume(v, usedStoreDir), onVolume(v, usedPoolDir))
 	}
 	return w.checkUnused(used)
 }

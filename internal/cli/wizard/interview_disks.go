@@ -32,6 +32,11 @@ func (w *wizard) showVolumes() {
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", i+1, escape.Line(v.Point), drive, v.Type,
 			parse.SizeText(v.SizeBytes), parse.SizeText(v.FreeBytes), w.contentOf(v))
+		for _, point := range v.Points()[1:] {
+			if !v.IsSystem && !volume.IsOfProgram(point) {
+				fmt.Fprintf(table, "\t%s\tsame disk\t\t\t\t%s\n", escape.Line(point), contentAt(point))
+			}
+		}
 	}
 	_ = table.Flush() // into memory
 	w.dialog.Say("These file systems are mounted. Setup formats none, and deletes nothing. If a disk is missing here, " +
@@ -43,13 +48,20 @@ func (w *wizard) contentOf(v *volume.Volume) string {
 	switch {
 	case v.IsSystem:
 		return "the system"
-	case usedStoreDir(v.Point) != "":
+	case onVolume(v, usedStoreDir) != "":
 		return "a store"
-	case usedPoolDir(v.Point) != "":
+	case onVolume(v, usedPoolDir) != "":
 		return "a pool disk"
-	case hasRepository(filepath.Join(v.Point, backupSubdir)):
+	case onVolume(v, usedBackupDir) != "":
 		return "backups"
-	case hasFiles(v.Point):
+	case isTaken(v):
+		return "another use"
+	}
+	return contentAt(v.Point)
+}
+
+func contentAt(point string) string {
+	if hasFiles(point) {
 		return "files"
 	}
 	return "nothing"

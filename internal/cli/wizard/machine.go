@@ -67,7 +67,7 @@ func checkHost() error {
 
 func look(ctx context.Context) (m *machine, err error) {
 	m = &machine{mounts: mountpoint.Inspect(mountpoint.Listed(ctx), nil)}
-	if m.volumes, err = volume.List(); err != nil {
+	if m.volumes, err = volume.List(ctx); err != nil {
 		return nil, err
 	}
 	m.services = slices.DeleteFunc(slices.Clone(tieable), func(s service) bool { return !systemd.HasUnit(ctx, s.unit) })
@@ -106,7 +106,7 @@ func checkStore(data string, volumes []*volume.Volume) error {
 	}
 	adopt := []string{"dfs", "node", "adopt"}
 	for _, v := range volumes {
-		if dir := usedPoolDir(v.Point); dir != "" {
+		if dir := onVolume(v, usedPoolDir); dir != "" {
 			adopt = append(adopt, "--disk", dir)
 		}
 	}

@@ -59,12 +59,16 @@ func OfTypes(file string, types ...string) (lines []Line) {
 	return lines
 }
 
-// Lists reports whether a file in the format of fstab(5) mounts something at point, which has no symbolic links, at boot.
+// Lists reports whether a file in the format of fstab(5) has a line for point, which has no symbolic links. A line
+// counts even if mount(8) cannot parse it, because systemd may.
 func Lists(file, point string) bool {
-	return slices.ContainsFunc(read(file), func(e entry) bool {
-		target, _ := filepath.EvalSymlinks(e.point) // "" for a directory that systemd has yet to make
-		return cmp.Or(target, e.point) == point && !slices.Contains(e.options, "noauto")
-	})
+	return slices.ContainsFunc(read(file), func(e entry) bool { return SamePoint(e.point, point) })
+}
+
+// SamePoint reports whether the mount point of a line leads to point, which has no symbolic links.
+func SamePoint(listed, point string) bool {
+	target, _ := filepath.EvalSymlinks(listed) // "" for a directory that systemd has yet to make
+	return cmp.Or(target, filepath.Clean(listed)) == point
 }
 
 func (e entry) covers(path string) bool { return strings.HasPrefix(path+"/", e.point+"/") }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/base/hostfile/fstab"
-	"dfs/internal/base/hostfile/mountinfo"
+	"dfs/internal/base/errors"
+	"dfs/internal/testing/expect"
 )
 
 func must(t *testing.T, err error) {
@@ -17,6 +17,20 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func writeFile(t *testing.T, text string) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func replaceProgram(t *testing.T, name, script string) {
+	t.Helper()
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o700))
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
 func TestCandidates(t *testing.T) {
@@ -31,9 +45,17 @@ func TestCandidates(t *testing.T) {
 28 21 8:65 / /media/usb rw - exfat /dev/sde1 rw
 29 21 0:42 / /mnt/dfs rw - fuse.dfs none rw
 30 21 7:0 / /srv/dfs rw - fuseblk.dfs none rw
+31 21 8:81 / /srv/frozen rw - ext4 /dev/sdf1 ro,errors=remount-ro
+32 21 8:97 / /srv/failed rw - ext4 /dev/sdg1 rw,errors=remount-ro,emergency_ro
 `
+	findmnt, err := exec.LookPath("findmnt")
+	must(t, err)
+	file := writeFile(t, table)
+	replaceProgram(t, "findmnt", "exec "+findmnt+" --kernel --tab-file "+file+` "$@"`)
+	mounts, err := readMounts(t.Context())
+	must(t, err)
 	var got []string
-	for _, m := range candidates(mountinfo.Parse(table)) {
+	for _, m := range new(host).ranked(t.Context(), candidates(mounts)) {
 		got = append(got, m.Source+" "+m.Point)
 	}
 	want := []string{"/dev/sda2 /", "/dev/sdb1 /srv/my disk", "/dev/sde1 /media/usb", "/dev/sdb1 /srv/bound"}
@@ -59,51 +81,40 @@ func TestKindOf(t *testing.T) {
 	}
 }
 
-func TestTheLineForFstabListsTheDisk(t *testing.T) {
-	dir := t.TempDir()
-	point, file := filepath.Join(dir, `Ann's 100% \disk`), filepath.Join(dir, "fstab")
-	must(t, os.Mkdir(point, 0o700))
-	must(t, os.WriteFile(file, []byte("/dev/sda2 / ext4 defaults 0 1"), 0o600)) // an editor has left no newline
-	if fstab.Lists(file, point) {
-		t.Fatal("the disk is listed already")
-	}
-	command := (&Volume{Source: "/dev/none", Point: point, Root: "/", Type: "xfs"}).FstabCommand()
-	must(t, exec.Command("sh", "-c", strings.Replace(command, "sudo tee -a "+fstab.SystemFile, "tee -a "+file, 1)).Run())
-	if !fstab.Lists(file, point) || !fstab.Lists(file, "/") {
-		t.Errorf("after %s, a disk is not listed", command)
-	}
-}
-
-func TestNoLineForFstabMountsSomethingElse(t *testing.T) {
-	for _, v := range []Volume{{Type: "zfs", Root: "/"}, {Type: "ext4", Root: "/photos"}} {
-		if command := v.FstabCommand(); command != "" {
-			t.Errorf("%+v gets %s", v, command)
-		}
-	}
-	if command := (&Volume{Type: "btrfs", Root: "/@data"}).FstabCommand(); !strings.Contains(command, "subvol=/@data") {
-		t.Errorf("a subvolume gets %s", command)
-	}
-}
-
-func TestADeviceIsNamedByItsUUID(t *testing.T) {
-	byUUID := t.TempDir()
-	must(t, os.Symlink("/dev/zero", byUUID+"/1111"))
-	must(t, os.Symlink("/dev/null", byUUID+"/2222"))
-	for device, want := range map[string]string{"/dev/null": "UUID=2222", "/dev/full": "/dev/full", "tank/dfs": "tank/dfs"} {
-		if got := stableName(byUUID, device); got != want {
-			t.Errorf("%s is named %s, want %s", device, got, want)
-		}
-	}
-}
-
 func TestListHasTheSystemOnce(t *testing.T) {
-	volumes, err := List()
+	volumes, err := List(t.Context())
 	must(t, err)
 	root := Find(volumes, "/no/such/directory")
-	if root == nil || root.Point != "/" || !root.IsSystem || !root.ReturnsAtBoot || root.SizeBytes == 0 {
+	if root == nil || root.Point != "/" || !root.IsSystem || root.Mounts[0].Boot != Returns || root.SizeBytes == 0 {
 		t.Fatalf("the root is %+v", root)
 	}
 	if slices.ContainsFunc(volumes, func(v *Volume) bool { return v != root && v.ID == root.ID }) {
 		t.Error("the root is listed twice")
 	}
+}
+
+// The files have the flags and the columns that --help of util-linux 2.36 names. Ubuntu 22.04 has 2.37.
+func TestAnOldUtilLinuxSuffices(t *testing.T) {
+	for _, name := range []string{"findmnt", "lsblk"} {
+		program, err := exec.LookPath(name)
+		must(t, err)
+		replaceProgram(t, name, `for word in $(echo "$@" | tr , ' '); do
+				case $word in /*) ;; *) grep -qw -- $word testdata/`+name+`-2.36.words || { echo "unknown: $word"; exit 1; } ;; esac
+			done
+			exec `+program+` "$@"`)
+	}
+	_, err := List(t.Context())
+	must(t, err)
+}
+
+func TestUtilLinuxIsMissingOrBroken(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	_, err := List(t.Context())
+	expect.Error(t, err, errors.KindNotSupported, "setup needs findmnt, of the package util-linux")
+	replaceProgram(t, "findmnt", `echo '{"filesystems": [{"target": "/"}]}'`)
+	_, err = List(t.Context())
+	expect.Error(t, err, errors.KindNotSupported, "setup needs lsblk, of the package util-linux")
+	replaceProgram(t, "findmnt", "exit 1")
+	_, err = List(t.Context())
+	expect.Error(t, err, errors.KindIO, "findmnt lists no file system")
 }
