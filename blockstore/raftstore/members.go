@@ -130,7 +130,7 @@ func (ms *membership) AddNonvoter(ctx context.Context, id blockstore.NodeID, add
 		return err
 	}
 	defer ms.admitting.Release(1)
-	if err := ms.checkFeatures(ctx, c); err != nil {
+	if err := ms.checkCompatible(ctx, c); err != nil {
 		return err
 	}
 	return ms.configured(ctx, r.AddNonvoter(sid, saddr, 0, ms.proposer.applyWait(ctx)))

@@ -100,9 +100,9 @@ func (ms *membership) openTerm(ctx context.Context) error {
 	return nil
 }
 
-// checkFeatures refuses a node of a distant release, or one that lacks an active feature (KindTooNew). The caller holds
+// checkCompatible refuses a node of a distant release, or one that lacks an active feature (KindTooNew). The caller holds
 // admitting.
-func (ms *membership) checkFeatures(ctx context.Context, c *identity.Card) error {
+func (ms *membership) checkCompatible(ctx context.Context, c *identity.Card) error {
 	if err := ms.discovery.CheckVersion(c); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func (b *backend) admit(ctx context.Context, leader grpc.ClientConnInterface, er
 	if other := b.history.Err(); other != nil {
 		return errors.New(errors.KindSessionEnded, "%w", other)
 	}
-	if err == nil && !b.history.IsKept() {
+	if err == nil && !b.history.LeaderKeepsHistory() {
 		return checkLeaderVersion(ctx, leader)
 	}
 	return err

@@ -45,8 +45,11 @@ func RunJob(ctx context.Context, cl *cluster.Cluster, name string, log *slog.Log
 
 // withFiles runs a job on a file server of its own, without a kernel. The loss of the session fails the job.
 func withFiles(ctx context.Context, cl *cluster.Cluster, opt Options, work func(*fs.Server) error) error {
-	opt.FS = fs.Options{CacheBytes: jobCacheBytes, OrphanInterval: -1, NoAtime: true, Quotas: quotaLeader(cl),
-		RootUID: uint32(os.Geteuid()), RootGID: uint32(os.Getegid()), Skips: opt.FS.Skips}
+	opt.FS.CacheBytes = jobCacheBytes
+	opt.FS.OrphanInterval = -1
+	opt.FS.NoAtime = true
+	opt.FS.Quotas = quotaLeader(cl)
+	opt.FS.RootUID, opt.FS.RootGID = uint32(os.Geteuid()), uint32(os.Getegid())
 	opt.LocksMax = jobLocksMax
 	defer dialPool(cl, &opt).Close()
 	_, err := withSession(ctx, cl, opt, func(s *fs.Server, be fs.Backend) error {

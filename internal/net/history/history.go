@@ -113,8 +113,8 @@ func (t *Tracker) NoteOtherCluster() {
 	t.isOther = t.node != nil
 }
 
-// IsKept is false after a Join with a leader of release 0.8 or older, which keeps no history.
-func (t *Tracker) IsKept() bool {
+// LeaderKeepsHistory is false after a Join with a leader of release 0.8 or older.
+func (t *Tracker) LeaderKeepsHistory() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.isKept
