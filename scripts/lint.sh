@@ -8,7 +8,7 @@ go=$1
 release=0978fdd # tests/harness names it too
 scripts/history.sh
 source scripts/goenv.sh
-export GOGC=${GOGC:-200} # the compiler and the linter run faster with fewer garbage collections
+export GOGC=${GOGC:-200} # the linter runs faster with fewer garbage collections
 scripts/gofmt.sh "$go"
 scripts/plant.sh --anchors
 golangci=$("$go" tool -n -modfile=lint/go.mod golangci-lint)

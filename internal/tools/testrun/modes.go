@@ -154,7 +154,7 @@ var concurrent = strings.Fields(`
 func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.
 	const libraryRace = "-skip=^(TestAllMembersMove|TestCopyAfterAllHaveMoved)$"
-	flags := append(uncached(packagesAtOnce), "-race", "-short", libraryRace)
+	flags := append(uncached(packagesAtOnce), "-race", "-gcflags=all=-dwarf=false", "-short", libraryRace)
 	env := []string{inTier(tier.ShortRun), "CGO_ENABLED=1"}
 	return []stage{{title: "the race detector", jobs: []job{{module: rootModule, packages: concurrent, flags: flags, env: env}}}}
 }
