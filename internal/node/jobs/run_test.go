@@ -76,3 +76,27 @@ func TestAnEmptyClusterIsAFailureOnlyAfterABackup(t *testing.T) {
 		}
 	}
 }
+
+// A box that has adopted its backup finds the job there, long overdue, and without its credentials.
+func TestRenewedJobForgetsItsLostCredentials(t *testing.T) {
+	for _, due := range []time.Duration{-72 * time.Hour, time.Hour} {
+		lost := backupjob.Job{Settings: nightly, Due: time.Now().Add(due), Setbacks: 3, Error: "a " + backupjob.LostCredentials}
+		j, _, err := New(Options{}).successor([]backupjob.Job{lost}, nightly)
+		expect.NoError(t, err)
+		now := time.Now()
+		if j.Error != "" || !j.ShouldRun(now) {
+			t.Errorf("due in %v: the job has the error %q; it starts at once: %v", due, j.Error, j.ShouldRun(now))
+		}
+		j.Running, j.Attempted, j.Setbacks = true, now, j.Setbacks+1 // as in execute
+		if got := j.State(now); got != "running" {
+			t.Errorf("due in %v: the state during the run is %s", due, got)
+		}
+	}
+}
+
+func TestRenewedJobKeepsAnotherFailure(t *testing.T) {
+	failed := backupjob.Job{Settings: nightly, Setbacks: 1, Error: "the target is full"}
+	if j, _, err := New(Options{}).successor([]backupjob.Job{failed}, nightly); err != nil || j.Error != failed.Error {
+		t.Errorf("the job has the error %q: %v", j.Error, err)
+	}
+}

@@ -84,6 +84,11 @@ func (r *Runner) successor(jobs []backupjob.Job, s backupjob.Settings) (j backup
 	if j.ReadBack == backupjob.ReadBackNone && s.ReadBack != backupjob.ReadBackNone {
 		j.LastGood = time.Time{} // that backup was not read back
 	}
+	if j.HasLostCredentials() { // they are back, so the next run is no retry, and starts at once
+		j.Error = ""
+		j.Setbacks = 0
+		j.Due = time.Now()
+	}
 	replaces = j.ID
 	j.Settings, j.ID, j.Node, j.Running, j.Attempted = s, rand.Text(), r.Node, false, time.Time{}
 	j.Guarded = true
