@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -91,25 +92,33 @@ func (s *settingsChange) makeRecoveryKey() (err error) {
 	return err
 }
 
+// askPassphrase asks a terminal again after a mistake. An empty line gives up.
 func (s *settingsChange) askPassphrase() error {
-	typed, err := readTyped(s.command, "New passphrase: ")
-	if err != nil {
-		return err
-	}
-	if err := vault.CheckPassphrase(typed); err != nil {
-		return usageError{errors.New(errors.KindInvalid, "%w; nothing was changed", err)}
-	}
-	if _, isTerminal := terminalOf(s.command); isTerminal {
-		again, err := readTyped(s.command, "The same again: ")
+	_, isTerminal := terminalOf(s.command)
+	for {
+		typed, err := readTyped(s.command, fmt.Sprintf("New passphrase (at least %d characters): ", vault.PassphraseRunesMin))
 		if err != nil {
 			return err
 		}
-		if again != typed {
-			return usageError{errors.New(errors.KindInvalid, "the passphrases differ, and nothing was changed")}
+		mistake := vault.CheckPassphrase(typed)
+		if mistake == nil && isTerminal {
+			again, err := readTyped(s.command, "The same again: ")
+			if err != nil {
+				return err
+			}
+			if again != typed {
+				mistake = errors.New(errors.KindInvalid, "the passphrases differ")
+			}
 		}
+		switch {
+		case mistake == nil:
+			s.request.Passphrase, err = vault.NewPassphrase(typed)
+			return err
+		case !isTerminal:
+			return usageError{errors.New(errors.KindInvalid, "%w; nothing was changed", mistake)}
+		}
+		s.command.PrintErrf("dfs: %v\n", mistake)
 	}
-	s.request.Passphrase, err = vault.NewPassphrase(typed)
-	return err
 }
 
 // commit shows a new recovery key first. Otherwise an interruption could leave a cluster whose key nobody has seen.
