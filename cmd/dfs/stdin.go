@@ -2,13 +2,12 @@ package main
 
 import (
 	"context"
-	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"dfs/internal/base/parse"
 )
 
 // terminalOf returns the descriptor of standard input, if that is a terminal.
@@ -20,12 +19,11 @@ func terminalOf(c *cobra.Command) (descriptor int, isTerminal bool) {
 	return int(in.Fd()), term.IsTerminal(int(in.Fd()))
 }
 
-// readPipedText reads at most bytesMax bytes of standard input. A byte order mark chooses the encoding, and is dropped.
+// readPipedText is parse.ReadText for standard input.
 func readPipedText(ctx context.Context, c *cobra.Command, bytesMax int64) ([]byte, error) {
 	var text []byte
-	in := transform.NewReader(c.InOrStdin(), unicode.BOMOverride(transform.Nop))
 	if err := untilStopped(ctx, func() (err error) {
-		text, err = io.ReadAll(io.LimitReader(in, bytesMax))
+		text, err = parse.ReadText(c.InOrStdin(), bytesMax)
 		return err
 	}); err != nil {
 		return nil, err

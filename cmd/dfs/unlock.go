@@ -17,9 +17,6 @@ import (
 	"dfs/internal/ops/setup"
 )
 
-// typedBytesMax bounds a passphrase or a key file on standard input.
-const typedBytesMax = 64 << 10
-
 const unlockPrompt = "Passphrase or recovery key: "
 
 func newUnlockCommand() *cobra.Command {
@@ -156,7 +153,7 @@ func readSecret(c *cobra.Command, prompt string) (string, error) {
 	if terminal, isTerminal := terminalOf(c); isTerminal {
 		return askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
 	}
-	piped, err := readPipedText(c.Context(), c, typedBytesMax)
+	piped, err := readPipedText(c.Context(), c, vault.TypedBytesMax)
 	return string(piped), err
 }
 

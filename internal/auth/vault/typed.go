@@ -88,6 +88,9 @@ func ParseRecoveryKey(text string) (*age.X25519Identity, error) {
 	return identity, nil
 }
 
+// TypedBytesMax bounds what is read of a file with a passphrase or a key.
+const TypedBytesMax = 64 << 10
+
 // normalPassphrase is equal for the ways in which keyboards and editors give the same words.
 func normalPassphrase(text string) string {
 	return norm.NFC.String(strings.Join(strings.Fields(text), " "))

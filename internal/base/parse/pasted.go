@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"io"
 	"os"
 	"regexp"
 	"strings"
@@ -12,6 +13,11 @@ import (
 
 // terminalCode matches colours and the brackets of a paste.
 var terminalCode = regexp.MustCompile(`\x1b\[[0-9;]*[m~]`)
+
+// ReadText reads at most bytesMax bytes of text. A byte order mark chooses the encoding, and is dropped.
+func ReadText(r io.Reader, bytesMax int64) ([]byte, error) {
+	return io.ReadAll(io.LimitReader(transform.NewReader(r, encoding.BOMOverride(transform.Nop)), bytesMax))
+}
 
 // Pasted returns the visible text of an ASCII key or token that has passed through editors, mail or terminals. It
 // decodes UTF-16, drops invisible characters, and turns each carriage return into a newline.

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
+	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/dialog"
 	"dfs/internal/ops/backup/archive"
 	"dfs/internal/ops/setup"
@@ -175,12 +176,17 @@ func (w *wizard) checkPassphraseFile() error {
 	if w.PassphraseFile == "" {
 		return nil
 	}
-	text, err := os.ReadFile(w.PassphraseFile)
+	file, err := os.Open(w.PassphraseFile)
 	if err != nil {
 		return refusal("--passphrase-file: %w", err)
 	}
+	defer func() { _ = file.Close() }() // it was only read
+	text, err := parse.ReadText(file, vault.TypedBytesMax)
 	w.passphrase = string(text)
-	return vault.CheckPassphrase(w.passphrase)
+	if err := cmp.Or(err, vault.CheckPassphrase(w.passphrase)); err != nil {
+		return refusal("--passphrase-file: %w", err)
+	}
+	return nil
 }
 
 // planPassphrase spares a lone box the recovery key at each boot.
