@@ -2,10 +2,13 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -94,8 +97,8 @@ func addSetupFlags(c *cobra.Command, opt *wizard.Options) (complete func() error
 		if slices.Contains(opt.Node.Disks, "") {
 			return errors.New("--disk is empty")
 		}
-		if sudoer := os.Getenv("SUDO_USER"); opt.Owner == "" && sudoer != "root" {
-			opt.Owner = sudoer
+		if opt.Owner == "" {
+			opt.Owner = userBehindRoot(c.Context())
 		}
 		if f.Changed("encrypt") {
 			opt.Encrypt = encrypts
@@ -108,4 +111,15 @@ func addSetupFlags(c *cobra.Command, opt *wizard.Options) (complete func() error
 		}
 		return nil
 	}
+}
+
+// userBehindRoot returns the user who has become root, as by sudo, doas or su. It returns "" if there is none.
+func userBehindRoot(ctx context.Context) string {
+	login, _ := exec.CommandContext(ctx, "logname").Output() // nothing outside a login session
+	for _, name := range []string{os.Getenv("SUDO_USER"), os.Getenv("DOAS_USER"), strings.TrimSpace(string(login))} {
+		if name != "" && name != "root" {
+			return name
+		}
+	}
+	return ""
 }
