@@ -30,7 +30,7 @@ func newDiskCommand() *cobra.Command {
 func newDiskAddCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "add [CLUSTER] DIR", Short: "give a directory of this machine to the pool",
 		Long: `Give an empty directory to the pool, usually the mount point of a disk. Run this on the disk's machine, while
-its node runs. The node remembers the disk.
+its node runs. The node remembers the disk. A missing directory is made if its file system is empty.
 
 A disk of this cluster that has moved to another path or machine is added in the same way, and keeps its data.
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	stderrors "errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -101,12 +102,25 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 	if !filepath.IsAbs(dir) && !cluster.SameHost(addr) {
 		return added, errors.New(errors.KindInvalid, "node %s is on another machine: give the disk's absolute path", id)
 	}
+	if cluster.SameHost(addr) {
+		makeOnBlankDisk(paths[0])
+	}
 	added.AddedDisk, err = add(ctx, addr, paths[0])
 	added.OnSystemDisk = err == nil && cluster.SameHost(addr) && OnSystemDisk(paths[0])
 	return added, err
 }
 
+// makeOnBlankDisk makes dir if its file system is empty, as /srv/disk1/pool on the successor of a dead disk. The path
+// of an unmounted disk is not made, because the file system below it has at least the mount point.
+func makeOnBlankDisk(dir string) {
+	entries, err := os.ReadDir(fstab.MountPointOf(dir))
+	if err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" }) {
+		_ = os.MkdirAll(dir, 0o755) // the node reports a missing directory
+	}
+}
+
 func (n *Node) addPoolDisk(ctx context.Context, add addDiskFunc, dir string) (added admin.AddedDisk, err error) {
+	makeOnBlankDisk(dir)
 	if !n.Service {
 		return add(ctx, n.Address, dir)
 	}
