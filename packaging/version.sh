@@ -17,10 +17,21 @@ elif ! { read -r _ time commit <$info/archive.txt && [[ $time =~ ^[0-9]+$ ]]; };
 	commit='' time=$(date +%s)
 fi
 
+# Prints the latest time in the history, and how many commits have followed the first one with that time. The count
+# orders the commits of one second, as after a rebase. An archive has no history, and a shallow clone only a part.
+latest() {
+	{ [ -e .git ] && git log --first-parent --no-show-signature --format=%ct 2>/dev/null || echo "$time"; } |
+		awk '$1 >= max { max = $1; count = NR - 1 } END { print max, count }'
+}
+
 case ${1:-} in
 "") echo "$number${commit:++$commit}" ;;
 time) echo "$time" ;;
-debian) echo "$number+$(date -u -d "@$time" +%Y%m%d.%H%M%S)${commit:+.${commit//-/+}}" ;;
+debian)
+	read -r time count < <(latest)
+	((count > 0)) || count='' # .r1 sorts above any commit's name
+	echo "$number+$(date -u -d "@$time" +%Y%m%d.%H%M%S)${count:+.r$count}${commit:+.${commit//-/+}}"
+	;;
 *)
 	echo "usage: packaging/version.sh [debian|time]" >&2
 	exit 2
