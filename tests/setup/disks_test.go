@@ -46,7 +46,7 @@ func TestEnterTakesNoDiskOfAnotherPurpose(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	b := newLayoutBox(t)
-	const onlyTheTwo = `dfs init --data /mnt/ssd --disk /mnt/disk[12] --disk /mnt/disk[12]\n`
+	const onlyTheTwo = `dfs init --advertise \S+ --data /mnt/ssd --disk /mnt/disk[12] --disk /mnt/disk[12]\n`
 	b.each("a mount point says backup", func(b *box) {
 		b.mountNew("/mnt/backup")
 		b.run(proposals, `(?s)`+onlyTheTwo+`.*dfs backup init /mnt/backup/dfs-backup\n`)

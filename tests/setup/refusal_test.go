@@ -60,12 +60,12 @@ func TestProposals(t *testing.T) {
 
 	t.Log("without an SSD, the store stays with the system; a desktop's disk is not proposed")
 	b.run("dfs setup --dry-run", `(?s)usb +loop\d+ USB.*`)
-	b.run("dfs setup --dry-run 2>/dev/null", `(?s)dfs init `+pool+`.*not on an SSD`)
+	b.run("dfs setup --dry-run 2>/dev/null", `(?s)dfs init --advertise \S+ `+pool+`.*not on an SSD`)
 	t.Log("--yes takes no disk unasked")
-	b.run("dfs setup --yes --dry-run", `(?s)dfs init\n.*Without a pool`)
+	b.run("dfs setup --yes --dry-run", `(?s)dfs init --advertise \S+\n.*Without a pool`)
 
 	b.plug("/mnt/ssd", ssd)
-	b.run("dfs setup --dry-run", `dfs init --data /mnt/ssd `+pool)
+	b.run("dfs setup --dry-run", `dfs init --advertise \S+ --data /mnt/ssd `+pool)
 
 	t.Log("an SSD and one hard disk")
 	b.run("mount -o remount,bind,ro /mnt/disk2", "")

@@ -19,7 +19,7 @@ func (w *wizard) interview(ctx context.Context) error {
 	}
 	topics := []func(context.Context) error{w.chooseMount, w.chooseTies}
 	if w.isBox() {
-		topics = append([]func(context.Context) error{w.chooseStore, w.chooseDisks, w.chooseEncryption}, topics...)
+		topics = append([]func(context.Context) error{w.chooseAddress, w.chooseStore, w.chooseDisks, w.chooseEncryption}, topics...)
 		topics = append(topics, w.chooseBackup, w.chooseNotify, w.chooseSpread)
 	}
 	for _, choose := range topics {

@@ -135,6 +135,9 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 // mountStep leaves a mount that was made by hand in place, because programs may be using it.
 func (w *wizard) mountStep(dir string, works bool) step {
 	s, unit := step{title: "Mount the files at " + escape.Line(dir) + ", now and at each boot."}, systemd.MountUnit(dir)
+	if w.Owner == "" && w.isFirstBox() {
+		s.details = []string{"Its top directory belongs to root. To give it to a user, add --owner USER."}
+	}
 	options := unitsDir + unit + ".d/options.conf"
 	if info, err := os.Stat(options); w.isBox() && (err != nil || info.Size() == 0) { // a power cut may leave it empty
 		s.commands = writeFile(options, "[Service]", "Environment=OPTIONS=--end-on-fence")

@@ -104,7 +104,7 @@ func (w *wizard) placeLines() (lines []string) {
 		if v := w.volumeOf(w.storeDir()); v != nil && v.IsSystem {
 			line += ", beside the system"
 		}
-		lines = append(lines, line)
+		lines = append(w.addressLines(), line)
 	}
 	for _, dir := range w.newDisks() {
 		lines = append(lines, "  pool disk  "+escape.Line(dir))

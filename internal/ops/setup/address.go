@@ -5,9 +5,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"os"
-	"slices"
-	"strings"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
@@ -20,7 +17,7 @@ type addresses struct{ listen, advertise string }
 // chooseAddresses completes what the user gave. members lists nodes that the new one must work with.
 //
 // By default a node listens on every interface, which works even if it starts before the network. It advertises the
-// address from which it reaches the members, or else that of the default route.
+// address from which it reaches the members, or else its MainAddress.
 func chooseAddresses(ctx context.Context, listen, advertise string, members []string) (a addresses, err error) {
 	port := parse.DefaultPort
 	if advertise != "" {
@@ -54,6 +51,23 @@ func chooseAddresses(ctx context.Context, listen, advertise string, members []st
 		a.listen = a.advertise
 	}
 	return a, a.check(ctx, source)
+}
+
+// AddressToAdvertise returns the address that Init or Join would give a new node now. members are those of Join's token.
+func AddressToAdvertise(ctx context.Context, opt NodeOptions, members []string) (string, error) {
+	a, err := chooseAddresses(ctx, opt.Listen, opt.Advertise, members)
+	if err != nil {
+		return "", err
+	}
+	return a.advertise, a.checkAdvertised(ctx)
+}
+
+// InterfaceOf names this machine's interface with the IP address of host:port, if there is one.
+// isOffLAN is set for a tunnel, and for a bridge such as docker0.
+func InterfaceOf(address string) (name string, isOffLAN bool) {
+	ip, _ := netip.ParseAddr(parse.Host(address)) // a host name matches none
+	own, _ := listOwnAddresses()                  // none after an error
+	return own.find(ip).device, own.isOffLAN(ip)
 }
 
 // check refuses addresses at which the members could not reach the node. source is the result of sourceToward.
@@ -97,8 +111,9 @@ func (a addresses) checkFree() error {
 }
 
 // sourceToward returns this machine's stable address on the route to the first of members that has one.
-// It sends nothing.
+// It sends nothing. If a VPN has taken over the route to a member on the LAN, it returns the address on that LAN.
 func sourceToward(ctx context.Context, members []string) netip.Addr {
+	own, _ := listOwnAddresses() // after an error the route alone decides
 	for _, member := range members {
 		host, port := parse.HostPort(member)
 		ips, err := transport.Resolve(ctx, host)
@@ -111,64 +126,14 @@ func sourceToward(ctx context.Context, members []string) netip.Addr {
 		}
 		local, err := netip.ParseAddrPort(conn.LocalAddr().String())
 		_ = conn.Close() // nothing was written
-		if err == nil {
-			return stableAddress(local.Addr().Unmap())
+		if err != nil {
+			continue
 		}
+		source := stableAddress(local.Addr().Unmap())
+		if own.isOffLAN(source) {
+			return cmp.Or(own.beside(transport.ListenIP(ips)), source)
+		}
+		return source
 	}
 	return netip.Addr{}
-}
-
-// candidate is an address of a network interface that is up.
-type candidate struct {
-	device string
-	ip     netip.Addr
-}
-
-// MainAddress returns the address at which other machines most likely reach this one.
-func MainAddress() (netip.Addr, error) {
-	devices, err := net.Interfaces()
-	if err != nil {
-		return netip.Addr{}, errors.New(errors.KindIO, "listing the network interfaces: %w; give --listen ADDRESS", err)
-	}
-	var candidates []candidate
-	for _, device := range devices {
-		addrs, _ := device.Addrs() // an interface that has vanished has none
-		for _, addr := range addrs {
-			if prefix, err := netip.ParsePrefix(addr.String()); err == nil && device.Flags&net.FlagRunning != 0 {
-				candidates = append(candidates, candidate{device.Name, stableAddress(prefix.Addr())})
-			}
-		}
-	}
-	routes, _ := os.ReadFile("/proc/net/route") // without it no interface is preferred
-	return bestAddress(candidates, defaultRouteDevice(string(routes)))
-}
-
-// bestAddress prefers IPv4 on the routed device, then IPv6 there, then the same on other devices.
-func bestAddress(candidates []candidate, routed string) (netip.Addr, error) {
-	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !c.ip.IsGlobalUnicast() })
-	if len(candidates) == 0 {
-		return netip.Addr{}, errors.New(errors.KindInvalid, "this machine has no address that others can reach: "+
-			"connect it to a network, or give --listen 127.0.0.1 for a cluster on this machine alone")
-	}
-	rank := func(c candidate) (n int) {
-		if c.device != routed {
-			n += 2
-		}
-		if !c.ip.Is4() {
-			n++
-		}
-		return n
-	}
-	return slices.MinFunc(candidates, func(a, b candidate) int { return rank(a) - rank(b) }).ip, nil
-}
-
-// defaultRouteDevice reads /proc/net/route, which lists the routes to one destination by rising metric.
-func defaultRouteDevice(table string) string {
-	const device, mask = 0, 7
-	for line := range strings.Lines(table) {
-		if fields := strings.Fields(line); len(fields) > mask && fields[mask] == "00000000" {
-			return fields[device]
-		}
-	}
-	return ""
 }

@@ -6,27 +6,6 @@ import (
 	"testing"
 )
 
-func TestBestAddress(t *testing.T) {
-	const routes = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n" +
-		"docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n" +
-		"eth0\t00000000\t0100000A\t0003\t0\t0\t100\t00000000\t0\t0\t0\n"
-	for list, want := range map[string]string{
-		"lo=127.0.0.1 docker0=172.17.0.1 eth0=fd00::5 eth0=10.0.0.5": "10.0.0.5",
-		"docker0=172.17.0.1 eth0=fe80::1 eth0=fd00::5":               "fd00::5",
-		"lo=127.0.0.1 wg0=fd00::7 wg0=10.9.0.7":                      "10.9.0.7",
-		"lo=127.0.0.1 lo=::1 eth0=fe80::1":                           "invalid IP",
-	} {
-		var candidates []candidate
-		for item := range strings.FieldsSeq(list) {
-			device, ip, _ := strings.Cut(item, "=")
-			candidates = append(candidates, candidate{device, netip.MustParseAddr(ip)})
-		}
-		if got, err := bestAddress(candidates, defaultRouteDevice(routes)); got.String() != want || got.IsValid() != (err == nil) {
-			t.Errorf("%s: got %v, %v; want %s", list, got, err, want)
-		}
-	}
-}
-
 func TestChooseAddresses(t *testing.T) {
 	for _, c := range []struct{ listen, advertise, want string }{
 		{"", "", "127.0.0.1:7470 127.0.0.1:7470"}, // the member is on loopback

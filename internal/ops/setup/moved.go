@@ -41,29 +41,39 @@ func findMove(ctx context.Context, advertised string, members []string) (move, b
 	if old = old.Unmap(); err != nil || !old.IsGlobalUnicast() {
 		return move{}, false
 	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
+	isOld := func(addr net.Addr) bool { return strings.HasPrefix(addr.String(), old.String()+"/") }
+	if addrs, err := net.InterfaceAddrs(); err != nil || slices.ContainsFunc(addrs, isOld) { // one query for all interfaces
 		return move{}, false
 	}
-	var now netip.Addr
-	for _, addr := range addrs {
-		switch own, err := netip.ParsePrefix(addr.String()); {
-		case err != nil:
-		case own.Addr() == old:
-			return move{}, false
-		case own.Contains(old) && !now.IsValid():
-			now = stableAddress(own.Addr())
-		}
-	}
+	own, _ := listOwnAddresses() // none after an error
 	isRouted := sourceToward(ctx, []string{advertised}).IsValid()
-	m := move{from: old, to: now, port: port, certain: now.IsValid() || !isRouted}
-	if !m.to.IsGlobalUnicast() {
-		m.to = sourceToward(ctx, members)
-	}
-	if !m.to.IsGlobalUnicast() {
-		m.to, _ = MainAddress() // invalid without a network
-	}
+	m := move{from: old, port: port, certain: own.beside(old).IsValid() || !isRouted}
+	isSelf := func(member string) bool { return parse.SameAddress(member, advertised) }
+	m.to = own.successorOf(ctx, old, slices.DeleteFunc(slices.Clone(members), isSelf))
 	return m, ctx.Err() == nil // or no route was looked up
+}
+
+// successorOf returns the address to advertise in place of old. It takes a tunnel's only if the node's peers are in that
+// tunnel, or if there is nothing better.
+func (own ownAddresses) successorOf(ctx context.Context, old netip.Addr, peers []string) netip.Addr {
+	if ip := own.beside(old); ip.IsValid() && (len(peers) > 0 || !own.isOffLAN(ip)) {
+		return ip
+	}
+	const anywhere = "203.0.113.1:9" // only a default route leads there
+	ip := sourceToward(ctx, peers)
+	tunnelTakesAll := own.isOffLAN(ip) && ip == sourceToward(ctx, []string{anywhere})
+	if !ip.IsGlobalUnicast() || tunnelTakesAll {
+		ip, _ = MainAddress() // invalid without a network
+	}
+	return ip
+}
+
+// knownMembers returns nil for a plain node, and for a lone one, whose settings may still list its former address.
+func knownMembers(c *config.Config) []string {
+	if c == nil || c.IsLoneMember() {
+		return nil
+	}
+	return c.Addresses()
 }
 
 // advice names the cause, and says how to record the move. c is nil for a plain node.
@@ -115,11 +125,7 @@ func (m move) edits(c *config.Config) (edits []string) {
 // MoveAdvice says how to record a node's new address, or returns "" if the machine has the advertised one.
 // c is nil for a plain node.
 func MoveAdvice(ctx context.Context, advertised string, c *config.Config) string {
-	members := []string{advertised}
-	if c != nil {
-		members = c.Addresses()
-	}
-	if m, ok := findMove(ctx, advertised, members); ok {
+	if m, ok := findMove(ctx, advertised, knownMembers(c)); ok {
 		return m.advice(c)
 	}
 	return ""
@@ -136,7 +142,7 @@ func AdviseMove(ctx context.Context, s *admin.Status, c *config.Config) {
 	if !slices.ContainsFunc(s.Nodes, missing) {
 		return
 	}
-	switch m, ok := findMove(ctx, own, c.Addresses()); {
+	switch m, ok := findMove(ctx, own, knownMembers(c)); {
 	case !ok:
 	case m.certain:
 		s.Next = m.advice(c)
