@@ -40,10 +40,13 @@ func TestBoxWithAVPN(t *testing.T) {
 	t.Parallel()
 	machine.Need(t, machine.TUN)
 	b := newLoneBox(t)
+	// The harness's own link is a tunnel too, so the LAN is a veth.
+	b.run("ip link add lan0 type veth peer name lan1 && ip address add 192.168.1.5/24 dev lan0 && "+
+		"ip link set lan0 up && ip link set lan1 up", "")
 	b.holdTunnel("tun0")
 	b.run("ip address add 10.8.0.6/24 dev tun0 && ip link set tun0 up && ip route add default via 10.8.0.1 metric 50", "")
 	b.run("dfs setup --yes --dry-run --advertise 10.8.0.6", `10.8.0.6:7470, on tun0\n.*Your LAN may not reach`)
-	b.run(sudo+"dfs setup --yes", `address +`+regexp.QuoteMeta(b.Address)+`:7470, on dfs0\n`)
+	b.run(sudo+"dfs setup --yes", `address +192.168.1.5:7470, on lan0\n`)
 	b.run("ip link delete tun0 && echo kept >/mnt/dfs/file && sync /mnt/dfs/file && dfs status --wait-healthy", "")
 }
 

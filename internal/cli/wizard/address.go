@@ -22,6 +22,9 @@ func (w *wizard) chooseAddress(ctx context.Context) (err error) {
 
 // addressLines shows the result of chooseAddress.
 func (w *wizard) addressLines() []string {
+	if w.config != nil {
+		return nil
+	}
 	line := "  address    " + escape.Line(w.Node.Advertise)
 	device, isOffLAN := setup.InterfaceOf(w.Node.Advertise)
 	if device != "" {

@@ -104,12 +104,12 @@ func (w *wizard) placeLines() (lines []string) {
 		if v := w.volumeOf(w.storeDir()); v != nil && v.IsSystem {
 			line += ", beside the system"
 		}
-		lines = append(w.addressLines(), line)
+		lines = append(lines, line)
 	}
 	for _, dir := range w.newDisks() {
 		lines = append(lines, "  pool disk  "+escape.Line(dir))
 	}
-	return lines
+	return append(lines, w.addressLines()...)
 }
 
 // enablesPool reports whether the cluster has the two failure domains that parity needs, and no pool yet.

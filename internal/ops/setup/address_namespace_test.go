@@ -75,6 +75,7 @@ func TestAdvertisedAddress(t *testing.T) {
 		{name: "link-local only", network: vpn + "card eth0 169.254.1.5/16", want: "10.8.0.7"},
 		{name: "only IPv6 on the card", network: docker + vpn + "card eth0 'fd00::5/64 nodad'", want: `\[fd00::5\]`},
 		{name: "only a tunnel", network: docker + vpn, want: "10.8.0.7"},
+		{name: "two tunnels", network: vpnDefault + "up tap0 10.147.17.5/24", want: "10.147.17.5"},
 		{name: "no link", network: lan + "ip link set eth0-peer down; ip link set eth0 down; up lo", want: "this machine has no address"},
 
 		{name: "a member on the LAN", network: lanDefault + vpnDefault, member: "192.168.1.6", want: "192.168.1.5"},
@@ -93,7 +94,7 @@ func TestAdvertisedAddress(t *testing.T) {
 			}
 			expect.Match(t, "^"+test.want+"[: ]", a.advertise)
 			device, isOffLAN := InterfaceOf(a.advertise)
-			if (device == "") != (err != nil) || isOffLAN != (device == "tun0") {
+			if (device == "") != (err != nil) || isOffLAN != (device == "tun0" || device == "tap0") {
 				t.Errorf("%s is on %q, off the LAN: %v", a.advertise, device, isOffLAN)
 			}
 		})

@@ -26,10 +26,12 @@ const (
 
 // ownAddress is an address of this machine.
 type ownAddress struct {
-	prefix    netip.Prefix
-	device    string
-	kind      linkKind
-	route     int // the place of the device's default route among all, by metric; -1 without one
+	prefix netip.Prefix
+	device string
+	kind   linkKind
+	// route is the place of the device's default route among all, by metric, or -1. So of two tunnels, one that joins
+	// the owner's machines precedes one that leads to the Internet.
+	route     int
 	isRunning bool
 }
 
