@@ -69,8 +69,12 @@ Every node must be able to reach the target. If URL is a target already, a flag 
 				return err
 			}
 		}
-		if _, err := notify.Parse(notify.Settings{URL: url, Heartbeat: opt.Heartbeat, After: opt.After}); err != nil {
+		target, err := notify.Parse(notify.Settings{URL: url, Heartbeat: opt.Heartbeat, After: opt.After})
+		if err != nil {
 			return usage(c, err)
+		}
+		if doubt := target.CheckKind(); doubt != nil {
+			o.printf("warning: %v\n", doubt)
 		}
 		if !c.Flags().Changed("after") {
 			opt.After = 0

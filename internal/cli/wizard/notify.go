@@ -26,7 +26,11 @@ func (w *wizard) chooseNotify(ctx context.Context) error {
 			w.Notify = None
 			return nil
 		}
-		if _, err := parseTarget(answer); err != nil {
+		target, err := parseTarget(answer)
+		if err != nil {
+			return err
+		}
+		if err := target.CheckKind(); err != nil {
 			return err
 		}
 		w.Notify = answer

@@ -6,7 +6,9 @@ import (
 	"crypto/tls"
 	"net"
 	netmail "net/mail"
+	"net/netip"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/wneessen/go-mail"
@@ -104,14 +106,14 @@ func (t *Target) submit(ctx context.Context, m Message, login ...mail.Option) er
 	} else if t.mail.plain {
 		port, policy = "25", mail.NoTLS
 	}
-	options := []mail.Option{mail.WithTLSPolicy(policy), mail.WithTimeout(Timeout),
-		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) {
-			conn, err := dial(ctx, "tcp", net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), port)))
-			if err == nil { // the library would wait for the server's greeting for ever
-				context.AfterFunc(ctx, func() { _ = conn.Close() })
-			}
-			return conn, err
-		})}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), port)))
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the library would wait for the server's greeting for ever
+	host, _ := os.Hostname()                            // without one, the address serves
+	options := []mail.Option{mail.WithTLSPolicy(policy), mail.WithTimeout(Timeout), mail.WithHELO(helo(host, conn.LocalAddr())),
+		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil })}
 	client, err := mail.NewClient(t.url.Hostname(), append(options, login...)...)
 	if err != nil {
 		return err
@@ -120,4 +122,16 @@ func (t *Target) submit(ctx context.Context, m Message, login ...mail.Option) er
 		return err
 	}
 	return nil
+}
+
+// helo returns the name for the greeting. RFC 5321 allows only a full name or an address, and servers refuse others.
+func helo(host string, local net.Addr) string {
+	address, _ := netip.ParseAddrPort(local.String()) // a TCP connection always has one
+	switch {
+	case strings.Contains(host, "."):
+		return host
+	case address.Addr().Is4():
+		return "[" + address.Addr().String() + "]"
+	}
+	return "[IPv6:" + address.Addr().WithZone("").String() + "]"
 }

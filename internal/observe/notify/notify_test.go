@@ -1,13 +1,19 @@
 package notify
 
 import (
+	"bufio"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +132,47 @@ func TestFailuresShowNoSecret(t *testing.T) {
 		_, _ = io.Copy(io.Discard, conn) // returns once the sender has closed its connection
 		_, _ = conn.Close(), listener.Close()
 		timeOut()
+	}
+}
+
+func TestMailGreetsWithAFullNameOrTheAddress(t *testing.T) {
+	listener := expect.Value(net.Listen("tcp", "127.0.0.1:0"))
+	defer listener.Close()
+	result := make(chan error)
+	go func() {
+		result <- targetAt("smtp://"+listener.Addr().String()+"?to=a@b.c").Send(t.Context(), Message{})
+	}()
+	conn := expect.Value(listener.Accept())
+	expect.Value(io.WriteString(conn, "220 ready\r\n"))
+	line := expect.Value(bufio.NewReader(conn).ReadString('\n'))
+	_, _ = conn.Close(), <-result
+	if !strings.HasPrefix(line, "EHLO ") || !strings.Contains(line, ".") {
+		t.Errorf("the greeting is %q", line)
+	}
+	for _, c := range []struct{ host, local, want string }{
+		{"box1.example.org", "192.0.2.1:9", "box1.example.org"},
+		{"box1", "192.0.2.1:9", "[192.0.2.1]"},
+		{"box1", "[fe80::1%eth0]:9", "[IPv6:fe80::1]"},
+	} {
+		if got := helo(c.host, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.local))); got != c.want {
+			t.Errorf("%s at %s greets as %s", c.host, c.local, got)
+		}
+	}
+}
+
+func TestUnknownAuthorityNamesTheRestart(t *testing.T) {
+	public, private, _ := ed25519.GenerateKey(nil) // another test makes the process trust the certificate of httptest
+	self := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	certificate := expect.Value(x509.CreateCertificate(rand.Reader, self, self, public, private))
+	server := httptest.NewUnstartedServer(nil)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}}}
+	server.StartTLS()
+	defer server.Close()
+	for _, url := range []string{"https://%s/t", "smtps://%s?to=a@b.c", "smtps://me:SECRET@%s?to=a@b.c"} {
+		err := targetAt(fmt.Sprintf(url, server.Listener.Addr())).Send(t.Context(), Message{})
+		if !strings.Contains(fmt.Sprint(err), "systemctl restart dfs dfs-alarm") {
+			t.Errorf("%s: %v", url, err)
+		}
 	}
 }
 

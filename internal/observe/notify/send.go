@@ -3,6 +3,7 @@ package notify
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"mime"
@@ -40,6 +41,10 @@ func (t *Target) Send(ctx context.Context, m Message) error {
 	}
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok { // Go reads the system's CAs only once
+		return errors.New("the server's certificate is signed by an unknown authority: add that CA to each box, " +
+			"and then run there: systemctl restart dfs dfs-alarm")
 	}
 	return errors.New(escape.Shorten(escape.Line(err.Error()), errorBytesMax))
 }

@@ -123,6 +123,16 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
+// CheckKind fails if a webhook seems to be a topic of ntfy. Parse accepts that, because stored targets must keep working.
+func (t *Target) CheckKind() error {
+	isNtfy := strings.HasPrefix(strings.ToLower(t.url.Hostname()), "ntfy.")
+	mayHaveTemplate := t.url.RawQuery != "" // with which ntfy makes text of JSON
+	if t.Kind == Webhook && isNtfy && !mayHaveTemplate {
+		return invalid("ntfy would show raw JSON: begin the URL with ntfy://, or without TLS with ntfy+http://")
+	}
+	return nil
+}
+
 // String describes the target without its secrets.
 func (t *Target) String() string {
 	server := t.url.Scheme + "://" + t.url.Host
