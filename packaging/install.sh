@@ -33,8 +33,8 @@ if [ "$helperdir" = "$prefix/sbin" ]; then helper_target=../bin/dfs; else helper
 each_file() {
 	$1 755 "$program" cat "$binary"
 	local name
-	for name in dfs{,-alarm,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service dfs-{running,mounted}.target \
-		dfs-ready@.target dfs-mount-points.{service,path}; do
+	for name in dfs{,-alarm,-bulletin,-sandbox,-shutdown}.service dfs-{mount,restart,retry,share}@.service \
+		dfs-{running,mounted}.target dfs-ready@.target dfs-mount-points.{service,path}; do
 		$1 644 "$prefix/lib/systemd/system/$name" unit "$name"
 	done
 	$1 755 "$prefix/lib/systemd/system-generators/dfs-fstab-generator" cat "$here/systemd/dfs-fstab-generator"

@@ -28,6 +28,23 @@ func newAlarmCommand() *cobra.Command {
 	}
 }
 
+func newBulletinCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "bulletin", Short: "show faults at each login; dfs-bulletin.service runs this", Hidden: true, Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			configured, err := config.Load(config.SystemDir)
+			if err != nil || configured.IsStorage() { // a storage node may not read the status
+				return err
+			}
+			bulletin := watch.Bulletin{Node: configured.ServerValue("id"), AlarmDir: configured.CredentialsDir(),
+				File: "/run/motd.d/dfs", Status: (&setup.StoreDisk{Config: configured}).Status, Mail: notify.MailRoot,
+				Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+			bulletin.Run(c.Context())
+			return nil
+		},
+	}
+}
+
 // alarmDir returns "" unless this is the node of dfs.service, which starts the alarm. configured may be nil.
 func alarmDir(configured *config.Config) string {
 	if configured == nil || configured.Dir != config.SystemDir || os.Getenv("NOTIFY_SOCKET") == "" {

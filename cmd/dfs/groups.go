@@ -17,7 +17,7 @@ func addCommands(root *cobra.Command) {
 		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
 		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())
 	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand(),
-		newAlarmCommand())
+		newAlarmCommand(), newBulletinCommand())
 	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
 	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())
 	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())

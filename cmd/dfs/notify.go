@@ -18,7 +18,8 @@ func newNotifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "notify", Short: "get a message by e-mail, ntfy or webhook when something breaks",
 		Long: `The nodes send one message when dfs status has shown a problem or a warning for a minute, a reminder
-each day, and one message when all is well again.`,
+each day, and one message when all is well again. A mass deletion or overwrite causes one too.
+Without a target, faults show at each login, and go to root's mail if the box has any.`,
 		Example: "  dfs notify add -\n  dfs notify test",
 	}
 	wait := leaderGroup(c)

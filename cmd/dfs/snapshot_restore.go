@@ -250,7 +250,7 @@ func (r *snapshotRestore) restore(ctx context.Context, restorer *snaprestore.Res
 	if r.needsUndo() {
 		r.progress.show("the snapshot %s has the present state", present)
 	}
-	err = fileserver.RunJob(ctx, cl, "dfs snapshot restore", slog.New(slog.DiscardHandler), func(s *fs.Server) (err error) {
+	err = fileserver.RunJob(ctx, cl, restoring.SessionName, slog.New(slog.DiscardHandler), func(s *fs.Server) (err error) {
 		report, err = restorer.Run(ctx, s)
 		return err
 	})

@@ -48,7 +48,7 @@ func (l layout) files(t *testing.T, binary string) map[string]string {
 	plain := []string{"lib/systemd/system/" + systemd.Unit, "lib/systemd/system/dfs-mount@.service", "lib/sysusers.d/dfs.conf",
 		"lib/systemd/system/dfs-retry@.service", "lib/systemd/system/dfs-running.target",
 		"lib/systemd/system/dfs-sandbox.service", "lib/systemd/system/dfs-shutdown.service",
-		"lib/systemd/system/dfs-alarm.service",
+		"lib/systemd/system/dfs-alarm.service", "lib/systemd/system/dfs-bulletin.service",
 		"lib/systemd/system/dfs-mount-points.service", "lib/systemd/system/dfs-mount-points.path",
 		"lib/systemd/system/dfs-restart@.service", "lib/systemd/system/dfs-ready@.target",
 		"lib/systemd/system/dfs-mounted.target", "lib/systemd/system/dfs-share@.service",
@@ -198,6 +198,7 @@ func checkUnits(t *testing.T, dir string) {
 	node, mount := dir+"/"+systemd.Unit, dir+"/dfs-mount@mnt-dfs.service"
 	// systemd-analyze also reports on the machine's own units, and succeeds despite an unknown key.
 	out := run(t, "/", "systemd-analyze", "verify", "--man=no", node, mount, dir+"/dfs-sandbox.service", dir+"/dfs-alarm.service",
+		dir+"/dfs-bulletin.service",
 		dir+"/dfs-shutdown.service", dir+"/dfs-mount-points.service", dir+"/dfs-mount-points.path", dir+"/dfs-restart@mnt.service",
 		dir+"/dfs-running.target", dir+"/dfs-mounted.target", dir+"/dfs-share@photos.service", dir+"/dfs-ready@mnt-dfs.target")
 	if strings.Contains(out, "dfs") {

@@ -102,7 +102,11 @@ func againstUnnoticed(f *Figures) (l protection.Line) {
 	case f.Watch == nil:
 		return unreported()
 	case len(kinds) == 0 && len(f.Watch.GetFailing()) == 0:
-		return unprotected("nobody is told", f.Commands.setUp("notify add URL"))
+		fact := "nobody is told"
+		if f.Watch.GetWorking().GetHasAlarm() { // which brings dfs-bulletin.service
+			fact = "only a login or root's mail tells you"
+		}
+		return unprotected(fact, f.Commands.setUp("notify add URL"))
 	case len(kinds) == 0:
 		l = unprotected("every target fails", f.Commands.Line("notify test"))
 	case len(f.Members) == 1 && !slices.Contains(kinds, "heartbeat"):

@@ -19,7 +19,9 @@ func (w *wizard) chooseNotify(ctx context.Context) error {
 		return nil
 	}
 	q := question{text: "Whom should dfs tell?", proposal: None, intro: "dfs can send a message when a disk dies or a " +
-		"backup fails. Type a URL:\n  ntfy://ntfy.sh/A-SECRET-TOPIC                 a phone with the app ntfy\n" +
+		"backup fails. Without a target, you see a fault only when you log in to this box by SSH or at its console, or in " +
+		"root's mail if the box has a mail program. Type a URL:\n" +
+		"  ntfy://ntfy.sh/A-SECRET-TOPIC                 a phone with the app ntfy\n" +
 		"  smtp://USER:PASSWORD@HOST?to=ADDRESS          e-mail\n  https://HOST/PATH                             a webhook"}
 	return w.settle(ctx, w.Notify, q, func(answer string) error {
 		if dialog.IsNone(answer) {

@@ -12,6 +12,26 @@ import (
 	"dfs/internal/wire/snapshotpb"
 )
 
+func TestDriftCountsWhatEachSnapshotHas(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		var views []blockstore.View
+		for _, name := range []string{"a", "b", "c"} {
+			s, err := c.create(name)
+			c.must(err)
+			views = append(views, blockstore.View(s.GetIndex()))
+		}
+		c.pooled = map[[2]blockstore.View]uint64{{views[0], views[0]}: 1, {views[0], views[1]}: 20, {views[1], views[2]}: 300}
+		c.revived = []collector.BrokenRun{{Oldest: views[0], Newest: views[2], Gaps: views[1:2], Blocks: 4000}}
+		var got []int64
+		for _, s := range c.leader.service.m.Drift().Snapshots {
+			got = append(got, s.Pool)
+		}
+		if !slices.Equal(got, []int64{4021, 320, 4300}) {
+			t.Errorf("the snapshots have %v", got)
+		}
+	})
+}
+
 func TestThePoolCountsForEachSnapshotAndForAll(t *testing.T) {
 	simulate(t, allFeatures, func(c *fakeCluster) {
 		var views []blockstore.View

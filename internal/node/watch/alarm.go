@@ -49,7 +49,7 @@ func (n *notifier) shareTargets(s *admin.Status) {
 }
 
 // RunAlarm reports that a lone member is down, until ctx ends. It runs in a process of its own, and needs neither the
-// node nor the store. It ignores opt's File, and needs no Replica, because it changes no shared send log.
+// node nor the store. It ignores opt's File, and needs no Replica or Drift, because it changes no shared send log.
 func RunAlarm(ctx context.Context, opt Options) {
 	opt.File = filepath.Join(opt.AlarmDir, alarmSentFile)
 	n := newNotifier(New(opt))
@@ -81,16 +81,21 @@ func (n *notifier) checkAlarm(ctx context.Context) {
 	if len(n.channels) == 0 {
 		return
 	}
-	s, err := n.Status(ctx)
-	if err != nil {
-		s = &admin.Status{Verdict: admin.Down, Cause: "cannot read the status: " + err.Error(), Next: "run dfs doctor"}
-	}
+	s := statusOrDown(ctx, n.Status)
 	s.Cluster = n.cluster
 	for _, c := range n.channels {
 		if d := c.nextAlarm(s, time.Now()); d.event != "" && !c.busy && !d.began.Before(c.notBefore) {
 			n.start(ctx, d)
 		}
 	}
+}
+
+func statusOrDown(ctx context.Context, read func(context.Context) (*admin.Status, error)) *admin.Status {
+	s, err := read(ctx)
+	if err != nil {
+		return &admin.Status{Verdict: admin.Down, Cause: "cannot read the status: " + err.Error(), Next: "run dfs doctor"}
+	}
+	return s
 }
 
 func (c *channel) nextAlarm(s *admin.Status, now time.Time) delivery {

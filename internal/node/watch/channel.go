@@ -34,14 +34,22 @@ type channel struct {
 
 // delivery is one attempt to send a message.
 type delivery struct {
-	channel  *channel
-	tracker  *tracker
-	event    notify.Event
-	status   *admin.Status
-	problems []problem
-	unlocks  []admin.Unlock // the news of the event Unlock
-	began    time.Time
-	err      error
+	channel    *channel
+	tracker    *tracker
+	event      notify.Event
+	status     *admin.Status
+	problems   []problem
+	unlocks    []admin.Unlock     // the news of the event Unlock
+	massChange *notify.MassChange // of the event Mass
+	began      time.Time
+	err        error
+}
+
+func (d delivery) compose(node string) notify.Message {
+	if d.event == notify.Mass {
+		return d.massChange.Compose(node, d.status, d.began)
+	}
+	return notify.Compose(d.event, node, d.status, d.began, d.unlocks...)
 }
 
 // isListed reports whether s counts the node as a member, or knows no members. A removed node must stay quiet.
@@ -85,6 +93,9 @@ func (c *channel) nextMessage(s *admin.Status, leads bool, now time.Time) delive
 	if leads {
 		c.shared.expire(after, now)
 		event := c.shared.due(problems, after, now)
+		if c.shared.MassChange != nil && event != notify.Problem {
+			return delivery{tracker: &c.shared, event: notify.Mass, massChange: c.shared.MassChange}
+		}
 		if news := c.shared.newUnlocks(unlocksOf(s)); len(news) > 0 && event != notify.Problem {
 			return delivery{tracker: &c.shared, event: notify.Unlock, unlocks: news}
 		}
@@ -113,6 +124,9 @@ func (c *channel) finish(d delivery, now time.Time) {
 	} else if d.event == notify.Unlock {
 		c.retryWait = 0
 		d.tracker.toldUnlocks(unlocksOf(d.status))
+	} else if d.event == notify.Mass {
+		c.retryWait = 0
+		d.tracker.toldMassChange(d.massChange)
 	} else if d.event != ping {
 		c.retryWait = 0
 		d.tracker.told(d.problems, now)

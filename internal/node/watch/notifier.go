@@ -8,7 +8,6 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
-	"dfs/internal/observe/notify"
 )
 
 const (
@@ -26,6 +25,7 @@ type notifier struct {
 	saved          []byte              // the content of the local file
 	lastReading    time.Time
 	cluster        string // the id, for the alarm
+	detector       massDetector
 
 	deliveries sync.WaitGroup
 	done       chan delivery
@@ -58,6 +58,7 @@ func (n *notifier) run(ctx context.Context, every time.Duration, check func(cont
 
 func (n *notifier) checkCluster(ctx context.Context) {
 	n.followCatalog()
+	n.checkMassChange()
 	if n.isReadingDue() {
 		n.read(ctx)
 	} else if len(n.channels) == 0 && n.Replica.Leadership().Leader != "" {
@@ -134,7 +135,7 @@ func (n *notifier) leads(ctx context.Context) bool {
 
 func (n *notifier) start(ctx context.Context, d delivery) {
 	d.channel.busy = true
-	settings, message := d.channel.settings, notify.Compose(d.event, n.Node, d.status, d.began, d.unlocks...)
+	settings, message := d.channel.settings, d.compose(n.Node)
 	n.deliveries.Go(func() {
 		if d.err = n.send(ctx, settings, message); ctx.Err() != nil {
 			return

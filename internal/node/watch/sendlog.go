@@ -52,6 +52,8 @@ type sendLog struct {
 	Sent     time.Time           `json:"sent,omitzero"`
 	Error    string              `json:"error,omitempty"` // of the last delivery
 	Unlocks  []toldUnlock        `json:"unlocks,omitempty"`
+	// MassChange has yet to be told.
+	MassChange *notify.MassChange `json:"mass_change,omitempty"`
 }
 
 // episode is a problem that was reported. It is forgotten a day after its end.
@@ -143,7 +145,16 @@ func (l *sendLog) told(problems []problem, now time.Time) {
 		}
 		episodes[p] = e
 	}
-	*l = sendLog{Revision: l.Revision + 1, Problems: episodes, Alarmed: len(problems) > 0, Sent: now, Unlocks: l.Unlocks}
+	*l = sendLog{Revision: l.Revision + 1, Problems: episodes, Alarmed: len(problems) > 0, Sent: now, Unlocks: l.Unlocks,
+		MassChange: l.MassChange}
+}
+
+// toldMassChange records a message about c. A later change may be waiting by now.
+func (l *sendLog) toldMassChange(c *notify.MassChange) {
+	if l.MassChange != nil && l.MassChange.Time.Equal(c.Time) {
+		l.MassChange = nil
+		l.Revision++
+	}
 }
 
 // setError records the outcome of a delivery. It keeps the first error of a series, whose texts differ in port numbers.

@@ -8,6 +8,8 @@
 // A member that reaches no leader reports that by itself, and keeps the send log for that in a file of its own.
 // A lone member that is down cannot, so it leaves its targets for the alarm; see RunAlarm.
 //
+// The leader also sends one message after a mass deletion; see massDetector. Without targets, a Bulletin tells a box's users.
+//
 // One goroutine owns all state. Each target has at most one delivery in progress, which delays nothing else.
 package watch
 
@@ -19,6 +21,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/internal/node/snapshots"
 	"dfs/internal/observe/notify"
 )
 
@@ -30,16 +33,19 @@ type Replica interface {
 	View(f func(s *blockstore.State, applied uint64))
 }
 
-// Options says what a Watcher works with. Every field but AlarmDir is needed.
+// Options says what a Watcher works with. Only AlarmDir and PlainAddress may be empty.
 type Options struct {
 	Node    string
 	File    string // the path of the node's own record
 	Replica Replica
 	Status  func(context.Context) (*admin.Status, error)
+	Drift   func() snapshots.Drift
 	Send    func(*notify.Target, context.Context, notify.Message) error
 	Log     *slog.Logger
 	// AlarmDir is where the alarm finds its targets. It is private, and empty for a node without an alarm.
 	AlarmDir string
+	// PlainAddress is the node's address if the cluster has no TLS. Advised commands must then name it.
+	PlainAddress string
 }
 
 // Watcher is one member's part.

@@ -15,6 +15,7 @@ import (
 	"dfs/admin"
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/internal/node/snapshots"
 	"dfs/internal/observe/notify"
 	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/leading"
@@ -35,6 +36,7 @@ type world struct {
 	faults    []admin.Warning
 	warnings  []admin.Warning
 	unlocks   []admin.Unlock
+	files     files
 	space     blockstore.Space
 	broken    notify.Kind // deliveries of this kind hang until their timeout
 	attempts  int         // of those
@@ -52,7 +54,8 @@ type member struct {
 // simulate runs script with a as the leader, and with one webhook.
 func simulate(t *testing.T, script func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, dir: t.TempDir(), nodes: map[string]*member{}, state: blockstore.NewState(), leader: "a", index: 1}
+		w := &world{t: t, dir: t.TempDir(), nodes: map[string]*member{}, state: blockstore.NewState(), leader: "a", index: 1,
+			files: newFiles()}
 		w.state.Apply(1, blockstore.Command{Kind: blockstore.CmdActivateFeatures, Value: uint64(blockstore.FeatureCatalog)})
 		w.restart("a")
 		w.restart("b")
@@ -71,7 +74,7 @@ func (w *world) restart(id string) {
 	m := &member{w: w, id: id, stop: func() { cancel(); running.Wait() }, changes: make(chan blockstore.Leadership, 1)}
 	m.changes <- m.Leadership()
 	m.service.Watcher = New(Options{Node: id, File: filepath.Join(w.dir, id), Replica: m, Status: m.status, Send: m.send,
-		Log: slog.New(slog.DiscardHandler)})
+		Drift: w.drift, Log: slog.New(slog.DiscardHandler)})
 	running.Go(func() { m.service.Run(ctx) })
 	running.Go(func() { leading.Run(ctx, m, func(ctx context.Context, _ uint64) { m.service.SampleUsage(ctx) }) })
 	w.t.Cleanup(m.stop)
@@ -92,6 +95,11 @@ func (w *world) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
+}
+
+func (w *world) drift() (d snapshots.Drift) {
+	w.locked(func() { d = w.files.read() })
+	return d
 }
 
 func (w *world) lastIndex() (index uint64) {

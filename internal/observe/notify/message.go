@@ -15,11 +15,12 @@ type Event string
 
 // The events.
 const (
-	Problem  Event = "problem"  // something new has gone wrong
-	Reminder Event = "reminder" // what was reported still lasts
-	Resolved Event = "resolved" // all is well again
-	Majority Event = "majority" // the sender has a leader again, but other problems remain
-	Unlock   Event = "unlock"   // a member has given a locked member its secret
+	Problem  Event = "problem"     // something new has gone wrong
+	Reminder Event = "reminder"    // what was reported still lasts
+	Resolved Event = "resolved"    // all is well again
+	Majority Event = "majority"    // the sender has a leader again, but other problems remain
+	Unlock   Event = "unlock"      // a member has given a locked member its secret
+	Mass     Event = "mass_change" // many files were deleted or overwritten
 	Test     Event = "test"
 )
 
@@ -27,29 +28,35 @@ const titleBytesMax = 150
 
 // Message is one notification. Its JSON form is the body of a webhook, so fields are only ever added.
 type Message struct {
-	Event     Event           `json:"event"`
-	Cluster   string          `json:"cluster"`
-	Node      string          `json:"node"` // the sender
-	Time      time.Time       `json:"time"`
-	Verdict   admin.Verdict   `json:"verdict"`
-	Critical  bool            `json:"critical"`
-	Full      bool            `json:"full"`
-	Cause     string          `json:"cause"`
-	Next      string          `json:"next"`
-	Faults    []admin.Warning `json:"faults"`
-	Warnings  []admin.Warning `json:"warnings"`
-	Shortages []admin.Warning `json:"shortages,omitempty"`
-	Unlocks   []admin.Unlock  `json:"unlocks,omitempty"`
-	Title     string          `json:"title"`
-	Text      string          `json:"text"`
+	Event      Event           `json:"event"`
+	Cluster    string          `json:"cluster"`
+	Node       string          `json:"node"` // the sender
+	Time       time.Time       `json:"time"`
+	Verdict    admin.Verdict   `json:"verdict"`
+	Critical   bool            `json:"critical"`
+	Full       bool            `json:"full"`
+	Cause      string          `json:"cause"`
+	Next       string          `json:"next"`
+	Faults     []admin.Warning `json:"faults"`
+	Warnings   []admin.Warning `json:"warnings"`
+	Shortages  []admin.Warning `json:"shortages,omitempty"`
+	Unlocks    []admin.Unlock  `json:"unlocks,omitempty"`
+	MassChange *MassChange     `json:"mass_change,omitempty"`
+	Title      string          `json:"title"`
+	Text       string          `json:"text"`
 }
 
 // Compose returns the message with which node reports s. Only the event Unlock has unlocks.
 func Compose(event Event, node string, s *admin.Status, now time.Time, unlocks ...admin.Unlock) Message {
-	m := Message{Event: event, Cluster: s.Cluster, Node: node, Time: now.UTC().Truncate(time.Second),
+	return complete(Message{Event: event, Node: node, Unlocks: unlocks}, s, now)
+}
+
+// complete adds the status and the words to a message that has its event, its sender and its news.
+func complete(news Message, s *admin.Status, now time.Time) Message {
+	m := Message{Event: news.Event, Cluster: s.Cluster, Node: news.Node, Time: now.UTC().Truncate(time.Second),
 		Verdict: s.Verdict, Critical: s.Critical, Full: s.Full, Cause: s.Cause, Next: s.Next, Shortages: s.Shortages,
 		Faults: append([]admin.Warning{}, s.Faults...), Warnings: append([]admin.Warning{}, s.Warnings...),
-		Unlocks: unlocks}
+		Unlocks: news.Unlocks, MassChange: news.MassChange}
 	// A mail reader would decode a name that looks like an encoded word of RFC 2047.
 	title := strings.ReplaceAll(fmt.Sprintf("dfs %.8s: %s", s.Cluster, m.headline()), "=?", "= ?")
 	m.Title = escape.Shorten(escape.Line(title), titleBytesMax)
@@ -61,7 +68,10 @@ func Compose(event Event, node string, s *admin.Status, now time.Time, unlocks .
 		}
 		text.WriteString("\n")
 	}
-	if event == Test {
+	if m.Event == Mass {
+		text.WriteString(m.MassChange.Text() + "\n")
+	}
+	if m.Event == Test {
 		paragraph("This is a test of dfs notify.", "")
 	}
 	for _, id := range m.unlockedNodes() {
@@ -79,7 +89,7 @@ func Compose(event Event, node string, s *admin.Status, now time.Time, unlocks .
 	for _, w := range s.Warnings {
 		paragraph("warning: "+w.Cause, w.Next)
 	}
-	fmt.Fprintf(&text, "Sent by node %s of cluster %s at %s UTC.\n", escape.Line(node), s.Cluster, m.Time.Format(time.DateTime))
+	fmt.Fprintf(&text, "Sent by node %s of cluster %s at %s UTC.\n", escape.Line(m.Node), s.Cluster, m.Time.Format(time.DateTime))
 	m.Text = text.String()
 	return m
 }
@@ -94,6 +104,8 @@ func (m Message) headline() string {
 		return "node " + m.Node + " has a leader again"
 	case Unlock:
 		return "unlocked: " + strings.Join(m.unlockedNodes(), ", ")
+	case Mass:
+		return m.MassChange.headline()
 	case Reminder:
 		return "reminder: " + m.worst()
 	}

@@ -23,6 +23,9 @@ import (
 	"dfs/internal/pool/slot"
 )
 
+// SessionName is the name of the session in which a restore changes files.
+const SessionName = "dfs snapshot restore"
+
 // UndoPrefix begins the name of a snapshot that can undo a restore or a repair. The schedule lets it expire.
 const UndoPrefix = "auto-before-"
 
