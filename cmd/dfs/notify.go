@@ -75,7 +75,7 @@ Every node must be able to reach the target. If URL is a target already, a flag 
 			return usage(c, err)
 		}
 		if doubt := target.CheckKind(); doubt != nil {
-			o.printf("warning: %v\n", doubt)
+			o.notice("warning: " + doubt.Error())
 		}
 		if !c.Flags().Changed("after") {
 			opt.After = 0
