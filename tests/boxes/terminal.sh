@@ -33,7 +33,8 @@ as_owner() {
 # answer, and at one that is repeated because dfs has refused the answer.
 answer_questions() {
 	local character line='' question previous=''
-	local prompt='^(.*\?) (\[.*\]|\(yes or no\)) $' password_prompt='^(New password|The same again|Paste the token)[a-z ()]*: $'
+	# apt leaves terminal codes before the next program's first prompt.
+	local prompt='^(.*\?) (\[.*\]|\(yes or no\)) $' password_prompt='(New password|The same again|Paste the token)[a-z ()]*: $'
 	: >"$out/run/output"
 	while IFS= read -r -N 1 character; do
 		printf %s "$character" >&3
