@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -22,6 +23,8 @@ const (
 
 	// In AlarmDir, this file has the last notify.MassChange that had no target.
 	massChangeFile, massChangeMagic, massChangeVersion = "mass-change.json", "dfs-mass-change", 1
+
+	massChangeBytesMax = 4 << 10
 )
 
 // Bulletin tells a box's own users what a target would be told, while no target works. It runs in a process of its own,
@@ -78,7 +81,7 @@ func (n *Bulletin) check(ctx context.Context, now time.Time) error {
 	var mailErr, changeErr error
 	hasLasted := func(p problem) bool { return now.Sub(n.tracker.present[p]) >= after }
 	if slices.ContainsFunc(problems, hasLasted) {
-		text = notify.Compose(notify.Problem, n.Node, s, now).Title + "\nFor the next step, run: sudo dfs status\n"
+		text = n.publicTitle(s, now) + "\nFor the next step, run: sudo dfs status\n"
 	}
 	if event := n.tracker.due(problems, after, now); event != "" {
 		if mailErr = n.Mail(ctx, notify.Compose(event, n.Node, s, now)); mailErr == nil {
@@ -96,6 +99,21 @@ func (n *Bulletin) check(ctx context.Context, now time.Time) error {
 	return errors.Join(mailErr, changeErr, n.show(text))
 }
 
+// publicTitle is for every user of the box. It has no cause, since that may name private files, accounts or servers.
+func (n *Bulletin) publicTitle(s *admin.Status, now time.Time) string {
+	switch {
+	case s.Verdict == admin.Down: // this title names only the node
+		return notify.Compose(notify.Problem, n.Node, s, now).Title
+	case s.Critical:
+		return "dfs: CRITICAL: the cluster has a fault"
+	case s.Full:
+		return "dfs: the cluster is full"
+	case s.Verdict == admin.Healthy:
+		return "dfs: the cluster has a warning"
+	}
+	return "dfs: the cluster has a fault"
+}
+
 func (n *Bulletin) show(text string) error {
 	if text == "" {
 		return os.RemoveAll(n.File)
@@ -111,7 +129,7 @@ func (n *Bulletin) show(text string) error {
 
 // massChange returns the zero value if the node has left none.
 func (n *Bulletin) massChange() (c notify.MassChange) {
-	content, err := os.ReadFile(filepath.Join(n.AlarmDir, massChangeFile))
+	content, err := n.readMassChange()
 	if err == nil {
 		err = jsonfile.Decode(content, massChangeMagic, massChangeVersion, &c)
 	}
@@ -119,6 +137,16 @@ func (n *Bulletin) massChange() (c notify.MassChange) {
 		n.Log.Warn("cannot read the record of a mass deletion", "error", err)
 	}
 	return c
+}
+
+// readMassChange follows no link out of AlarmDir and reads little, because the node's user writes what root reads here.
+func (n *Bulletin) readMassChange() ([]byte, error) {
+	f, err := os.OpenInRoot(n.AlarmDir, massChangeFile)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	return io.ReadAll(io.LimitReader(f, massChangeBytesMax))
 }
 
 // shareMassChange leaves c for this box's Bulletin.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,4 +99,35 @@ func TestGoldenMassChange(t *testing.T) {
 	newNotifier(New(Options{AlarmDir: dir})).shareMassChange(
 		&notify.MassChange{Time: at, Bytes: 1, Snapshot: "s", SnapshotTime: at, Address: "a:1"})
 	golden.Check(t, "mass-change-v1.hex", expect.Value(os.ReadFile(filepath.Join(dir, massChangeFile))))
+}
+
+func TestOnlyRootLearnsTheCause(t *testing.T) {
+	const cause = "/ann/diary cannot go to sftp://ann@nas/dfs"
+	named := []admin.Warning{{Kind: admin.FaultDisk, Cause: cause, Next: cause}}
+	for _, s := range []admin.Status{{Verdict: admin.Healthy, Warnings: named}, {Verdict: admin.Healthy, Full: true},
+		{Verdict: admin.Degraded}, {Verdict: admin.Degraded, Faults: named}, {Verdict: admin.Degraded, Critical: true, Faults: named},
+		{Verdict: admin.Down}, {Verdict: admin.Down, Faults: named}} {
+		s.Cause = cause
+		var mail string
+		n := Bulletin{AlarmDir: t.TempDir(), File: t.TempDir() + "/dfs",
+			Status: func(context.Context) (*admin.Status, error) { return &s, nil },
+			Mail:   func(_ context.Context, m notify.Message) error { mail += m.Text; return nil }}
+		expect.NoError(t, n.check(t.Context(), time.Now()))
+		expect.NoError(t, n.check(t.Context(), time.Now().Add(time.Hour)))
+		if shown := string(expect.Value(os.ReadFile(n.File))); strings.Contains(shown, "ann") {
+			t.Errorf("every user reads %q", shown)
+		}
+		expect.Contains(t, mail, cause)
+	}
+}
+
+func TestDamagedMassChangeIsNotShown(t *testing.T) {
+	for _, c := range []notify.MassChange{{Snapshot: strings.Repeat("s", 1<<20)}, {Snapshot: "s", Address: strings.Repeat("a", 1<<20)}} {
+		c.Time = time.Now()
+		n := Bulletin{AlarmDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+		newNotifier(New(Options{AlarmDir: n.AlarmDir})).shareMassChange(&c)
+		if got := n.massChange(); !got.Time.IsZero() {
+			t.Errorf("a login shows %d bytes", len(got.Text()))
+		}
+	}
 }
