@@ -12,7 +12,6 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
 	"dfs/internal/cli/wizard/dialog"
@@ -167,7 +166,8 @@ func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {
 	}
 	s.details, s.commands = []string{detail}, append(creation, s.commands...)
 	p.add(s)
-	if len(r.recipients) > 0 && !hostfile.Exists(w.BackupKeyFile) {
+	own, _ := recipientIn(w.BackupKeyFile) // "" without a key
+	if len(r.recipients) > 0 && !slices.Contains(r.recipients, own) {
 		p.chores = append(p.chores, "The repository for the backups is there already, so setup makes no key. "+
 			"Make sure that you have the private key of:\n  "+r.recipients[0])
 	}

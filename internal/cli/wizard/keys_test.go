@@ -1,12 +1,15 @@
 package wizard
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/ops/backup/archive"
 	"dfs/internal/testing/expect"
 )
 
@@ -23,4 +26,22 @@ func TestPassphraseFileInAnyEncoding(t *testing.T) {
 	}
 	expect.WriteFile(t, w.PassphraseFile, "\ufeffeleven long") // the mark is no character
 	expect.Error(t, w.checkPassphraseFile(), errors.KindInvalid, "--passphrase-file: a passphrase needs at least 12")
+}
+
+func TestOwnerIsAskedForTheKeyOfARepositoryThatExists(t *testing.T) {
+	dir := t.TempDir()
+	recipient := expect.Value(archive.CreateKeyFile(dir + "/right"))
+	expect.Value(archive.CreateKeyFile(dir + "/other"))
+	expect.WriteFile(t, dir+"/two others", strings.Repeat(string(expect.Value(os.ReadFile(dir+"/other"))), 2))
+	expect.WriteFile(t, dir+"/empty", "")
+	for _, name := range []string{"right", "missing", "empty", "two others"} {
+		w, p := &wizard{machine: new(machine)}, new(plan)
+		w.BackupKeyFile = dir + "/" + name
+		w.repository = repository{exists: true, hasBackups: true, recipients: []string{recipient}}
+		expect.NoError(t, w.checkBackupKey(w.repository))
+		w.planNewJob(p, nightly)
+		if isAsked := strings.Contains(strings.Join(p.chores, ""), recipient); isAsked != (name != "right") {
+			t.Errorf("with the key file %q, the chores are %q", name, p.chores)
+		}
+	}
 }
