@@ -37,6 +37,7 @@ func addTies(t *testing.T, root string) (owners map[string]string) {
 		"docker.service.d/limit.conf":    "[Unit]\nStartLimitIntervalSec=0\n",
 		"edited.service.d/with-dfs.conf": example + "[Service]\nUser=ann\n",
 		"both.service.d/with-dfs.conf":   "[Unit]\nRequires=dfs-ready@mnt-dfs.target postgresql.service\n",
+		"both.service.d/tab.conf":        "[Unit]\nRequires=dfs-ready@mnt-dfs.target\tnetwork-online.target\n",
 	} {
 		write(t, root+unitsDir+name, text)
 		check(t, os.Chmod(root+unitsDir+name, 0o644))
