@@ -35,6 +35,10 @@ func Init(ctx context.Context, opt NodeOptions) (node *Node, tokens []string, er
 		if opt.ShowRecoveryKey != nil && !IsEncrypted(current) {
 			return nil, nil, alreadyConfigured(current, "to encrypt its cluster, see: dfs encryption enable --help")
 		}
+		if opt.Recipient != "" && IsEncrypted(current) && EncryptionOf(current).Recovery != opt.Recipient {
+			return nil, nil, alreadyConfigured(current, "its cluster has another recovery key; if you lack that one, "+
+				"start the node and run: dfs encryption set --new-recovery-key")
+		}
 		return node, nil, node.handOver(ctx, false)
 	}
 	if tokens, err = s.found(ctx, opt); err != nil {
