@@ -42,6 +42,7 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 	remote := slices.DeleteFunc(slices.Clone(f.BackupJobs), func(j backupjob.Job) bool { return !j.LeavesBox() })
 	usable := slices.DeleteFunc(slices.Clone(remote), func(j backupjob.Job) bool { return f.KeysOnBox[j.Name] })
 	job, hasRemote := bestJob(usable, now)
+	hasBackupByHand := f.Snapshots.GetStalestBackup() != nil
 	switch {
 	case f.BackupJobs == nil:
 		l = unreported()
@@ -51,9 +52,9 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 		l = jobGap(f, job, now)
 	case len(remote) > 0:
 		l = unprotected("the key of job "+remote[0].Name+" is still in "+escape.Name(remote[0].KeyFile), "")
-	case f.Snapshots.GetStalestBackup() != nil:
+	case hasBackupByHand && !f.Snapshots.GetBackupsStayInBox():
 		l = protection.Line{State: protection.Unknown, Fact: "dfs does not know where your own backups are kept"}
-	case len(f.BackupJobs) > 0:
+	case hasBackupByHand || len(f.BackupJobs) > 0:
 		l = unprotected("no backup leaves its box", f.Commands.setUp(addAnyJob))
 	default:
 		l = unprotected("there is no backup job", f.Commands.setUp(addAnyJob))

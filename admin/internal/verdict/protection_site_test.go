@@ -5,6 +5,7 @@ import (
 
 	"dfs/internal/client/backupjob"
 	"dfs/internal/vocab/protection"
+	"dfs/internal/wire/snapshotpb"
 )
 
 func TestWhatStaysInTheBoxBurnsWithIt(t *testing.T) {
@@ -15,6 +16,15 @@ func TestWhatStaysInTheBoxBurnsWithIt(t *testing.T) {
 			f.KeysOnBox = map[string]bool{"j": true}
 		}),
 		"yes: job j sent a backup 9 hours ago": when(func(f *Figures) { f.BackupJobs[0].KeyFile = "/srv/key" }),
+	})
+}
+
+func TestABackupByHandInTheBoxBurnsWithIt(t *testing.T) {
+	checkLines(t, protection.SiteLoss, map[string]protectionCase{
+		"no: no backup leaves its box | sudo dfs setup": when(func(f *Figures) {
+			f.BackupJobs = []backupjob.Job{}
+			f.Snapshots.StalestBackup, f.Snapshots.BackupsStayInBox = &snapshotpb.Backup{}, true
+		}),
 	})
 }
 

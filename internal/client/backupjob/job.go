@@ -111,10 +111,10 @@ type Place struct {
 }
 
 // LeavesBox reports whether the job sends its backups to another machine.
-func (j Job) LeavesBox() bool {
-	hasServer := !path.IsAbs(j.Target) || j.IsMountedShare
-	return hasServer && !j.ServerIsLocal
-}
+func (j Job) LeavesBox() bool { return j.IsElsewhere(!path.IsAbs(j.Target)) }
+
+// IsElsewhere reports whether a target with this place is on another machine.
+func (p Place) IsElsewhere(isURL bool) bool { return (isURL || p.IsMountedShare) && !p.ServerIsLocal }
 
 // TheStore is a value of Job.SharesDriveWith.
 const TheStore = "store"

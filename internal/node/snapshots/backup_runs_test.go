@@ -46,6 +46,28 @@ func TestGoldenRunThatFailedFsck(t *testing.T) {
 	})
 }
 
+func TestGoldenRunThatStaysInTheBox(t *testing.T) {
+	simulate(t, allFeatures, func(c *fakeCluster) {
+		check := func(when string, want bool) {
+			if got, err := c.leader.service.m.Overview(); err != nil || got.BackupsStayInBox != want {
+				t.Errorf("%s: %v, %v", when, got, err)
+			}
+		}
+		_, err := c.create("backup-0123abcd-000001")
+		c.must(err)
+		c.must(c.record(runAt(0, "")))
+		check("after a run elsewhere", false)
+		run := runAt(1, "")
+		run.StaysInBox = true
+		c.must(c.record(run))
+		check("after a run in the box", true)
+		golden.Check(t, "backup-run-v1-in-box.hex", c.leader.service.m.runEntries()[0].Stored)
+		_, err = c.create("backup-ffffffff-000001")
+		c.must(err)
+		check("with a directory whose place is unknown", false)
+	})
+}
+
 func TestBackupRunsAreBounded(t *testing.T) {
 	simulate(t, allFeatures, func(c *fakeCluster) {
 		for i := range runsMax + 1 {

@@ -33,6 +33,7 @@ type backupRun struct {
 	MountPoint string `json:"mount_point"`
 	Unfinished string `json:"unfinished,omitempty"`
 	FailedFsck int64  `json:"failed_fsck_unix_nanos,omitempty"`
+	StaysInBox bool   `json:"stays_in_box,omitempty"`
 }
 
 var runKind = catalog.Kind[backupRun]{
@@ -49,7 +50,7 @@ func runToWire(e catalog.Entry[backupRun]) *snapshotpb.BackupRun {
 	id, place, _ := strings.Cut(e.ID, "/")
 	return &snapshotpb.BackupRun{
 		DirectoryId: id, Place: place, MountPoint: e.Value.MountPoint, Unfinished: e.Value.Unfinished,
-		FailedFsckUnixNanos: e.Value.FailedFsck}
+		FailedFsckUnixNanos: e.Value.FailedFsck, StaysInBox: e.Value.StaysInBox}
 }
 
 // backupRuns returns the readable runs, newest first.
@@ -86,7 +87,8 @@ func (s service) LastBackupRun(ctx context.Context, in *snapshotpb.LastBackupRun
 func (s service) RecordBackupRun(ctx context.Context, in *snapshotpb.BackupRun,
 ) (*snapshotpb.RecordBackupRunResponse, error) {
 	id := in.GetDirectoryId() + "/" + in.GetPlace()
-	value, err := runKind.Encode(backupRun{in.GetMountPoint(), in.GetUnfinished(), in.GetFailedFsckUnixNanos()})
+	value, err := runKind.Encode(backupRun{in.GetMountPoint(), in.GetUnfinished(), in.GetFailedFsckUnixNanos(),
+		in.GetStaysInBox()})
 	if err != nil || !runID.MatchString(id) || len(value) > runBytesMax {
 		return nil, errors.New(errors.KindInvalid, "the record of a backup is malformed or over %d bytes", runBytesMax)
 	}
@@ -116,6 +118,25 @@ func (m *Manager) withoutJobs(list []blockstore.Snapshot) []blockstore.Snapshot 
 	return list
 }
 
+// allStayInBox reports whether the last run of each directory with a snapshot in list has stayed on a member's machine.
+// runs is newest first.
+func allStayInBox(list []blockstore.Snapshot, runs []*snapshotpb.BackupRun) bool {
+	return !slices.ContainsFunc(list, func(s blockstore.Snapshot) bool {
+		match := backupName.FindStringSubmatch(s.Name)
+		return match != nil && !lastRunOf(match[1], runs).GetStaysInBox()
+	})
+}
+
+// lastRunOf returns nil if no run into the directory is recorded.
+func lastRunOf(id string, runs []*snapshotpb.BackupRun) *snapshotpb.BackupRun {
+	for _, run := range runs {
+		if run.GetDirectoryId() == id {
+			return run
+		}
+	}
+	return nil
+}
+
 // stalestBackups finds the directory whose last finished backup is the oldest, and the directory that has waited
 // longest for its first. Either may be nil. list is oldest first, and runs is newest first.
 //
@@ -132,8 +153,7 @@ func stalestBackups(list []blockstore.Snapshot, runs []*snapshotpb.BackupRun,
 		id := match[1]
 		seen[id] = true
 		b := &snapshotpb.Backup{DirectoryId: id, UnixNanos: s.Time.UnixNano()}
-		last := slices.IndexFunc(runs, func(r *snapshotpb.BackupRun) bool { return r.GetDirectoryId() == id })
-		if last >= 0 && runs[last].GetUnfinished() == s.Name {
+		if lastRunOf(id, runs).GetUnfinished() == s.Name {
 			unfinished = cmp.Or(unfinished, b)
 		} else {
 			finished = cmp.Or(finished, b)

@@ -103,7 +103,9 @@ func (m *Manager) Overview() (*snapshotpb.OverviewResponse, error) {
 	for _, run := range backups {
 		out.FailedFsckUnixNanos = max(out.FailedFsckUnixNanos, run.GetFailedFsckUnixNanos())
 	}
-	out.StalestBackup, out.UnfinishedBackup = stalestBackups(m.withoutJobs(list), backups)
+	byHand := m.withoutJobs(list)
+	out.StalestBackup, out.UnfinishedBackup = stalestBackups(byHand, backups)
+	out.BackupsStayInBox = allStayInBox(byHand, backups)
 	keep, runs, unreadable := m.loadSchedule()
 	if unreadable != nil { // no run can have recorded this failure
 		runs = history{Error: unreadable.Error(), FailingSince: m.wallClock()}

@@ -36,6 +36,7 @@ type Cluster struct {
 	Fsck func(ctx context.Context, snapshot string) (damage string, _ error)
 	// ReportFailure makes dfs status name a machine.
 	ReportFailure func(context.Context, selfcheck.Failure) error
+	IsOnMember    bool   // the backup runs on the machine of a member
 	Node          string // in which the backup runs; empty for a command
 	// PoolClient is Pool with all its methods. Connect sets it also for a cluster without a pool.
 	PoolClient *poolrpc.Client

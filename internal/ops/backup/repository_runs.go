@@ -8,6 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/flow"
+	"dfs/internal/ops/backup/target"
 	"dfs/internal/wire/snapshotpb"
 )
 
@@ -19,14 +20,14 @@ const heldRepository = " and held a repository"
 //
 // The recorded mount point equals no real one. So Location.Check refuses the path once the repository's disk is
 // unmounted or emptied. A run would otherwise create a repository there, without encryption.
-func RecordRepositoryRun(ctx context.Context, c Cluster, id, address string, remote bool, unfinished string,
-	to flow.Reporter,
-) {
+func RecordRepositoryRun(ctx context.Context, c Cluster, id string, a target.Address, unfinished string, to flow.Reporter) {
+	address := a.String()
 	l := Location{place: fmt.Sprintf("%x", sha256.Sum256([]byte(address)))}
-	if local, err := Locate(address); err == nil && !remote {
+	if local, err := Locate(address); err == nil && !a.Remote() {
 		l = Location{local.place, local.mountPoint + heldRepository}
 	}
 	run := &snapshotpb.BackupRun{DirectoryId: id, Place: l.place, MountPoint: l.mountPoint, Unfinished: unfinished}
+	run.StaysInBox = c.IsOnMember && !target.Locate(ctx, a, target.Credentials{}).IsElsewhere(a.Remote())
 	record(ctx, c.Runs, run, to)
 }
 

@@ -475,8 +475,10 @@ type OverviewResponse struct {
 	// 0 if there is no scheduled snapshot
 	NewestScheduledUnixNanos *int64 `protobuf:"varint,11,opt,name=newest_scheduled_unix_nanos,json=newestScheduledUnixNanos,proto3,oneof" json:"newest_scheduled_unix_nanos,omitempty"`
 	AwaitsFirstFile          bool   `protobuf:"varint,12,opt,name=awaits_first_file,json=awaitsFirstFile,proto3" json:"awaits_first_file,omitempty"` // the schedule of a new cluster has not begun
-	unknownFields            protoimpl.UnknownFields
-	sizeCache                protoimpl.SizeCache
+	// Every backup by hand that has a snapshot is known to have stayed on a member's machine.
+	BackupsStayInBox bool `protobuf:"varint,13,opt,name=backups_stay_in_box,json=backupsStayInBox,proto3" json:"backups_stay_in_box,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *OverviewResponse) Reset() {
@@ -589,6 +591,13 @@ func (x *OverviewResponse) GetNewestScheduledUnixNanos() int64 {
 func (x *OverviewResponse) GetAwaitsFirstFile() bool {
 	if x != nil {
 		return x.AwaitsFirstFile
+	}
+	return false
+}
+
+func (x *OverviewResponse) GetBackupsStayInBox() bool {
+	if x != nil {
+		return x.BackupsStayInBox
 	}
 	return false
 }
@@ -914,6 +923,7 @@ type BackupRun struct {
 	Unfinished  string                 `protobuf:"bytes,4,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                   // the name of the run's snapshot, until its backup is complete
 	// The time of the last backup that fsck has checked, if it holds a damaged file system. One place is reserved for it.
 	FailedFsckUnixNanos int64 `protobuf:"varint,5,opt,name=failed_fsck_unix_nanos,json=failedFsckUnixNanos,proto3" json:"failed_fsck_unix_nanos,omitempty"`
+	StaysInBox          bool  `protobuf:"varint,6,opt,name=stays_in_box,json=staysInBox,proto3" json:"stays_in_box,omitempty"` // the run was on a member's machine, and so is its target
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -981,6 +991,13 @@ func (x *BackupRun) GetFailedFsckUnixNanos() int64 {
 		return x.FailedFsckUnixNanos
 	}
 	return 0
+}
+
+func (x *BackupRun) GetStaysInBox() bool {
+	if x != nil {
+		return x.StaysInBox
+	}
+	return false
 }
 
 type RecordBackupRunResponse struct {
@@ -1093,7 +1110,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x06weekly\x18\x03 \x01(\x03R\x06weekly\"\x15\n" +
 	"\x13SetScheduleResponse\"-\n" +
 	"\x0fOverviewRequest\x12\x1a\n" +
-	"\bholdings\x18\x01 \x01(\bR\bholdings\"\x95\x05\n" +
+	"\bholdings\x18\x01 \x01(\bR\bholdings\"\xc4\x05\n" +
 	"\x10OverviewResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1f\n" +
 	"\vheld_blocks\x18\x02 \x01(\x04R\n" +
@@ -1108,7 +1125,8 @@ const file_snapshot_proto_rawDesc = "" +
 	"\x16failed_fsck_unix_nanos\x18\n" +
 	" \x01(\x03R\x13failedFsckUnixNanos\x12B\n" +
 	"\x1bnewest_scheduled_unix_nanos\x18\v \x01(\x03H\x00R\x18newestScheduledUnixNanos\x88\x01\x01\x12*\n" +
-	"\x11awaits_first_file\x18\f \x01(\bR\x0fawaitsFirstFileB\x1e\n" +
+	"\x11awaits_first_file\x18\f \x01(\bR\x0fawaitsFirstFile\x12-\n" +
+	"\x13backups_stay_in_box\x18\r \x01(\bR\x10backupsStayInBoxB\x1e\n" +
 	"\x1c_newest_scheduled_unix_nanos\"\xe9\x01\n" +
 	"\bHoldings\x121\n" +
 	"\aholders\x18\x01 \x03(\v2\x17.dfs.snapshot.v1.HolderR\aholders\x12*\n" +
@@ -1131,7 +1149,7 @@ const file_snapshot_proto_rawDesc = "" +
 	"unix_nanos\x18\x02 \x01(\x03R\tunixNanos\"I\n" +
 	"\aFailure\x12(\n" +
 	"\x10since_unix_nanos\x18\x01 \x01(\x03R\x0esinceUnixNanos\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\xba\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xdc\x01\n" +
 	"\tBackupRun\x12!\n" +
 	"\fdirectory_id\x18\x01 \x01(\tR\vdirectoryId\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x1f\n" +
@@ -1140,7 +1158,9 @@ const file_snapshot_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x18\x04 \x01(\tR\n" +
 	"unfinished\x123\n" +
-	"\x16failed_fsck_unix_nanos\x18\x05 \x01(\x03R\x13failedFsckUnixNanos\"\x19\n" +
+	"\x16failed_fsck_unix_nanos\x18\x05 \x01(\x03R\x13failedFsckUnixNanos\x12 \n" +
+	"\fstays_in_box\x18\x06 \x01(\bR\n" +
+	"staysInBox\"\x19\n" +
 	"\x17RecordBackupRunResponse\",\n" +
 	"\x14LastBackupRunRequest\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place2\xae\x04\n" +

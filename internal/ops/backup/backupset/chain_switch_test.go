@@ -184,7 +184,7 @@ func TestSwitchToAnotherKindOfBackupsNeedsFull(t *testing.T) {
 func TestSwitchChecksTheMountPoint(t *testing.T) {
 	afterAnotherDisk := func() *storedChain {
 		s := newStoredChain(t, archive.Recipients{})
-		backup.RecordRepositoryRun(t.Context(), s.source(), "ffffffff", s.dir, false, "", flow.Reporter{})
+		backup.RecordRepositoryRun(t.Context(), s.source(), "ffffffff", expect.Value(target.Parse(s.dir)), "", flow.Reporter{})
 		return s
 	}
 	afterAnotherDisk().wantSwitch(SaveOptions{})

@@ -2,6 +2,7 @@ package online
 
 import (
 	"context"
+	"slices"
 
 	"dfs/admin"
 	"dfs/blockstore"
@@ -28,6 +29,7 @@ func (c Cluster) OpenSnapshots(ctx context.Context) (*Snapshots, error) {
 	}
 	source := backup.Cluster{
 		ID:             cl.ID(),
+		IsOnMember:     slices.ContainsFunc(cl.Members(), func(m cluster.Member) bool { return cluster.SameHost(m.Address) }),
 		Runs:           maintenance.BackupRuns{Cluster: cl},
 		Fsck:           c.fsck,
 		ReportFailure:  func(ctx context.Context, f selfcheck.Failure) error { return selfcheckrpc.Send(ctx, cl, f) },

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -26,7 +27,11 @@ var serverForm = regexp.MustCompile(`^(?://)?(?:[^@/:]*@)?(?:\[([^\]]*)\]|([^:/]
 // Locate says where a target is, as this machine sees it.
 func Locate(ctx context.Context, a Address, c Credentials) backupjob.Place {
 	if !a.Remote() {
-		m, _ := mountinfo.At(fstab.MountPointOf(a.Path)) // the zero mount is no share
+		dir, err := filepath.Abs(a.Path)
+		if err != nil {
+			return backupjob.Place{}
+		}
+		m, _ := mountinfo.At(fstab.MountPointOf(dir)) // the zero mount is no share
 		return locateMount(ctx, m)
 	}
 	server := &url.URL{Host: a.Host}

@@ -180,8 +180,7 @@ func (r *run) exists(h archive.Header) bool {
 }
 
 func (r *run) record(ctx context.Context, unfinished string) {
-	a := r.repo.Address
-	backup.RecordRepositoryRun(ctx, r.cluster, r.repo.ID, a.String(), a.Remote(), unfinished, r.Reporter)
+	backup.RecordRepositoryRun(ctx, r.cluster, r.repo.ID, r.repo.Address, unfinished, r.Reporter)
 }
 
 // whyNotBase returns "" if a backup of a snapshot can build on the newest root.
