@@ -88,13 +88,18 @@ type Status struct {
 	commands        verdict.Commands
 }
 
-// Summary is the verdict, its cause and the next step on one line. It may leave out the rarer cases of Next.
+// Summary is the verdict, its cause and FirstStep on one line.
 func (s *Status) Summary() string {
-	j := verdict.Judgement{Verdict: s.Verdict, Full: s.Full, Critical: s.Critical, Cause: s.Cause, Next: s.Next}
-	if s.firstStep != "" && len(s.Faults) > 0 && s.Next == s.Faults[0].Next { // a caller may have replaced Next
-		j.Next = s.firstStep
-	}
+	j := verdict.Judgement{Verdict: s.Verdict, Full: s.Full, Critical: s.Critical, Cause: s.Cause, Next: s.FirstStep()}
 	return j.Summary()
+}
+
+// FirstStep is Next, but may leave out its rarer cases.
+func (s *Status) FirstStep() string {
+	if s.firstStep != "" && len(s.Faults) > 0 && s.Next == s.Faults[0].Next { // a caller may have replaced Next
+		return s.firstStep
+	}
+	return s.Next
 }
 
 // Err returns an error of KindUnavailable if the cluster is down, else nil.

@@ -123,8 +123,9 @@ func (c *Client) askLeader(ctx context.Context, f *verdict.Figures, withEncrypti
 	})
 	if f.Leader.ActiveFeatures.Has(blockstore.FeatureQuotas) {
 		asks.Go(func() {
-			reply, _ := quotapb.NewQuotasClient(conn).List(ctx, &quotapb.ListRequest{})
-			f.Quotas = quotasOf(reply)
+			if reply, err := quotapb.NewQuotasClient(conn).List(ctx, &quotapb.ListRequest{}); err == nil {
+				f.Quotas = quotasOf(reply)
+			}
 		})
 	}
 	asks.Wait()

@@ -11,10 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/blockstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
 	"dfs/internal/observe/console"
 	"dfs/internal/observe/web"
+	"dfs/internal/ops/diskuse"
 )
 
 func newConsoleCommand() *cobra.Command {
@@ -24,7 +26,7 @@ func newConsoleCommand() *cobra.Command {
 		Long: `Serve the web console with this machine's credentials, until Ctrl-C. Only an admin sees paths.
 
 With HOST:PORT, forward to the --http address of that node instead. Its console also has the node's log and
-the charts of the last hour, and needs the role monitor or admin.
+the charts of the last hour, lacks the largest folders, and needs the role monitor or admin.
 
 The printed address contains a secret, so that other users of this machine cannot use the credentials.`,
 		Example: "  dfs console\n  dfs console --listen 127.0.0.1:7481 10.0.0.1:7480",
@@ -58,6 +60,7 @@ func runLocalConsole(c *cobra.Command, listen string, o *operator) error {
 		}
 	}
 	page := console.New(c.Context(), "", withPooledSizes(c.Context(), o.client, o.target), new(console.Events))
+	page.ShowFolders(c.Context(), o.largestFolders)
 	proxy, err := web.StartLocal(listen, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page.ServeHTTP(w, r.WithContext(web.WithRole(r.Context(), role)))
 	}), slog.Default())
@@ -66,6 +69,24 @@ func runLocalConsole(c *cobra.Command, listen string, o *operator) error {
 	}
 	go page.Sample(c.Context())
 	return offerConsole(c, proxy)
+}
+
+// largestFolders counts as dfs du does, but takes no snapshot. A node's console lacks it, because a count needs memory
+// for each file.
+func (o *operator) largestFolders(ctx context.Context) (folders []console.Folder, _ error) {
+	source, err := o.cluster().OpenSnapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close()
+	dirs, err := diskuse.Directories(ctx, source.Logical(), "/", blockstore.Live)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range largestDirs(dirs, duDepth, duTop)[1:] {
+		folders = append(folders, console.Folder{Path: row.Path, Bytes: row.Bytes, HeldBytes: row.HeldBytes})
+	}
+	return folders, nil
 }
 
 func runConsoleProxy(c *cobra.Command, listen, node string) error {

@@ -19,6 +19,9 @@ import (
 	"dfs/wal"
 )
 
+// The defaults of dfs du, which the console shares.
+const duDepth, duTop = 2, 20
+
 // duRow is one element in the output of dfs du --json.
 type duRow struct {
 	Path string `json:"path"`
@@ -38,8 +41,8 @@ the default. SIZE is the space of the current files, with 4 KiB for each inode. 
 space of overwritten and removed files that snapshots still hold. Neither counts copies.`,
 		Example: "  dfs du\n  dfs du --depth 1 --top 5 /home",
 	}
-	depth := c.Flags().Uint("depth", 2, "show directories down to `N` levels below PATH")
-	top := c.Flags().Uint("top", 20, "show the `N` largest directories below PATH; 0 shows all")
+	depth := c.Flags().Uint("depth", duDepth, "show directories down to `N` levels below PATH")
+	top := c.Flags().Uint("top", duTop, "show the `N` largest directories below PATH; 0 shows all")
 	asJSON := c.Flags().Bool("json", false, "print the directories as JSON")
 	return withOptionalPath(operate(c, 1, nil, func(ctx context.Context, o *operator) error {
 		source, err := o.cluster().OpenSnapshots(ctx)

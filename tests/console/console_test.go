@@ -42,6 +42,10 @@ func TestInBrowser(t *testing.T) {
 	t.Run("pool", func(t *testing.T) { testPool(b.For(t)) })
 	t.Run("locked cluster", func(t *testing.T) { testLockedCluster(b.For(t)) })
 	t.Run("absent mounts", func(t *testing.T) { testAbsentMounts(b.For(t)) })
+	t.Run("one total", func(t *testing.T) { testOneTotal(b.For(t)) })
+	t.Run("unknown figures", func(t *testing.T) { testUnknownFigures(b.For(t)) })
+	t.Run("advice", func(t *testing.T) { testAdvice(b.For(t)) })
+	t.Run("slow, then dead node", func(t *testing.T) { testSlowThenDeadNode(b.For(t)) })
 	t.Run("hostile text", func(t *testing.T) { testHostileText(b.For(t)) })
 }
 
@@ -54,8 +58,8 @@ func dfs(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// startDev returns the console's address as dfs dev prints it, and a function that kills a node.
-func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) {
+// startDev returns the console's address as dfs dev prints it, a node's address, and a function that kills a node.
+func startDev(t *testing.T, data, dir string) (url, cluster string, kill func(node int)) {
 	t.Cleanup(func() { dfs(t, "dev", "stop", "--data", data) })
 	banner := dfs(t, "dev", "--background", "--data", data, dir)
 	printed := regexp.MustCompile(`(?m)^  console  (http://127\.0\.0\.1:\d+/)$`).FindStringSubmatch(banner)
@@ -64,12 +68,15 @@ func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) 
 	}
 	var state struct {
 		MountPID int `json:"mount_pid"`
-		Nodes    []struct{ PID int }
+		Nodes    []struct {
+			PID     int
+			Address string
+		}
 	}
 	content, err := os.ReadFile(filepath.Join(data, "dev.json"))
 	expect.NoError(t, errors.Join(err, json.Unmarshal(content, &state)))
 	t.Cleanup(func() { _ = syscall.Kill(state.MountPID, syscall.SIGKILL) }) // without nodes, its clean end is slow
-	return printed[1], func(node int) {
+	return printed[1], state.Nodes[0].Address, func(node int) {
 		expect.NoError(t, syscall.Kill(state.Nodes[node].PID, syscall.SIGKILL))
 	}
 }
@@ -78,7 +85,9 @@ func startDev(t *testing.T, data, dir string) (url string, kill func(node int)) 
 func testDevCluster(b chromium.Browser) {
 	t, base := b.T, b.T.TempDir()
 	data := filepath.Join(base, "data")
-	url, kill := startDev(t, data, filepath.Join(base, markup))
+	mount := filepath.Join(base, markup)
+	url, cluster, kill := startDev(t, data, mount)
+	checkConsoleCommand(b, cluster, mount)
 	b.Emulate(desktop, "light")
 	b.Open(url)
 	b.Await("#verdict", "Healthy", "ll 3 nodes are up")
@@ -95,7 +104,7 @@ func testDevCluster(b chromium.Browser) {
 	b.CheckDarkScheme(desktop)
 
 	kill(0)
-	b.Await("#verdict", "Degraded", "Node a does not answer", "Next:")
+	b.Await("#verdict", "Degraded", "Node a does not answer", "Next: start node a", "(if it is lost, see dfs help recover)")
 	b.Await("#nodes li", "silent", "unknown")
 	b.Await("#events", "node a is silent")
 	b.Inspect("degraded-dark")
@@ -106,10 +115,11 @@ func testDevCluster(b chromium.Browser) {
 	kill(1)
 	b.Await("#verdict", "Down", "1 of 3 nodes answer")
 	b.Await("#sessions", "As of", markup)
+	b.Await("#jobs", "Unknown")
 	b.Inspect("down")
 
 	kill(2)
-	b.Await("#verdict", "Unknown", "does not reply", "stale")
+	b.Await("#verdict", "Unknown", "does not reply", "stale", "dfs console -c 127.0.0.1:")
 	b.Await("#freshness", "Stale since")
 	b.Screenshot("stale")
 	b.Open("about:blank")
@@ -169,6 +179,9 @@ func testHostileText(b chromium.Browser) {
 	var events console.Events
 	events.Tee(slog.New(slog.DiscardHandler)).Error(nasty("message"), "file", nasty("/file"))
 	c := console.New(b.T.Context(), nasty("self"), hostile{}, &events)
+	c.ShowFolders(b.T.Context(), func(context.Context) ([]console.Folder, error) {
+		return []console.Folder{{Path: "/photos", Bytes: 7 << 30, HeldBytes: 2 << 30}, {Path: nasty("/folder")}}, nil
+	})
 	server := serveAs(pki.RoleAdmin, http.StripPrefix("/prefix", c))
 	defer server.Close()
 	b.Emulate(desktop, "light")
@@ -182,6 +195,7 @@ func testHostileText(b chromium.Browser) {
 	b.Await("#locks", "/locked"+shown, "/contended"+shown, "session 999", "disconnected", "4 s", "and 2 more")
 	b.Await("#snapshots", "snapshot"+shown, "5 GiB")
 	b.Await("#quotas", "/quota"+shown, "3 GiB of 4 GiB", "3 of 10 files", "counting")
+	b.Await("#folders", "/folder"+shown, "7 GiB", "2 GiB")
 	b.Await("#events", "message"+shown, "/file"+shown)
 	if chromium.Evaluate[bool](b, `document.querySelector("#injected, main img") !== null`) {
 		b.T.Error("a name has become an element")

@@ -35,7 +35,7 @@ func (damagedPool) Status(context.Context) (*admin.Status, error) {
 				{ID: "t", Disks: []report.Disk{disk("5", report.Offline, 2000)}}}}}
 	s.Pool.Work.MoveBytes, s.Pool.Work.MoveWaits = 1<<30, "the pool is full"
 	s.Pool.Standby = &report.Standby{State: report.StandbyFollowing, Disk: "1", Path: "/srv/disk1", LagSeconds: 2}
-	s.Space = &admin.Space{AvailableBytes: 3 << 20}
+	s.Space = &admin.Space{SizeBytes: 8 << 40, UsedBytes: 3 << 40, AvailableBytes: 3 << 20}
 	s.Snapshots = &admin.SnapshotStatus{HeldBytes: 101 << 20, PoolHeldBytes: 100 << 20, WaitsUntil: time.Now()}
 	s.Shortages = []admin.Warning{{Cause: "snapshots hold 100.0 MiB of the pool", Next: "run: dfs snapshot rm monday"}}
 	for _, id := range []string{"a", "witness"} {
@@ -49,7 +49,7 @@ type convertingPool struct{ damagedPool }
 
 func (p convertingPool) Status(ctx context.Context) (*admin.Status, error) {
 	s, err := p.damagedPool.Status(ctx)
-	s.Pool.Parity, s.Pool.Safety.Survives, s.Pool.SavedBytes = 1, 1, 700<<30
+	s.Pool.Parity, s.Pool.SavedBytes = 1, 700<<30
 	s.Pool.Work = report.Work{ConvertBytes: 1 << 40, ConvertWaits: "healing comes first"}
 	return s, err
 }
@@ -60,7 +60,7 @@ func testParity(b chromium.Browser) {
 	defer server.Close()
 	b.Emulate(desktop, "light")
 	b.Open(server.URL)
-	b.Await("#verdict", "Parity 1", "survives 1 more failure", "saves 700 GiB", "1 TiB to convert", "Converting waits: healing")
+	b.Await("#verdict", "Parity 1", "saves 700 GiB", "1 TiB to convert", "Converting waits: healing")
 	b.Inspect("pool-parity")
 	b.Open("about:blank")
 }

@@ -1,7 +1,7 @@
 // Package console is the web console of a node: one embedded page, and the JSON that the page polls.
 //
 //	GET /              the page, with console.css, console.js and its modules, and icon.svg
-//	GET /api/overview  an overview; its form is private to the page
+//	GET /api/overview  an overview; its form is private to the page. With ?recount, the folders are counted anew
 //
 // A request never waits for the cluster for longer than replyWait. Each part of the overview is the last reading of a
 // source, with its age and the error of the last attempt. Without visitors, only the history's samples are taken.
@@ -65,6 +65,7 @@ type Console struct {
 	locks          *source[*admin.Locks]
 	locksWithPaths *source[*admin.Locks]
 	snapshots      *source[[]admin.Snapshot]
+	folders        *source[[]Folder] // nil without ShowFolders
 }
 
 // New returns the console of the named node, or with "" that of dfs console. Its queries end with ctx.
@@ -111,7 +112,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/api/overview":
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(c.overview(r.Context())) // it fails only if the visitor has left
+		_ = json.NewEncoder(w).Encode(c.overview(r.Context(), r.URL.Query().Has("recount"))) // it fails only if the visitor has left
 	case "/":
 		serveFile(w, "index.html")
 	default:
@@ -129,15 +130,15 @@ func serveFile(w http.ResponseWriter, name string) {
 	_, _ = w.Write(content) // it fails only if the visitor has left
 }
 
-func (c *Console) overview(ctx context.Context) overview {
-	v := viewer{admin: web.RoleOf(ctx) == pki.RoleAdmin}
+func (c *Console) overview(ctx context.Context, recount bool) overview {
+	v := viewer{admin: web.RoleOf(ctx) == pki.RoleAdmin, node: c.node}
 	locks := c.locks
 	if v.admin {
 		locks = c.locksWithPaths
 	}
 	ctx, cancel := context.WithTimeout(ctx, replyWait)
 	defer cancel()
-	o := overview{Node: c.node, Admin: v.admin}
+	o := overview{Node: c.node, Admin: v.admin, Folders: c.largestFolders(v, recount)}
 	var parts sync.WaitGroup
 	parts.Go(func() { o.Status = partOf(v, c.status.read(ctx), v.status) })
 	parts.Go(func() { o.Sessions = partOf(v, c.sessions.read(ctx), sessionsOf) })

@@ -129,10 +129,10 @@ func TestOnlyAdminsSeePaths(t *testing.T) {
 func TestTextForMonitors(t *testing.T) {
 	for text, want := range map[string]string{
 		"dial tcp: i/o timeout, at 1 Mbit/s":     "dial tcp: i/o timeout, at 1 Mbit/s",
-		"i/o error in /srv/two words: no space":  "i/o error in [hidden: admins only]",
-		`open "my files/report": no such file`:   "open [hidden: admins only]",
-		"write data/i/o: input/output error":     "write [hidden: admins only]",
-		"first line\n/srv/a\nb: has a line feed": "first line\n[hidden: admins only]",
+		"i/o error in /srv/two words: no space":  "i/o error in [hidden: run dfs console as an admin]",
+		`open "my files/report": no such file`:   "open [hidden: run dfs console as an admin]",
+		"write data/i/o: input/output error":     "write [hidden: run dfs console as an admin]",
+		"first line\n/srv/a\nb: has a line feed": "first line\n[hidden: run dfs console as an admin]",
 	} {
 		if got := (viewer{}).text(text); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
@@ -152,7 +152,7 @@ func TestRepliesWhileTheClusterHangs(t *testing.T) {
 				t.Fatalf("a reply took %v", time.Since(start))
 			}
 		}
-		if s := o.Sessions; s.Data == nil || s.Data.Total != 2 || s.AgeMillis != 65_000 || s.PendingMillis != 5000 {
+		if s := o.Sessions; s.Data == nil || s.Data.Total != 2 || s.AgeMillis != 65_000 {
 			t.Errorf("the sessions are %+v, want the old list with its age", s)
 		}
 		if n := f.queries.Load(); n != 8 {

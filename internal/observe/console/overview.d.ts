@@ -3,23 +3,24 @@
 
 export type Overview = {
   node: string; admin: boolean; history: Point[] | null; events: Event[] | null;
-  status: Part<Status>; sessions: Part<Sessions>; locks: Part<Locks>; snapshots: Part<Snapshot[]>;
+  status: Part<Status>; sessions: Part<Sessions>; locks: Part<Locks>; snapshots: Part<Snapshot[]>; folders?: Part<Folder[]>;
 };
-export type Part<Data> = { data: Data | null; age_ms: number; pending_ms: number; error?: string };
+export type Part<Data> = { data: Data | null; age_ms: number; error?: string };
 
 export type Status = {
   cluster: string; verdict: "healthy" | "degraded" | "down"; full: boolean; critical: boolean;
   cause: string; next: string; warnings: Warning[] | null; shortages: Warning[] | null;
-  used_bytes: number; capacity_bytes: number; space: { available_bytes: number } | null; pool: Pool | null;
+  space: Space | null; pool: Pool | null; other_members: string;
   nodes: Node[]; snapshots: SnapshotSummary | null; jobs: Job[] | null; quotas: Quota[] | null; encryption?: Encryption;
   protection: Protection[] | null; checks: Checks;
 };
+export type Space = { size_bytes: number; used_bytes: number; available_bytes: number };
+export type Folder = { path: string; bytes: number; held_bytes: number };
 export type Protection = { title: string; state: string; fact?: string; command?: string };
 export type Checks = { store_scrub?: string; pool_scrub?: string; fsck?: { ended?: string; problems?: number } };
 export type Warning = { cause: string; next: string };
 export type Pool = {
-  copies: number; parity?: number; survives: number; saved_bytes?: number; used_bytes: number; available_bytes: number;
-  survives_disks?: number; standby?: string;
+  copies: number; parity?: number; saved_bytes?: number; standby?: string;
   work: {
     heal_bytes: number; convert_bytes?: number; move_bytes: number; rebalance_bytes: number; free_bytes: number;
     heal_waits?: string; convert_waits?: string; move_waits?: string; free_waits?: string;

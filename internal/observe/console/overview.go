@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/blockstore"
+	"dfs/internal/base/advice"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/pool/report"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/protection"
-	"dfs/wal"
 )
 
 // sessionRowsMax bounds the sessions in an overview.
@@ -27,24 +28,21 @@ type overview struct {
 	Sessions  part[sessionsView]     `json:"sessions"`
 	Locks     part[*admin.Locks]     `json:"locks"`
 	Snapshots part[[]admin.Snapshot] `json:"snapshots"`
+	Folders   *part[[]Folder]        `json:"folders,omitempty"`
 	History   []point                `json:"history"`
 	Events    []event                `json:"events"`
 }
 
 // part is a reading as the page gets it.
 type part[T any] struct {
-	Data          *T     `json:"data"` // nil if no query has succeeded yet
-	AgeMillis     int64  `json:"age_ms"`
-	PendingMillis int64  `json:"pending_ms"` // how long the running query has taken
-	Error         string `json:"error,omitempty"`
+	Data      *T     `json:"data"` // nil if no query has succeeded yet
+	AgeMillis int64  `json:"age_ms"`
+	Error     string `json:"error,omitempty"`
 }
 
 func partOf[T, V any](v viewer, r reading[T], view func(T) V) (p part[V]) {
 	if !r.at.IsZero() {
 		p.Data, p.AgeMillis = new(view(r.value)), time.Since(r.at).Milliseconds()
-	}
-	if !r.pending.IsZero() {
-		p.PendingMillis = time.Since(r.pending).Milliseconds()
 	}
 	if r.err != nil {
 		p.Error = v.text(r.err.Error())
@@ -53,7 +51,10 @@ func partOf[T, V any](v viewer, r reading[T], view func(T) V) (p part[V]) {
 }
 
 // viewer makes the views for one role.
-type viewer struct{ admin bool }
+type viewer struct {
+	admin bool
+	node  string // that serves the page
+}
 
 var (
 	wordWithSlash   = regexp.MustCompile(`\S*/\S*`)
@@ -61,7 +62,7 @@ var (
 	snapshotCommand = regexp.MustCompile(`dfs snapshot (rm|diff) `) // precedes the names of snapshots
 )
 
-const hidden = "[hidden: admins only]"
+const hidden = "[hidden: run dfs console as an admin]"
 
 // text hides paths and snapshots' names from a monitor. They can contain any character, so nothing after their
 // beginning is kept.
@@ -84,25 +85,24 @@ func (v viewer) text(s string) string {
 }
 
 type statusView struct {
-	Cluster       string                `json:"cluster"`
-	Verdict       admin.Verdict         `json:"verdict"`
-	Full          bool                  `json:"full"`
-	Critical      bool                  `json:"critical"`
-	Pool          *poolView             `json:"pool"`
-	Quotas        []admin.Quota         `json:"quotas"`
-	Cause         string                `json:"cause"`
-	Next          string                `json:"next"`
-	Warnings      []admin.Warning       `json:"warnings"`
-	Shortages     []admin.Warning       `json:"shortages"`
-	Protection    []protection.Line     `json:"protection"`
-	Checks        checksView            `json:"checks"`
-	Space         *admin.Space          `json:"space"`
-	UsedBytes     uint64                `json:"used_bytes"`
-	CapacityBytes uint64                `json:"capacity_bytes"` // 0 without a leader
-	Nodes         []nodeView            `json:"nodes"`
-	Snapshots     *admin.SnapshotStatus `json:"snapshots"`
-	Jobs          []jobView             `json:"jobs"`
-	Encryption    *encryptionView       `json:"encryption,omitempty"`
+	Cluster      string                `json:"cluster"`
+	Verdict      admin.Verdict         `json:"verdict"`
+	Full         bool                  `json:"full"`
+	Critical     bool                  `json:"critical"`
+	Pool         *poolView             `json:"pool"`
+	Quotas       []admin.Quota         `json:"quotas"` // nil if unknown
+	Cause        string                `json:"cause"`
+	Next         string                `json:"next"`
+	Warnings     []admin.Warning       `json:"warnings"`
+	Shortages    []admin.Warning       `json:"shortages"`
+	Protection   []protection.Line     `json:"protection"`
+	Checks       checksView            `json:"checks"`
+	Space        *admin.Space          `json:"space"`
+	OtherMembers string                `json:"other_members"` // their addresses, as the value of --cluster
+	Nodes        []nodeView            `json:"nodes"`
+	Snapshots    *admin.SnapshotStatus `json:"snapshots"`
+	Jobs         []jobView             `json:"jobs"` // nil if unknown
+	Encryption   *encryptionView       `json:"encryption,omitempty"`
 }
 
 type jobView struct {
@@ -139,12 +139,10 @@ func (v viewer) warnings(list []admin.Warning) (shown []admin.Warning) {
 
 func (v viewer) status(s *admin.Status) statusView {
 	view := statusView{Cluster: s.Cluster, Verdict: s.Verdict, Full: s.Full, Critical: s.Critical,
-		Cause: v.diskText(s.Cause, s.Pool), Next: v.diskText(s.Next, s.Pool),
+		Cause: v.diskText(s.Cause, s.Pool), Next: v.diskText(s.FirstStep(), s.Pool),
 		Warnings: v.warnings(s.Warnings), Shortages: v.warnings(s.Shortages), Space: s.Space,
-		Protection: v.protection(s), Checks: checksOf(s), Encryption: v.encryption(s.Encryption)}
-	if s.Leader != nil {
-		view.UsedBytes, view.CapacityBytes = s.Leader.Space.UsedBlocks*wal.BlockSize, s.Leader.Space.CapacityBlocks*wal.BlockSize
-	}
+		Protection: v.protection(s), Checks: checksOf(s), Encryption: v.encryption(s.Encryption),
+		Jobs: jobsOf(s.BackupJobs), Quotas: v.quotas(s), OtherMembers: v.otherMembers(s)}
 	if s.Snapshots != nil {
 		snapshots := *s.Snapshots
 		snapshots.Error = v.text(snapshots.Error)
@@ -158,18 +156,48 @@ func (v viewer) status(s *admin.Status) statusView {
 		}
 		view.Nodes = append(view.Nodes, node)
 	}
-	for _, j := range s.BackupJobs {
-		unread := j.ReadBack == backupjob.ReadBackNone
-		view.Jobs = append(view.Jobs, jobView{j.Name, j.Node, j.State(time.Now()), j.LastGood, unread})
-	}
 	v.addPool(&view, s.Pool)
+	return view
+}
+
+func (v viewer) otherMembers(s *admin.Status) string {
+	var addresses []string
+	for _, n := range s.Nodes {
+		if n.ID != v.node {
+			addresses = append(addresses, n.Address)
+		}
+	}
+	if len(addresses) == 0 {
+		return ""
+	}
+	return advice.Addresses(addresses)
+}
+
+func jobsOf(jobs []admin.BackupJob) []jobView {
+	if jobs == nil {
+		return nil
+	}
+	views := []jobView{}
+	for _, j := range jobs {
+		unread := j.ReadBack == backupjob.ReadBackNone
+		views = append(views, jobView{j.Name, j.Node, j.State(time.Now()), j.LastGood, unread})
+	}
+	return views
+}
+
+func (v viewer) quotas(s *admin.Status) []admin.Quota {
+	neverHadOne := s.Leader != nil && !s.Leader.ActiveFeatures.Has(blockstore.FeatureQuotas)
+	if s.Quotas == nil && !neverHadOne {
+		return nil
+	}
+	shown := []admin.Quota{}
 	for _, q := range s.Quotas {
 		if !v.admin {
 			q.Path = ""
 		}
-		view.Quotas = append(view.Quotas, q)
+		shown = append(shown, q)
 	}
-	return view
+	return shown
 }
 
 type sessionsView struct {

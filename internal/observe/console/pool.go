@@ -12,15 +12,11 @@ import (
 )
 
 type poolView struct {
-	Copies         int         `json:"copies"`
-	Parity         int         `json:"parity,omitempty"`
-	Survives       int         `json:"survives"`
-	SurvivesDisks  int         `json:"survives_disks,omitempty"` // only if the data survives no loss of a node
-	SavedBytes     uint64      `json:"saved_bytes,omitempty"`
-	UsedBytes      uint64      `json:"used_bytes"`
-	AvailableBytes uint64      `json:"available_bytes"`
-	Work           report.Work `json:"work"`
-	Standby        string      `json:"standby,omitempty"` // for people
+	Copies     int         `json:"copies"`
+	Parity     int         `json:"parity,omitempty"`
+	SavedBytes uint64      `json:"saved_bytes,omitempty"`
+	Work       report.Work `json:"work"`
+	Standby    string      `json:"standby,omitempty"` // for people
 }
 
 // addPool gives each node of view its disks, and appends the storage nodes.
@@ -28,11 +24,7 @@ func (v viewer) addPool(view *statusView, p *report.Pool) {
 	if p == nil || p.Settling {
 		return
 	}
-	view.Pool = &poolView{Copies: p.Copies, UsedBytes: p.UsedBytes, AvailableBytes: p.AvailableBytes, Work: p.Work,
-		Parity: p.Parity, Survives: p.Safety.Survives, SavedBytes: p.SavedBytes}
-	if report.ReliesOnDisks(p) && p.Safety.Survives == 0 {
-		view.Pool.SurvivesDisks = p.SurvivesDisks
-	}
+	view.Pool = &poolView{Copies: p.Copies, Parity: p.Parity, SavedBytes: p.SavedBytes, Work: p.Work}
 	view.Pool.Standby = v.diskText(report.StandbyText(p), p)
 	view.Pool.Work.Blocked = v.text(p.Work.Blocked)
 	view.Pool.Work.MoveWaits = v.text(p.Work.MoveWaits)

@@ -14,8 +14,8 @@ func TestMonitorSeesTheCommandAfterADisksPath(t *testing.T) {
 	for text, want := range map[string]string{
 		"/srv/a has failed: dfs disk forget 1":        "DIR has failed: dfs disk forget 1",
 		"at /srv/a b: run dfs disk add '/srv/a b'; x": "at DIR: run dfs disk add DIR; x",
-		"read /srv/another: failed":                   "read [hidden: admins only]",
-		"read /srv/a/file: failed":                    "read [hidden: admins only]",
+		"read /srv/another: failed":                   "read [hidden: run dfs console as an admin]",
+		"read /srv/a/file: failed":                    "read [hidden: run dfs console as an admin]",
 	} {
 		disks := []report.Disk{{Path: "/srv/a", Problem: text}, {Path: "/srv/a b"}, {}}
 		view := viewer{}.status(&admin.Status{Cause: text, Next: text, Pool: &report.Pool{Nodes: []report.Node{{Disks: disks}}}})

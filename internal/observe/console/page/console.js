@@ -1,14 +1,14 @@
 // Polls the node's overview and draws it. Addresses are relative, because dfs console serves the page below a prefix.
 import { drawCharts } from "./charts.js";
-import { badge, bytes, count, duration, el, icon, moment, replace, seconds, sentence, svg } from "./text.js";
+import { advice, badge, bytes, count, duration, el, icon, moment, replace, seconds, sentence, svg } from "./text.js";
 
 /** @import * as api from "../overview" */
 /** @import { Child, Tone } from "./text.js" */
 
 const pollMillis = 2000;
 const requestMillis = 5000;
-const slowMillis = 1500; // a query that takes longer is marked
-const staleMillis = 15000; // an older verdict is withdrawn
+const staleMillis = 15000; // an older verdict is withdrawn, and older figures are marked
+const highPercent = 90; // a fuller bar changes its colour
 const rowsFolded = 6;
 
 /** @type {{overview: api.Overview | null, receivedAt: number, failure: string, unfolded: Set<string>}} */
@@ -36,23 +36,27 @@ const unlockModes = {
   manual: "After a power cut, one member needs dfs unlock.",
 };
 
-/** @param {number} used @param {number} total @param {string} label */
-function meter(used, total, label) {
-  const percent = total ? Math.min(100, (100 * used) / total) : 0;
-  return svg("svg", { class: "meter", role: "img", "aria-label": `${label}: ${Math.round(percent)}% used` },
-    svg("rect", { width: `${used ? Math.max(percent, 1).toFixed(1) : 0}%`, height: "100%" }));
+/** held is the snapshots' part of used. @param {number} used @param {number} total @param {string} label */
+function meter(used, total, label, { held = 0, full = false } = {}) {
+  const percent = (/** @type {number} */ n) => total ? Math.min(100, (100 * n) / total) : 0;
+  const kind = full || percent(used) >= highPercent ? "meter high" : "meter";
+  return svg("svg", { class: kind, role: "img", "aria-label": `${label}: ${Math.round(percent(used))}% used` },
+    svg("rect", { width: `${used ? Math.max(percent(used), 1).toFixed(1) : 0}%`, height: "100%" }),
+    held > 0 && svg("rect", { class: "held", x: `${percent(used - held)}%`, width: `${percent(held)}%`, height: "100%" }));
 }
 
 /**
  * @param {api.Part<api.Status>} [part]
- * @returns {{tone: Tone, title: string, cause: string, next?: string, warnings?: api.Warning[], space?: api.Status | false}}
+ * @returns {{tone: Tone, title: string, cause: string, next?: string, warnings?: api.Warning[], space?: api.Status}}
  */
 function judge(part) {
   const s = part?.data;
   if (state.failure || !s || part.age_ms > staleMillis) {
     const why = state.failure || part?.error || "waiting for the nodes to reply";
     const last = s ? ` The figures below are stale. The last verdict was: ${s.verdict}.` : "";
-    return { tone: "unknown", title: "Unknown", cause: `${why}.${last}` };
+    const hasLostNode = state.failure && state.overview?.node && s?.other_members;
+    const next = hasLostNode ? `for the console of the other nodes, run dfs console -c ${s.other_members}` : "";
+    return { tone: "unknown", title: "Unknown", cause: `${why}.${last}`, next };
   }
   let [tone, title] = verdicts[s.critical ? "critical" : s.verdict];
   if (s.verdict === "down" && s.nodes.some((n) => n.state === "locked")) title = "Locked";
@@ -61,13 +65,13 @@ function judge(part) {
   else if (tone === "good" && warnings.length) title += `, with ${count(warnings.length, "warning")}`;
   if (tone === "good" && (s.full || warnings.length)) tone = "warn";
   const notes = [...(s.shortages ?? []).filter((short) => short.next !== s.next), ...warnings];
-  return { tone, title, cause: `${s.cause}.`, next: s.next, warnings: notes, space: s.capacity_bytes > 0 && s };
+  return { tone, title, cause: `${s.cause}.`, next: s.next, warnings: notes, space: s };
 }
 
 /** @param {api.Part<api.Status>} [part] */
 function drawVerdict(part) {
   const { tone, title, cause, next, warnings = [], space } = judge(part);
-  const step = (/** @type {string=} */ text) => text && el("p.next", "Next: ", el("code", text));
+  const step = (/** @type {string=} */ text) => text && el("p.next", "Next: ", advice(text));
   document.title = `${title} · dfs`;
   find("#verdict").className = tone;
   document.body.classList.toggle("stale", tone === "unknown");
@@ -82,12 +86,8 @@ function drawVerdict(part) {
 }
 
 /** @param {api.Pool} pool */
-function redundancy({ copies, parity, survives, survives_disks = 0, saved_bytes = 0 }) {
-  const count = survives_disks || survives;
-  const failure = survives_disks ? "dead disk" : "failure";
-  const failures = count === 1 ? `1 more ${failure}` : `${count || "no"} more ${failure}s`;
-  return [parity ? `Parity ${parity}` : `${copies} copies`, ` · survives ${failures}`,
-    saved_bytes > 0 && ` · saves ${bytes(saved_bytes)} on the disks`];
+function redundancy({ copies, parity, saved_bytes = 0 }) {
+  return [parity ? `Parity ${parity}` : `${copies} copies`, saved_bytes > 0 && ` · saves ${bytes(saved_bytes)} on the disks`];
 }
 
 /** @param {api.Pool["work"]} work */
@@ -103,20 +103,35 @@ function drawWaits({ heal_waits, convert_waits, move_waits, free_waits }) {
 }
 
 /** @param {api.Status} status */
-function drawSpace({ used_bytes, capacity_bytes, pool, space }) {
-  /** @param {string} name @param {number} used @param {number} total */
-  const part = (name, used, total) =>
-    [el("p", pool && `${name}: `, el("b", bytes(used)), ` of ${bytes(total)} used`), meter(used, total, name)];
+function drawSpace({ space, full, snapshots, pool }) {
+  if (!space) return empty("The space is not known yet.");
+  const held = Math.min(snapshots?.held_bytes ?? 0, space.used_bytes);
+  /** @param {number} series @param {number} size @param {string} name */
+  const share = (series, size, name) => el("span", el(`i.key.series${series}`), el("b", bytes(size)), ` ${name}`);
   return [
-    pool && space && el("p", el("b", bytes(space.available_bytes)), " available, as in df"),
-    pool && [part("Pool", pool.used_bytes, pool.used_bytes + pool.available_bytes),
-      el("small", redundancy(pool), pending(pool.work)), drawWaits(pool.work)],
-    part("Store", used_bytes, capacity_bytes), pool?.standby && el("small", `Standby: ${pool.standby}`)];
+    el("p", el("b", bytes(space.used_bytes)), ` of ${bytes(space.size_bytes)} used`),
+    meter(space.used_bytes, space.size_bytes, "Space", { held, full }),
+    el("p.legend", snapshots && [share(0, space.used_bytes - held, "files"), share(1, held, "snapshots")],
+      el("span", el("b", bytes(space.available_bytes)), " available", pool && " for large files")),
+    pool && [el("small", redundancy(pool), pending(pool.work)), drawWaits(pool.work)],
+    pool?.standby && el("small", `Standby: ${pool.standby}`),
+    !state.overview?.folders && el("small", advice("To see the largest folders, run dfs du as an admin."))];
+}
+
+/** @param {api.Part<api.Folder[]>} part */
+function drawFolders({ data, age_ms, error }) {
+  const row = (/** @type {api.Folder} */ f) => [el("span.name", f.path), bytes(f.bytes), bytes(f.held_bytes)];
+  const age = age_ms < 6e4 ? "in the last minute" : `${duration(Math.floor(age_ms / 6e4) * 6e10)} ago`;
+  return [
+    data?.length === 0 && empty("There are no folders."),
+    !!data?.length && folded("folders", data, (shown) => table(["Folder", ">Size", ">Snapshots"], shown.map(row))),
+    error && el("p", badge("warn", "The count has failed"), " ", error),
+    empty(data || error ? `${data ? `Counted ${age}. ` : ""}A reload counts again, at most once a minute.` : "Counting…")];
 }
 
 /** @param {api.Status} status */
 function drawProtection({ protection, checks, pool }) {
-  if (!protection) return empty("Only a leader knows that.");
+  if (!protection) return unreported();
   const row = (/** @type {api.Protection} */ l) => el("li",
     el("b", sentence(l.title)), badge(protectionTones[l.state] ?? "unknown", l.state),
     el("p", l.fact && `${sentence(l.fact)}. `, l.command && [l.state === "yes" ? "Undo: " : "Run: ", el("code", l.command)]));
@@ -183,6 +198,7 @@ function table(headings, rows) {
 }
 
 const empty = (/** @type {string} */ text) => el("p.muted", text);
+const unreported = () => empty("Unknown: no leader has reported it.");
 
 /** @param {api.Client} s */
 function sessionBadge(s) {
@@ -247,15 +263,17 @@ function drawSnapshots(list, summary) {
 
 /** @param {api.Status} status */
 function drawJobs({ jobs }) {
+  if (!jobs) return unreported();
   const row = (/** @type {api.Job} */ j) => [[el("span.name", j.name), el("small", `on ${j.node}`)],
     ["failed", "damaged", "overdue"].includes(j.state) ? badge("warn", j.state) : j.state,
     j.last_good ? moment(j.last_good) + (j.unread ? " (not read back)" : "") : "none"];
-  return jobs?.length ? table(["Job", "State", "Last good backup"], jobs.map(row)) : empty("No backup job is known.");
+  return jobs.length ? table(["Job", "State", "Last good backup"], jobs.map(row)) : empty("There is no backup job.");
 }
 
 /** @param {api.Status} status */
 function drawQuotas({ quotas }) {
-  if (!quotas?.length) return empty("No directory has a quota.");
+  if (!quotas) return unreported();
+  if (!quotas.length) return empty("No directory has a quota.");
   const fill = (/** @type {api.Quota} */ q) =>
     Math.max(q.limit_bytes && q.used_bytes / q.limit_bytes, q.limit_files && q.used_files / q.limit_files);
   const row = (/** @type {api.Quota} */ q) => el("li",
@@ -296,7 +314,7 @@ function drawEvents(events) {
  * @template Data @param {string} id @param {api.Part<Data>} part @param {(data: Data) => Child} draw
  */
 function drawPart(id, part, draw) {
-  const late = part.error || part.pending_ms > slowMillis || part.age_ms > staleMillis;
+  const late = part.error || part.age_ms > staleMillis;
   const label = part.data ? `As of ${seconds(part.age_ms + Date.now() - state.receivedAt)} ago` : "Unavailable";
   const reason = part.error?.split(". ")[0] ?? "waiting for a reply"; // the verdict has the rest
   find(`#${id}`).classList.toggle("stale", Boolean(late));
@@ -313,7 +331,9 @@ function draw() {
   const cluster = o.status.data?.cluster;
   replace(find("#identity"), cluster && `cluster ${cluster.slice(0, 8)} · `, o.node ? `seen from node ${o.node}` : "seen from dfs console");
   replace(find("#role"), o.admin ? "Read-only, with the role admin." :
-    "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins only.");
+    "Read-only, with the role monitor. Paths, snapshot names and the text of logged errors are for admins: see dfs console.");
+  find("#folders").toggleAttribute("hidden", !o.folders);
+  replace(find("#folders .content"), o.folders && drawFolders(o.folders));
   drawPart("protection", o.status, drawProtection);
   drawPart("nodes", o.status, (s) => el("ul.nodes", s.nodes.map((n) => drawNode(n, s.pool))));
   find("#encryption").toggleAttribute("hidden", !o.status.data?.encryption);
@@ -331,12 +351,12 @@ let timer = 0;
 
 async function poll() {
   try {
-    const reply = await fetch("api/overview", { signal: AbortSignal.timeout(requestMillis) });
+    const reply = await fetch(state.overview ? "api/overview" : "api/overview?recount", { signal: AbortSignal.timeout(requestMillis) });
     if (reply.ok) Object.assign(state, { overview: await reply.json(), receivedAt: Date.now(), failure: "" });
     else state.failure = (await reply.text()).trim().slice(0, 300) || `status ${reply.status}`;
   } catch {
     state.failure = state.overview?.node === "" ? "dfs console does not reply; run it again" :
-      `${state.overview ? `node ${state.overview.node}` : "the node"} does not reply; try another node's console`;
+      `${state.overview ? `node ${state.overview.node}` : "the node"} does not reply`;
   }
   clearTimeout(timer);
   timer = setTimeout(poll, document.hidden ? 15 * pollMillis : pollMillis);

@@ -67,7 +67,16 @@ export function duration(ns) {
 export const seconds = (/** @type {number} */ ms) => duration(Math.max(1, Math.round(ms / 1000)) * 1e9);
 /** @param {number} n @param {string} one */
 export const count = (n, one, many = `${one}s`) => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
-export const sentence = (/** @type {string} */ s) => s.charAt(0).toUpperCase() + s.slice(1);
+export const sentence = (/** @type {string} */ s) => s.replace(/^(?!dfs\b)./, (first) => first.toUpperCase());
+
+// In advice, a command begins where a phrase leads to it. It ends at punctuation outside quotes, or where prose goes on.
+const commandStart = /(?<=^|[:;] |\b(?:run|see|then|with|after|of|repeat) )(?:sudo )?dfs|(?<=run: )\w+/;
+const prose = /(?:there|again)\b|(?:and|as|for|if|on|or|to|with) |[[(]/;
+const shellWord = /(?:'[^']*'|\\.|,(?! )|[^\s',;)\]])+/;
+const command = new RegExp(`((?:${commandStart.source})(?: (?!${prose.source})${shellWord.source})+)`);
+
+/** advice sets the commands of a text apart. @param {string} text */
+export const advice = (text) => text.split(command).map((part, i) => i % 2 ? el("code", part) : part);
 
 /** moment leaves out today's date. @param {number | string} time */
 export function moment(time) {
