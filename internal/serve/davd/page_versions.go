@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/internal/client/fileconn"
 	"dfs/internal/vocab/bytime"
 	"dfs/posixclient"
@@ -48,11 +50,10 @@ type version struct {
 	IsDir    bool   `json:"dir"`
 }
 
-// snapshotEntry is the request's file or folder in one snapshot.
-type snapshotEntry struct {
-	path  string
-	stat  os.FileInfo
-	taken time.Time
+// snapshotFolder is the request's folder in one snapshot, which may lack it.
+type snapshotFolder struct {
+	root, path string
+	taken      time.Time
 }
 
 func (p pageVersions) versionOf(name string, stat os.FileInfo, taken time.Time) version {
@@ -60,9 +61,8 @@ func (p pageVersions) versionOf(name string, stat os.FileInfo, taken time.Time) 
 		Modified: stat.ModTime().Unix(), Snapshot: taken.Unix(), IsDir: stat.IsDir()}
 }
 
-// search calls visit for each snapshot in which the user can reach a name in a folder, and sends the result. The name
-// "." is the folder itself.
-func (p pageVersions) search(folder, name string, visit func(snapshotEntry, *history) error) error {
+// search calls visit for each snapshot, and sends the result. It ignores the errors for what the user cannot reach.
+func (p pageVersions) search(folder string, visit func(snapshotFolder, *history) error) error {
 	trail, err := trailTo(p.exchange, folder)
 	if err != nil {
 		return err
@@ -76,17 +76,14 @@ func (p pageVersions) search(folder, name string, visit func(snapshotEntry, *his
 		if err := p.http.Context().Err(); err != nil {
 			return err
 		}
-		then, err := trail.pathIn(path.Join(byTime, snapshot.Name()))
-		if err != nil {
+		s := snapshotFolder{root: path.Join(byTime, snapshot.Name())}
+		if s.path, err = trail.pathIn(s.root); err != nil {
 			return err
 		}
-		s := snapshotEntry{path: path.Join(then, name)}
 		if s.taken, err = time.Parse(bytime.Layout, snapshot.Name()); err != nil {
 			return err
 		}
-		if s.stat, err = p.Files.Stat(s.path); err == nil {
-			err = visit(s, found)
-		}
+		err = visit(s, found)
 		if found.More = errors.Is(err, errEnough); found.More {
 			break
 		}
@@ -97,22 +94,43 @@ func (p pageVersions) search(folder, name string, visit func(snapshotEntry, *his
 	return p.sendJSON(found)
 }
 
-// ofFile lists the distinct earlier versions of a file.
+// ofFile lists the distinct earlier versions of a file that the user may read: under its name, and under former ones.
 func (p pageVersions) ofFile() error {
 	current, err := p.statIfExists(p.path)
 	if err != nil {
 		return err
 	}
+	former := &fileTrail{exchange: p.exchange, name: path.Base(p.path)}
 	seen := map[fileVersion]bool{}
 	if current != nil {
 		seen[fileVersionOf(current)] = true
-	}
-	return p.search(path.Dir(p.path), path.Base(p.path), func(s snapshotEntry, found *history) error {
-		if v := fileVersionOf(s.stat); s.stat.Mode().IsRegular() && !seen[v] {
-			seen[v] = true
-			found.Versions = append(found.Versions, p.versionOf(s.path, s.stat, s.taken))
+		former.ino = liveInode(current)
+		if former.places, err = p.formerPlaces(p.path); err != nil {
+			return err
 		}
+	}
+	add := func(name string, taken time.Time, found *history) error {
+		stat, err := p.Files.Stat(name)
+		if err != nil || !stat.Mode().IsRegular() || seen[fileVersionOf(stat)] {
+			return err
+		}
+		if err := p.Files.Access(name, unix.R_OK); err != nil {
+			return err
+		}
+		seen[fileVersionOf(stat)] = true
+		found.Versions = append(found.Versions, p.versionOf(name, stat, taken))
 		return nil
+	}
+	return p.search(path.Dir(p.path), func(s snapshotFolder, found *history) error {
+		present := path.Join(s.path, path.Base(p.path))
+		if err := unlessHidden(add(present, s.taken, found)); err != nil {
+			return err
+		}
+		name, err := former.pathIn(s)
+		if err != nil || name == present {
+			return err
+		}
+		return add(name, s.taken, found)
 	})
 }
 
@@ -164,11 +182,12 @@ func (p pageVersions) deleted() error {
 	if err := compare(p.path, func(os.FileInfo) error { return nil }); err != nil {
 		return err
 	}
-	return p.search(p.path, ".", func(s snapshotEntry, found *history) error {
-		if !s.stat.IsDir() || hasSameEntries(s.stat, folder) {
-			return nil
+	return p.search(p.path, func(s snapshotFolder, found *history) error {
+		then, err := p.Files.Stat(s.path)
+		if err != nil || !then.IsDir() || hasSameEntries(then, folder) {
+			return err
 		}
-		folder = s.stat
+		folder = then
 		return compare(s.path, func(stat os.FileInfo) error {
 			if !isFindable(stat) {
 				return nil

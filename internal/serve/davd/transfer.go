@@ -47,6 +47,9 @@ func (q *request) transfer() error {
 	if err := t.locate(destination); err != nil {
 		return err
 	}
+	if err := t.checkStamp(); err != nil {
+		return err
+	}
 	switch err := t.run(); {
 	case errors.Is(err, serve.ErrSourceRemains), errors.Is(err, errHalfMoved):
 		return refusal{http.StatusConflict, err.Error() +
@@ -60,6 +63,7 @@ func (q *request) transfer() error {
 	}
 	if t.isMove {
 		q.locks.unlockTree(q.path)
+		t.trackMove()
 	}
 	q.locks.unlockBelow(destination) // its own lock stays, for an editor that saves by renaming
 	if t.old == nil {
