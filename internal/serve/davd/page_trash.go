@@ -44,18 +44,20 @@ func trashedOf(added trash.Added) trashed {
 // trashListing is the reply to "GET ?trash". Times are seconds since 1970, or 0 if there is none.
 type trashListing struct {
 	Bytes   int64        `json:"bytes"`
-	More    bool         `json:"more"`
+	More    bool         `json:"more"` // Bytes may be too small
+	IsCut   bool         `json:"cut"`  // entries are left out
 	Entries []trashEntry `json:"entries"`
 }
 
 type trashEntry struct {
-	ID      string `json:"id"`
-	Name    string `json:"name"` // percent-encoded
-	Folder  string `json:"folder"`
-	IsDir   bool   `json:"dir"`
-	Size    int64  `json:"size"`
-	Deleted int64  `json:"deleted"`
-	Expires int64  `json:"expires"`
+	ID       string `json:"id"`
+	Name     string `json:"name"` // percent-encoded
+	Folder   string `json:"folder"`
+	IsDir    bool   `json:"dir"`
+	IsClosed bool   `json:"closed"`
+	Size     int64  `json:"size"`
+	Deleted  int64  `json:"deleted"`
+	Expires  int64  `json:"expires"`
 }
 
 // idOfKey makes any key safe for a URL. A desktop uses the file's name as its key.
@@ -161,10 +163,10 @@ func (t pageTrash) list() error {
 	if unless(os.ErrNotExist, err) != nil {
 		return err
 	}
-	reply := trashListing{Bytes: listing.Bytes, More: listing.IsIncomplete, Entries: []trashEntry{}}
+	reply := trashListing{Bytes: listing.Bytes, More: listing.IsIncomplete, IsCut: listing.IsCut, Entries: []trashEntry{}}
 	for _, e := range listing.Entries {
 		reply.Entries = append(reply.Entries, trashEntry{ID: idOfKey(e.Key), Name: url.PathEscape(path.Base(e.Origin)),
-			Folder: hrefBelow(t.prefix, path.Dir(e.Origin), true), IsDir: e.IsDir, Size: e.Bytes,
+			Folder: hrefBelow(t.prefix, path.Dir(e.Origin), true), IsDir: e.IsDir, IsClosed: e.IsClosed, Size: e.Bytes,
 			Deleted: max(0, e.Deleted.Unix()), Expires: max(0, e.Expires.Unix())})
 	}
 	return t.sendJSON(reply)
@@ -226,7 +228,9 @@ func (t pageTrash) explainFull(changedPath string, err error) error {
 		return err
 	}
 	size := parse.SizeText(uint64(listing.Bytes))
-	if listing.IsIncomplete {
+	if listing.IsIncomplete && listing.Bytes == 0 {
+		size = "an unknown amount"
+	} else if listing.IsIncomplete {
 		size = "at least " + size
 	}
 	_, cause := explain(err)

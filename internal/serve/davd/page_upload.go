@@ -76,6 +76,9 @@ func (p pageUpload) begin() error {
 	if err != nil {
 		return err
 	}
+	if err := p.describe(u, size); err != nil {
+		return err
+	}
 	stat, err := u.dir.Files.Lstat(u.name)
 	if err != nil {
 		return err
@@ -128,7 +131,7 @@ func (p pageUpload) digestOfUnfinished() error {
 	})
 }
 
-// digestOfFile lets the page find out whether a file is there already, if its time does not tell.
+// digestOfFile lets the page find out whether a file is there already.
 func (p pageUpload) digestOfFile() error {
 	return p.sendDigest(func() (*posixclient.File, error) { return p.Files.Open(p.path, os.O_RDONLY, 0) })
 }
@@ -215,8 +218,14 @@ func (p pageUpload) finish() error {
 	if err := p.adoptAttributes(f, mtime); err != nil {
 		return err
 	}
-	err = p.nameUnfinished(u, old != nil && p.mayReplace())
-	return p.sendStatus(http.StatusCreated, err)
+	if err := p.nameUnfinished(u, old != nil && p.mayReplace()); err != nil {
+		return err
+	}
+	_ = f.Removexattr(uploadAttr) // it means nothing outside the hidden directory
+	if stat, err := f.Stat(); err == nil {
+		p.out.Header().Set("ETag", etag(stat))
+	}
+	return p.sendStatus(http.StatusCreated, nil)
 }
 
 // adoptAttributes gives f what a PUT would give its file. A renamed file inherits nothing from its new directory, so the

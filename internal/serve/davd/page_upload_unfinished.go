@@ -22,8 +22,7 @@ import (
 const (
 	// unfinishedLife is how long an unfinished upload stays after its last change.
 	unfinishedLife = 48 * time.Hour
-	// unfinishedLifeIfFull replaces unfinishedLife when an upload finds no room. Users cannot see unfinished uploads, so
-	// they could not free that room themselves.
+	// unfinishedLifeIfFull replaces unfinishedLife when an upload finds no room.
 	unfinishedLifeIfFull = 10 * time.Minute
 )
 
@@ -35,7 +34,7 @@ var (
 	errRoomFreed  = refusal{http.StatusServiceUnavailable, "there was no room, so abandoned uploads were removed; try again"}
 )
 
-// unfinished is the file of an upload in parts. It holds a prefix of the upload, and is all the state that there is.
+// unfinished is the file of an upload in parts. It holds a prefix of the upload, so its length is the progress.
 type unfinished struct {
 	dir  serve.HiddenDir
 	name string
@@ -72,7 +71,11 @@ func (p pageUpload) unfinishedName(parameter string) (string, error) {
 	if !uploadID.MatchString(id) {
 		return "", errUploadID
 	}
-	return fmt.Sprintf("%s%x", serve.UnfinishedPrefix, sha256.Sum256([]byte(p.user.Account+"/"+id))), nil
+	return unfinishedNameOf(p.user, id), nil
+}
+
+func unfinishedNameOf(user *serve.User, id string) string {
+	return fmt.Sprintf("%s%x", serve.UnfinishedPrefix, sha256.Sum256([]byte(user.Account+"/"+id)))
 }
 
 // changeOfUnfinished keeps other requests off an unfinished upload, in whichever top folder that is. A later request can

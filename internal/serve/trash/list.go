@@ -33,6 +33,7 @@ type Entry struct {
 	Key              string
 	Origin           string // its former path in the share
 	IsDir            bool
+	IsClosed         bool // the account may not list all of it, so Bytes is too small
 	Bytes            int64
 	Deleted, Expires time.Time // zero if unknown, and if it never expires
 
@@ -43,6 +44,7 @@ type Entry struct {
 type Listing struct {
 	Entries      []Entry
 	Bytes        int64
+	IsCut        bool // entries are left out
 	IsIncomplete bool // entries are left out, or some sizes are too small
 }
 
@@ -52,7 +54,7 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 	newestFirst := func(a, b os.FileInfo) int { return ctime(b).Compare(ctime(a)) } // a rename sets the ctime
 	keepNewest := func() {
 		slices.SortFunc(newest, func(a, b os.FileInfo) int { return cmp.Or(listRank(a)-listRank(b), newestFirst(a, b)) })
-		l.IsIncomplete = l.IsIncomplete || len(newest) > ListedMax
+		l.IsCut = l.IsCut || len(newest) > ListedMax
 		newest = newest[:min(len(newest), ListedMax)]
 	}
 	err := t.eachName(filesDir, func(entry os.FileInfo) error {
@@ -68,6 +70,7 @@ func (t Trash) Count(ctx context.Context) (l Listing, _ error) {
 		return l, err
 	}
 	keepNewest()
+	l.IsIncomplete = l.IsCut
 	slices.SortFunc(newest, newestFirst)
 	counting, cancel := context.WithTimeout(ctx, countWait)
 	defer cancel()
@@ -113,6 +116,7 @@ func (t Trash) measure(ctx context.Context, top os.FileInfo) (Entry, error) {
 		}
 		return nil
 	})
+	entry.IsClosed = errors.Is(err, os.ErrPermission)
 	return entry, err
 }
 

@@ -1,0 +1,81 @@
+package davd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+
+	"dfs/internal/serve"
+	"dfs/internal/serve/trash"
+	"dfs/posixclient"
+)
+
+// uploadAttr describes an unfinished upload as "ID SIZE PATH", so that the page can list it in any browser.
+const uploadAttr = "user.dfs.upload"
+
+// held is the reply to "GET TOP/?held": what counts against a top folder's quota, but is in none of its folders.
+type held struct {
+	TrashBytes int64        `json:"bytes"`
+	More       bool         `json:"more"` // the trash may hold more
+	Uploads    []heldUpload `json:"uploads"`
+}
+
+// heldUpload is an unfinished upload of the account.
+type heldUpload struct {
+	ID      string `json:"id"`
+	Href    string `json:"href"` // of its destination
+	Size    int64  `json:"size"`
+	Stored  int64  `json:"stored"`
+	Changed int64  `json:"changed"` // seconds since 1970
+}
+
+func sendHeld(x *exchange) error {
+	var listing trash.Listing
+	bin, err := pageTrash{x}.open()
+	if err == errNoTrash {
+		return err
+	} else if err == nil {
+		listing, _ = bin.Count(x.http.Context()) // the trash's own screen reports its faults
+	}
+	uploads, err := heldUploads(x)
+	if err != nil {
+		return x.unlessAborted(err)
+	}
+	return x.sendJSON(held{TrashBytes: listing.Bytes, More: listing.IsIncomplete, Uploads: uploads})
+}
+
+// heldUploads has only the uploads whose file name follows from their id and this account.
+func heldUploads(x *exchange) ([]heldUpload, error) {
+	uploads := []heldUpload{}
+	dir, err := x.user.OpenHidden(x.path, serve.Uploads)
+	if holdsNoUpload(err) {
+		return uploads, nil
+	} else if err != nil {
+		return nil, err
+	}
+	err = serve.OneIdentity(dir.Files).ReadPages(dir.Files, "/", pageEntries, func(page []os.FileInfo) error {
+		for _, file := range page {
+			text, err := dir.Files.Lgetxattr(file.Name(), uploadAttr)
+			if unlessHidden(err) != nil && !errors.Is(err, syscall.ENODATA) {
+				return err
+			}
+			stat, _ := posixclient.StatOf(file)
+			u := heldUpload{Stored: file.Size(), Changed: stat.Ctime.Unix()}
+			_, err = fmt.Fscan(strings.NewReader(string(text)), &u.ID, &u.Size, &u.Href)
+			if err == nil && file.Name() == unfinishedNameOf(x.user, u.ID) {
+				u.Href = hrefBelow(x.prefix, "", false) + u.Href
+				uploads = append(uploads, u)
+			}
+		}
+		return nil
+	})
+	return uploads, err
+}
+
+// describe sets uploadAttr. A failed attempt to finish the upload may have made the file read-only.
+func (p pageUpload) describe(u unfinished, size int64) error {
+	text := fmt.Appendf(nil, "%s %d %s", p.http.URL.Query().Get("begin"), size, hrefBelow("", p.path, false))
+	return unlessHidden(p.withRoom(u.path(), func() error { return u.dir.Files.Setxattr(u.name, uploadAttr, text, 0) }))
+}
