@@ -64,6 +64,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("lost reply of undo", testLostReplyOfUndo)
 	u.scenario("viewed namesakes", testViewedNamesakes)
 	u.scenario("restore elsewhere", testRestoreElsewhere)
+	checkSlips(u)
 	u.scenario("quota", testQuota)
 	u.scenario("password", testPassword)
 	u.scenario("failover and restore", testFailoverAndRestore)

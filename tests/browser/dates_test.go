@@ -28,13 +28,15 @@ func testImplausibleTimes(u user) {
 			share.ServeHTTP(w, r)
 		}
 	})
-	for device, millis := range map[string]string{"android": "-11644473600000", "ios": "Date.now()", "future": "4e12"} {
+	for device, millis := range map[string]string{"android": "-11644473600000", "ios": "Date.now()", "unknown": "0"} {
 		dir := "anna/" + device
 		u.write(t, dir+"/", "")
 		u.visit("/" + dir)
 		u.reportTimes(millis)
 		u.Choose(local(t, "note.txt", "first"))
-		u.uploaded("Uploaded 1 file")
+		u.Await("#uploads h2", "Uploaded 1 file")
+		equal(t, strings.Contains(u.Text("#uploads"), "no date for some files"), device != "ios")
+		u.press("Close")
 		info, err := os.Stat(u.path(dir + "/note.txt"))
 		must(t, err)
 		if time.Since(info.ModTime()).Abs() > time.Hour {

@@ -81,7 +81,7 @@ func testSelectByKeyboard(u user) {
 	u.selects("a", "b", "c", "d")
 
 	u.enter("Filter or search", "b"+chromium.Delete) // a key in a field deletes no file
-	u.Await("#selection", "1 selected")              // what the filter hides is not selected
+	u.Await("#selection", "4 selected, 3 hidden")
 	u.in("/anna/select")
 }
 

@@ -65,9 +65,12 @@ func (u user) selects(names ...string) {
 }
 
 // chooseFolder answers the dialog of the button "Upload folder".
-func (u user) chooseFolder(tree string) {
-	for _, id := range chromium.Evaluate[map[string]string](u.Browser, `document.querySelector("#folder-chooser")`) {
-		must(u.T, u.Session.Do("POST", "/element/"+id+"/value", chromium.Object{"text": tree}, nil))
+func (u user) chooseFolder(tree string) { u.chooseIn("#folder-chooser", tree) }
+
+// chooseIn answers the dialog of a file input.
+func (u user) chooseIn(selector, name string) {
+	for _, id := range chromium.Evaluate[map[string]string](u.Browser, "document.querySelector("+literal(selector)+")") {
+		must(u.T, u.Session.Do("POST", "/element/"+id+"/value", chromium.Object{"text": name}, nil))
 	}
 }
 

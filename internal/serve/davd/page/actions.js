@@ -1,7 +1,7 @@
 // New folder, rename, move, copy and zip, and the menu of an entry.
 import { checkedName, extensionOf, folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, el, fill, fillInBatches, icon, quoted } from "./text.js";
-import { copyUnderFreeName, entryPath, list, makeFolder, prepareZip, transfer } from "./server.js";
+import { copyUnderFreeName, entryPath, list, makeFolder, move, prepareZip } from "./server.js";
 import { openMenu, report } from "./dialog.js";
 import { download, downloadEntry } from "./viewer.js";
 import { keyOf } from "./selection.js";
@@ -37,7 +37,7 @@ function rename(entry) {
   return askAndChange(form, async () => {
     const name = input.value === old ? entry.name : checkedName(input.value, entry.name);
     if (name === entry.name) return { notice: "" };
-    await transfer("MOVE", entry, [...entry.folder, name]);
+    await move(entry, [...entry.folder, name]);
     return { notice: `Renamed to ${quoted(name)}.`, focusPath: [...entry.folder, name] };
   });
 }
@@ -76,10 +76,10 @@ function askForFolder(verb, entries, change) {
   return done;
 }
 
-/** @param {(Entry & {origin: Path})[]} moved */
+/** @param {(Entry & {origin: Path, stamp: string})[]} moved */
 async function moveBack(moved) {
   const results = await changeEach("Moving back", moved, (entry) =>
-    transfer("MOVE", entry, [...entry.origin, entry.name]).then(() => entry));
+    move(entry, [...entry.origin, entry.name], { stamp: entry.stamp }).then(() => entry));
   const [first] = results.done;
   return { ...outcomeOf(results, "moved back"), focusPath: first && [...first.origin, first.name] };
 }
@@ -92,10 +92,12 @@ export function moveEntries(chosen) {
     if (elsewhere.length === 0) {
       throw new Error(`${entries.length > 1 ? "They are" : "It is"} in this folder already. Open another one.`);
     }
+    // Of two moves to one name at once, the second would find that name busy instead of taken.
+    const hasNamesakes = new Set(elsewhere.map(({ name }) => name.normalize())).size < elsewhere.length;
     const results = await changeEach("Moving", elsewhere, async (entry) => {
-      await transfer("MOVE", entry, [...target, entry.name]);
-      return { ...entry, folder: target, origin: entry.folder };
-    });
+      const stamp = await move(entry, [...target, entry.name], { wantsStamp: true });
+      return { ...entry, folder: target, origin: entry.folder, stamp };
+    }, hasNamesakes ? 1 : undefined);
     return { ...outcomeOf(results, "moved", ` to ${quoted(titleOf(target))}`), undo: undoFor(results.done, moveBack) };
   });
 }

@@ -2,7 +2,7 @@
 import { isSamePath, titleOf } from "./names.js";
 import { count, el, messageOf, quoted, sentences } from "./text.js";
 import { entryPath, hasUnknownOutcome, remove, stateOf, statusOf } from "./server.js";
-import { emptyTrash, moveToTrash, purgeTrashed, restoreTrashed } from "./trash.js";
+import { emptyTrash, listTrash, moveToTrash, purgeTrashed, restoreTrashed } from "./trash.js";
 import { ask } from "./dialog.js";
 import { shown } from "./folder.js";
 import { askAndChange, changeEach, describeEntries, outcomeOf, outermost, showOutcome, undoFor } from "./changes.js";
@@ -10,7 +10,7 @@ import { askAndChange, changeEach, describeEntries, outcomeOf, outermost, showOu
 /** @import { Entry } from "./server.js" */
 /** @import { Trashed } from "./trash.js" */
 /** @import { Outcome, Unchanged } from "./changes.js" */
-/** @typedef {Entry & {old: Trashed}} Replacement an uploaded file, and the one that it has replaced */
+/** @typedef {Entry & {etag: string, old: Trashed}} Replacement an uploaded file, and the one that it has replaced */
 
 const forGood = "Delete for good";
 
@@ -42,7 +42,7 @@ async function restoreEntries(entries) {
 async function revertReplacement(uploaded) {
   const path = entryPath(uploaded);
   const state = await stateOf(path);
-  const hasChanged = state && (state.size !== uploaded.size || state.modified !== uploaded.modified);
+  const hasChanged = state && state.etag !== uploaded.etag;
   if (hasChanged) throw new Error("It has changed since the upload. Look for the old file in the trash.");
   const trashed = state && (await moveToTrash(path, { "If-Match": state.etag }));
   try {
@@ -123,7 +123,14 @@ export function confirmEmpty() {
   const body = [el("p", {}, "This deletes all of its entries for good, and cannot be undone."),
     hasEntries("shared") && el("p", {}, "The shared trash also has what others have deleted from the shared folder.")];
   return askAndChange({ title: "Empty the trash?", body, choices, isDestructive: true }, async (choice) => {
-    await emptyTrash(tops[choice]);
+    try {
+      await emptyTrash(tops[choice]);
+    } catch (error) {
+      if (statusOf(error) !== 403) throw error;
+      const { entries } = await listTrash(tops[choice]);
+      const { problem } = outcomeOf({ done: [], unchanged: entries.map((entry) => ({ entry, error, isInDoubt: false })) }, "deleted");
+      return { notice: "Deleted all that you may delete.", problem };
+    }
     return { notice: tops[choice] === "shared" ? "Emptied the shared trash." : "Emptied your trash." };
   });
 }

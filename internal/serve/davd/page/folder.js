@@ -1,16 +1,15 @@
 // Shows the place that the URL names. While its rows can be used, the body's attribute data-ready has its path, followed
-// by "#search" or "#trash" on those screens.
+// by "#search" or "#trash" on those screens. The event "drawn" follows each load, and says whether that was a refresh.
 import { folderURL, isSamePath, titleOf, visible } from "./names.js";
 import { button, bytes, count, el, fill, find, findOf, icon, messageOf, quoted } from "./text.js";
 import { entryPath, statusOf, urlOf } from "./server.js";
-import { listTrash } from "./trash.js";
 import { closeDialogs, notify, report } from "./dialog.js";
 import { downloadEntry, isViewable, isViewerOpen, updateViewer, view, viewedURL } from "./viewer.js";
-import { focusRow, listed, rowIndexOf, selectOnly } from "./selection.js";
+import { focusRow, listed, rowIndexOf, selectOnly, setListed } from "./selection.js";
 import { inChosenOrder, isMostlyPhotos, prefersGrid, sortEntries } from "./order.js";
 import { drawEntries, link } from "./rows.js";
 import { withWords } from "./search.js";
-import { placeOfURL, readPlace, sizeOfTrash, trashURL } from "./screens.js";
+import { placeOfURL, readPlace } from "./screens.js";
 
 /** @import { Path } from "./names.js" */
 /** @import { Entry } from "./server.js" */
@@ -35,6 +34,8 @@ let entryActions;
 let lastLoad = new AbortController();
 let lastLoadURL = "";
 
+const announceDrawn = (/** @type {boolean} */ isRefresh) => dispatchEvent(new CustomEvent("drawn", { detail: isRefresh }));
+
 /** A search of all files starts in a folder that nobody can change. */
 export const canChange = () => shown.listing.writable || (shown.screen === "search" && shown.path.length === 0);
 
@@ -53,19 +54,6 @@ function openEntry(entry) {
   else downloadEntry(entry).catch(report);
 }
 
-let isMeasuringTrash = false;
-
-/** @param {string} top a folder whose quota is nearly full */
-async function offerTrash(top) {
-  if (isMeasuringTrash) return;
-  isMeasuringTrash = true;
-  const trash = await listTrash(top).catch(() => undefined); // the folder is usable without this hint
-  isMeasuringTrash = false;
-  if (shown.path[0] !== top) return;
-  fill(find("#quota div"), Boolean(trash?.entries.length) && trash &&
-    link(trashURL, () => navigate(trashURL), `The trash holds ${sizeOfTrash(trash)}`));
-}
-
 function drawQuota() {
   const { path, listing: { total, used, available } } = shown;
   find("#quota").hidden = path.length === 0 || !total;
@@ -76,8 +64,6 @@ function drawQuota() {
   find("#quota").classList.toggle("full", isFull);
   fill(find("#quota span"), space);
   findOf(HTMLProgressElement, "#quota progress").value = total ? used / total : 0;
-  if (isFull && [shown.user, "shared"].includes(path[0])) offerTrash(path[0]);
-  else fill(find("#quota div"));
 }
 
 /** Hides the controls that do not apply. An element's attribute data-if names what it needs. */
@@ -149,6 +135,7 @@ export function drawListed({ atLeast = 0, focusPath } = {}) {
   const namedIndex = focusPath ? entries.findIndex((entry) => isSamePath(entryPath(entry), focusPath)) : -1;
   const isGrid = prefersGrid(hasPhotos);
   const layout = screen === "folder" ? (isGrid ? "grid" : "list") : "results";
+  setListed(entries, shown.entries);
   drawEntries(entries, { layout, open: openEntry, openMenu: entryActions.openMenu }, Math.max(atLeast, namedIndex + 1));
   find("#entries").classList.toggle("filtered", Boolean(filter));
   fill(find("#layout"), icon(isGrid ? "list" : "grid"));
@@ -216,6 +203,7 @@ export async function load(focusPath) {
   if (signal.aborted) return;
   find("#folder").removeAttribute("aria-busy");
   const status = statusOf(error);
+  if (status === 401) return; // the login form is shown
   if (status === 409 && place.path.length > 0) return loadFile(place.path);
   const keepsRows = isRefresh && (status === 0 || status === 429 || status >= 500);
   // An error notice would replace the notice that offers Undo.
@@ -228,10 +216,10 @@ export async function load(focusPath) {
   if (!content.search) sortEntries(content.entries);
   if (!isRefresh) {
     selectOnly([]);
-    fill(find("#quota div"));
     scrollTo(0, 0);
   }
   drawFolder(isRefresh, focusPath);
+  announceDrawn(isRefresh);
   if (!isRefresh) reopenViewer();
   if (content.search) followSearch(content.search, signal);
   const suffix = place.screen === "folder" ? "" : `#${place.screen}`;
@@ -282,6 +270,7 @@ export function hideFolder() {
   selectOnly([]);
   Object.assign(shown, noContent, { screen: "folder", path: [], searched: "", user: "", problem: "" });
   drawFolder(false);
+  announceDrawn(false);
   delete document.body.dataset.ready;
   find("#folder").hidden = true;
 }

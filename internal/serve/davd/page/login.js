@@ -9,6 +9,9 @@ import { cancelUploads, forgetUploadsUnlessOf } from "./upload.js";
 const loginForm = findOf(HTMLFormElement, "#login");
 const [nameField, passwordField] = loginForm.querySelectorAll("input");
 
+/** Tells the share's other tabs of a logout. */
+const logouts = new BroadcastChannel(folderURL([]));
+
 /** @param {string} reason */
 function showLogin(reason) {
   if (!loginForm.hidden) return;
@@ -42,6 +45,11 @@ async function submitLogin() {
 async function leave() {
   cancelUploads();
   await logOut();
+  logouts.postMessage("");
+  await forgetUser();
+}
+
+async function forgetUser() {
   history.pushState(null, "", folderURL([]));
   shown.user = "";
   showLogin("");
@@ -82,6 +90,7 @@ export function startLogin() {
     event.preventDefault();
     whileBusy(loginForm, submitLogin);
   };
+  logouts.onmessage = forgetUser;
   addEventListener("loggedout", () => showLogin(shown.user && "Your login has ended. Log in again to continue."));
   find("#account").onclick = () => openMenu(shown.user,
     [["Connect an app", showAddresses], ["Change password", changePassword], ["Log out", leave]]);

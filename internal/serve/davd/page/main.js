@@ -5,6 +5,7 @@ import { deleteViewed } from "./deletion.js";
 import { showEntryMenu } from "./actions.js";
 import { startTools } from "./tools.js";
 import { startUploads } from "./upload.js";
+import { startHeld } from "./held.js";
 import { startDrop } from "./drop.js";
 import { startLogin } from "./login.js";
 
@@ -12,5 +13,6 @@ startTools();
 startSelection();
 startLogin();
 startUploads();
+startHeld();
 startDrop();
 startFolder({ openMenu: showEntryMenu, remove: deleteViewed });

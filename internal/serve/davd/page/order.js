@@ -37,7 +37,7 @@ export function sortEntries(entries) {
 }
 
 /** Only the trash knows the size of a folder. @param {Entry} entry */
-export const hasSize = (entry) => !entry.isFolder || Boolean(entry.trashed);
+export const hasSize = (entry) => !entry.isFolder || Boolean(entry.trashed && !entry.trashed.isClosed);
 
 /** @param {Entry} entry */
 const knownSize = (entry) => (hasSize(entry) ? entry.size : 0);

@@ -26,7 +26,8 @@ var files embed.FS
 // modules has each module after those that it imports.
 var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "selection.js",
 	"thumbnails.js", "order.js", "rows.js", "search.js", "screens.js", "folder.js", "versions.js", "changes.js",
-	"deletion.js", "actions.js", "tools.js", "uplink.js", "dates.js", "sender.js", "upload.js", "drop.js", "login.js", "main.js"}
+	"deletion.js", "actions.js", "tools.js", "uplink.js", "dates.js", "sender.js", "upload.js", "held.js", "drop.js",
+	"login.js", "main.js"}
 
 // document is the page, cut where the prefix belongs.
 type document struct {

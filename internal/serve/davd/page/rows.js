@@ -1,9 +1,9 @@
 // Draws the entries, as rows or as the tiles of a grid.
 import { titleOf, visible } from "./names.js";
-import { bytes, day, el, fillInBatches, find, icon, iconButton, moment } from "./text.js";
+import { bytes, day, el, fillInBatches, find, icon, iconButton, instant, moment } from "./text.js";
 import { urlOf } from "./server.js";
 import { kindOf } from "./viewer.js";
-import { markRow, setListed } from "./selection.js";
+import { markRow } from "./selection.js";
 import { showThumbnail } from "./thumbnails.js";
 import { hasSize } from "./order.js";
 
@@ -35,8 +35,9 @@ function drawLabel(entry, layout) {
   const title = el("span.name", {}, name);
   if (layout === "grid") return el("span.label", {}, title);
   const place = layout === "results" &&
-    el("small.place", {}, trashed ? "Was in " : "In ", el("bdi", {}, folder.join(" › ") || titleOf(folder)));
-  const time = trashed ? `expires ${day(trashed.expires)}` : moment(modified);
+    el("small.place", {}, trashed ? "Was in " : "In ", el("bdi", {}, folder.join(" › ") || titleOf(folder)),
+      Boolean(trashed?.expires) && ` · expires ${day(trashed?.expires)}`);
+  const time = trashed ? modified > 0 && `deleted ${instant(modified)}` : moment(modified);
   return el("span.label", {}, place ? el("span", {}, title, place) : title,
     el("span.details", {}, el("span.size", {}, hasSize(entry) && bytes(size)), el("span.time", {}, time)));
 }
@@ -57,7 +58,6 @@ function drawEntry(entry, { layout, open, openMenu }) {
 export function drawEntries(entries, style, atLeast) {
   const reusable = drawnRows;
   drawnRows = new Map();
-  setListed(entries);
   find("#entries").classList.toggle("grid", style.layout === "grid");
   find("#entries").classList.toggle("mixed", style.layout === "results");
   fillInBatches(find("#entries"), entries, (entry) => {

@@ -1,6 +1,6 @@
 // What a URL shows: a folder, the results of a search below it ("#search=TEXT"), or the trash ("/#trash").
 import { decodeName, folderURL, pathOf } from "./names.js";
-import { bytes, messageOf } from "./text.js";
+import { bytes, messageOf, quoted } from "./text.js";
 import { list } from "./server.js";
 import { listTrash } from "./trash.js";
 import { searchBelow } from "./search.js";
@@ -32,8 +32,11 @@ export function placeOfURL() {
   return { screen: path.length === 0 && hash === "#trash" ? "trash" : "folder", path, searched };
 }
 
-/** @param {TrashListing} trash */
-export const sizeOfTrash = (trash) => (trash.more ? "more than " : "") + bytes(trash.bytes);
+/** @param {Pick<TrashListing, "bytes" | "more">} trash */
+export function sizeOfTrash(trash) {
+  if (!trash.more) return bytes(trash.bytes);
+  return trash.bytes > 0 ? `at least ${bytes(trash.bytes)}` : "an unknown amount";
+}
 
 /** A trash that cannot be read does not hide the other. @param {Listing} root @returns {Promise<Content>} */
 async function readTrashes(root) {
@@ -46,8 +49,11 @@ async function readTrashes(root) {
     if (result.status === "rejected") return `${whose} cannot be read. ${messageOf(result.reason)}`;
     return result.value.entries.length > 0 && `${whose} holds ${sizeOfTrash(result.value)}.`;
   });
-  if (trashes.some((trash) => trash.more)) sentences.push("This list is not complete: it has only the newest entries.");
-  return { listing: root, entries: trashes.flatMap((trash) => trash.entries), remark: sentences.filter(Boolean).join(" ") };
+  if (trashes.some((trash) => trash.cut)) sentences.push("This list is not complete: it has only the newest entries.");
+  const entries = trashes.flatMap((trash) => trash.entries);
+  const closed = entries.filter(({ trashed }) => trashed?.isClosed).map(({ name }) => quoted(name));
+  if (closed.length > 0) sentences.push(`You may not see all that is in ${closed.join(", ")}.`);
+  return { listing: root, entries, remark: sentences.filter(Boolean).join(" ") };
 }
 
 /**

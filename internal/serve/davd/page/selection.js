@@ -10,6 +10,8 @@ const entryList = find("#entries");
 
 /** The entries that pass the filter, in the order of their rows. @type {Entry[]} */
 let listedEntries = [];
+/** Also those that the filter hides, which stay selected. @type {Entry[]} */
+let selectableEntries = [];
 
 const selection = {
   /** @type {Set<string>} */ keys: new Set(),
@@ -26,7 +28,7 @@ export const listed = () => listedEntries;
 /** @param {Entry} entry */
 const isSelected = (entry) => selection.keys.has(keyOf(entry));
 
-export const selectedEntries = () => (selection.isActive ? listedEntries.filter(isSelected) : []);
+export const selectedEntries = () => (selection.isActive ? selectableEntries.filter(isSelected) : []);
 
 /** Returns the index of the row that contains an element, or -1. @param {EventTarget | null} target */
 export function rowIndexOf(target) {
@@ -52,8 +54,10 @@ function drawSelectionBar() {
   find("#selection").hidden = !isActive;
   find("#selection .choices").hidden = keys.size === 0;
   find("#selected-more").hidden = keys.size !== 1;
-  fill(find("#selection h2"), `${keys.size.toLocaleString("en")} selected`);
-  fill(find("#select-all"), keys.size === listedEntries.length ? "Select none" : "Select all");
+  const listedCount = keys.size > 0 ? listedEntries.filter(isSelected).length : 0;
+  const hidden = keys.size > listedCount ? `, ${(keys.size - listedCount).toLocaleString("en")} hidden` : "";
+  fill(find("#selection h2"), `${keys.size.toLocaleString("en")} selected${hidden}`);
+  fill(find("#select-all"), listedCount === listedEntries.length ? "Select none" : "Select all");
 }
 
 /** @param {Iterable<string>} keys */
@@ -71,12 +75,15 @@ function setSelection(keys, isActive = false) {
 export function selectOnly(entries, isActive = false) {
   const wanted = new Set(entries.map(keyOf));
   selection.anchor = "";
-  setSelection(wanted.size > 0 ? listedEntries.map(keyOf).filter((key) => wanted.has(key)) : [], isActive);
+  setSelection(wanted.size > 0 ? selectableEntries.map(keyOf).filter((key) => wanted.has(key)) : [], isActive);
 }
 
-/** Comes before the rows are drawn. What is no longer listed leaves the selection. @param {Entry[]} entries */
-export function setListed(entries) {
+export const selectAll = () => selectOnly([...selectedEntries(), ...listedEntries], true);
+
+/** Comes before the rows are drawn. What is gone leaves the selection. @param {Entry[]} entries @param {Entry[]} unfiltered */
+export function setListed(entries, unfiltered) {
   listedEntries = entries;
+  selectableEntries = unfiltered;
   if (selection.keys.size > 0) {
     selection.keys = new Set(selectedEntries().map(keyOf));
     selection.base = selection.keys;
@@ -192,5 +199,5 @@ export function startSelection() {
   startHolding();
   find("#select").onclick = () => selectOnly([], true);
   find("#unselect").onclick = () => selectOnly([]);
-  find("#select-all").onclick = () => selectOnly(selection.keys.size === listedEntries.length ? [] : listedEntries, true);
+  find("#select-all").onclick = () => (listedEntries.every(isSelected) ? selectOnly([], true) : selectAll());
 }

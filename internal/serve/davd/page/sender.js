@@ -52,10 +52,10 @@ export const forgetOldUploadIDs = () => withIDStorage((storage) => {
 /** @param {Unfinished} unfinished */
 const forgetUploadID = ({ idKey }) => withIDStorage((storage) => storage.removeItem(idKey));
 
-/** @param {string} identity of the local file and its destination @returns {Promise<Unfinished>} */
-async function newUnfinished(identity) {
+/** @param {string} identity of the local file and its destination @param {string} chosenID @returns {Promise<Unfinished>} */
+async function newUnfinished(identity, chosenID) {
   const idKey = idKeyPrefix + (await sha256Of(new TextEncoder().encode(identity)));
-  const earlierID = withIDStorage((storage) => storage.getItem(idKey))?.split(" ")[0] ?? "";
+  const earlierID = chosenID || (withIDStorage((storage) => storage.getItem(idKey))?.split(" ")[0] ?? "");
   return { id: newUploadID(), idKey, earlierID, storedBytes: 0, matchingBytes: 0, needsRecheck: false };
 }
 
@@ -81,13 +81,11 @@ async function rangeMatches(file, at, end, url, get) {
 }
 
 /**
- * Returns whether a path has the local file. Unless their times show that, it compares the bytes of files of one size.
+ * Returns whether a path has the local file. It compares the bytes, because an edit can keep the size and the time.
  * @param {File} file @param {Path} path @param {FileLook | null} stored @param {Getter} get
  */
 export async function isStoredAt(file, path, stored, get) {
   if (!stored || stored.isFolder || stored.size !== file.size) return false;
-  const { seconds, tellsVersions } = dateOf(file);
-  if (tellsVersions && stored.modified === seconds) return true;
   const getIfReadable = (/** @type {string} */ url) => get(url).catch((error) => {
     const isUnreadable = [403, 404, 409].includes(statusOf(error));
     if (!isUnreadable) throw error;
@@ -126,8 +124,12 @@ export class Unconfirmed extends Error {}
 export class Sender {
   /** For the progress bar. */
   sentBytes = 0;
+  /** The unfinished upload that the user has chosen to continue. */
+  chosenID = "";
   /** The file that was replaced, unless the reply was lost. @type {Trashed | undefined} */
   trashed;
+  /** Of the stored file. */
+  etag = "";
 
   #link;
   #file;
@@ -254,8 +256,8 @@ export class Sender {
   async #start() {
     const { size } = this.#file;
     const isFirst = !this.#unfinished;
-    if (isFirst && size <= Math.min(wholeBytesMax, this.#link.bodyBytesMax)) return "publishing";
-    this.#unfinished ??= await newUnfinished(this.#identity);
+    if (isFirst && !this.chosenID && size <= Math.min(wholeBytesMax, this.#link.bodyBytesMax)) return "publishing";
+    this.#unfinished ??= await newUnfinished(this.#identity, this.chosenID);
     const unfinished = this.#unfinished;
     const url = `${this.#url("begin", unfinished)}&size=${size}&from=${unfinished.earlierID}`;
     const stored = Number(await this.#link.askJSON("POST", url, { headers: this.#conditions }));
@@ -310,6 +312,7 @@ export class Sender {
       : await this.#link.send("PUT", `${fileURL(this.#path)}?trash`, { ...options, body: this.#file });
     const [top, id] = reply.getResponseHeader("X-Trashed")?.split("/") ?? [];
     this.trashed = id ? { top, id } : undefined;
+    this.etag = reply.getResponseHeader("ETag") ?? "";
     return "stored";
   }
 }

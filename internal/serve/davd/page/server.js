@@ -4,7 +4,7 @@ import { decodeName, encodeName, fileURL, folderURL, freeName, pathOf } from "./
 /**
  * @import { Path } from "./names.js"
  * @typedef {{name: string, folder: Path, isFolder: boolean, size: number, modified: number,
- *   trashed?: {top: string, id: string, expires?: number}}} Entry times are in seconds
+ *   trashed?: {top: string, id: string, expires?: number, isClosed?: boolean}}} Entry times are in seconds
  * @typedef {{user: string, writable: boolean, total: number, used: number, available: number, entries: Entry[]}} Listing
  * @typedef {{size: number, modified: number, isFolder: boolean}} FileLook
  * @typedef {FileLook & {etag: string}} FileState as in page_routes.go
@@ -54,7 +54,8 @@ export function failureOf(status, reply, special = {}) {
   if (status === 401 && !special[401]) dispatchEvent(new Event("loggedout"));
   const text = reply.trim();
   const isSentence = /^[^<].{0,400}$/.test(text); // a proxy replies with HTML
-  const said = isSentence ? `${text[0].toUpperCase()}${text.slice(1)}.` : `The server replied with status ${status}.`;
+  const capitalized = text.replace(/^(?!dfs\b)./, (first) => first.toUpperCase());
+  const said = isSentence ? `${capitalized}.` : `The server replied with status ${status}.`;
   if (status === 507 && isSentence) return new Failure(status, `${explanations[507]} ${said}`); // with the trash's size
   return new Failure(status, special[status] ?? explanations[status] ?? said);
 }
@@ -151,10 +152,18 @@ export async function remove(entry) {
   announceRemoval(entryPath(entry));
 }
 
-/** Never overwrites. @param {"MOVE" | "COPY"} method @param {Entry} entry @param {Path} to */
-export async function transfer(method, entry, to) {
-  await request(method, urlOf(entry), { headers: { Destination: fileURL(to), Overwrite: "F" } });
-  if (method === "MOVE") announceRemoval(entryPath(entry));
+/** Neither a move nor a copy overwrites. @param {Path} to */
+const headersTo = (to) => ({ Destination: fileURL(to), Overwrite: "F" });
+
+/**
+ * A stamp identifies what a move has put at its destination, as in page_moves.go.
+ * @param {Entry} entry @param {Path} to @param {{wantsStamp?: boolean, stamp?: string}} undo a stamp must match the entry
+ */
+export async function move(entry, to, { wantsStamp = false, stamp = "" } = {}) {
+  const headers = { ...headersTo(to), "X-Moved": stamp };
+  const reply = await request("MOVE", `${urlOf(entry)}?track=${wantsStamp ? "undo" : ""}`, { headers });
+  announceRemoval(entryPath(entry));
+  return reply.headers.get("X-Moved") ?? "unknown";
 }
 
 /**
@@ -167,7 +176,7 @@ export async function copyUnderFreeName(entry, folder, label, taken) {
     const name = freeName(entry, label, taken);
     taken.add(name);
     try {
-      await transfer("COPY", entry, [...folder, name]);
+      await request("COPY", urlOf(entry), { headers: headersTo([...folder, name]) });
       return name;
     } catch (error) {
       if (statusOf(error) === 412 && attemptsLeft > 0) continue; // the name is new, or the listing leaves it out

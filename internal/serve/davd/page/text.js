@@ -106,6 +106,9 @@ export function day(seconds = NaN) {
   return Number.isNaN(date.getTime()) ? "" : dayFormat.format(date);
 }
 
+/** Has the seconds, which tell two deletions of one name apart. @param {number} seconds since 1970 */
+export const instant = (seconds) => new Date(seconds * 1000).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
 const sheet = "M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zM14 3v5h5";
 const frame = "M5 4h14a2 2 0 0 1 2 2v12a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2z";
 const shapes = {

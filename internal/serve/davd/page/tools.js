@@ -3,7 +3,7 @@ import { folderURL, titleOf } from "./names.js";
 import { find, icon } from "./text.js";
 import { noticeArea, openMenu, report, whileBusy } from "./dialog.js";
 import { download } from "./viewer.js";
-import { listed, rowIndexOf, selectedEntries, selectOnly } from "./selection.js";
+import { listed, rowIndexOf, selectAll, selectedEntries, selectOnly } from "./selection.js";
 import { chooseOrder, orderOf, orders, switchLayout } from "./order.js";
 import { searchURL, trashURL } from "./screens.js";
 import { canChange, drawListed, filterField, navigate, shown } from "./folder.js";
@@ -62,7 +62,7 @@ function handleShortcut(event) {
   const key = (event.ctrlKey || event.metaKey ? "Ctrl+" : "") + event.key.toLowerCase();
   if (key === "Ctrl+z" && !event.shiftKey) /** @type {HTMLElement | null} */ (noticeArea.querySelector(".undo"))?.click();
   if (document.querySelector("dialog[open]")) return;
-  const action = { "Ctrl+a": () => selectOnly(listed()), escape: () => selectOnly([]), delete: deleteByKey }[key];
+  const action = { "Ctrl+a": selectAll, escape: () => selectOnly([]), delete: deleteByKey }[key];
   if (!action) return;
   event.preventDefault();
   action();

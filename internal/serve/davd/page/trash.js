@@ -6,8 +6,10 @@ import { announceRemoval, getJSON, request, unreachable } from "./server.js";
  * @import { Path } from "./names.js"
  * @import { Entry } from "./server.js"
  * @typedef {{top: string, id: string}} Trashed top is the home or the shared folder whose trash has the entry
- * @typedef {{bytes: number, more: boolean, entries: Entry[]}} TrashListing an entry's time is that of its deletion
- * @typedef {{id: string, name: string, folder: string, dir: boolean, size: number, deleted: number, expires: number}} SentTrashed
+ * @typedef {{bytes: number, more: boolean, cut: boolean, entries: Entry[]}} TrashListing as in page_trash.go
+ *   an entry's time is that of its deletion
+ * @typedef {{id: string, name: string, folder: string, dir: boolean, size: number, deleted: number, expires: number,
+ *   closed: boolean}} SentTrashed
  */
 
 /**
@@ -34,9 +36,10 @@ export const emptyTrash = (top) => request("POST", `${folderURL([top])}?empty`);
 
 /** @param {string} top @returns {Promise<TrashListing>} */
 export async function listTrash(top) {
-  const sent = /** @type {{bytes: number, more: boolean, entries: SentTrashed[] | null}} */ (
+  const sent = /** @type {{bytes: number, more: boolean, cut: boolean, entries: SentTrashed[] | null}} */ (
     await getJSON(`${folderURL([top])}?trash`));
-  const entries = (sent.entries ?? []).map(({ id, name, folder, dir, size, deleted, expires }) =>
-    ({ name: decodeName(name), folder: pathOf(folder), isFolder: dir, size, modified: deleted, trashed: { top, id, expires } }));
+  const entries = (sent.entries ?? []).map(({ id, name, folder, dir, size, deleted, expires, closed }) =>
+    ({ name: decodeName(name), folder: pathOf(folder), isFolder: dir, size, modified: deleted,
+      trashed: { top, id, expires, isClosed: closed } }));
   return { ...sent, entries };
 }

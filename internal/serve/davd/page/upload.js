@@ -14,7 +14,7 @@ import { forgetOldUploadIDs, isStoredAt, Sender, Unconfirmed } from "./sender.js
  * @import { Path } from "./names.js"
  * @import { Entry } from "./server.js"
  * @import { Replacement } from "./deletion.js"
- * @typedef {{path: Path, file?: File}} Upload without a file, it makes a folder
+ * @typedef {{path: Path, file?: File, earlierID?: string}} Upload without a file, it makes a folder
  * @typedef {{choiceForAll: string}} Group the files that were chosen together
  */
 
@@ -33,6 +33,7 @@ class Batch {
   /** @type {Map<File, Group>} */ groups = new Map();
   /** @type {Set<Promise<void>>} */ workers = new Set();
   /** @type {Promise<unknown>} */ lastQuestion = Promise.resolve();
+  /** @type {Set<string>} sentences on what the browser has left out */ omissions = new Set();
   link = new Uplink(drawPanel);
   user = shown.user;
   isLoggedOut = false;
@@ -50,6 +51,8 @@ class Batch {
 }
 
 let batch = new Batch();
+
+export const isUploading = () => batch.isRunning;
 
 /** A folder's entries by name. Like the share, it finds the other Unicode form of a missing name. @extends {Map<string, Entry>} */
 class Entries extends Map {
@@ -156,15 +159,17 @@ async function storeFile(file, path, sender) {
   }
   entries.set(name, { ...wanted, name });
   batch.files.stored++;
-  if (sender.trashed) batch.replacements.unshift({ ...wanted, name, old: sender.trashed });
+  if (!dateOf(file).isOwn) batch.omissions.add("The browser has no date for some files, so they have today’s.");
+  if (sender.trashed) batch.replacements.unshift({ ...wanted, name, etag: sender.etag, old: sender.trashed });
   else if (replaces) note(path, "Undo cannot bring the old file back. Look for it in the trash.");
   if (!replaces && name !== wanted.name) note(path, `Uploaded as ${quoted(name)}.`);
   return true;
 }
 
 /** The parts stay after a failure that the user can repair, unless they fill the quota. @param {File} file @param {Path} path */
-async function uploadFile(file, path) {
+async function uploadFile(file, path, earlierID = "") {
   const sender = new Sender(batch.link, file, [batch.user, ...path], redrawPanelSoon);
+  sender.chosenID = earlierID;
   batch.senders.set(sender, titleOf(path));
   redrawPanelSoon();
   try {
@@ -213,6 +218,7 @@ function drawPanel() {
   const [oldestName = ""] = senders.values();
   fill(find("#uploads h2"), uploadHeading());
   fill(find("#sending .name"), link.isWaiting ? "Waiting for the server. The upload will continue by itself." : oldestName);
+  fill(find("#omissions"), [...batch.omissions].join(" "));
   fill(find("#stop"), isRunning ? "Cancel" : "Close");
   find("#retry").hidden = isRunning || failed.length + uploads.length === 0;
   find("#undo-upload").hidden = isRunning || replacements.length === 0;
@@ -238,7 +244,7 @@ async function store(next) {
   const { path, file } = next;
   try {
     const hasFolder = (await batch.folders.get(path.slice(0, -1).join("/"))) ?? true;
-    if (hasFolder) await (file ? uploadFile(file, path) : storeFolder(path));
+    if (hasFolder) await (file ? uploadFile(file, path, next.earlierID) : storeFolder(path));
     else batch.failed.push(next);
     return hasFolder;
   } catch (error) {
@@ -331,7 +337,8 @@ function uploadsOfChosen(files) {
   const uploads = [];
   const folders = new Set();
   for (const file of files) {
-    const names = file.webkitRelativePath ? file.webkitRelativePath.split("/") : [file.name];
+    const folderPath = file.webkitRelativePath.slice(0, -file.name.length); // Chromium turns its backslashes into slashes
+    const names = [...folderPath.split("/").filter(Boolean), file.name];
     for (let depth = 1; depth < names.length; depth++) {
       const folder = names.slice(0, depth);
       if (!folders.has(folder.join("/"))) uploads.push({ path: [...shown.path, ...folder] });
@@ -342,12 +349,20 @@ function uploadsOfChosen(files) {
   return uploads;
 }
 
+function explainFolderChooser() {
+  const omission = "The browser leaves out empty folders. To keep them, drag the folder onto this page.";
+  if (!batch.isRunning) return notify(omission);
+  batch.omissions.add(omission);
+  drawPanel();
+}
+
 export function startUploads() {
   for (const [opener, input] of [["#upload", "#chooser"], ["#upload-folder", "#folder-chooser"]]) {
     const chooser = findOf(HTMLInputElement, input);
     find(opener).onclick = () => chooser.click();
     chooser.onchange = () => {
       upload(uploadsOfChosen([...(chooser.files ?? [])]));
+      if (chooser.webkitdirectory) explainFolderChooser();
       chooser.value = "";
     };
   }

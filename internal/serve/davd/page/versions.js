@@ -58,7 +58,8 @@ export const showVersions = (file) => showSearch({
   title: `Earlier versions of ${quoted(file.name)}`,
   folder: file.folder,
   search: earlierVersions(file),
-  none: "No snapshot has a different version of this file.",
+  none: "No different version was found in the snapshots. If another program has moved or renamed this file, " +
+    "try “Restore from snapshots” in its former folder.",
   hint: "Restore makes a copy beside the current file.",
   describe: ({ modified, size }) => [moment(modified), `${bytes(size)} · snapshot of `],
 });

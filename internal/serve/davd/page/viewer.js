@@ -9,6 +9,9 @@ import { alertLine, noticeArea, openDialog, report, whileBusy } from "./dialog.j
 const textBytesMax = 256 << 10;
 const swipePixels = 50;
 
+/** By the bytes of a byte order mark. @type {Record<string, string>} */
+const encodingsByMark = { "255,254": "utf-16le", "254,255": "utf-16be" };
+
 /** @type {["picture" | "video" | "audio" | "text", RegExp][]} */
 const kinds = [
   ["picture", /^\.(jpe?g|png|gif|webp|avif|heic|bmp|ico|svg)$/i],
@@ -40,7 +43,8 @@ export const downloadEntry = (entry) => download(urlOf(entry) + (entry.isFolder 
 async function drawText(file, stage) {
   const start = await readStart(file, textBytesMax + 1);
   const isCut = start.byteLength > textBytesMax;
-  const text = new TextDecoder().decode(start.slice(0, textBytesMax), { stream: isCut });
+  const encoding = encodingsByMark[new Uint8Array(start).subarray(0, 2).join()] ?? "utf-8";
+  const text = new TextDecoder(encoding).decode(start.slice(0, textBytesMax), { stream: isCut });
   fill(stage,
     isCut && el("p.note", {}, `Only the first ${bytes(textBytesMax)} are shown. Download the file to read all of it.`),
     text ? el("pre", { tabIndex: 0 }, new Text(text)) : el("p.blank", {}, "This file is empty."));
