@@ -25,6 +25,17 @@ printf '%s\n' virtio_pci virtio_blk ext4 crc32c >"$root/usr/share/initramfs-tool
 
 packages=systemd-sysv,udev,dbus,kmod,initramfs-tools,linux-image-amd64,fuse3,iproute2,procps,acl,attr
 debootstrap --variant=minbase --include=$packages bookworm "$root" ${mirror:+"$mirror"}
+cp "$root"/boot/vmlinuz-* "$dir/vmlinuz"
+cp "$root"/boot/initrd.img-* "$dir/initrd.img"
+
+# The step "layouts" needs these, but not in the initrd. It starts Docker itself, so the other steps boot without.
+printf '%s\n' '#!/bin/sh' 'exit 101' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
+mount -t proc proc "$root/proc"
+DEBIAN_FRONTEND=noninteractive chroot "$root" apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io \
+	lvm2 cryptsetup-bin btrfs-progs mergerfs docker.io apparmor busybox-static sudo expect jq
+chroot "$root" systemctl disable apparmor.service docker.service docker.socket containerd.service
+umount "$root/proc"
+rm "$root/usr/sbin/policy-rc.d"
 
 rm -f "$root"/var/cache/apt/archives/*.deb "$root"/var/lib/apt/lists/*_*
 echo guest >"$root/etc/hostname"
@@ -50,8 +61,6 @@ ln -s ../guest-test.service "$root/etc/systemd/system/graphical.target.wants/"
 mkdir -p "$root/etc/systemd/system.conf.d"
 printf '%s\n' '[Manager]' DefaultDeviceTimeoutSec=10min >"$root/etc/systemd/system.conf.d/guest.conf"
 
-cp "$root"/boot/vmlinuz-* "$dir/vmlinuz"
-cp "$root"/boot/initrd.img-* "$dir/initrd.img"
 rm -f "$dir/root.img.new"
 mkfs.ext4 -q -E lazy_itable_init=0 -d "$root" "$dir/root.img.new" 16G
 mv "$dir/root.img.new" "$dir/root.img"

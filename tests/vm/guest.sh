@@ -5,6 +5,7 @@ export HOME=~root
 . /payload/settings
 . /payload/encryption.sh
 . /payload/sleep.sh
+. /payload/layouts.sh
 state=/var/lib/guest-test # what the first boot leaves for the second
 unit_mount=dfs-mount@mnt-unit.service
 
@@ -236,6 +237,12 @@ if [ ! -e $state ]; then
 		write_and_reboot
 		exit
 	fi
+	if [ "$steps" = layouts ]; then
+		layouts_before_reboot
+		exit
+	fi
+elif [ "$steps" = layouts ]; then
+	layouts_after_reboot
 else
 	check_reboot
 	restart_after_faults
