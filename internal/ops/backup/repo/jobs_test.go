@@ -118,6 +118,19 @@ func TestSuccessors(t *testing.T) {
 	})
 }
 
+// A store goes back in time with the snapshot of a virtual machine, and keeps its cluster's id.
+func TestARolledBackStorePrunesNoNewerBackup(t *testing.T) {
+	original := twoYears(t)
+	rolledBack := original.recovered(original.id)
+	original.backup()
+	rolledBack.wantRefusal()
+
+	rolledBack.options.AllowForeign = true
+	rolledBack.backup()
+	rolledBack.job(rolledBack.keepOne())
+	rolledBack.wantNumbers("7")
+}
+
 func TestOriginalOutlivesATrial(t *testing.T) {
 	original := twoYears(t)
 	trial := original.restored("trial")

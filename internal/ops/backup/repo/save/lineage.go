@@ -29,7 +29,7 @@ func Admit(ctx context.Context, c backup.Cluster, to *repo.Repository) (err erro
 }
 
 // admit finds the series that this cluster continues. The newest backup must be in one of them, unless the repository
-// has a backup of this cluster already.
+// has a backup of this cluster already. The state must then include that backup.
 func (r *run) admit(ctx context.Context) (err error) {
 	r.continued = map[string]bool{r.cluster.ID: true}
 	for cluster, members := range r.inventory.Manifest.Series() {
@@ -40,18 +40,38 @@ func (r *run) admit(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	var newest format.Member
+	var own, newest format.Member
 	for _, b := range r.inventory.Manifest.Members {
 		if b.Cluster == r.cluster.ID {
-			return nil
+			own = b
 		} else if b.Cluster != "" {
 			newest = b
 		}
 	}
-	if newest.Cluster == "" || r.continued[newest.Series] || r.AllowForeign {
+	switch {
+	case r.AllowForeign:
+		return nil
+	case own.Cluster != "":
+		return r.checkNotRolledBack(ctx, own)
+	case newest.Cluster == "" || r.continued[newest.Series]:
 		return nil
 	}
 	return r.refusal(newest)
+}
+
+// checkNotRolledBack refuses a state from before the cluster's own last backup. That backup may have the only copy of
+// newer files, and a prune would prefer the new one.
+func (r *run) checkNotRolledBack(ctx context.Context, last format.Member) error {
+	if r.hasSnapshot(last.Snapshot) {
+		return nil
+	}
+	origin, err := backup.Origin(ctx, r.cluster.Runs, r.cluster.ID)
+	if isRolledBack := origin > 0 && origin < last.Snapshot.View; err != nil || !isRolledBack {
+		return err
+	}
+	return errors.New(errors.KindForeign, "backup %d of %s is newer than this cluster's state, as after a rollback of "+
+		"its disk. First get the files that you need, with dfs backup extract or dfs restore. Then add --allow-foreign, "+
+		"after which a prune may remove that backup", last.Name.Number, last.Name.Time().Format("2006-01-02 15:04"))
 }
 
 // descendsFromAll reports whether the state includes every backup that another cluster has made in its series.
