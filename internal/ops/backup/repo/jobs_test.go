@@ -275,3 +275,27 @@ func TestRetryReplacesAForgottenBackup(t *testing.T) {
 		t.Errorf("%+v", outcome)
 	}
 }
+
+func TestARemovedSnapshotIsNoRollback(t *testing.T) {
+	t.Run("another repository has got an older snapshot", func(t *testing.T) {
+		w, second := newWorld(t), newWorld(t)
+		second.cluster, second.options.Snapshot = w.cluster, "old"
+		w.backup()
+		must(t, w.create(ctx, "old"))
+		w.backup()
+		second.backup()
+		w.list = nil
+		w.backup()
+	})
+	t.Run("an earlier rollback was accepted", func(t *testing.T) {
+		original := newWorld(t)
+		original.backup()
+		w := original.recovered(original.id)
+		original.backup()
+		original.backup()
+		w.options.AllowForeign = true
+		w.backup()
+		w.options.AllowForeign, w.list = false, nil
+		w.backup()
+	})
+}

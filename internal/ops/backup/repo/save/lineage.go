@@ -113,11 +113,9 @@ func (r *run) enrol(ctx context.Context, name format.Name, root *format.Root) er
 	m := &r.inventory.Manifest
 	m.Ensure(name).Describe(root)
 	r.result.Foreign = nil
-	var latest blockstore.View
 	continued := maps.Clone(r.continued)
 	for i, b := range slices.Backward(m.Members) {
 		if b.Cluster == r.cluster.ID {
-			latest = max(latest, b.Snapshot.View)
 			continued[b.Series] = true
 		}
 		switch {
@@ -130,7 +128,8 @@ func (r *run) enrol(ctx context.Context, name format.Name, root *format.Root) er
 	if err := r.inventory.SaveManifest(ctx, r.lock); err != nil {
 		return err
 	}
-	if root.Header.Snapshot.View == latest {
+	// All repositories share the origin, so a backup of an older snapshot must not lower it.
+	if origin, err := backup.Origin(ctx, r.cluster.Runs, r.cluster.ID); err != nil || origin <= root.Header.Snapshot.View {
 		backup.RecordOrigin(ctx, r.cluster.Runs, root.Header, r.Reporter)
 	}
 	return nil
