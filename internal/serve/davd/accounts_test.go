@@ -67,6 +67,8 @@ func TestHousehold(t *testing.T) {
 	t.Run("a file's private past", h.testAFilesPrivatePast)
 	t.Run("undo takes only what was moved", h.testUndoTakesOnlyWhatWasMoved)
 	t.Run("only own uploads are listed", h.testOnlyOwnUploadsAreListed)
+	t.Run("planted uploads", h.testPlantedUploads)
+	t.Run("forged places", h.testForgedPlaces)
 	t.Run("unicode forms", h.testUnicodeForms)
 	t.Run("announced uploads", h.testAnnouncedUploads)
 	t.Run("a replaced file inherits no ACL", h.testAReplacedFileInheritsNoACL)

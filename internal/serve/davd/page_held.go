@@ -46,7 +46,8 @@ func sendHeld(x *exchange) error {
 	return x.sendJSON(held{TrashBytes: listing.Bytes, More: listing.IsIncomplete, Uploads: uploads})
 }
 
-// heldUploads has only the uploads whose file name follows from their id and this account.
+// heldUploads has only the account's own files whose name follows from their id. Others can put files into the shared
+// folder's directory.
 func heldUploads(x *exchange) ([]heldUpload, error) {
 	uploads := []heldUpload{}
 	dir, err := x.user.OpenHidden(x.path, serve.Uploads)
@@ -61,10 +62,8 @@ func heldUploads(x *exchange) ([]heldUpload, error) {
 			if unlessHidden(err) != nil && !errors.Is(err, syscall.ENODATA) {
 				return err
 			}
-			stat, _ := posixclient.StatOf(file)
-			u := heldUpload{Stored: file.Size(), Changed: stat.Ctime.Unix()}
-			_, err = fmt.Fscan(strings.NewReader(string(text)), &u.ID, &u.Size, &u.Href)
-			if err == nil && file.Name() == unfinishedNameOf(x.user, u.ID) {
+			u, isWellFormed := parseHeldUpload(file, string(text))
+			if isWellFormed && x.user.Owns(file) && file.Name() == unfinishedNameOf(x.user, u.ID) {
 				u.Href = hrefBelow(x.prefix, "", false) + u.Href
 				uploads = append(uploads, u)
 			}
@@ -72,6 +71,13 @@ func heldUploads(x *exchange) ([]heldUpload, error) {
 		return nil
 	})
 	return uploads, err
+}
+
+func parseHeldUpload(file os.FileInfo, attribute string) (_ heldUpload, isWellFormed bool) {
+	stat, _ := posixclient.StatOf(file)
+	u := heldUpload{Stored: file.Size(), Changed: stat.Ctime.Unix()}
+	_, err := fmt.Sscanln(attribute, &u.ID, &u.Size, &u.Href)
+	return u, err == nil && uploadID.MatchString(u.ID) && u.Size >= 0 && strings.HasPrefix(u.Href, "/")
 }
 
 // describe sets uploadAttr. A failed attempt to finish the upload may have made the file read-only.

@@ -1,9 +1,11 @@
 package davd
 
 import (
+	"math"
 	"net/http"
 	"testing"
 
+	"dfs/internal/client/fileconn"
 	"dfs/internal/testing/accounttest"
 )
 
@@ -76,4 +78,31 @@ func (h *household) testAFilesPrivatePast(t *testing.T) {
 		anna.wantHistory("/shared/was-"+name+"?versions", "["+name+"=secret]")
 		ben.wantHistory("/shared/was-"+name+"?versions", "[]")
 	}
+}
+
+// Whoever may write a file can set its attribute through a mount.
+func (h *household) testForgedPlaces(t *testing.T) {
+	anna, ben := h.visit(t, "anna"), h.visit(t, "ben")
+	must(t, anna.Files.Mkdir("/anna/vault", 0o777))
+	anna.send(http.StatusCreated, "PUT /anna/vault/will", "secret")
+	ben.send(http.StatusCreated, "PUT /ben/forged", "old")
+	h.snapshot(t, "forged-places")
+	ben.send(http.StatusCreated, "PUT /ben/forged", "new")
+	inodeOf := func(name string) uint64 {
+		stat, err := h.Homes.Stat(name)
+		must(t, err)
+		return inode(stat)
+	}
+	const future = "2999-01-01T000000Z"
+	for _, folder := range []uint64{inodeOf("/anna/vault"), inodeOf("/anna/vault/will"), inodeOf("/ben/forged"), inodeOf("/"),
+		0, 1, 2, 1 << 30, 1<<fileconn.InoBits - 1, 1<<fileconn.InoBits | inodeOf("/anna/vault"), math.MaxUint64} {
+		place := formerPlace{snapshot: future, folder: folder, nameHash: hashOfName("will")}
+		must(t, ben.Files.Setxattr("/ben/forged", placesAttr, []byte(place.String()), 0))
+		ben.wantHistory("/ben/forged?versions", "[forged=old]")
+	}
+
+	unknown := "\xff\x00\n\n" + future + " 1 ba7816bf later-field\nv2 1 ba7816bf\n"
+	must(t, ben.Files.Setxattr("/ben/forged", placesAttr, []byte(unknown), 0))
+	ben.move("/ben/forged", "/ben/moved")
+	ben.wantHistory("/ben/moved?versions", "[forged=old]")
 }

@@ -86,12 +86,20 @@ func (p pageUpload) begin() error {
 	return p.sendJSON(stat.Size())
 }
 
+// takeOver continues no file of the shared folder for a private path, because another account may have it open.
 func (p pageUpload) takeOver(earlier, name string) (unfinished, error) {
 	u, f, err := p.openUnfinished(earlier, os.O_RDONLY)
 	if err != nil {
 		return unfinished{}, err
 	}
 	defer func() { _ = f.Close() }()
+	if u.dir.Top == serve.SharedTop {
+		if top, err := topOf(p.user, p.path); err != nil {
+			return unfinished{}, inDirectory(err)
+		} else if top != serve.SharedTop {
+			return unfinished{}, errUploadGone
+		}
+	}
 	if err := u.lock(f, posixclient.LockExclusive); err != nil {
 		return unfinished{}, err
 	}

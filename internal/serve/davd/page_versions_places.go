@@ -7,6 +7,9 @@ import (
 	"path"
 	"strings"
 	"syscall"
+	"time"
+
+	"dfs/internal/vocab/bytime"
 )
 
 const (
@@ -35,7 +38,8 @@ func (x *exchange) formerPlaces(name string) (places []formerPlace, _ error) {
 	text, err := x.Files.Getxattr(name, placesAttr)
 	for line := range strings.Lines(string(text)) {
 		var p formerPlace
-		if _, err := fmt.Sscanln(line, &p.snapshot, &p.folder, &p.nameHash); err == nil {
+		_, scanErr := fmt.Sscanln(line, &p.snapshot, &p.folder, &p.nameHash)
+		if _, timeErr := time.Parse(bytime.Layout, p.snapshot); scanErr == nil && timeErr == nil {
 			places = append(places, p)
 		}
 	}
