@@ -19,7 +19,7 @@ func (w *wizard) listChores(p *plan) {
 	if filepath.IsAbs(w.Backup) {
 		dirs = append(dirs, w.Backup)
 	}
-	p.chores = slices.Concat(p.chores, w.fstabChores(dirs), w.crypttabChores(dirs), w.unionChores())
+	p.chores = slices.Concat(p.chores, w.fstabChores(dirs), w.idleStoreChores(), w.crypttabChores(dirs), w.unionChores())
 	if text := w.movingInText(); text != "" {
 		p.chores = append(p.chores, text)
 	}
@@ -77,6 +77,21 @@ func fstabRemedy(m volume.Mount) string {
 	}
 	return "/etc/fstab lacks " + point + ", so the node may start without it. Add its line; for ZFS, see " +
 		manual.Place{Guide: "disks.md", Section: "Use ZFS or btrfs"}.String() + "."
+}
+
+// idleStoreChores is only for the store, because the node's unit requires that mount. If the timeout ends before the
+// node has opened its files, as while a boot waits for the network, systemd stops the unit and does not try again.
+func (w *wizard) idleStoreChores() []string {
+	v := w.volumeOf(w.storeDir())
+	if v == nil {
+		return nil
+	}
+	m := v.MountOf(resolved(w.storeDir()))
+	if !m.HasIdleTimeout {
+		return nil
+	}
+	return []string{"Left to you: remove " + volume.IdleOption + " from the line for " + escape.ShellWord(m.Point) +
+		" in /etc/fstab. It can unmount the store's disk during a boot, and the node then stays off."}
 }
 
 // crypttabChores prints no command, because only the owner can choose between a key file and a passphrase at each boot.

@@ -33,6 +33,9 @@ const (
 
 const automountOption = "x-systemd.automount"
 
+// IdleOption gives an automount its idle timeout.
+const IdleOption = "x-systemd.idle-timeout"
+
 // keptOptions go from a mount into its line, because they decide on owners, on names, or on what other programs write.
 var keptOptions = []string{"uid", "gid", "umask", "dmask", "fmask", "codepage", "iocharset", "utf8",
 	"compress", "compress-force", "noatime", "prjquota", "usrquota", "grpquota"}
@@ -74,6 +77,16 @@ func (h *host) bootOf(ctx context.Context, m entry) Boot {
 		return NoAuto
 	}
 	return Returns
+}
+
+func (h *host) hasIdleTimeout(m entry) bool {
+	isTimeout := func(option string) bool {
+		value, isSet := strings.CutPrefix(option, IdleOption+"=")
+		return isSet && value != "0" && value != "infinity"
+	}
+	return slices.ContainsFunc(h.lines, func(line entry) bool {
+		return fstab.SamePoint(line.Target, m.Target) && line.hasAny(automountOption) && slices.ContainsFunc(line.options(), isTimeout)
+	})
 }
 
 func hasEnabledUnit(ctx context.Context, point string) bool {

@@ -84,6 +84,23 @@ func TestWhetherAMountReturns(t *testing.T) {
 	}
 }
 
+func TestIdleTimeoutOfAnAutomount(t *testing.T) {
+	for line, want := range map[string]bool{
+		"/srv/disk ext4 noauto,x-systemd.automount,x-systemd.idle-timeout=1min": true,
+		"/srv/disk ext4 x-systemd.automount,x-systemd.idle-timeout=0":           false,
+		"/srv/disk ext4 x-systemd.automount":                                    false,
+		"/srv/disk ext4 x-systemd.idle-timeout=60":                              false,
+		"/srv/other ext4 x-systemd.automount,x-systemd.idle-timeout=60":         false,
+	} {
+		lines, err := readFstab(t.Context(), writeFile(t, "/dev/none "+line+" 0 0\n"))
+		must(t, err)
+		h := &host{lines: lines}
+		if got := h.ranked(t.Context(), []entry{{Source: "/dev/none", Target: "/srv/disk"}})[0].HasIdleTimeout; got != want {
+			t.Errorf("%q: got %t", line, got)
+		}
+	}
+}
+
 // Opening the mount point is what wakes an automount, and what keeps it mounted.
 func TestOnlyAutomountsOfPresentDisksAreWoken(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())

@@ -53,6 +53,8 @@ type Mount struct {
 	// Line is for fstab, unless the mount returns. It is "" if one line cannot repeat the mount, as for a bound
 	// directory, or for ZFS, which needs a change that also unmounts a dataset's children.
 	Line string
+	// HasIdleTimeout says that its line in fstab lets systemd unmount it when nobody uses it.
+	HasIdleTimeout bool
 }
 
 var (
@@ -165,7 +167,7 @@ type candidate struct {
 // ranked puts the best mount of each file system first.
 func (h *host) ranked(ctx context.Context, mounts []entry) (all []candidate) {
 	for _, m := range mounts {
-		c := candidate{m, Mount{Point: m.Target, Boot: h.bootOf(ctx, m)}}
+		c := candidate{m, Mount{Point: m.Target, Boot: h.bootOf(ctx, m), HasIdleTimeout: h.hasIdleTimeout(m)}}
 		if c.Boot != Returns {
 			c.Line = h.lineFor(ctx, m)
 		}
