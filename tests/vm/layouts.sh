@@ -38,7 +38,7 @@ make_disks() {
 	head -c 4M /dev/urandom | tee $state/film >/srv/data/film
 
 	format -L auto ${drive}auto
-	in_fstab LABEL=auto /srv/auto ext4 noauto,x-systemd.automount
+	in_fstab LABEL=auto /srv/auto ext4 noauto,x-systemd.automount,x-systemd.idle-timeout=5
 
 	format ${drive}backup
 	mount --mkdir ${drive}backup /srv/backup
