@@ -151,11 +151,15 @@ func settledPool(ctx context.Context, client *admin.Client, own *config.Config) 
 		if err != nil {
 			return nil, err
 		}
-		isBusy := pool.Settling || pool.Standby != nil && pool.Standby.State == report.StandbyBuilding
-		if !isBusy || time.Since(began) > standbyWait || retry.Sleep(ctx, pause) != nil {
+		if !isSettling(pool) || time.Since(began) > standbyWait || retry.Sleep(ctx, pause) != nil {
 			return pool, nil
 		}
 	}
+}
+
+func isSettling(pool *admin.Pool) bool {
+	underWay := []report.StandbyState{report.StandbyBuilding, report.StandbyCatchingUp}
+	return pool.Settling || pool.Standby != nil && slices.Contains(underWay, pool.Standby.State)
 }
 
 // settledStatus returns nil if there is none, because dfs status says why.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"dfs/admin"
+	"dfs/internal/pool/report"
 )
 
 func TestANewScheduleExpiresNoEarlierSnapshot(t *testing.T) {
@@ -30,5 +31,14 @@ func TestATieFirstChecksTheMount(t *testing.T) {
 	starts := func(c command) bool { return slices.Contains(c.words, "enable") || slices.Contains(c.words, "restart") }
 	if slices.ContainsFunc(s.commands, starts) {
 		t.Errorf("the step starts a disabled service: %v", s.commands)
+	}
+}
+
+func TestTheLastStatusWaitsUntilANewStandbyProtects(t *testing.T) {
+	for state, want := range map[report.StandbyState]bool{report.StandbyBuilding: true, report.StandbyCatchingUp: true,
+		report.StandbyFollowing: false, report.StandbyMissing: false} {
+		if got := isSettling(&admin.Pool{Standby: &report.Standby{State: state}}); got != want {
+			t.Errorf("with a standby that is %s, setup waits: %v", state, got)
+		}
 	}
 }
