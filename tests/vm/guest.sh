@@ -210,7 +210,7 @@ purge_and_reinstall() {
 
 # The user is missing, as it is after make install.
 data_elsewhere() {
-	systemctl stop mnt-dfs.automount mnt-dfs.mount dfs.service
+	systemctl stop mnt-dfs.automount mnt-dfs.mount dfs.service dfs-alarm.service
 	rm -r /etc/dfs /var/lib/dfs/node
 	userdel dfs
 	found_cluster --data '/home/second disk/100%'
