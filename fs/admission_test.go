@@ -119,12 +119,12 @@ func TestAdmissionWaitsForSlowWorkOnly(t *testing.T) {
 func TestAdmissionAllocatesAllThatDFShows(t *testing.T) {
 	withPool(t, 4, 8, func(t *testing.T, f *pooledFile) {
 		size := f.df().Avail * blockSize
-		want(t, "one block more", f.Allocate(ctx, f.h, 0, size+blockSize, 0), syscall.ENOSPC)
-		f.must(f.Allocate(ctx, f.h, 0, size, 0))
+		want(t, "one block more", f.Allocate(ctx, nil, f.h, 0, size+blockSize, 0), syscall.ENOSPC)
+		f.must(f.Allocate(ctx, nil, f.h, 0, size, 0))
 		other := f.another(f.w.mount(Options{ReserveBatch: 64}), "other")
 		synctest.Wait() // it learns of the pool
 		want(t, "another write", other.put(0, pieceBytes), syscall.ENOSPC)
-		want(t, "another allocation", other.Allocate(ctx, other.h, 0, pieceBytes, 0), syscall.ENOSPC)
+		want(t, "another allocation", other.Allocate(ctx, nil, other.h, 0, pieceBytes, 0), syscall.ENOSPC)
 		defer f.collectEverySecond()()
 		f.putScattered(int(size), 64<<10)
 		f.elsewhere().verify()
@@ -136,7 +136,7 @@ func TestAdmissionKeepsAllocatedRoom(t *testing.T) {
 		withPool(t, 2, 12, func(t *testing.T, f *pooledFile) {
 			const size = 6 << 20
 			defer f.collectEverySecond()()
-			f.must(f.Allocate(ctx, f.h, 0, size, fallocKeepSize))
+			f.must(f.Allocate(ctx, nil, f.h, 0, size, fallocKeepSize))
 			f.another(f.w.mount(Options{ReserveBatch: 1}), "other").fill()
 			f.settle()
 			for i, err := 0, error(nil); err == nil; i++ {
@@ -168,7 +168,7 @@ func TestAdmissionPromisesRoomOnce(t *testing.T) {
 		var errs [2]error
 		var both sync.WaitGroup
 		for i, file := range files {
-			both.Go(func() { errs[i] = file.Allocate(ctx, file.h, 0, 900<<20, 0) })
+			both.Go(func() { errs[i] = file.Allocate(ctx, nil, file.h, 0, 900<<20, 0) })
 		}
 		both.Wait()
 		if errs[0] == nil && errs[1] == nil {

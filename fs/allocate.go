@@ -23,7 +23,7 @@ const (
 
 // Allocate is fallocate(2): modes 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE and ZERO_RANGE|KEEP_SIZE. It goes in
 // steps of one window, from the start; a size grows with its step. Others may use the file between two.
-func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mode uint32) error {
+func (s *Server) Allocate(ctx context.Context, c *Caller, id Handle, off, length uint64, mode uint32) error {
 	h, err := s.handles.get(id)
 	if err != nil {
 		return err
@@ -31,7 +31,8 @@ func (s *Server) Allocate(ctx context.Context, id Handle, off, length uint64, mo
 	if err := h.mayAllocate(off, length, mode); err != nil {
 		return err
 	}
-	a := &allocation{from: off, to: off + length, at: off, mode: mode, by: h.opener} // again, it goes on where it was: others may have written before that
+	// again, it goes on where it was: others may have written before that
+	a := &allocation{from: off, to: off + length, at: off, mode: mode, by: h.opener, writer: c}
 	if part, ok := partDone(ctx); ok {
 		a.at = max(a.at, part.At)
 	}
@@ -75,6 +76,7 @@ type allocation struct {
 	large    bool // beyond the session's credit, so other mounts must see it at once
 	room     admission
 	by       rescue.User
+	writer   *Caller // see WriteOptions.Writer
 }
 
 // allocateSteps does an allocation window by window. The lock is given back after each: all may take minutes, and who keeps a lock for so long
@@ -204,7 +206,7 @@ func (a *allocation) allocateStep(ctx context.Context, ss *session, n *node, end
 	if end == a.to {
 		t.completes(completion{})
 	}
-	e, err := t.modify(ctx, n, killPriv)
+	e, err := t.modify(ctx, n, killPriv, a.writer)
 	if err != nil {
 		return err
 	}
@@ -226,7 +228,7 @@ const copyStep = 1 << 20
 
 // CopyRange copies bytes between files on the server's side. Like the system call it may copy less than asked
 // for, at the end of the source. Zeros take no room where the target has a hole, so most of the source's holes stay ones.
-func (s *Server) CopyRange(ctx context.Context, from Handle, fromOff uint64, to Handle, toOff, length uint64) (uint64, error) {
+func (s *Server) CopyRange(ctx context.Context, c *Caller, from Handle, fromOff uint64, to Handle, toOff, length uint64) (uint64, error) {
 	src, err := s.handles.get(from)
 	if err != nil {
 		return 0, err
@@ -247,8 +249,9 @@ func (s *Server) CopyRange(ctx context.Context, from Handle, fromOff uint64, to 
 	}
 	buf := make([]byte, min(length, copyStep))
 	for done := uint64(0); done < length; {
-		n, err := s.ReadIO(ctx, from, buf[:min(length-done, copyStep)], fromOff+done, IODirect)
-		step := writing{kind: IODirect, killPriv: dst.killPriv, part: done+uint64(n) < length && n == len(buf), copied: done + uint64(n)}
+		n, err := s.Read(ctx, from, buf[:min(length-done, copyStep)], fromOff+done, ReadOptions{Kind: IODirect})
+		step := writing{kind: IODirect, killPriv: dst.killPriv, writer: c, copied: done + uint64(n)}
+		step.part = step.copied < length && n == len(buf)
 		if err == nil && n > 0 {
 			_, err = s.write(ctx, dst, buf[:n], toOff+done, step)
 		}

@@ -59,7 +59,7 @@ func TestAllocateAmongOthers(t *testing.T) {
 				ss := a.Server.cur.Load()
 				ss.be.Log = &hookedLog{Log: ss.be.Log, f: func() { c.do(b, ino) }}
 				r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
-				allocate := func(ctx context.Context) error { return a.Allocate(ctx, h, 0, 600*mib, c.mode) }
+				allocate := func(ctx context.Context) error { return a.Allocate(ctx, nil, h, 0, 600*mib, c.mode) }
 				done, err := a.Once(ctx, r, allocate)
 				if a.must(err); done != nil {
 					t.Error("it was done before")

@@ -65,7 +65,7 @@ func TestAnnounceContents(t *testing.T) {
 	withNotices(t, func(_ *world, m *mount, ino Ino, h Handle) {
 		m.write(h, "data", 0)
 		m.announced("modify f")
-		m.must(m.Allocate(ctx, h, 0, 8192, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, 8192, 0))
 		m.announced("modify f")
 		reader, _, err := m.Open(ctx, root, ino, syscall.O_RDONLY)
 		m.must(err)
@@ -74,7 +74,7 @@ func TestAnnounceContents(t *testing.T) {
 		m.must(m.Flush(ctx, h, 0))
 		m.announced()
 		_, copied := m.create(RootIno, "g")
-		_, err = m.CopyRange(ctx, h, 0, copied, 0, 4)
+		_, err = m.CopyRange(ctx, nil, h, 0, copied, 0, 4)
 		m.must(err)
 		m.must(m.Release(ctx, h))
 		m.announced("create g", "modify g", "close-write f")

@@ -43,7 +43,7 @@ func TestFirstPath(t *testing.T) {
 	h, _, err := m2.Open(ctx, root, e.Attr.Ino, syscall.O_RDONLY)
 	m2.must(err)
 	b := make([]byte, len(big)+5)
-	_, err = m2.Read(ctx, h, b, 0)
+	_, err = m2.Read(ctx, h, b, 0, ReadOptions{})
 	m2.must(err)
 	if !bytes.Equal(b, []byte("hello"+big)) {
 		t.Error("a new mount reads other bytes")

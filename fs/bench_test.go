@@ -20,7 +20,7 @@ func BenchmarkCreateSmall(b *testing.B) {
 		}
 		_, h, _, err := m.Create(ctx, root, dir, fmt.Sprintf("some-file-%d.go", i), 0o644, syscall.O_RDWR)
 		m.must(err)
-		_, err = m.Write(ctx, h, data, 0, false)
+		_, err = m.Write(ctx, h, data, 0, WriteOptions{})
 		m.must(err)
 		m.must(m.Flush(ctx, h, 1))
 		m.must(m.Release(ctx, h))
@@ -44,7 +44,7 @@ func BenchmarkWriteLarge(b *testing.B) {
 	data := make([]byte, 1<<20)
 	b.SetBytes(1 << 20)
 	for i := 0; b.Loop(); i++ {
-		_, err := m.Write(ctx, h, data, uint64(i%512)<<20, false)
+		_, err := m.Write(ctx, h, data, uint64(i%512)<<20, WriteOptions{})
 		m.must(err)
 	}
 }
@@ -54,12 +54,12 @@ func BenchmarkReadHit(b *testing.B) {
 	m := w.mount(Options{})
 	_, h := m.create(RootIno, "big")
 	data := make([]byte, 1<<20)
-	_, err := m.Write(ctx, h, data, 0, false)
+	_, err := m.Write(ctx, h, data, 0, WriteOptions{})
 	m.must(err)
 	b.SetBytes(128 << 10)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		_, err := m.Read(ctx, h, data[:128<<10], uint64(i%8)*(128<<10))
+		_, err := m.Read(ctx, h, data[:128<<10], uint64(i%8)*(128<<10), ReadOptions{})
 		m.must(err)
 	}
 }

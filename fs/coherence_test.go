@@ -79,19 +79,19 @@ func TestCounter(t *testing.T) {
 					return
 				}
 				var buf [6]byte
-				if _, err := m.Read(ctx, c, buf[:], 0); err != nil {
+				if _, err := m.Read(ctx, c, buf[:], 0, ReadOptions{}); err != nil {
 					t.Error(err)
 				}
 				n := 0
 				_, _ = fmt.Sscanf(string(buf[:]), "%d", &n)
-				if _, err := m.Write(ctx, c, fmt.Appendf(nil, "%06d", n+1), 0, false); err != nil {
+				if _, err := m.Write(ctx, c, fmt.Appendf(nil, "%06d", n+1), 0, WriteOptions{}); err != nil {
 					t.Error(err)
 				}
 				lock.Type = LockUnlock
 				if err := m.SetLock(ctx, c, lock, false); err != nil {
 					t.Error(err)
 				}
-				if _, err := m.Write(ctx, lh, []byte("0123456789"), 0, false); err != nil {
+				if _, err := m.Write(ctx, lh, []byte("0123456789"), 0, WriteOptions{}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -142,7 +142,7 @@ func TestConcurrentTree(t *testing.T) {
 				case 0, 1:
 					var h Handle
 					if _, h, _, err = m.Create(ctx, root, dir, n1, 0o644, syscall.O_RDWR|syscall.O_CREAT); err == nil {
-						_, err = m.Write(ctx, h, make([]byte, r.Intn(9000)), 0, false)
+						_, err = m.Write(ctx, h, make([]byte, r.Intn(9000)), 0, WriteOptions{})
 						_ = m.Release(ctx, h)
 					}
 				case 2:
@@ -267,7 +267,7 @@ func TestRevokeWithKernel(t *testing.T) {
 				case 0:
 					at := span{uint64(j * 100), uint64(j*100 + len(buf))}
 					k.reading(at, 1)
-					_, err := m.Read(ctx, hh, buf, at.from)
+					_, err := m.Read(ctx, hh, buf, at.from, ReadOptions{})
 					k.reading(at, -1)
 					if err != nil {
 						t.Error(err)
@@ -280,7 +280,7 @@ func TestRevokeWithKernel(t *testing.T) {
 						t.Error(err)
 					}
 				case 2:
-					if _, err := m.Write(ctx, hh, buf[:50], uint64(j*100), false); err != nil {
+					if _, err := m.Write(ctx, hh, buf[:50], uint64(j*100), WriteOptions{}); err != nil {
 						t.Error(err)
 					}
 					n := fmt.Sprintf("n%d-%d", i, j)

@@ -45,7 +45,7 @@ func TestCollectorFinishesFreeing(t *testing.T) {
 		m := w.mount(Options{})
 		empty := w.used()
 		_, h := m.create(RootIno, "big")
-		m.must(m.Allocate(ctx, h, 0, 2<<30, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, 2<<30, 0))
 		m.must(m.Release(ctx, h))
 		m.must(m.SyncAll(ctx))
 		m.cur.Load().bg.refuse()
@@ -115,7 +115,7 @@ func TestCloseFreesUnlinkedFiles(t *testing.T) {
 		m := w.mount(Options{})
 		empty := w.used()
 		_, h := m.create(RootIno, "big")
-		m.must(m.Allocate(ctx, h, 0, 2<<30, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, 2<<30, 0))
 		m.must(m.Unlink(ctx, kernelCaller, RootIno, "big"))
 		m.close()
 		if got := w.used(); got != empty || m.OrphansLeft() {

@@ -10,8 +10,8 @@ import (
 
 // What Linux does on a local file system, each found by comparing with one.
 
-// TestWriteAs: whether a write appends is told with the write, not by the open.
-func TestWriteAs(t *testing.T) {
+// TestWritePosition: whether a write appends is told with the write, not by the open.
+func TestWritePosition(t *testing.T) {
 	w := newWorld(t, 1<<16)
 	m := w.mount(Options{})
 	ino, h := m.create(RootIno, "f")
@@ -19,10 +19,10 @@ func TestWriteAs(t *testing.T) {
 	a, _, err := m.Open(ctx, root, ino, syscall.O_RDWR|syscall.O_APPEND)
 	m.must(err)
 	// A mapping's page, written back through a handle that appends.
-	_, err = m.WriteAs(ctx, a, []byte("abc"), 2, false, false)
+	_, err = m.Write(ctx, a, []byte("abc"), 2, WriteOptions{Position: AtOffset})
 	m.must(err)
 	// O_APPEND set after the open.
-	at, err := m.WriteAs(ctx, h, []byte("end"), 0, false, true)
+	at, err := m.Write(ctx, h, []byte("end"), 0, WriteOptions{Position: AtEnd})
 	m.must(err)
 	if got := m.read(h, 100, 0); got != "01abc56789end" || at != 10 {
 		t.Errorf("%q, appended at %d", got, at)
@@ -37,10 +37,10 @@ func TestSetIDOfRoot(t *testing.T) {
 	m.write(from, "copied", 0)
 	for _, uid := range []uint32{0, 5} {
 		for what, change := range map[string]func(h Handle) error{
-			"allocate": func(h Handle) error { return m.Allocate(ctx, h, 0, 9000, 0) },
-			"punch":    func(h Handle) error { return m.Allocate(ctx, h, 0, 9000, fallocPunchHole|fallocKeepSize) },
-			"zero":     func(h Handle) error { return m.Allocate(ctx, h, 0, 9000, fallocZeroRange) },
-			"copy":     func(h Handle) error { _, err := m.CopyRange(ctx, from, 0, h, 0, 6); return err },
+			"allocate": func(h Handle) error { return m.Allocate(ctx, nil, h, 0, 9000, 0) },
+			"punch":    func(h Handle) error { return m.Allocate(ctx, nil, h, 0, 9000, fallocPunchHole|fallocKeepSize) },
+			"zero":     func(h Handle) error { return m.Allocate(ctx, nil, h, 0, 9000, fallocZeroRange) },
+			"copy":     func(h Handle) error { _, err := m.CopyRange(ctx, nil, from, 0, h, 0, 6); return err },
 		} {
 			ino, _ := m.create(RootIno, "f")
 			bits, wanted := uint32(0o6755), uint32(0o6755)

@@ -58,7 +58,7 @@ func TestPoolStreamsSkipTheLog(t *testing.T) {
 		"odd writes":   func(f *pooledFile) { f.stream(0, size, 10_000) },
 		"overwrite":    func(f *pooledFile) { f.stream(0, beyondLimit, 1<<20); f.stream(0, beyondLimit, 1<<20) },
 		"allocated": func(f *pooledFile) {
-			f.must(f.Allocate(ctx, f.h, 0, size, 0))
+			f.must(f.Allocate(ctx, nil, f.h, 0, size, 0))
 			f.stream(0, size, 128<<10)
 		},
 		"photos": func(f *pooledFile) {
@@ -148,7 +148,7 @@ func TestPoolStreamsShareABoundedQueue(t *testing.T) {
 		for i := range 24 {
 			_, h := f.create(RootIno, strconv.Itoa(i))
 			writers.Go(func() {
-				_, err := f.Write(ctx, h, make([]byte, 1<<20), 0, false)
+				_, err := f.Write(ctx, h, make([]byte, 1<<20), 0, WriteOptions{})
 				if held := f.DirectWrites().HeldBytes; err != nil || held > 10<<20 {
 					t.Errorf("%d bytes are held: %v", held, err)
 				}
@@ -189,10 +189,10 @@ func (s *streamModel) step() {
 		s.grow(s.at)
 		s.data = s.data[:s.at]
 	case 2:
-		s.must(s.Allocate(ctx, s.h, uint64(streamBase+off), uint64(end-off), fallocPunchHole|fallocKeepSize))
+		s.must(s.Allocate(ctx, nil, s.h, uint64(streamBase+off), uint64(end-off), fallocPunchHole|fallocKeepSize))
 		clear(s.data[min(off, len(s.data)):min(end, len(s.data))])
 	case 3:
-		s.must(s.Allocate(ctx, s.h, uint64(streamBase+off), uint64(end-off), fallocKeepSize))
+		s.must(s.Allocate(ctx, nil, s.h, uint64(streamBase+off), uint64(end-off), fallocKeepSize))
 	case 4:
 		s.at = off
 	case 5:

@@ -38,7 +38,7 @@ func besideUploads(t *testing.T, diskTime time.Duration, writeBytes int, test fu
 			u.files = append(u.files, ino)
 			u.writers.Go(func() {
 				for off := 0; !u.stopped.Load(); off += writeBytes {
-					if _, err := f.Write(ctx, h, data, uint64(off), false); err != nil {
+					if _, err := f.Write(ctx, h, data, uint64(off), WriteOptions{}); err != nil {
 						t.Error(err)
 						return
 					}

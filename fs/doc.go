@@ -20,8 +20,8 @@
 // # Where to start
 //
 // Package fuse turns each request of the kernel into a call of Server, by way of the router, which adds the directory
-// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.WriteIO (internal/fileserver/router/kernel.go) to
-// Server.WriteIO. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
+// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.Write (internal/fileserver/router/kernel.go) to
+// Server.Write. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
 // and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
@@ -31,7 +31,7 @@
 //     has Server.Open. Each close(2) calls Flush, which writes nothing: it drops the process's POSIX locks, and reports
 //     data that an ended session has lost. After the last close, Release drops the handle and its flock, and has an
 //     unlinked file freed. Only fsync.go waits for the disks: in Fsync, and at the unlock of a synced file.
-//  3. read.go: ReadIO, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
+//  3. read.go: Read, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
 //  4. write.go: write cuts the data into portions of 4 MiB, and guardWrite stops a portion after a dropout or a loss.

@@ -185,7 +185,7 @@ var sceneOps = map[string]sceneOp{
 	},
 	"read": func(ctx context.Context, s scene) (any, error) {
 		b := make([]byte, 30_000)
-		n, err := s.Read(ctx, s.sparseH, b, 0)
+		n, err := s.Read(ctx, s.sparseH, b, 0, ReadOptions{})
 		return crc32.ChecksumIEEE(b[:n]), err
 	},
 	"seek": func(ctx context.Context, s scene) (any, error) {
@@ -211,23 +211,23 @@ var sceneOps = map[string]sceneOp{
 		return nil, s.Rename(ctx, root, s.dir, "sub", s.other, "fifo", renameExchange)
 	},
 	"write": func(ctx context.Context, s scene) (any, error) {
-		return s.Write(ctx, s.sparseH, make([]byte, 16_001), 5000, false)
+		return s.Write(ctx, s.sparseH, make([]byte, 16_001), 5000, WriteOptions{})
 	},
 	"append": func(ctx context.Context, s scene) (any, error) {
-		return s.WriteAs(ctx, s.smallH, make([]byte, 5000), 0, false, true)
+		return s.Write(ctx, s.smallH, make([]byte, 5000), 0, WriteOptions{Position: AtEnd})
 	},
 	"truncate": func(ctx context.Context, s scene) (any, error) {
 		size := uint64(5000)
 		return modeOf(s.SetAttr(ctx, root, s.sparse, 0, SetAttr{Size: &size}))
 	},
 	"punch": func(ctx context.Context, s scene) (any, error) {
-		return nil, s.Allocate(ctx, s.sparseH, 100, 9000, fallocPunchHole|fallocKeepSize)
+		return nil, s.Allocate(ctx, nil, s.sparseH, 100, 9000, fallocPunchHole|fallocKeepSize)
 	},
 	"zero": func(ctx context.Context, s scene) (any, error) {
-		return nil, s.Allocate(ctx, s.sparseH, 100, 13_000, fallocZeroRange)
+		return nil, s.Allocate(ctx, nil, s.sparseH, 100, 13_000, fallocZeroRange)
 	},
 	"copy": func(ctx context.Context, s scene) (any, error) {
-		return s.CopyRange(ctx, s.sparseH, 0, s.smallH, 2, 9000)
+		return s.CopyRange(ctx, nil, s.sparseH, 0, s.smallH, 2, 9000)
 	},
 	"setxattr": func(ctx context.Context, s scene) (any, error) {
 		return nil, s.SetXattr(ctx, root, s.sparse, "user.long", make([]byte, 9000), 0)

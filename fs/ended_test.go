@@ -44,7 +44,7 @@ func TestCopyOverSessionEnd(t *testing.T) {
 		ss.be.Store = fstest.ThroughRead(store)
 		copied := make(chan error, 1)
 		go func() {
-			_, err := b.CopyRange(ctx, from, 0, to, 0, 2*copyStep)
+			_, err := b.CopyRange(ctx, nil, from, 0, to, 0, 2*copyStep)
 			copied <- err
 		}()
 		<-store.asked
@@ -53,7 +53,7 @@ func TestCopyOverSessionEnd(t *testing.T) {
 		w.attach(b)
 		defer time.Sleep(time.Second) // the old session is buried
 		b.must(<-copied)
-		_, err := b.Write(ctx, to, []byte("the rest"), copyStep, false)
+		_, err := b.Write(ctx, to, []byte("the rest"), copyStep, WriteOptions{})
 		want(t, "the write of the rest", err, syscall.EIO)
 		want(t, "close", b.Flush(ctx, to, 0), syscall.EIO)
 		want(t, "fsync", b.Fsync(ctx, to, false), syscall.EIO)
@@ -75,7 +75,7 @@ func TestReadOverSessionEnd(t *testing.T) {
 	read := make(chan string, 1)
 	go func() {
 		buf := make([]byte, 5)
-		_, err := b.Read(ctx, bh, buf, 10_000)
+		_, err := b.Read(ctx, bh, buf, 10_000, ReadOptions{})
 		want(t, "a read over the end of the session", err, 0)
 		read <- string(buf)
 	}()
@@ -119,15 +119,15 @@ func TestStepsOverSessionEnd(t *testing.T) {
 			return err
 		}, syscall.EIO},
 		"punch": {func(a *mount, _ Ino, h Handle) error {
-			return a.Allocate(ctx, h, 0, 600*mib, fallocPunchHole|fallocKeepSize)
+			return a.Allocate(ctx, nil, h, 0, 600*mib, fallocPunchHole|fallocKeepSize)
 		}, 0},
-		"zero": {func(a *mount, _ Ino, h Handle) error { return a.Allocate(ctx, h, 0, 600*mib, fallocZeroRange) }, 0},
+		"zero": {func(a *mount, _ Ino, h Handle) error { return a.Allocate(ctx, nil, h, 0, 600*mib, fallocZeroRange) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 1<<20)
 			a, b := w.mount(Options{}), w.mount(Options{})
 			ino, h := a.create(RootIno, "f")
-			a.must(a.Allocate(ctx, h, 0, 600*mib, 0))
+			a.must(a.Allocate(ctx, nil, h, 0, 600*mib, 0))
 			a.must(a.SyncAll(ctx))
 			ss, ended := a.Server.cur.Load(), make(chan struct{})
 			ss.be.Log = &endingLog{Log: ss.be.Log, f: func() {

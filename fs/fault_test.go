@@ -25,7 +25,7 @@ func TestNoSpace(t *testing.T) {
 	size := uint64(0)
 	var err error
 	for size < 10<<20 {
-		if _, err = m.Write(ctx, h, chunk, size, false); err != nil {
+		if _, err = m.Write(ctx, h, chunk, size, WriteOptions{}); err != nil {
 			break
 		}
 		size += uint64(len(chunk))
@@ -46,7 +46,7 @@ func TestNoSpace(t *testing.T) {
 	zero := uint64(0)
 	_, err = m.SetAttr(ctx, root, m.lookup(RootIno, "f").Attr.Ino, 0, SetAttr{Size: &zero})
 	m.must(err)
-	_, err = m.Write(ctx, h, chunk, 0, false)
+	_, err = m.Write(ctx, h, chunk, 0, WriteOptions{})
 	want(t, "a write after truncation", err, 0)
 	m.must(m.Release(ctx, h))
 	m.close()
@@ -102,7 +102,7 @@ func TestLargeTruncate(t *testing.T) {
 		w := newWorld(t, 1<<20)
 		m := w.mount(Options{})
 		ino, h := m.create(RootIno, "big")
-		m.must(m.Allocate(ctx, h, 0, 300<<20, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, 300<<20, 0))
 		m.write(h, "tail", 300<<20)
 		m.must(m.SyncAll(ctx))
 		w.disk.CutAfter(cut)
@@ -157,14 +157,14 @@ func TestSessionEnd(t *testing.T) {
 	m.clerk.End(errors.Of(errors.KindSessionEnded))
 	w.attach(m)
 	wg.Wait()
-	_, err := m.Write(ctx, h, []byte("x"), 10, false)
+	_, err := m.Write(ctx, h, []byte("x"), 10, WriteOptions{})
 	want(t, "the first write after the loss", err, syscall.EIO)
 	if got := m.read(h, 10, 0); got != "saved" {
 		t.Errorf("read %q, want what was made durable", got)
 	}
 	want(t, "the first fsync after the loss", m.Fsync(ctx, h, false), syscall.EIO)
 	want(t, "fsync, the loss having been told", m.Fsync(ctx, h, false), 0)
-	_, err = m.Read(ctx, clean, make([]byte, 1), 0)
+	_, err = m.Read(ctx, clean, make([]byte, 1), 0, ReadOptions{})
 	want(t, "a descriptor that lost its file lock", err, syscall.EIO)
 	m.write(h, "again", 0)
 	m.must(m.Fsync(ctx, h, false))
@@ -237,8 +237,8 @@ func TestLeaseAtAnswer(t *testing.T) {
 			}
 			return nil
 		},
-		"read":  func() error { _, err := m.Read(ctx, h, make([]byte, 1), 0); return err },
-		"write": func() error { _, err := m.Write(ctx, h, []byte("y"), 0, false); return err },
+		"read":  func() error { _, err := m.Read(ctx, h, make([]byte, 1), 0, ReadOptions{}); return err },
+		"write": func() error { _, err := m.Write(ctx, h, []byte("y"), 0, WriteOptions{}); return err },
 		"mkdir": func() error { _, err := m.Mkdir(ctx, root, RootIno, "d", 0o755); return err },
 	}
 	done := make(chan string, len(calls))
@@ -287,7 +287,7 @@ func TestFsx(t *testing.T) {
 			case 0, 1:
 				data := make([]byte, n)
 				r.Read(data)
-				_, err := m.Write(ctx, h, data, uint64(off), false)
+				_, err := m.Write(ctx, h, data, uint64(off), WriteOptions{})
 				m.must(err)
 				model.grow(off + n)
 				copy(model.data[off:], data)
@@ -305,7 +305,7 @@ func TestFsx(t *testing.T) {
 				model.data = model.data[:off:off]
 			case 5:
 				mode := [...]uint32{0, fallocKeepSize, fallocPunchHole | fallocKeepSize, fallocZeroRange}[r.Intn(4)]
-				m.must(m.Allocate(ctx, h, uint64(off), uint64(n), mode))
+				m.must(m.Allocate(ctx, nil, h, uint64(off), uint64(n), mode))
 				if mode&fallocKeepSize == 0 {
 					model.grow(off + n)
 				}

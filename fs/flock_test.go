@@ -98,15 +98,15 @@ func TestLostLocks(t *testing.T) {
 	w.attach(m)
 	for range 2 {
 		for name, h := range map[string]Handle{"a flock": holds, "a part of a range": part} {
-			_, err := m.Read(ctx, h, make([]byte, 1), 0)
+			_, err := m.Read(ctx, h, make([]byte, 1), 0, ReadOptions{})
 			want(t, "reading through what held "+name, err, syscall.EIO)
-			_, err = m.Write(ctx, h, []byte("x"), 0, false)
+			_, err = m.Write(ctx, h, []byte("x"), 0, WriteOptions{})
 			want(t, "writing through what held "+name, err, syscall.EIO)
 			want(t, "a new lock through what held "+name, m.setLock(h, whole(1, LockWrite, true)), syscall.EIO)
 			want(t, "fsync of what held "+name, m.Fsync(ctx, h, false), syscall.EIO)
 		}
 		for name, h := range map[string]Handle{"never locked": never, "let go": letGo, "let go just its range": exactly, "was refused": refused} {
-			_, err := m.Write(ctx, h, []byte("x"), 0, false)
+			_, err := m.Write(ctx, h, []byte("x"), 0, WriteOptions{})
 			want(t, "writing through what "+name, err, 0)
 		}
 	}
@@ -114,7 +114,7 @@ func TestLostLocks(t *testing.T) {
 	if err := <-waited; err != nil {
 		t.Errorf("a wait for a lock, over the end of the session: %v", err)
 	}
-	_, err = m.Write(ctx, waits, []byte("x"), 0, false)
+	_, err = m.Write(ctx, waits, []byte("x"), 0, WriteOptions{})
 	want(t, "writing under the lock that was waited for", err, 0)
 }
 
@@ -131,7 +131,7 @@ func TestLetGoByAnotherDescriptor(t *testing.T) {
 	m.must(m.SyncAll(ctx))
 	m.clerk.End(errors.Of(errors.KindSessionEnded))
 	w.attach(m)
-	_, err = m.Read(ctx, set, make([]byte, 1), 0)
+	_, err = m.Read(ctx, set, make([]byte, 1), 0, ReadOptions{})
 	want(t, "a read", err, 0)
 }
 

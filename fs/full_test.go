@@ -77,7 +77,7 @@ func TestRemoveFromFullStore(t *testing.T) {
 					r.setup(m)
 				} else {
 					_, h := m.create(RootIno, "victim")
-					m.must(m.Allocate(ctx, h, 0, r.blocks*blockSize, 0))
+					m.must(m.Allocate(ctx, nil, h, 0, r.blocks*blockSize, 0))
 					m.must(m.Release(ctx, h))
 				}
 				ino := m.lookup(RootIno, "victim").Attr.Ino
@@ -152,13 +152,13 @@ func TestAllocateAfterRemoval(t *testing.T) {
 	w := newWorld(t, blocks+1000)
 	m := w.mount(Options{ReserveBatch: 8})
 	ino, h := m.create(RootIno, "old")
-	m.must(m.Allocate(ctx, h, 0, blocks*blockSize, 0))
+	m.must(m.Allocate(ctx, nil, h, 0, blocks*blockSize, 0))
 	m.must(m.SyncAll(ctx))
 	size := uint64(0)
 	_, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: &size})
 	m.must(err)
 	_, h = m.create(RootIno, "new")
-	m.must(m.Allocate(ctx, h, 0, blocks*blockSize, 0))
+	m.must(m.Allocate(ctx, nil, h, 0, blocks*blockSize, 0))
 }
 
 // TestAllocateInPart: of an allocation that a full store ends in the middle the kernel keeps neither the old size nor pages.
@@ -169,7 +169,7 @@ func TestAllocateInPart(t *testing.T) {
 	m := w.mount(Options{ReserveBatch: 8, Invalidator: k})
 	ino, h := m.create(RootIno, "f")
 	const off = (trimWindow - 1000) * blockSize
-	want(t, "an allocation beyond the store", m.Allocate(ctx, h, off, trimWindow*blockSize, 0), syscall.ENOSPC)
+	want(t, "an allocation beyond the store", m.Allocate(ctx, nil, h, off, trimWindow*blockSize, 0), syscall.ENOSPC)
 	if size := m.attr(ino).Size; size != trimWindow*blockSize {
 		t.Fatalf("the file has %d bytes: nothing was tried", size)
 	}
@@ -202,7 +202,7 @@ func TestWriteAfterRemoval(t *testing.T) {
 		w := newWorld(t, 2*freeWholeBlocks)
 		m := w.mount(Options{ReserveBatch: 8})
 		_, h := m.create(RootIno, "large")
-		m.must(m.Allocate(ctx, h, 0, (2*freeWholeBlocks-20)*blockSize, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, (2*freeWholeBlocks-20)*blockSize, 0))
 		m.must(m.Release(ctx, h))
 		m.create(RootIno, "f")
 		m.close()
@@ -214,7 +214,7 @@ func TestWriteAfterRemoval(t *testing.T) {
 		ss.be.Store = &slowReaper{Store: ss.be.Store, twice: make(chan struct{})}
 		m.must(m.Unlink(ctx, root, RootIno, "large"))
 		write := func(ctx context.Context) error {
-			_, err := m.WriteAs(ctx, h, make([]byte, writeStep), 0, false, false)
+			_, err := m.Write(ctx, h, make([]byte, writeStep), 0, WriteOptions{Position: AtOffset})
 			return err
 		}
 		if thin {

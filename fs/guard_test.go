@@ -84,7 +84,7 @@ func TestReadInsideDropData(t *testing.T) {
 		dropped = true
 		short, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
-		if _, err := a.Read(short, rw, make([]byte, 5), 0); err != nil {
+		if _, err := a.Read(short, rw, make([]byte, 5), 0, ReadOptions{}); err != nil {
 			t.Errorf("a read inside DropData: %v", err)
 		}
 	}

@@ -18,7 +18,7 @@ func testReleasedBesideWrite(t *testing.T) {
 	m.clerk.End(errors.Of(errors.KindSessionEnded))
 	written := make(chan error, 1)
 	go func() {
-		_, err := m.Write(ctx, h, []byte("x"), 0, false)
+		_, err := m.Write(ctx, h, []byte("x"), 0, WriteOptions{})
 		written <- err
 	}()
 	synctest.Wait() // it waits for a session

@@ -65,7 +65,7 @@ func TestAppendAfterHandOver(t *testing.T) {
 			m, hh = b, g
 		}
 		n := w.reads(func() {
-			_, err := m.WriteAs(ctx, hh, []byte(line), 0, false, true)
+			_, err := m.Write(ctx, hh, []byte(line), 0, WriteOptions{Position: AtEnd})
 			m.must(err)
 		})
 		want += line

@@ -155,14 +155,14 @@ func (m *mount) create(dir Ino, name string) (Ino, Handle) {
 
 func (m *mount) write(h Handle, data string, off uint64) {
 	m.t.Helper()
-	_, err := m.Write(ctx, h, []byte(data), off, false)
+	_, err := m.Write(ctx, h, []byte(data), off, WriteOptions{})
 	m.must(err)
 }
 
 func (m *mount) read(h Handle, n int, off uint64) string {
 	m.t.Helper()
 	b := make([]byte, n)
-	got, err := m.Read(ctx, h, b, off)
+	got, err := m.Read(ctx, h, b, off, ReadOptions{})
 	m.must(err)
 	return string(b[:got])
 }

@@ -126,7 +126,7 @@ var forcedCalls = map[string]func(ctx context.Context, f *openFile) error{
 	"growing truncation": func(ctx context.Context, f *openFile) error {
 		return errorOf(f.SetAttr(ctx, byKernel, f.ino, f.here, SetAttr{Size: new(uint64(30))}))
 	},
-	"fallocate": func(ctx context.Context, f *openFile) error { return f.Allocate(ctx, f.here, 0, 30, 0) },
+	"fallocate": func(ctx context.Context, f *openFile) error { return f.Allocate(ctx, nil, f.here, 0, 30, 0) },
 	"link": func(ctx context.Context, f *openFile) error {
 		return errorOf(f.Link(ctx, byKernel, f.ino, RootIno, "g"))
 	},
@@ -139,7 +139,7 @@ var forcedCalls = map[string]func(ctx context.Context, f *openFile) error{
 func TestRepliesRaiseTheSizeFirst(t *testing.T) {
 	calls := map[string]func(ctx context.Context, f *openFile) error{
 		"fill": func(ctx context.Context, f *openFile) error {
-			return errorOf(f.Read(ctx, f.here, make([]byte, 4096), 0))
+			return errorOf(f.Read(ctx, f.here, make([]byte, 4096), 0, ReadOptions{}))
 		},
 		"getattr": func(ctx context.Context, f *openFile) error { return errorOf(f.GetAttr(ctx, byKernel, f.ino)) },
 	}
@@ -404,7 +404,7 @@ func TestFillOvertakesAWriteBeyondTheEnd(t *testing.T) {
 				f.grow(5000)
 				f.read(f.here, 8192, 0)
 				write := func() {
-					f.must(errorOf(f.WriteIO(ctx, f.here, []byte("new"), c.off, c.kind, false, c.atEnd)))
+					f.must(errorOf(f.Write(ctx, f.here, []byte("new"), c.off, WriteOptions{Kind: c.kind, Position: AtEndIf(c.atEnd)})))
 					synctest.Wait()
 				}
 				f.expectDropped(write, c.want...)

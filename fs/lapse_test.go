@@ -41,7 +41,7 @@ func TestCommittedCallOutlastsALapse(t *testing.T) {
 
 func TestWriteOutlastsALapse(t *testing.T) {
 	playAway(t, func(t *testing.T, s *awayScene) {
-		err := s.lapseUnder(func() error { _, err := s.Write(ctx, s.locked, []byte("new"), 0, false); return err })
+		err := s.lapseUnder(func() error { _, err := s.Write(ctx, s.locked, []byte("new"), 0, WriteOptions{}); return err })
 		want(t, "write", err, 0)
 		if got := s.read(s.locked, 9, 0); got != "new" {
 			t.Errorf("the file has %q", got)

@@ -13,10 +13,10 @@ func TestNothingFollowsLostWrites(t *testing.T) {
 	const end = 3 * pieceBytes
 	write := func(f *pooledFile) error { return f.put(end, pieceBytes) }
 	copyRange := func(f *pooledFile) error {
-		_, err := f.CopyRange(ctx, f.h, 0, f.h, end, pieceBytes)
+		_, err := f.CopyRange(ctx, nil, f.h, 0, f.h, end, pieceBytes)
 		return err
 	}
-	allocate := func(f *pooledFile) error { return f.Allocate(ctx, f.h, end, pieceBytes, 0) }
+	allocate := func(f *pooledFile) error { return f.Allocate(ctx, nil, f.h, end, pieceBytes, 0) }
 	extend := func(f *pooledFile) error {
 		_, err := f.SetAttr(ctx, root, f.ino, f.h, SetAttr{Size: new(uint64(end))})
 		return err

@@ -12,9 +12,15 @@ import (
 // TestLockLostWhileWaiting: a call that waits while the file lock of its descriptor is lost does not go over what the lock's next holder has written.
 func TestLockLostWhileWaiting(t *testing.T) {
 	for what, call := range map[string]func(m *mount, ino Ino, h Handle) error{
-		"write": func(m *mount, _ Ino, h Handle) error { _, err := m.Write(ctx, h, []byte("old"), 0, false); return err },
-		"read":  func(m *mount, _ Ino, h Handle) error { _, err := m.Read(ctx, h, make([]byte, 3), 0); return err },
-		"zero":  func(m *mount, _ Ino, h Handle) error { return m.Allocate(ctx, h, 0, 3, fallocZeroRange) },
+		"write": func(m *mount, _ Ino, h Handle) error {
+			_, err := m.Write(ctx, h, []byte("old"), 0, WriteOptions{})
+			return err
+		},
+		"read": func(m *mount, _ Ino, h Handle) error {
+			_, err := m.Read(ctx, h, make([]byte, 3), 0, ReadOptions{})
+			return err
+		},
+		"zero": func(m *mount, _ Ino, h Handle) error { return m.Allocate(ctx, nil, h, 0, 3, fallocZeroRange) },
 		"truncate": func(m *mount, ino Ino, h Handle) error {
 			_, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: new(uint64)})
 			return err

@@ -26,7 +26,7 @@ func (x *mixed) write(f *mixedFile) {
 		return
 	}
 	x.did(f, h.m, "write %d+%d %v", off, len(data), atEnd)
-	_, err := h.m.WriteAs(ctx, h.h, data, off, x.r.Intn(2) == 0, atEnd)
+	_, err := h.m.Write(ctx, h.h, data, off, WriteOptions{KillPriv: x.r.Intn(2) == 0, Position: AtEndIf(atEnd)})
 	x.ok(f, err)
 	f.write(off, data)
 }
@@ -56,7 +56,7 @@ func (x *mixed) allocate(f *mixedFile) {
 		return
 	}
 	x.did(f, h.m, "allocate %d+%d %#x", off, size, mode)
-	x.ok(f, h.m.Allocate(ctx, h.h, off, size, mode))
+	x.ok(f, h.m.Allocate(ctx, nil, h.h, off, size, mode))
 	f.changed()
 	if mode&(fallocPunchHole|fallocZeroRange) != 0 {
 		f.zero(off, off+size)
@@ -82,7 +82,7 @@ func (x *mixed) copy(f *mixedFile) {
 	data := f.read(off, n)
 	x.did(f, h.m, "copy %d+%d", off, n)
 	x.did(to, h.m, "copied from f%d %d+%d", f.ino, at, len(data))
-	got, err := h.m.CopyRange(ctx, h.h, off, d, at, n)
+	got, err := h.m.CopyRange(ctx, nil, h.h, off, d, at, n)
 	x.ok(to, err)
 	if got != uint64(len(data)) {
 		x.fail(to, "copied %d bytes, want %d", got, len(data))
@@ -137,7 +137,7 @@ func (x *mixed) scan(f *mixedFile) {
 	data := make([]byte, 2<<20+x.r.Intn(1<<20))
 	x.r.Read(data)
 	x.did(f, from.m, "fill %d", len(data))
-	_, err := from.m.Write(ctx, from.h, data, 0, false)
+	_, err := from.m.Write(ctx, from.h, data, 0, WriteOptions{})
 	x.ok(f, err)
 	f.write(0, data)
 	mode := fallocZeroRange | uint32(fallocKeepSize)
@@ -164,7 +164,7 @@ func (x *mixed) scan(f *mixedFile) {
 			continue
 		}
 		x.did(f, h.m, "allocate %d+%d %#x", off, n, mode)
-		x.ok(f, h.m.Allocate(ctx, h.h, off, n, mode))
+		x.ok(f, h.m.Allocate(ctx, nil, h.h, off, n, mode))
 		f.zero(off, off+n)
 	}
 	x.did(f, h.m, "scan")
@@ -180,7 +180,7 @@ func (x *mixed) scan(f *mixedFile) {
 func (x *mixed) readAt(f *mixedFile, h mixedHandle, off, n uint64) {
 	x.t.Helper()
 	got := make([]byte, n)
-	k, err := h.m.Read(ctx, h.h, got, off)
+	k, err := h.m.Read(ctx, h.h, got, off, ReadOptions{})
 	x.ok(f, err)
 	want := f.read(off, n)
 	if k != len(want) {

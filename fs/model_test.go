@@ -404,7 +404,7 @@ func (d *driver) write(_ *mnode, name string, kid *mnode) {
 	off, size := d.offset(), [...]int{1 + d.r.Intn(100), 1 + d.r.Intn(9000), 4096}[d.r.Intn(3)]
 	data := make([]byte, size)
 	d.r.Read(data)
-	_, err := d.m.Write(ctx, h, data, uint64(off), false)
+	_, err := d.m.Write(ctx, h, data, uint64(off), WriteOptions{})
 	d.check(fmt.Sprintf("write %s %d+%d", name, off, size), err, 0)
 	kid.grow(off + size)
 	copy(kid.data[off:], data)
@@ -439,7 +439,7 @@ func (d *driver) allocate(_ *mnode, name string, kid *mnode) {
 	h := d.open(kid)
 	off, size := d.offset(), 1+d.r.Intn(20000)
 	mode := [...]uint32{0, fallocKeepSize, fallocPunchHole | fallocKeepSize, fallocZeroRange, fallocZeroRange | fallocKeepSize}[d.r.Intn(5)]
-	d.check(fmt.Sprintf("fallocate %s %d+%d %#x", name, off, size, mode), d.m.Allocate(ctx, h, uint64(off), uint64(size), mode), 0)
+	d.check(fmt.Sprintf("fallocate %s %d+%d %#x", name, off, size, mode), d.m.Allocate(ctx, nil, h, uint64(off), uint64(size), mode), 0)
 	if mode&fallocKeepSize == 0 {
 		kid.grow(off + size)
 	}

@@ -22,11 +22,11 @@ func TestOnceAtEachRecord(t *testing.T) {
 	long := strings.Repeat("0123456789abcdef", 1<<16) // 1 MiB: several records
 	for name, do := range map[string]func(ctx context.Context, m *mount, h Handle) error{
 		"append": func(ctx context.Context, m *mount, h Handle) error {
-			_, err := m.WriteAs(ctx, h, []byte(long), 0, false, true)
+			_, err := m.Write(ctx, h, []byte(long), 0, WriteOptions{Position: AtEnd})
 			return err
 		},
 		"write": func(ctx context.Context, m *mount, h Handle) error {
-			_, err := m.WriteAs(ctx, h, []byte(long), 5, false, false)
+			_, err := m.Write(ctx, h, []byte(long), 5, WriteOptions{Position: AtOffset})
 			return err
 		},
 		"mkdir": func(ctx context.Context, m *mount, _ Handle) error {
@@ -107,7 +107,10 @@ func testAppendThatCannotGoOn(t *testing.T) {
 	w.disk.CutAfter(2)
 	long := make([]byte, 1<<20)
 	r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
-	_, err = a.Once(ctx, r, func(ctx context.Context) error { _, err := a.WriteAs(ctx, h, long, 0, false, true); return err })
+	_, err = a.Once(ctx, r, func(ctx context.Context) error {
+		_, err := a.Write(ctx, h, long, 0, WriteOptions{Position: AtEnd})
+		return err
+	})
 	a.must(err)
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
@@ -125,7 +128,10 @@ func testAppendThatCannotGoOn(t *testing.T) {
 	if _, r.Generation, _, err = b.OpenSession(ctx, somebody, s); err != nil {
 		t.Fatal(err)
 	}
-	_, err = b.Once(ctx, r, func(ctx context.Context) error { _, err := b.WriteAs(ctx, hb, long, 0, false, true); return err })
+	_, err = b.Once(ctx, r, func(ctx context.Context) error {
+		_, err := b.Write(ctx, hb, long, 0, WriteOptions{Position: AtEnd})
+		return err
+	})
 	want(t, "the rest of the append", err, syscall.EIO)
 	if got := b.attr(ino).Size; got != before+9 {
 		t.Errorf("the file has %d bytes, want %d", got, before+9)
@@ -145,7 +151,9 @@ func TestPunchGoesOn(t *testing.T) {
 	a.must(a.SyncAll(ctx))
 	r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
 	punch := func(m *mount, h Handle) {
-		_, err := m.Once(ctx, r, func(ctx context.Context) error { return m.Allocate(ctx, h, 0, size, fallocPunchHole|fallocKeepSize) })
+		_, err := m.Once(ctx, r, func(ctx context.Context) error {
+			return m.Allocate(ctx, nil, h, 0, size, fallocPunchHole|fallocKeepSize)
+		})
 		m.must(err)
 	}
 	w.disk.Keep()
@@ -298,7 +306,7 @@ func TestCopyOnceToTheEnd(t *testing.T) {
 		m.must(err)
 		r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
 		again := func(ctx context.Context) error {
-			n, err := m.CopyRange(ctx, from, 0, to, 0, 10*copyStep)
+			n, err := m.CopyRange(ctx, nil, from, 0, to, 0, 10*copyStep)
 			if n != uint64(size) {
 				t.Errorf("%d bytes of %d were copied", n, size)
 			}
@@ -333,7 +341,7 @@ func TestLargeTruncateOnce(t *testing.T) {
 			return err
 		},
 	} {
-		m.must(m.Allocate(ctx, h, 0, 600<<20, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, 600<<20, 0))
 		_, err = m.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: uint64(n + 1)}, do)
 		m.must(err)
 		if got := m.attr(ino).Blocks; got > 2*8 {
@@ -363,7 +371,7 @@ func TestLongRequestLeftBehind(t *testing.T) {
 			time.Sleep(revokePatience + time.Second) // a slow cluster
 		}}
 		_, err = a.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
-			return a.Allocate(ctx, h, 0, 600<<20, 0)
+			return a.Allocate(ctx, nil, h, 0, 600<<20, 0)
 		})
 		if !errors.Is(err, errors.KindUnavailable) {
 			t.Errorf("the request that was left behind: %v", err)
@@ -420,7 +428,7 @@ func TestOnceGivenUp(t *testing.T) {
 	_, err = m.Once(asked, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
 		giveUp()
 		m.write(h, "new", 0)
-		_, err := m.Write(ctx, h, []byte("old"), 0, false)
+		_, err := m.Write(ctx, h, []byte("old"), 0, WriteOptions{})
 		return err
 	})
 	if got := m.read(h, 10, 0); err == nil || got != "new" {

@@ -117,7 +117,7 @@ func TestFreedInSteps(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	a := w.mount(Options{})
 	ino, h := a.create(RootIno, "big")
-	a.must(a.Allocate(ctx, h, 0, 600<<20, 0))
+	a.must(a.Allocate(ctx, nil, h, 0, 600<<20, 0))
 	a.must(a.Release(ctx, h))
 	a.must(a.Unlink(ctx, root, RootIno, "big"))
 	for {

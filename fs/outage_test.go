@@ -44,7 +44,7 @@ func TestOutage(t *testing.T) {
 			takes(t, "the second stat", 0, syscall.EIO, stat)
 			takes(t, "lookup", 0, syscall.EIO, func() error { _, err := m.Lookup(ctx, root, RootIno, "f"); return err })
 			takes(t, "statfs", 0, syscall.EIO, func() error { _, err := m.StatFS(ctx); return err })
-			takes(t, "write", wait, syscall.EIO, func() error { _, err := m.Write(ctx, h, []byte("x"), 0, false); return err })
+			takes(t, "write", wait, syscall.EIO, func() error { _, err := m.Write(ctx, h, []byte("x"), 0, WriteOptions{}); return err })
 			takes(t, "fsync", wait, syscall.EIO, func() error { return m.Fsync(ctx, h, false) })
 			reconnect()
 			m.must(m.Fsync(ctx, h, false))

@@ -106,7 +106,7 @@ func (a *app) write(dir Ino, name string, flags uint32) error {
 		return err
 	}
 	defer func() { a.l.must(a.l.Release(ctx, h)) }()
-	_, err = a.l.Write(a.ctx(), h, []byte("app"), 0, false)
+	_, err = a.l.Write(a.ctx(), h, []byte("app"), 0, WriteOptions{})
 	return err
 }
 
@@ -128,7 +128,7 @@ func (a *app) replace(dir Ino) error {
 func (a *app) replaceByUnnamed(dir Ino) error {
 	e, h, _, err := a.l.Tmpfile(a.ctx(), kernelCaller, dir, 0o644, syscall.O_RDWR)
 	a.l.must(err)
-	_, err = a.l.Write(a.ctx(), h, []byte("app"), 0, false)
+	_, err = a.l.Write(a.ctx(), h, []byte("app"), 0, WriteOptions{})
 	a.l.must(err)
 	_, err = a.l.Link(a.ctx(), kernelCaller, e.Attr.Ino, dir, "f.tmp")
 	a.l.must(cmp.Or(err, a.l.Release(ctx, h)))
@@ -136,7 +136,7 @@ func (a *app) replaceByUnnamed(dir Ino) error {
 }
 
 func (a *app) read(dir Ino, flags uint32) {
-	_, err := a.l.Read(a.ctx(), a.mustOpen(dir, "f", flags), make([]byte, 9), 0)
+	_, err := a.l.Read(a.ctx(), a.mustOpen(dir, "f", flags), make([]byte, 9), 0, ReadOptions{})
 	a.l.must(err)
 }
 
@@ -151,7 +151,7 @@ func (s *takeover) lock(a *app, l FileLock) Handle {
 }
 
 func (a *app) punch(dir Ino) error {
-	return a.l.Allocate(a.ctx(), a.mustOpen(dir, "f", syscall.O_WRONLY), 0, 3, fallocPunchHole|fallocKeepSize)
+	return a.l.Allocate(a.ctx(), nil, a.mustOpen(dir, "f", syscall.O_WRONLY), 0, 3, fallocPunchHole|fallocKeepSize)
 }
 
 var destroyers = map[string]func(*app, Ino) error{"update": (*app).update, "rewrite": (*app).rewrite, "replace": (*app).replace,
@@ -282,8 +282,8 @@ func TestProgramsThatWereNotOvertakenGoOn(t *testing.T) {
 		},
 		"a download into reserved space": func(s *takeover, a *app) error {
 			h := a.mustOpen(s.dir, "f", syscall.O_WRONLY|syscall.O_TRUNC)
-			s.must(s.Allocate(a.ctx(), h, 0, 3, 0))
-			_, err := s.Write(a.ctx(), h, []byte("app"), 0, false)
+			s.must(s.Allocate(a.ctx(), nil, h, 0, 3, 0))
+			_, err := s.Write(a.ctx(), h, []byte("app"), 0, WriteOptions{})
 			s.must(cmp.Or(err, s.Release(ctx, h)))
 			s.dropout(s.rivalReplaces)
 			return a.write(s.dir, "next", syscall.O_WRONLY)
@@ -370,12 +370,12 @@ func TestGatewayTruncatesNoOtherVersion(t *testing.T) {
 		smbd := s.start(nil)
 		smbd.process.Name = "smbd"
 		h := smbd.mustOpen(s.dir, "f", syscall.O_RDWR)
-		_, err := s.Write(smbd.ctx(), h, []byte("app"), 0, false)
+		_, err := s.Write(smbd.ctx(), h, []byte("app"), 0, WriteOptions{})
 		s.must(err)
 		s.dropout(s.rivalWrites)
 		_, err = s.SetAttr(smbd.ctx(), kernelCaller, s.lookup(s.dir, "f").Attr.Ino, h, SetAttr{Size: new(uint64(0))})
 		want(t, "ftruncate", err, syscall.EIO)
-		want(t, "fallocate", s.Allocate(smbd.ctx(), h, 0, 3, fallocPunchHole|fallocKeepSize), syscall.EIO)
+		want(t, "fallocate", s.Allocate(smbd.ctx(), nil, h, 0, 3, fallocPunchHole|fallocKeepSize), syscall.EIO)
 		s.wantRivals()
 		want(t, "another descriptor", smbd.update(s.dir), 0)
 	})

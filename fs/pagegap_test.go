@@ -60,14 +60,16 @@ func newGapScene(t *testing.T) *gapScene {
 	return s
 }
 
-func (s *gapScene) fault() { s.must(errorOf(s.Read(as(storer), s.here, make([]byte, blockSize), 0))) }
+func (s *gapScene) fault() {
+	s.must(errorOf(s.Read(as(storer), s.here, make([]byte, blockSize), 0, ReadOptions{})))
+}
 
 func (s *gapScene) stat() {
 	s.must(errorOf(s.GetAttr(ctx, &Caller{Kernel: true, UsesSize: true}, s.ino)))
 }
 
 func (s *gapScene) writeBack() {
-	s.must(errorOf(s.WriteIO(ctx, s.here, []byte(zeroedPage), 0, IOWriteBack, false, false)))
+	s.must(errorOf(s.Write(ctx, s.here, []byte(zeroedPage), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})))
 }
 
 // dirty makes the next invalidation write the page back.
@@ -77,7 +79,7 @@ func (s *gapScene) dirty() {
 }
 
 func (s *gapScene) writeBeyond(task uint32) {
-	s.must(errorOf(s.Write(as(task), s.here, []byte("new"), 10, false)))
+	s.must(errorOf(s.Write(as(task), s.here, []byte("new"), 10, WriteOptions{})))
 }
 
 func TestZerosBeforeAWriteBeyondTheEnd(t *testing.T) {
@@ -159,10 +161,10 @@ func TestGapOverTwoPages(t *testing.T) {
 		s.rival.write(s.theirs, strings.Repeat("a", blockSize), 10)
 		s.fault()
 		<-s.kernel.launder
-		s.must(errorOf(s.Write(as(gapWriter), s.here, []byte("new"), blockSize+10, false)))
+		s.must(errorOf(s.Write(as(gapWriter), s.here, []byte("new"), blockSize+10, WriteOptions{})))
 		s.fault()
 		page := append(make([]byte, 10), "New"...)
-		s.must(errorOf(s.WriteIO(ctx, s.here, page, blockSize, IOWriteBack, false, false)))
+		s.must(errorOf(s.Write(ctx, s.here, page, blockSize, WriteOptions{Kind: IOWriteBack, Position: AtOffset})))
 		s.kernel.launder <- func() {}
 		if got := s.rival.read(s.theirs, blockSize, blockSize); got != "aaaaaaaaaaNew" {
 			t.Errorf("the second page has %q", got)

@@ -87,7 +87,7 @@ func testSharedFileIsDirect(t *testing.T) {
 	// A read past the pages asks for no more than Shared, and leaves none.
 	b.write(hb, "b", 0)
 	d, _ := a.open(ino, syscall.O_RDWR)
-	if _, err := a.ReadIO(ctx, d, make([]byte, 1), 0, IODirect); err != nil {
+	if _, err := a.Read(ctx, d, make([]byte, 1), 0, ReadOptions{Kind: IODirect}); err != nil {
 		t.Fatal(err)
 	}
 	if mode := b.clerk.Held(lockserver.LockID(ino)); mode != lockserver.Shared || a.nodeOf(ino).kernel.HasPages() {
@@ -195,12 +195,12 @@ func TestWriteDropsFreshPages(t *testing.T) {
 	m.read(h, 3, 0)
 	drops := 0
 	k.f = func() { drops++ }
-	_, err := m.WriteIO(ctx, d, []byte("new"), 0, IODirect, false, false)
+	_, err := m.Write(ctx, d, []byte("new"), 0, WriteOptions{Kind: IODirect, Position: AtOffset})
 	m.must(err)
 	if drops != 1 {
 		t.Errorf("%d drops before a direct write of a page filled a moment ago", drops)
 	}
-	_, err = m.WriteIO(ctx, d, []byte("new"), 0, IODirect, false, false)
+	_, err = m.Write(ctx, d, []byte("new"), 0, WriteOptions{Kind: IODirect, Position: AtOffset})
 	m.must(err)
 	if drops != 1 {
 		t.Errorf("a direct write of a page that is not there dropped it")
@@ -227,7 +227,7 @@ func testWriteDropsOldPages(t *testing.T) {
 	time.Sleep(time.Hour)
 	done := make(chan error, 2)
 	write := func() {
-		_, err := m.WriteIO(ctx, h, []byte("new"), 0, IODirect, false, false)
+		_, err := m.Write(ctx, h, []byte("new"), 0, WriteOptions{Kind: IODirect, Position: AtOffset})
 		done <- err
 	}
 	go write()
@@ -274,8 +274,8 @@ func testNoVainDrop(t *testing.T) {
 	size := uint64(5000)
 	for what, f := range map[string]func() error{
 		"truncate": func() error { _, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: &size}); return err },
-		"punch":    func() error { return m.Allocate(ctx, h, 0, 4096, fallocPunchHole|fallocKeepSize) },
-		"write":    func() error { _, err := m.Write(ctx, h, []byte("y"), 100, false); return err },
+		"punch":    func() error { return m.Allocate(ctx, nil, h, 0, 4096, fallocPunchHole|fallocKeepSize) },
+		"write":    func() error { _, err := m.Write(ctx, h, []byte("y"), 100, WriteOptions{}); return err },
 	} {
 		fill()
 		m.must(f())
@@ -350,7 +350,7 @@ func (k *pageKernel) read(m *mount, h Handle, i int) byte {
 		return data[0]
 	}
 	data = make([]byte, blockSize)
-	_, err := m.ReadIO(ctx, h, data, uint64(i)*blockSize, IOPages)
+	_, err := m.Read(ctx, h, data, uint64(i)*blockSize, ReadOptions{})
 	if err != nil {
 		m.t.Error(err)
 	}
@@ -406,7 +406,7 @@ func TestDirectWritesBesideFills(t *testing.T) {
 				}
 				data := bytes.Repeat([]byte{byte(v)}, 2*blockSize)
 				k.onItsWay()
-				if _, err := m.WriteIO(ctx, h, data, uint64(first)*blockSize, IODirect, false, false); err != nil {
+				if _, err := m.Write(ctx, h, data, uint64(first)*blockSize, WriteOptions{Kind: IODirect, Position: AtOffset}); err != nil {
 					t.Error(err)
 				}
 				for i := range 2 {

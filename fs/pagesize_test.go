@@ -56,7 +56,7 @@ func TestSmallWriteBesideRevoke(t *testing.T) {
 		k.locked.Store(true)
 		written, prepared := make(chan error), make(chan struct{})
 		go func() {
-			_, err := a.Write(ctx, h, make([]byte, 100), 200, false)
+			_, err := a.Write(ctx, h, make([]byte, 100), 200, WriteOptions{})
 			written <- err
 		}()
 		synctest.Wait()
@@ -85,7 +85,7 @@ func TestZeroedTailFillsThePage(t *testing.T) {
 		added := strings.Repeat("a", pageBytes-3)
 		m.write(h, "old"+added, 0)
 		for _, page := range []string{"Old", "OLd" + string(make([]byte, len(added)))} {
-			_, err := m.WriteIO(ctx, h, []byte(page), 0, IOWriteBack, false, false)
+			_, err := m.Write(ctx, h, []byte(page), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 			m.must(err)
 		}
 		if got := m.read(h, pageBytes, 0); got != "OLd"+added {

@@ -12,7 +12,7 @@ func TestZeroedTail(t *testing.T) {
 	_, h := m.create(RootIno, "f")
 	m.write(h, "old, added", 0)
 	writeBack := func(page string) {
-		_, err := m.WriteIO(ctx, h, []byte(page), 0, IOWriteBack, false, false)
+		_, err := m.Write(ctx, h, []byte(page), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 		m.must(err)
 	}
 	const page = "O\x00d,\x00A\x00\x00\x00\x00"

@@ -56,7 +56,7 @@ func TestUnreadableBlock(t *testing.T) {
 			began, failed := time.Now(), make(chan time.Duration, readers)
 			for range readers {
 				go func() {
-					_, err := a.Read(ctx, ah, make([]byte, 3), 90_000)
+					_, err := a.Read(ctx, ah, make([]byte, 3), 90_000, ReadOptions{})
 					want(t, "a read without an answer", err, syscall.EIO)
 					failed <- time.Since(began)
 				}()
@@ -97,7 +97,7 @@ func TestBesideUnreadableBlock(t *testing.T) {
 		failed := make(chan struct{})
 		go func() {
 			defer close(failed)
-			_, err := a.Read(ctx, h, make([]byte, 10*blockSize), damaged*blockSize)
+			_, err := a.Read(ctx, h, make([]byte, 10*blockSize), damaged*blockSize, ReadOptions{})
 			want(t, "a read of the damaged block", err, syscall.EIO)
 		}()
 		synctest.Wait()
@@ -135,7 +135,7 @@ func TestReadsHaveTheirOwnTime(t *testing.T) {
 		failed := make(chan struct{})
 		go func() {
 			defer close(failed)
-			_, err := a.Read(ctx, h, make([]byte, 1), 90_000)
+			_, err := a.Read(ctx, h, make([]byte, 1), 90_000, ReadOptions{})
 			want(t, "a read without an answer", err, syscall.EIO)
 		}()
 		time.Sleep(a.opts.QuorumWait - time.Second)
@@ -167,7 +167,7 @@ func TestStatOfDamagedFile(t *testing.T) {
 		store := &deafStore{Store: a.store, only: blockstore.ReadSpan{VDisk: uint64(ino), Block: 5, Count: 1}}
 		store.deaf.Store(true)
 		a.decorate(Backend{store, plainClerk{a.clerk}, a.queue()})
-		_, err = a.Read(ctx, h, make([]byte, 1), 5*blockSize)
+		_, err = a.Read(ctx, h, make([]byte, 1), 5*blockSize, ReadOptions{})
 		want(t, "a read of the damaged block", err, syscall.EIO)
 		b.write(bh, "y", 0)
 		if size := a.attr(ino).Size; size != 100_000 {

@@ -47,7 +47,7 @@ func TestSharedPinTakesLong(t *testing.T) {
 		clerk.left.Store(2)
 	}
 	away()
-	_, err := a.Write(ctx, h, []byte("x"), 0, false)
+	_, err := a.Write(ctx, h, []byte("x"), 0, WriteOptions{})
 	want(t, "a write", err, 0)
 	away()
 	want(t, "an unlink", a.Unlink(ctx, root, RootIno, "f"), 0)

@@ -24,7 +24,7 @@ func withDamagedMap(t *testing.T, pages uint64, test func(f *pooledFile, lostPie
 				other.ino, other.h = f.create(RootIno, "other")
 				f.must(other.put(0, pieceBytes))
 				for page := range pages {
-					f.must(f.Allocate(ctx, f.h, page*mapPageBytes+4*pieceBytes, blockSize, fallocKeepSize))
+					f.must(f.Allocate(ctx, nil, f.h, page*mapPageBytes+4*pieceBytes, blockSize, fallocKeepSize))
 				}
 				f.wantPooled(5 * slot.PieceBlocks)
 				var lost []slot.Info
@@ -41,7 +41,7 @@ func withDamagedMap(t *testing.T, pages uint64, test func(f *pooledFile, lostPie
 				}
 
 				f = f.elsewhere()
-				_, err := f.Read(ctx, f.h, make([]byte, 1), 0)
+				_, err := f.Read(ctx, f.h, make([]byte, 1), 0, ReadOptions{})
 				want(t, "a read", err, syscall.EIO)
 				test(f, lostPieces)
 				f.wantPooled(uint64(1+lostPieces) * slot.PieceBlocks)
@@ -114,7 +114,7 @@ func TestDamagedMapIsNotClearedByAResumedTruncation(t *testing.T) {
 			return t.commit(ctx)
 		}))
 		want(f.t, "a write that must finish the truncation", f.put(len(f.data), blockSize), syscall.EIO)
-		_, err := f.Read(ctx, f.h, make([]byte, 1), 0)
+		_, err := f.Read(ctx, f.h, make([]byte, 1), 0, ReadOptions{})
 		want(f.t, "a read of the lost data", err, syscall.EIO)
 		f.remove()
 	})
@@ -134,7 +134,7 @@ func TestDamageLaterInAMap(t *testing.T) {
 			t.Run(fmt.Sprint(name, c), func(t *testing.T) {
 				withMoved(t, func(_ *testing.T, f *pooledFile) {
 					for page := range c.pages {
-						f.must(f.Allocate(ctx, f.h, page*c.gap*mapPageBytes+4*pieceBytes, blockSize, fallocKeepSize))
+						f.must(f.Allocate(ctx, nil, f.h, page*c.gap*mapPageBytes+4*pieceBytes, blockSize, fallocKeepSize))
 					}
 					f.close()
 					f.clerk.End(nil)

@@ -64,7 +64,7 @@ func (f *pooledFile) overwrite(piece int, blocks slot.Mask) error {
 	for _, i := range blocks.All() {
 		off := piece*pieceBytes + i*blockSize
 		f.data[off]++
-		if _, err := f.Write(ctx, f.h, f.data[off:off+blockSize], uint64(off), false); err != nil {
+		if _, err := f.Write(ctx, f.h, f.data[off:off+blockSize], uint64(off), WriteOptions{}); err != nil {
 			return err
 		}
 	}

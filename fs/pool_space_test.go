@@ -98,7 +98,7 @@ func TestPoolTakesDataPastSmallFiles(t *testing.T) {
 func TestPoolTakesRandomOverwritesBeyondTheStore(t *testing.T) {
 	withPool(t, 2, 400, func(t *testing.T, f *pooledFile) {
 		const blocks = 1024
-		f.must(f.Allocate(ctx, f.h, 0, blocks*blockSize, 0))
+		f.must(f.Allocate(ctx, nil, f.h, 0, blocks*blockSize, 0))
 		for i := range 2 * blocks {
 			f.must(f.put(i*389%blocks*blockSize, blockSize))
 		}
@@ -111,12 +111,12 @@ func TestPoolCountsAllocations(t *testing.T) {
 		const size = 600 << 20
 		before := f.df()
 		for range 2 {
-			f.must(f.Allocate(ctx, f.h, 0, size, 0))
+			f.must(f.Allocate(ctx, nil, f.h, 0, size, 0))
 		}
 		if after := f.df(); before.Avail-after.Avail < size/blockSize || f.attr(f.ino).Blocks != size/512 {
 			t.Errorf("df went from %+v to %+v", before, after)
 		}
-		want(t, "too much", f.Allocate(ctx, f.h, size, size, 0), syscall.ENOSPC)
+		want(t, "too much", f.Allocate(ctx, nil, f.h, size, size, 0), syscall.ENOSPC)
 		f.remove()
 		if f.settle(); f.pool.Table().Zeros != 0 {
 			t.Error("the zeros outlive their file")

@@ -59,7 +59,7 @@ func (f *pooledFile) settle() { time.Sleep(15 * time.Second) }
 func (f *pooledFile) put(off, n int) error {
 	data := make([]byte, n)
 	rand.New(rand.NewSource(int64(off + n + len(f.data)))).Read(data)
-	_, err := f.Write(ctx, f.h, data, uint64(off), false)
+	_, err := f.Write(ctx, f.h, data, uint64(off), WriteOptions{})
 	if err == nil {
 		f.data = append(f.data, make([]byte, max(0, off+n-len(f.data)))...)
 		copy(f.data[off:], data)
@@ -161,10 +161,10 @@ func TestPoolHandOverAfterAMove(t *testing.T) {
 
 func TestPoolTrimmedPageIsRemembered(t *testing.T) {
 	withMoved(t, func(t *testing.T, f *pooledFile) {
-		f.must(f.Allocate(ctx, f.h, 1<<30, blockSize, fallocKeepSize)) // a second page
-		f.must(f.put(0, 1))                                            // measures the store
+		f.must(f.Allocate(ctx, nil, f.h, 1<<30, blockSize, fallocKeepSize)) // a second page
+		f.must(f.put(0, 1))                                                 // measures the store
 		f.store.Hold(true)
-		f.must(f.Allocate(ctx, f.h, 0, 4*pieceBytes, fallocPunchHole|fallocKeepSize))
+		f.must(f.Allocate(ctx, nil, f.h, 0, 4*pieceBytes, fallocPunchHole|fallocKeepSize))
 		clear(f.data)
 		f.must(f.put(10, 10))
 		f.store.Hold(false)
@@ -246,7 +246,7 @@ func TestPoolMissingIsNeverZeros(t *testing.T) {
 	withMoved(t, func(t *testing.T, f *pooledFile) {
 		f.pool.Lose(f.slotOf(1))
 		other := f.elsewhere()
-		_, err := other.Read(ctx, other.h, make([]byte, 10), pieceBytes)
+		_, err := other.Read(ctx, other.h, make([]byte, 10), pieceBytes, ReadOptions{})
 		want(t, "read", err, syscall.EIO)
 		want(t, "partial write", other.put(pieceBytes, 10), syscall.EIO)
 		f.must(other.put(pieceBytes, pieceBytes))
@@ -314,7 +314,7 @@ func TestPoolSalvageKeepsTheMap(t *testing.T) {
 
 func TestPoolKeep(t *testing.T) {
 	withMoved(t, func(t *testing.T, f *pooledFile) {
-		f.must(f.Allocate(ctx, f.h, 1<<40, pieceBytes, fallocKeepSize))
+		f.must(f.Allocate(ctx, nil, f.h, 1<<40, pieceBytes, fallocKeepSize))
 		before := f.attr(f.ino)
 		f.must(f.KeepInStore(ctx, f.ino, true))
 		if f.wantPooled(0); f.attr(f.ino) != before || f.pool.Table().Zeros != 0 {

@@ -12,12 +12,7 @@ import (
 )
 
 // Read fills dst from off.
-func (s *Server) Read(ctx context.Context, id Handle, dst []byte, off uint64) (int, error) {
-	return s.ReadIO(ctx, id, dst, off, IOPages)
-}
-
-// ReadIO implements KernelFS.
-func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, kind IOKind) (int, error) {
+func (s *Server) Read(ctx context.Context, id Handle, dst []byte, off uint64, opt ReadOptions) (int, error) {
 	h, err := s.handles.get(id)
 	if err != nil {
 		return 0, err
@@ -29,7 +24,7 @@ func (s *Server) ReadIO(ctx context.Context, id Handle, dst []byte, off uint64, 
 	var seen sighting
 	err = s.do(ctx, func(ss *session) (err error) {
 		if err = h.fail(); err == nil {
-			got, err = ss.readHandle(ctx, h, dst, off, kind, &seen)
+			got, err = ss.readHandle(ctx, h, dst, off, opt.Kind, &seen)
 		}
 		return err
 	})

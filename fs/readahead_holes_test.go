@@ -13,7 +13,7 @@ func TestReadAheadBesideHoles(t *testing.T) {
 	const size, hole, step = 4 << 20, 2176 << 10, 128 << 10
 	for what, free := range map[string]func(m *mount, ino Ino, h Handle){
 		"punched": func(m *mount, _ Ino, h Handle) {
-			m.must(m.Allocate(ctx, h, hole, size-hole, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
+			m.must(m.Allocate(ctx, nil, h, hole, size-hole, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
 		},
 		"cut off": func(m *mount, ino Ino, h Handle) {
 			for _, s := range []uint64{hole, size} {

@@ -107,7 +107,7 @@ func testClaimsPinNothingWhileTheyWait(t *testing.T) {
 	_, err = b.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
 		w.attach(a)
 		synctest.Wait() // it has the file's lock, and waits for the session's
-		_, err := b.Write(ctx, h, []byte("hello"), 0, false)
+		_, err := b.Write(ctx, h, []byte("hello"), 0, WriteOptions{})
 		return err
 	})
 	b.must(err)

@@ -41,7 +41,7 @@ func (r *repair) punchLost(ctx context.Context, s slot.Info) (bool, error) {
 	if p, err := r.n.data.Pointer(ctx, s.Piece); err != nil || p.Ref != s.Ref || p.Mask&s.Mask == 0 {
 		return false, err
 	}
-	e, err := r.t.modify(ctx, r.n, false)
+	e, err := r.t.modify(ctx, r.n, false, nil)
 	if err != nil {
 		return false, err
 	}

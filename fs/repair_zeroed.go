@@ -54,7 +54,7 @@ func (s *Server) createInStore(ctx context.Context, dir Ino, name string, conten
 	if hasNoPool := errors.Is(err, errors.KindNotSupported); err != nil && !hasNoPool {
 		return err
 	}
-	if _, err := s.Write(ctx, h, contents, 0, false); err != nil {
+	if _, err := s.Write(ctx, h, contents, 0, WriteOptions{}); err != nil {
 		return err
 	}
 	return s.Fsync(ctx, h, false)

@@ -179,10 +179,10 @@ func TestSourceOfStalledRescueStaysWhole(t *testing.T) {
 		for name, destroy := range destroyingCalls {
 			want(t, name, destroy(l, ino), syscall.EBUSY)
 		}
-		_, err := l.Write(ctx, h, []byte("x"), 5, false)
+		_, err := l.Write(ctx, h, []byte("x"), 5, WriteOptions{})
 		want(t, "write", err, syscall.EIO)
 		want(t, "ftruncate", l.tryTruncate(ino, h, 5), syscall.EIO)
-		want(t, "a hole", l.Allocate(ctx, h, 0, 5, fallocPunchHole|fallocKeepSize), syscall.EIO)
+		want(t, "a hole", l.Allocate(ctx, nil, h, 0, 5, fallocPunchHole|fallocKeepSize), syscall.EIO)
 
 		l.write(h, "credits", uint64(len(film)))
 		l.must(l.Release(ctx, h))
@@ -287,7 +287,7 @@ func TestFileThatLostPagesReplacesNoOther(t *testing.T) {
 			l.fence()
 			written := make(chan error)
 			go func() {
-				_, err := l.WriteIO(ctx, h, []byte(blocks("n")), 0, IOWriteBack, false, false)
+				_, err := l.Write(ctx, h, []byte(blocks("n")), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 				written <- err
 			}()
 			synctest.Wait()

@@ -52,7 +52,7 @@ func (f *savedFile) grow(size int) {
 func (m *rescueModel) changeContents(f *savedFile) {
 	off, n := m.pickBytes(), m.pickBytes()+1
 	allocate := func(mode uint32) {
-		m.withOpen(f.ino, func(h Handle) { m.must(m.Allocate(ctx, h, uint64(off), uint64(n), mode)) })
+		m.withOpen(f.ino, func(h Handle) { m.must(m.Allocate(ctx, nil, h, uint64(off), uint64(n), mode)) })
 	}
 	switch m.rng.IntN(8) {
 	case 0:

@@ -96,7 +96,7 @@ func (s *mappingScene) open() {
 }
 
 func (s *mappingScene) writeBack(data string, page uint64) error {
-	return errorOf(s.WriteIO(ctx, s.h, []byte(data), page*blockSize, IOWriteBack, false, false))
+	return errorOf(s.Write(ctx, s.h, []byte(data), page*blockSize, WriteOptions{Kind: IOWriteBack, Position: AtOffset}))
 }
 
 // dirty makes a page dirty. Its write-back takes a while.

@@ -149,7 +149,7 @@ type rescueCopy struct {
 func (c rescueCopy) Ino() uint64 { return uint64(c.ino) }
 
 func (c rescueCopy) Write(ctx context.Context, data []byte, off uint64) error {
-	_, err := c.s.WriteIO(ctx, c.h, data, off, IODirect, false, false)
+	_, err := c.s.Write(ctx, c.h, data, off, WriteOptions{Kind: IODirect, Position: AtOffset})
 	return err
 }
 

@@ -410,7 +410,7 @@ func TestRescueOverwritesNothing(t *testing.T) {
 func (m *mount) fill() {
 	_, h := m.create(RootIno, "ballast")
 	for off := uint64(0); ; off += blockSize {
-		if _, err := m.Write(ctx, h, []byte(blocks("x")), off, false); err != nil {
+		if _, err := m.Write(ctx, h, []byte(blocks("x")), off, WriteOptions{}); err != nil {
 			want(m.t, "filling the store", err, syscall.ENOSPC)
 			break
 		}
@@ -501,7 +501,7 @@ func TestRescueBoundsMemory(t *testing.T) {
 			l.must(err)
 			written := make(chan error)
 			go func() {
-				_, err := l.Write(ctx, h, []byte("lost"), 0, false)
+				_, err := l.Write(ctx, h, []byte("lost"), 0, WriteOptions{})
 				written <- err
 			}()
 			l.fence()

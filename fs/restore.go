@@ -119,7 +119,7 @@ func (r *restorer) applyLocked(ctx context.Context, ss *session, n *node, file r
 	defer t.done()
 	in := t.edit(n)
 	if s.Contents {
-		e, err := t.modify(ctx, n, true)
+		e, err := t.modify(ctx, n, true, nil)
 		if err != nil {
 			return false, err
 		}

@@ -117,7 +117,7 @@ func (s *awayScene) endInReclaim() {
 }
 
 func (s *awayScene) writeBack() error {
-	_, err := s.WriteIO(ctx, s.locked, []byte("map"), 0, IOWriteBack, false, false)
+	_, err := s.Write(ctx, s.locked, []byte("map"), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 	return err
 }
 
@@ -177,7 +177,7 @@ func TestLockedDescriptorAfterAFence(t *testing.T) {
 			playAway(t, func(t *testing.T, s *awayScene) {
 				test.gap(s)
 				s.w.attach(s.mount)
-				_, err := s.Read(ctx, s.locked, make([]byte, 3), 0)
+				_, err := s.Read(ctx, s.locked, make([]byte, 3), 0, ReadOptions{})
 				want(t, "read", err, test.want)
 				if test.want == 0 {
 					want(t, "write-back", s.writeBack(), 0)
@@ -217,7 +217,7 @@ func TestOldPagesStayOutAfterARevoke(t *testing.T) {
 		if got := s.rival.read(s.theirs, 3, 0); got != "new" {
 			t.Errorf("the rival reads %q", got)
 		}
-		_, err := s.Read(ctx, s.locked, make([]byte, 3), 0)
+		_, err := s.Read(ctx, s.locked, make([]byte, 3), 0, ReadOptions{})
 		want(t, "the locked descriptor", err, syscall.EIO)
 	})
 }
@@ -273,7 +273,7 @@ func TestChangesWaitForContact(t *testing.T) {
 		}
 		want(t, "write-back, which the kernel never repeats", s.writeBack(), 0)
 		done := make(chan error, 1)
-		go func() { _, err := s.Write(ctx, s.locked, []byte("new"), 0, false); done <- err }()
+		go func() { _, err := s.Write(ctx, s.locked, []byte("new"), 0, WriteOptions{}); done <- err }()
 		if time.Sleep(30 * time.Second); len(done) > 0 {
 			t.Error("a write was accepted in the gap")
 		}
@@ -287,7 +287,7 @@ func TestLapseLosesNothing(t *testing.T) {
 		s.write(s.locked, "new", 0)
 		s.must(s.away.flush(ctx))
 		done := make(chan error)
-		go func() { _, err := s.Write(ctx, s.locked, []byte("er"), 3, false); done <- err }()
+		go func() { _, err := s.Write(ctx, s.locked, []byte("er"), 3, WriteOptions{}); done <- err }()
 		synctest.Wait()
 		s.fence()
 		s.w.attach(s.mount)

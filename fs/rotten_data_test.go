@@ -23,7 +23,7 @@ func TestDataThatNoReplicaHasFailsAtOnce(t *testing.T) {
 		h, _, err := a.Open(ctx, root, ino, syscall.O_RDONLY)
 		a.must(err)
 		for block := range uint64(blocks) {
-			_, err := a.Read(ctx, h, make([]byte, blockSize), block*blockSize)
+			_, err := a.Read(ctx, h, make([]byte, blockSize), block*blockSize, ReadOptions{})
 			if block != rotten {
 				a.must(err)
 			} else if !errors.Is(err, errors.KindCorrupt) {

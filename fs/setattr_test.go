@@ -60,7 +60,7 @@ func TestTakesBack(t *testing.T) {
 	}
 	direct := func(off uint64, atEnd bool) {
 		t.Helper()
-		_, err := a.WriteIO(ctx, h, []byte("own"), off, IODirect, false, atEnd)
+		_, err := a.Write(ctx, h, []byte("own"), off, WriteOptions{Kind: IODirect, Position: AtEndIf(atEnd)})
 		a.must(err)
 	}
 	direct(20_000, false)

@@ -12,10 +12,10 @@ func TestSetIDIsTold(t *testing.T) {
 	user := &Caller{UID: 7, Kernel: true, KillPriv: true}
 	for what, change := range map[string]func(ino Ino, h Handle) error{
 		"write": func(_ Ino, h Handle) error {
-			_, err := m.Write(ctx, h, []byte("x"), 0, true)
+			_, err := m.Write(ctx, h, []byte("x"), 0, WriteOptions{KillPriv: true})
 			return err
 		},
-		"fallocate": func(_ Ino, h Handle) error { return m.Allocate(ctx, h, 0, 100, 0) },
+		"fallocate": func(_ Ino, h Handle) error { return m.Allocate(ctx, nil, h, 0, 100, 0) },
 		"open": func(ino Ino, _ Handle) error {
 			_, _, err := m.Open(ctx, user, ino, syscall.O_WRONLY|syscall.O_TRUNC)
 			return err

@@ -39,7 +39,7 @@ func TestShortWrite(t *testing.T) {
 			m.must(err)
 			m.write(h, "head", 0)
 			data := pattern(c.length)
-			_, err = m.Write(ctx, h, data, 4, false)
+			_, err = m.Write(ctx, h, data, 4, WriteOptions{})
 			want(t, "a write beyond the store", err, syscall.ENOSPC)
 			var short *ShortWrite
 			if !errors.As(err, &short) || short.At != 4 || short.Done < writeStep/2 || short.Done >= c.length {
@@ -53,7 +53,7 @@ func TestShortWrite(t *testing.T) {
 			if got := m.read(h, c.length+10, 0); got != "head"+string(data[:short.Done]) {
 				t.Errorf("the file has %d bytes, %d were written", len(got), 4+short.Done)
 			}
-			_, err = m.Write(ctx, h, data[short.Done:], 4+uint64(short.Done), false)
+			_, err = m.Write(ctx, h, data[short.Done:], 4+uint64(short.Done), WriteOptions{})
 			want(t, "the rest", err, syscall.ENOSPC)
 			if n := Written(err); n != 0 {
 				t.Errorf("%d bytes more were written", n)
@@ -75,7 +75,7 @@ func TestShortAppendOnce(t *testing.T) {
 	data := pattern(1 << 20)
 	request := func(number uint64, data []byte) error {
 		_, err := m.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: number}, func(ctx context.Context) error {
-			_, err := m.WriteAs(ctx, h, data, 0, false, true)
+			_, err := m.Write(ctx, h, data, 0, WriteOptions{Position: AtEnd})
 			return err
 		})
 		return err

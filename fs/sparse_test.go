@@ -41,10 +41,10 @@ func TestSparse(t *testing.T) {
 			m.must(err)
 		}
 	}
-	want(t, "an allocation that cannot fit", m.Allocate(ctx, h, 0, 1<<50, 0), syscall.ENOSPC)
-	want(t, "zeros that cannot fit", m.Allocate(ctx, h, 0, 1<<50, fallocZeroRange), syscall.ENOSPC)
+	want(t, "an allocation that cannot fit", m.Allocate(ctx, nil, h, 0, 1<<50, 0), syscall.ENOSPC)
+	want(t, "zeros that cannot fit", m.Allocate(ctx, nil, h, 0, 1<<50, fallocZeroRange), syscall.ENOSPC)
 	m.write(h, "data", 1<<33)
-	m.must(m.Allocate(ctx, h, 100, far-200, fallocPunchHole|fallocKeepSize))
+	m.must(m.Allocate(ctx, nil, h, 100, far-200, fallocPunchHole|fallocKeepSize))
 	if got, err := m.Seek(ctx, h, 0, seekData); err != nil || got != far {
 		t.Errorf("after the punch: %d, %v", got, err)
 	}
@@ -75,7 +75,7 @@ func TestCopyOfHoles(t *testing.T) {
 		ino, to := m.create(RootIno, "copy"+old)
 		m.write(to, old, size/2)
 		before := m.attr(ino).Blocks
-		if n, err := m.CopyRange(ctx, from, 0, to, 0, size); n != size || err != nil {
+		if n, err := m.CopyRange(ctx, nil, from, 0, to, 0, size); n != size || err != nil {
 			t.Fatal(n, err)
 		}
 		if a := m.attr(ino); a.Size != size || a.Blocks > 3*writeStep/512 || a.Blocks < before {

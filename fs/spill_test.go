@@ -25,7 +25,7 @@ func TestSpillBesideAttributes(t *testing.T) {
 			m.write(h, "x", 100)
 		},
 		"allocated": func(m *mount, _ Ino, h Handle) {
-			m.must(m.Allocate(ctx, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
+			m.must(m.Allocate(ctx, nil, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -57,12 +57,12 @@ func TestSpillAfterPunch(t *testing.T) {
 	b := w.mount(Options{})
 	h, _, err := b.Open(ctx, root, ino, syscall.O_RDWR)
 	b.must(err)
-	b.must(b.Allocate(ctx, h, 1<<30, blockSize, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
+	b.must(b.Allocate(ctx, nil, h, 1<<30, blockSize, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
 	size := uint64(0)
 	_, err = b.SetAttr(ctx, root, ino, h, SetAttr{Size: &size})
 	b.must(err)
 	b.write(h, "hello", 0)
-	b.must(b.Allocate(ctx, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
+	b.must(b.Allocate(ctx, nil, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
 	if got := b.read(h, 5, 0); got != "hello" {
 		t.Errorf("the file begins with %q", got)
 	}
@@ -81,7 +81,7 @@ func TestSpillAfterFreeing(t *testing.T) {
 		b.must(b.cur.Load().sweeper.sweep(ctx, nil))
 		h := h0(t, b, "f")
 		b.write(h, "hello", 0)
-		b.must(b.Allocate(ctx, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
+		b.must(b.Allocate(ctx, nil, h, 0, 1<<20, unix.FALLOC_FL_KEEP_SIZE))
 		if got := b.read(h, 5, 0); got != "hello" {
 			t.Errorf("left after record %d, the file begins with %q", i, got)
 		}

@@ -44,15 +44,15 @@ func (s *striper) step() error {
 	case 0, 1, 2:
 		s.r.Read(part)
 		s.did(f, k, "write %d+%d", from, n)
-		_, err := s.m.Write(ctx, s.h[f], part, off, false)
+		_, err := s.m.Write(ctx, s.h[f], part, off, WriteOptions{})
 		return err
 	case 3, 4:
 		clear(part)
 		mode := [...]uint32{fallocPunchHole | fallocKeepSize, fallocZeroRange | fallocKeepSize}[op-3]
 		s.did(f, k, "zero %d+%d %#x", from, n, mode)
-		return s.m.Allocate(ctx, s.h[f], off, uint64(n), mode)
+		return s.m.Allocate(ctx, nil, s.h[f], off, uint64(n), mode)
 	case 5:
-		return s.m.Allocate(ctx, s.h[f], off, uint64(n), fallocKeepSize)
+		return s.m.Allocate(ctx, nil, s.h[f], off, uint64(n), fallocKeepSize)
 	case 6:
 		key := "user.w" + strconv.Itoa(s.id)
 		if s.xattr[f] != nil && s.r.Intn(2) == 0 {
@@ -79,7 +79,7 @@ func (s *striper) step() error {
 		step := 1 + s.r.Intn(3*s.width)
 		all := make([]byte, s.of*s.width*stripesEach)
 		for off := 0; off < len(all); off += step {
-			if _, err := s.m.Read(ctx, s.h[f], all[off:min(off+step, len(all))], uint64(off)); err != nil {
+			if _, err := s.m.Read(ctx, s.h[f], all[off:min(off+step, len(all))], uint64(off), ReadOptions{}); err != nil {
 				return err
 			}
 		}
@@ -91,7 +91,7 @@ func (s *striper) step() error {
 		return nil
 	}
 	got := make([]byte, n)
-	if _, err := s.m.Read(ctx, s.h[f], got, off); err != nil {
+	if _, err := s.m.Read(ctx, s.h[f], got, off, ReadOptions{}); err != nil {
 		return err
 	}
 	return s.compare(f, k, from, got)

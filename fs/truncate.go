@@ -39,7 +39,7 @@ func (ss *session) truncate(ctx context.Context, c *Caller, n *node, size uint64
 	defer t.done()
 	t.completion = means
 	t.noted = noted{by: c.user(), truncates: true}
-	e, err := t.modify(ctx, n, false)
+	e, err := t.modify(ctx, n, false, nil)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func truncatedInSteps(t *testing.T, size uint64) (Ino, []*fstest.Disk) {
 	w.walTarget = 1 // each step makes a record of its own
 	a := w.mount(Options{})
 	ino, h := a.create(RootIno, "f")
-	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
+	a.must(a.Allocate(ctx, nil, h, 0, 300<<20, 0))
 	a.must(a.SyncAll(ctx))
 	w.disk.Keep()
 	_, err := a.SetAttr(ctx, root, ino, h, SetAttr{Size: &size})
@@ -58,7 +58,7 @@ func TestUnlinkLeftToAnother(t *testing.T) {
 	w.walTarget = 1
 	a := w.mount(Options{})
 	ino, h := a.create(RootIno, "f")
-	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
+	a.must(a.Allocate(ctx, nil, h, 0, 300<<20, 0))
 	a.must(a.Release(ctx, h))
 	a.must(a.SyncAll(ctx))
 	w.disk.Keep()
@@ -111,7 +111,7 @@ func TestTruncationOutlivesItsRest(t *testing.T) {
 	w := newWorld(t, 1<<20)
 	a, b := w.mount(Options{}), w.mount(Options{})
 	ino, h := a.create(RootIno, "f")
-	a.must(a.Allocate(ctx, h, 0, 300<<20, 0))
+	a.must(a.Allocate(ctx, nil, h, 0, 300<<20, 0))
 	ss := b.Server.cur.Load()
 	store := &blindStore{Store: ss.be.Store}
 	ss.be.Store = store
@@ -162,7 +162,7 @@ func TestFreeingAmongOthers(t *testing.T) {
 	}{
 		"truncate": {nil, func(m *mount, ino Ino) { truncate(m, ino, cut) }, 0, cut},
 		"write":    {left, func(m *mount, ino Ino) { m.write(h0(t, m, "f"), "x", size) }, 0, size + 1},
-		"allocate": {left, func(m *mount, ino Ino) { m.must(m.Allocate(ctx, h0(t, m, "f"), 0, 2*cut, 0)) }, 0, 2 * cut},
+		"allocate": {left, func(m *mount, ino Ino) { m.must(m.Allocate(ctx, nil, h0(t, m, "f"), 0, 2*cut, 0)) }, 0, 2 * cut},
 		"unlink":   {nil, func(m *mount, ino Ino) { m.must(m.Unlink(ctx, root, RootIno, "f")) }, syscall.ESTALE, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestFreeingAmongOthers(t *testing.T) {
 				w := newWorld(t, 1<<20)
 				a, b := w.mount(Options{}), w.mount(Options{})
 				ino, h := a.create(RootIno, "f")
-				a.must(a.Allocate(ctx, h, 0, size, 0))
+				a.must(a.Allocate(ctx, nil, h, 0, size, 0))
 				a.must(a.Release(ctx, h))
 				a.must(a.SyncAll(ctx))
 				if c.before != nil {
@@ -214,14 +214,14 @@ func TestFreeingWithoutQuorum(t *testing.T) {
 		m := w.mount(Options{})
 		const size = 4 * freeTurn * trimWindow * blockSize
 		ino, h := m.create(RootIno, "f")
-		m.must(m.Allocate(ctx, h, 0, size, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, size, 0))
 		m.must(m.SyncAll(ctx))
 		m.store.Hold(true)
 		cut := uint64(0)
 		_, err := m.SetAttr(ctx, root, ino, h, SetAttr{Size: &cut})
 		m.must(err)
 		began := time.Now()
-		_, err = m.Write(ctx, h, []byte("x"), size, false)
+		_, err = m.Write(ctx, h, []byte("x"), size, WriteOptions{})
 		want(t, "a write without a quorum", err, syscall.EIO)
 		if took := time.Since(began); took != m.opts.QuorumWait {
 			t.Errorf("it took %v", took)
@@ -262,7 +262,7 @@ func TestWriteWhileFreeing(t *testing.T) {
 				k := &lockedPage{usualKernel{}, off / blockSize * blockSize, make(chan struct{})}
 				a, b := w.mount(Options{}), w.mount(Options{Invalidator: k})
 				ino, h := a.create(RootIno, "f")
-				a.must(a.Allocate(ctx, h, 0, size, 0))
+				a.must(a.Allocate(ctx, nil, h, 0, size, 0))
 				a.must(a.Release(ctx, h))
 				a.must(a.SyncAll(ctx))
 				b.cur.Load().be.Store = slowStore{b.store}
@@ -273,7 +273,7 @@ func TestWriteWhileFreeing(t *testing.T) {
 				}
 				go func() {
 					defer close(k.answered)
-					_, err := b.WriteIO(ctx, h, make([]byte, c.length), off, IOPages, false, false)
+					_, err := b.Write(ctx, h, make([]byte, c.length), off, WriteOptions{Position: AtOffset})
 					b.must(err)
 				}()
 				time.Sleep(time.Second)
@@ -302,7 +302,7 @@ func TestTruncatedWhileOpen(t *testing.T) {
 		w := newWorld(t, 1<<20)
 		a, b := w.mount(Options{}), w.mount(Options{})
 		ino, h := a.create(RootIno, "f")
-		a.must(a.Allocate(ctx, h, 0, (freeTurn+2)*trimWindow*blockSize, 0))
+		a.must(a.Allocate(ctx, nil, h, 0, (freeTurn+2)*trimWindow*blockSize, 0))
 		h, _, err := b.Open(ctx, root, ino, syscall.O_RDWR)
 		b.must(err)
 		if unlinked {
@@ -339,7 +339,7 @@ func TestRoomWhileFreeing(t *testing.T) {
 		options := Options{ReserveBatch: 8, QuorumWait: 10 * time.Second}
 		m := w.mount(options)
 		_, h := m.create(RootIno, "old")
-		m.must(m.Allocate(ctx, h, 0, blocks*blockSize, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, blocks*blockSize, 0))
 		m.must(m.Release(ctx, h))
 		m.create(RootIno, "f")
 		m.close()
@@ -347,12 +347,12 @@ func TestRoomWhileFreeing(t *testing.T) {
 		h = h0(t, m, "f")
 		m.cur.Load().be.Store = slowStore{m.store}
 		m.must(m.Unlink(ctx, root, RootIno, "old"))
-		_, err := m.Write(ctx, h, make([]byte, writeStep), 0, false)
+		_, err := m.Write(ctx, h, make([]byte, writeStep), 0, WriteOptions{})
 		want(t, "a write", err, 0)
 		if _, _, used := w.disk.Counts(); used < 2*trimWindow {
 			t.Errorf("a write has waited until all but %d blocks were free", used)
 		}
-		want(t, "an allocation", m.Allocate(ctx, h, 0, (blocks-trimWindow)*blockSize, 0), 0)
+		want(t, "an allocation", m.Allocate(ctx, nil, h, 0, (blocks-trimWindow)*blockSize, 0), 0)
 	})
 }
 
@@ -364,7 +364,7 @@ func TestNoRoomElsewhere(t *testing.T) {
 		w := newWorld(t, 1<<22)
 		m := w.mount(Options{})
 		_, h := m.create(RootIno, "old")
-		m.must(m.Allocate(ctx, h, 0, blocks*blockSize, 0))
+		m.must(m.Allocate(ctx, nil, h, 0, blocks*blockSize, 0))
 		m.must(m.Release(ctx, h))
 		ino, _ := m.create(RootIno, "f")
 		m.close()

@@ -195,7 +195,7 @@ func TestUnsentFilesAreRescuedAsSuspect(t *testing.T) {
 					ino, h := f.create(RootIno, "report.odt")
 					f.write(h, content, 0)
 					flip(f.inode(ino))
-					_, err := f.Write(ctx, h, []byte("more"), 0, false)
+					_, err := f.Write(ctx, h, []byte("more"), 0, WriteOptions{})
 					want(t, "the write", err, syscall.EIO)
 					f.fence()
 					wantFiles(t, f.comeBack(), map[string]string{"report (suspect).odt": content})
@@ -260,7 +260,7 @@ func TestStoredDamageDoesNotBlameTheMount(t *testing.T) {
 
 		want(t, "an unlink that would leave an invalid count", f.Unlink(ctx, root, RootIno, "plain"), syscall.EIO)
 		f.withOpen(f.pooled, func(h Handle) {
-			_, err := f.Read(ctx, h, make([]byte, 1), 0)
+			_, err := f.Read(ctx, h, make([]byte, 1), 0, ReadOptions{})
 			want(t, "a read through the damaged pointer", err, syscall.EIO)
 		})
 		f.must(f.Unlink(ctx, root, RootIno, "pooled"))

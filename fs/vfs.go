@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"dfs/internal/vocab/feed"
@@ -112,6 +113,45 @@ const (
 	IOWriteBack
 )
 
+// ReadOptions are the options of a Read.
+type ReadOptions struct {
+	Kind IOKind // ignored where no kernel caches the file
+}
+
+// WriteOptions are the options of a Write.
+type WriteOptions struct {
+	Kind     IOKind // ignored where no kernel caches the file
+	Position Position
+	KillPriv bool // clear set-id bits
+	// Writer only decides whether KillPriv clears a set-group-id bit. Nil counts as a member of the file's group. A
+	// remote server uses the handle's opener instead.
+	Writer *Caller
+}
+
+// Position says whether a write appends. A kernel decides that for each write: fcntl changes O_APPEND after the open,
+// and a mapping's pages are written back to their place through any handle.
+type Position uint8
+
+// Positions.
+const (
+	AsOpened Position = iota // AtEnd if the handle has O_APPEND, otherwise AtOffset
+	AtOffset
+	AtEnd
+)
+
+// AtEndIf returns AtEnd or AtOffset.
+func AtEndIf(appends bool) Position {
+	if appends {
+		return AtEnd
+	}
+	return AtOffset
+}
+
+// Appends reports whether a write appends through a handle with these O_* flags.
+func (p Position) Appends(openFlags uint32) bool {
+	return p == AtEnd || p == AsOpened && openFlags&syscall.O_APPEND != 0
+}
+
 // ShortWrite is the error of a write whose first Done bytes, one at least, are written, like those of any other write. What Cause says
 // is true of the rest: so the caller goes on behind them, and does not repeat them.
 type ShortWrite struct {
@@ -204,17 +244,15 @@ type FileSystem interface {
 	// Tmpfile makes an unnamed file in dir's file system (O_TMPFILE).
 	Tmpfile(ctx context.Context, c *Caller, dir Ino, mode, flags uint32) (Entry, Handle, OpenInfo, error)
 	// Read fills dst from off; n < len(dst) only at the end of the file.
-	Read(ctx context.Context, h Handle, dst []byte, off uint64) (int, error)
-	// Write writes all of data at off (at the true end where the handle has O_APPEND) and returns the offset
-	// at which it begins; killPriv clears set-id bits with it. If an error ends it later than at its first byte, that is a *ShortWrite.
-	Write(ctx context.Context, h Handle, data []byte, off uint64, killPriv bool) (at uint64, err error)
-	// WriteAs is Write that appends if and only if atEnd: a kernel tells with each write (fcntl changes O_APPEND after
-	// the open, and a mapping's pages are written back to their place through any handle).
-	WriteAs(ctx context.Context, h Handle, data []byte, off uint64, killPriv, atEnd bool) (at uint64, err error)
-	Allocate(ctx context.Context, h Handle, off, length uint64, mode uint32) error
+	Read(ctx context.Context, h Handle, dst []byte, off uint64, opt ReadOptions) (int, error)
+	// Write writes all of data at off, or at the end (see Position), and returns the offset at which it begins. If an
+	// error ends it later than at its first byte, that is a *ShortWrite.
+	Write(ctx context.Context, h Handle, data []byte, off uint64, opt WriteOptions) (at uint64, err error)
+	// Allocate is fallocate(2). Here and in CopyRange, c is as WriteOptions.Writer.
+	Allocate(ctx context.Context, c *Caller, h Handle, off, length uint64, mode uint32) error
 	// Seek answers SEEK_DATA and SEEK_HOLE.
 	Seek(ctx context.Context, h Handle, off uint64, whence int) (uint64, error)
-	CopyRange(ctx context.Context, from Handle, fromOff uint64, to Handle, toOff, length uint64) (uint64, error)
+	CopyRange(ctx context.Context, c *Caller, from Handle, fromOff uint64, to Handle, toOff, length uint64) (uint64, error)
 	Fsync(ctx context.Context, h Handle, dataOnly bool) error
 	// Flush is called at each close(2) of a descriptor: it lets go POSIX locks of owner and reports lost data.
 	Flush(ctx context.Context, h Handle, owner uint64) error
@@ -255,10 +293,6 @@ type FileSystem interface {
 // KernelFS is a FileSystem with the calls that only a kernel's mount makes.
 type KernelFS interface {
 	FileSystem
-	// ReadIO is Read, and says what the kernel does with its pages. Read and Write are IOPages where there is a kernel.
-	ReadIO(ctx context.Context, h Handle, dst []byte, off uint64, kind IOKind) (int, error)
-	// WriteIO is the same for WriteAs.
-	WriteIO(ctx context.Context, h Handle, data []byte, off uint64, kind IOKind, killPriv, atEnd bool) (at uint64, err error)
 	// Shrunk reports, after a Read that ended early, whether the kernel may take the file for longer.
 	Shrunk(ino Ino) bool
 	// HoldNames keeps other file servers from changing the names in two directories, which may be the same, until release

@@ -102,7 +102,7 @@ func TestOldPagesStayOut(t *testing.T) {
 	b.must(b.SyncAll(ctx))
 	w.attach(a)
 	writeBack := func() error {
-		_, err := a.WriteIO(ctx, h, []byte("old"), 0, IOWriteBack, false, false)
+		_, err := a.Write(ctx, h, []byte("old"), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 		return err
 	}
 	for range 2 {
@@ -136,7 +136,7 @@ func TestNewPagesGoIn(t *testing.T) {
 	var ino Ino
 	var h Handle
 	writeBack := func() error {
-		_, err := a.WriteIO(ctx, h, []byte("new"), 0, IOWriteBack, false, false)
+		_, err := a.Write(ctx, h, []byte("new"), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 		return err
 	}
 	drops, stuck := make(chan error, 100), make(chan struct{})
@@ -176,7 +176,7 @@ func TestWriteBackEndsWithSession(t *testing.T) {
 	b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Exclusive}))
 	done := make(chan error)
 	go func() {
-		_, err := a.WriteIO(ctx, h, []byte("old"), 0, IOWriteBack, false, false)
+		_, err := a.Write(ctx, h, []byte("old"), 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 		done <- err
 	}()
 	for a.nodeOf(ino).kernel.Waiting() == 0 {

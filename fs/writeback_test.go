@@ -31,7 +31,7 @@ func (s storeBehindLink) Presence(ctx context.Context, span blockstore.ReadSpan,
 
 func (s *awayScene) writeBackPages(letter string, pages int) error {
 	data := []byte(strings.Repeat(letter, pages*blockSize))
-	return errorOf(s.WriteIO(ctx, s.locked, data, 0, IOWriteBack, false, false))
+	return errorOf(s.Write(ctx, s.locked, data, 0, WriteOptions{Kind: IOWriteBack, Position: AtOffset}))
 }
 
 // storeInAGap cuts the link, and writes a page of "a" back into a file of "o". That write needs the cluster.
@@ -78,7 +78,7 @@ func TestWriteBackOutlastsAGap(t *testing.T) {
 			playAway(t, func(t *testing.T, s *awayScene) {
 				s.storeInAGap()
 				want(t, "a later write-back", s.writeBackPages("b", 1), 0)
-				want(t, "a read of the older bytes", errorOf(s.Read(ctx, s.locked, make([]byte, 3), 0)), syscall.EIO)
+				want(t, "a read of the older bytes", errorOf(s.Read(ctx, s.locked, make([]byte, 3), 0, ReadOptions{})), syscall.EIO)
 				s.must(s.Release(ctx, s.locked))
 				want(t, "sync in the gap", s.SyncMount(ctx), syscall.EIO)
 				time.Sleep(time.Hour)
@@ -128,7 +128,7 @@ func TestFailedWriteBackRemovesItsPages(t *testing.T) {
 	withOpenFile(t, func(t *testing.T, f *openFile) {
 		const beyondAnyFile = 1 << 63
 		f.expectDropped(func() {
-			_, err := f.WriteIO(ctx, f.here, []byte("new"), beyondAnyFile, IOWriteBack, false, false)
+			_, err := f.Write(ctx, f.here, []byte("new"), beyondAnyFile, WriteOptions{Kind: IOWriteBack, Position: AtOffset})
 			want(t, "write-back", err, syscall.EFBIG)
 			synctest.Wait()
 		}, pagecoherence.Span{From: beyondAnyFile, To: beyondAnyFile + 3})

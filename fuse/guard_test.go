@@ -44,7 +44,7 @@ func (f *silentFS) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Handle,
 	return 1, fs.OpenInfo{}, nil
 }
 
-func (f *silentFS) ReadIO(_ context.Context, _ fs.Handle, _ []byte, _ uint64, _ fs.IOKind) (int, error) {
+func (f *silentFS) Read(_ context.Context, _ fs.Handle, _ []byte, _ uint64, _ fs.ReadOptions) (int, error) {
 	m := <-f.m
 	go m.conn.DropData(1005, 0, 0)
 	go func() { // the drop has got to where it waits

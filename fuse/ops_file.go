@@ -69,7 +69,7 @@ func (c *conn) Tmpfile(cancel <-chan struct{}, in *gofuse.CreateIn, out *gofuse.
 func (c *conn) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
 	r := c.begin(cancel, &in.InHeader, "read")
 	defer c.end(r)
-	n, err := c.fs.ReadIO(r, fs.Handle(in.Fh), buf, in.Offset, readKind(in))
+	n, err := c.fs.Read(r, fs.Handle(in.Fh), buf, in.Offset, fs.ReadOptions{Kind: readKind(in)})
 	if err != nil {
 		return nil, c.status(r, err)
 	}
@@ -93,7 +93,8 @@ func (c *conn) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (u
 		c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data)))
 		defer c.DropData(fs.Ino(in.NodeId), in.Offset, uint64(len(data))) // a mapping may have read them again
 	}
-	_, err := c.fs.WriteIO(r, fs.Handle(in.Fh), data, in.Offset, writeKind(in), killPriv, atEnd)
+	opt := fs.WriteOptions{Kind: writeKind(in), Position: fs.AtEndIf(atEnd), KillPriv: killPriv, Writer: &r.caller}
+	_, err := c.fs.Write(r, fs.Handle(in.Fh), data, in.Offset, opt)
 	if c.syncs(in) && (err == nil || fs.Written(err) > 0) {
 		c.beforeWait()
 		if failed := c.fs.Fsync(r, fs.Handle(in.Fh), true); failed != nil {
@@ -164,7 +165,7 @@ func (c *conn) CopyFileRange(cancel <-chan struct{}, in *gofuse.CopyFileRangeIn)
 	r := c.begin(cancel, &in.InHeader, "copy_file_range")
 	defer c.end(r)
 	length := min(in.Len, 1<<30) // the answer has 32 bits
-	n, err := c.fs.CopyRange(r, fs.Handle(in.FhIn), in.OffIn, fs.Handle(in.FhOut), in.OffOut, length)
+	n, err := c.fs.CopyRange(r, &r.caller, fs.Handle(in.FhIn), in.OffIn, fs.Handle(in.FhOut), in.OffOut, length)
 	if n > 0 && err == nil && c.opt.MountFlags&unix.MS_SYNCHRONOUS != 0 && !c.opt.Uncached {
 		c.beforeWait()
 		err = c.fs.Fsync(r, fs.Handle(in.FhOut), true)
@@ -186,7 +187,7 @@ func (c *conn) Lseek(cancel <-chan struct{}, in *gofuse.LseekIn, out *gofuse.Lse
 func (c *conn) Fallocate(cancel <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
 	r := c.begin(cancel, &in.InHeader, "fallocate")
 	defer c.end(r)
-	return c.status(r, c.fs.Allocate(r, fs.Handle(in.Fh), in.Offset, in.Length, in.Mode))
+	return c.status(r, c.fs.Allocate(r, &r.caller, fs.Handle(in.Fh), in.Offset, in.Length, in.Mode))
 }
 
 func (c *conn) Flush(cancel <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {

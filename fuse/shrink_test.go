@@ -26,7 +26,7 @@ func (f *shrinkingFS) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Hand
 func (f *shrinkingFS) Flush(context.Context, fs.Handle, uint64) error { return nil }
 func (f *shrinkingFS) Release(context.Context, fs.Handle) error       { return nil }
 
-func (f *shrinkingFS) ReadIO(_ context.Context, _ fs.Handle, p []byte, off uint64, _ fs.IOKind) (int, error) {
+func (f *shrinkingFS) Read(_ context.Context, _ fs.Handle, p []byte, off uint64, _ fs.ReadOptions) (int, error) {
 	if f.reads.Add(1) == 1 {
 		close(f.reading)
 		<-f.free

@@ -25,11 +25,11 @@ func (f *syncingFS) Open(context.Context, *fs.Caller, fs.Ino, uint32) (fs.Handle
 func (f *syncingFS) Flush(context.Context, fs.Handle, uint64) error { return nil }
 func (f *syncingFS) Release(context.Context, fs.Handle) error       { return nil }
 
-func (f *syncingFS) ReadIO(context.Context, fs.Handle, []byte, uint64, fs.IOKind) (int, error) {
+func (f *syncingFS) Read(context.Context, fs.Handle, []byte, uint64, fs.ReadOptions) (int, error) {
 	return 0, nil
 }
 
-func (f *syncingFS) WriteIO(_ context.Context, _ fs.Handle, _ []byte, off uint64, _ fs.IOKind, _, _ bool) (uint64, error) {
+func (f *syncingFS) Write(_ context.Context, _ fs.Handle, _ []byte, off uint64, _ fs.WriteOptions) (uint64, error) {
 	if f.short {
 		return 0, &fs.ShortWrite{Done: 1}
 	}

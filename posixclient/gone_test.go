@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/fs"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -27,13 +28,13 @@ func TestCopyFromGoneFile(t *testing.T) {
 	must(t, other.files.Unlink(t.Context(), nil, dfsfs.RootIno, "gone"))
 	w.session(node)
 	must(t, r.SetLock(t.Context(), fds[1], dfsfs.FileLock{Owner: 1, End: 1<<63 - 1, Type: dfsfs.LockWrite, Flock: true}, false))
-	if _, err := r.CopyRange(t.Context(), fds[0], 0, fds[1], 0, 1); !errors.Is(err, errors.KindStale) {
+	if _, err := r.CopyRange(t.Context(), nil, fds[0], 0, fds[1], 0, 1); !errors.Is(err, errors.KindStale) {
 		t.Errorf("a copy of the file that is gone: %v", err)
 	}
-	if _, err := r.Write(t.Context(), fds[1], []byte("x"), 0, false); err != nil {
+	if _, err := r.Write(t.Context(), fds[1], []byte("x"), 0, fs.WriteOptions{}); err != nil {
 		t.Errorf("a write to the other file: %v", err)
 	}
-	if _, err := r.Write(t.Context(), fds[0], []byte("x"), 0, false); !errors.Is(err, errors.KindStale) {
+	if _, err := r.Write(t.Context(), fds[0], []byte("x"), 0, fs.WriteOptions{}); !errors.Is(err, errors.KindStale) {
 		t.Errorf("a write to the file that is gone: %v", err)
 	}
 }

@@ -178,13 +178,13 @@ func (h *hooked) OpenSession(ctx context.Context, who [16]byte, old dfsfs.Ino) (
 	return ino, generation, fh, err
 }
 
-func (h *hooked) Write(ctx context.Context, fh dfsfs.Handle, data []byte, off uint64, kill bool) (uint64, error) {
+func (h *hooked) Write(ctx context.Context, fh dfsfs.Handle, data []byte, off uint64, opt dfsfs.WriteOptions) (uint64, error) {
 	if f := h.write; f != nil {
 		if err := f(); err != nil {
 			return 0, err
 		}
 	}
-	return h.FileSystem.Write(ctx, fh, data, off, kill)
+	return h.FileSystem.Write(ctx, fh, data, off, opt)
 }
 
 func (h *hooked) Mkdir(ctx context.Context, c *dfsfs.Caller, dir dfsfs.Ino, name string, mode uint32) (dfsfs.Entry, error) {

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"dfs/fs"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -124,7 +125,7 @@ func TestOrderedWriteDoesNotOutliveItsPredecessor(t *testing.T) {
 	h, _, err := n.files.Open(t.Context(), nil, dfsfs.Ino(f.Ino()), syscall.O_WRONLY)
 	must(t, err)
 	n.store.Hold(true)
-	_, err = n.files.Write(t.Context(), h, []byte("first"), 0, false)
+	_, err = n.files.Write(t.Context(), h, []byte("first"), 0, fs.WriteOptions{})
 	must(t, err)
 	n.hook.write = sync.OnceValue(func() error {
 		n.fence()

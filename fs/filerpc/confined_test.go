@@ -313,7 +313,7 @@ func TestConfinedFailover(t *testing.T) {
 	stopFirst()
 
 	for _, open := range []fs.Handle{renamed, nameless} {
-		_, err = r.Write(ctx, open, []byte("x"), 0, false)
+		_, err = r.Write(ctx, open, []byte("x"), 0, fs.WriteOptions{})
 		must(t, err)
 	}
 	_, err = r.Link(ctx, root, tmp.Attr.Ino, fs.RootIno, "kept")
@@ -332,11 +332,11 @@ func TestSnapshotFailover(t *testing.T) {
 	h := newHome(t)
 	live, _, err := h.files.Open(ctx, root, h.ino["file"], syscall.O_WRONLY|syscall.O_SYNC)
 	must(t, err)
-	_, err = h.files.Write(ctx, live, []byte("old"), 0, false)
+	_, err = h.files.Write(ctx, live, []byte("old"), 0, fs.WriteOptions{})
 	must(t, err)
 	snapshots := fstest.NewSnapshots(h.disk)
 	view := snapshots.Create("s")
-	_, err = h.files.Write(ctx, live, []byte("new"), 0, false)
+	_, err = h.files.Write(ctx, live, []byte("new"), 0, fs.WriteOptions{})
 	must(t, err)
 	node := func() (addr string, stop func()) {
 		files := withSnapshots{h.files, snapview.NewPool(snapshots, snapview.Options{})}
@@ -354,10 +354,10 @@ func TestSnapshotFailover(t *testing.T) {
 	must(t, err)
 	stopFirst()
 	got := make([]byte, 3)
-	if _, err := old.Read(ctx, open, got, 0); string(got) != "old" {
+	if _, err := old.Read(ctx, open, got, 0, fs.ReadOptions{}); string(got) != "old" {
 		t.Errorf("read %q, %v", got, err)
 	}
-	_, err = old.Write(ctx, open, []byte("bad"), 0, false) // the node has a live handle with the same number
+	_, err = old.Write(ctx, open, []byte("bad"), 0, fs.WriteOptions{}) // the node has a live handle with the same number
 	wantKind(t, "a write", err, errors.KindBadHandle)
 	_, err = old.GetAttr(ctx, root, h.ino["secret"])
 	wantKind(t, "an inode outside the subtree", err, errors.KindStale)

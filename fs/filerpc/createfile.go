@@ -25,7 +25,7 @@ func (s *Server) CreateFile(ctx context.Context, r *filepb.CreateFileRequest) (*
 		}
 		open := &handle{files: f, h: h, opener: who}
 		defer func() { _ = s.closeHandle(ctx, open) }() // the flush that follows reports lost data
-		if _, err := s.fs.Write(open.asWriter(ctx), h, r.GetData(), 0, who.KillPriv); err != nil {
+		if _, err := s.fs.Write(ctx, h, r.GetData(), 0, fs.WriteOptions{KillPriv: who.KillPriv, Writer: who}); err != nil {
 			return err
 		}
 		_, err = withOutcome(f, &fs.Outcome{Ino: e.Attr.Ino}).Link(numbered, who, e.Attr.Ino, dir, string(r.GetName()))

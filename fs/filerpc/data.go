@@ -161,7 +161,7 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 		return nil, err
 	}
 	// A read of nothing waits for the file's lock, which may take long, while others use the memory.
-	if _, err := open.files.Read(ctx, open.h, nil, r.GetOffset()); err != nil {
+	if _, err := open.files.Read(ctx, open.h, nil, r.GetOffset(), fs.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	loan, err := s.answers.Take(ctx, int64(r.GetLength()))
@@ -169,7 +169,7 @@ func (s *Server) read(ctx context.Context, r *filepb.ReadRequest) (*answers.Lent
 		return nil, err
 	}
 	buf := make([]byte, r.GetLength())
-	n, err := open.files.Read(ctx, open.h, buf, r.GetOffset())
+	n, err := open.files.Read(ctx, open.h, buf, r.GetOffset(), fs.ReadOptions{})
 	if err != nil {
 		loan.GiveBack()
 		return nil, err
@@ -183,7 +183,7 @@ func (s *Server) writeOnce(ctx context.Context, open *handle, r *filepb.WriteReq
 		if err := s.checkOrder(ctx, open, r); err != nil {
 			return err
 		}
-		out.At, err = s.write(open.asWriter(ctx), open, r)
+		out.At, err = s.write(ctx, open, r)
 		open.wrote.occur(err)
 		out.Missing = 0
 		if n := fs.Written(err); n > 0 && r.GetFlags()&filepb.WriteMayBeShort != 0 {
@@ -209,11 +209,11 @@ const (
 
 func (s *Server) write(ctx context.Context, open *handle, r *filepb.WriteRequest) (uint64, error) {
 	flags := r.GetFlags()
-	kill := open.opener.KillPriv || flags&writeKillPriv != 0
+	opt := fs.WriteOptions{KillPriv: open.opener.KillPriv || flags&writeKillPriv != 0, Writer: open.opener}
 	if flags&writeAs != 0 {
-		return s.fs.WriteAs(ctx, open.h, r.GetData(), r.GetOffset(), kill, flags&writeAtEnd != 0)
+		opt.Position = fs.AtEndIf(flags&writeAtEnd != 0)
 	}
-	return s.fs.Write(ctx, open.h, r.GetData(), r.GetOffset(), kill)
+	return s.fs.Write(ctx, open.h, r.GetData(), r.GetOffset(), opt)
 }
 
 func (s *Server) Allocate(ctx context.Context, r *filepb.RangeRequest) (*filepb.Empty, error) {
@@ -222,7 +222,7 @@ func (s *Server) Allocate(ctx context.Context, r *filepb.RangeRequest) (*filepb.
 		return nil, err
 	}
 	return s.changing(ctx, s.fs, func(ctx context.Context) error {
-		return open.files.Allocate(open.asWriter(ctx), open.h, r.GetOffset(), r.GetLength(), r.GetMode())
+		return open.files.Allocate(ctx, open.opener, open.h, r.GetOffset(), r.GetLength(), r.GetMode())
 	})
 }
 
@@ -249,7 +249,7 @@ func (s *Server) CopyRange(ctx context.Context, r *filepb.CopyRequest) (*filepb.
 	}
 	var n uint64
 	done, err := s.once(ctx, func(ctx context.Context) (err error) {
-		if n, err = s.fs.CopyRange(to.asWriter(ctx), from.h, r.GetFromOffset(), to.h, r.GetToOffset(), r.GetLength()); err != nil {
+		if n, err = s.fs.CopyRange(ctx, to.opener, from.h, r.GetFromOffset(), to.h, r.GetToOffset(), r.GetLength()); err != nil {
 			return err
 		}
 		return s.fs.Fsync(ctx, to.h, false)

@@ -192,7 +192,7 @@ func (w *gapWorld) rivalLock(kind fs.LockType) error {
 }
 
 func (w *gapWorld) write(text string) error {
-	_, err := w.Write(ctx, w.file, []byte(text), 0, false)
+	_, err := w.Write(ctx, w.file, []byte(text), 0, fs.WriteOptions{})
 	return err
 }
 
@@ -202,7 +202,7 @@ func (w *gapWorld) wantLocked(content string) {
 	time.Sleep(2 * time.Minute)
 	wantKind(w.t, "the rival's lock", w.rivalLock(fs.LockWrite), errors.KindAgain)
 	got := make([]byte, 100)
-	n, err := w.Read(ctx, w.file, got, 0)
+	n, err := w.Read(ctx, w.file, got, 0, fs.ReadOptions{})
 	if err != nil || string(got[:n]) != content {
 		w.t.Errorf("the file holds %q, %v; want %q", got[:n], err, content)
 	}
@@ -244,7 +244,7 @@ func TestLocksOutlastAGap(t *testing.T) {
 		w.gap(shortGap)
 		must(t, w.SetLock(ctx, second, whole(fs.LockWrite), false))
 		w.wantLocked("")
-		_, err := w.Write(ctx, second, []byte("a"), 0, false)
+		_, err := w.Write(ctx, second, []byte("a"), 0, fs.WriteOptions{})
 		must(t, err)
 	})
 }
@@ -326,7 +326,7 @@ func TestLostLocksAreReported(t *testing.T) {
 		must(t, w.lock(fs.LockWrite))
 		w.first.gap(t, time.Hour)
 		start := time.Now()
-		_, err := w.Write(ctx, unlocked, []byte("a"), 0, false)
+		_, err := w.Write(ctx, unlocked, []byte("a"), 0, fs.WriteOptions{})
 		must(t, err)
 		if took := time.Since(start); took > userTimeout {
 			t.Errorf("a file without a lock failed over after %v", took)

@@ -17,11 +17,11 @@ import (
 // fullFor is a file system that has no room for the data "large".
 type fullFor struct{ *fs.Server }
 
-func (f fullFor) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, killPriv bool) (uint64, error) {
+func (f fullFor) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, opt fs.WriteOptions) (uint64, error) {
 	if string(data) == "large" {
 		return 0, errors.Of(errors.KindNoSpace)
 	}
-	return f.Server.Write(ctx, h, data, off, killPriv)
+	return f.Server.Write(ctx, h, data, off, opt)
 }
 
 // Writes that waited in vain would delay the report of the failure, and hold memory that other files need.

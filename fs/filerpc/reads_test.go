@@ -20,9 +20,9 @@ type countedReads struct {
 	came chan struct{}
 }
 
-func (f countedReads) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) (int, error) {
+func (f countedReads) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64, opt fs.ReadOptions) (int, error) {
 	f.came <- struct{}{}
-	return f.Server.Read(ctx, h, dst, off)
+	return f.Server.Read(ctx, h, dst, off, fs.ReadOptions{})
 }
 
 // TestReadsOfALockedFile: reads that wait for a file's lock, which another session has, keep no memory from those of other files.

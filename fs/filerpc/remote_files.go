@@ -62,7 +62,7 @@ func (r *Remote) Tmpfile(ctx context.Context, c *fs.Caller, dir fs.Ino, mode, fl
 }
 
 // Read implements fs.FileSystem.
-func (r *Remote) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) (n int, err error) {
+func (r *Remote) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.ReadOptions) (n int, err error) {
 	for done := 0; ; {
 		part := dst[done:min(len(dst), done+DataBytesMax)]
 		err = r.through(ctx, h, "read", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
@@ -80,32 +80,19 @@ func (r *Remote) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) 
 	}
 }
 
-// Write implements fs.FileSystem.
-func (r *Remote) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, killPriv bool) (uint64, error) {
+// Write goes in calls of at most DataBytesMax, each whole, but in a full store: there one may end early, and the next
+// one tells why. What is sent is a copy: a call that its context ends may go on sending for a moment, while data is its
+// owner's again.
+func (r *Remote) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, opt fs.WriteOptions) (at uint64, err error) {
 	o, err := r.open(h)
 	if err != nil {
 		return 0, err
 	}
-	return r.write(ctx, o, data, off, killPriv, o.Flags()&syscall.O_APPEND != 0)
-}
-
-// WriteAs implements fs.FileSystem.
-func (r *Remote) WriteAs(ctx context.Context, h fs.Handle, data []byte, off uint64, killPriv, atEnd bool) (uint64, error) {
-	o, err := r.open(h)
-	if err != nil {
-		return 0, err
-	}
-	return r.write(ctx, o, data, off, killPriv, atEnd)
-}
-
-// write goes in calls of at most DataBytesMax, each whole, but in a full store: there one may end early, and the next one tells why. What is sent is a copy: a call that its context ends
-// may go on sending for a moment, while data is its owner's again.
-func (r *Remote) write(ctx context.Context, o *fileconn.Open, data []byte, off uint64, killPriv, atEnd bool) (at uint64, err error) {
 	flags := uint32(writeAs | filepb.WriteMayBeShort)
-	if killPriv {
+	if opt.KillPriv {
 		flags |= writeKillPriv
 	}
-	if atEnd {
+	if opt.Position.Appends(o.Flags()) {
 		flags |= writeAtEnd
 	}
 	buf := make([]byte, min(len(data), DataBytesMax))
@@ -136,7 +123,7 @@ func (r *Remote) write(ctx context.Context, o *fileconn.Open, data []byte, off u
 }
 
 // Allocate implements fs.FileSystem.
-func (r *Remote) Allocate(ctx context.Context, h fs.Handle, off, length uint64, mode uint32) error {
+func (r *Remote) Allocate(ctx context.Context, _ *fs.Caller, h fs.Handle, off, length uint64, mode uint32) error {
 	return r.changeThrough(ctx, h, "fallocate", func(ctx context.Context, a *fileconn.Attachment, h *filepb.Handle) error {
 		_, err := a.Files.Allocate(ctx, &filepb.RangeRequest{Handle: h, Offset: off, Length: length, Mode: mode})
 		return err
@@ -154,7 +141,8 @@ func (r *Remote) Seek(ctx context.Context, h fs.Handle, off uint64, whence int) 
 }
 
 // CopyRange implements fs.FileSystem.
-func (r *Remote) CopyRange(ctx context.Context, from fs.Handle, fromOff uint64, to fs.Handle, toOff, length uint64) (n uint64, err error) {
+func (r *Remote) CopyRange(ctx context.Context, _ *fs.Caller, from fs.Handle, fromOff uint64,
+	to fs.Handle, toOff, length uint64) (n uint64, err error) {
 	src, err := r.open(from)
 	if err != nil {
 		return 0, err

@@ -137,11 +137,6 @@ type handle struct {
 	wrote  *writeEvent // occurs when a write has been applied, before it is durable
 }
 
-// asWriter names the opener as the writer behind a change of content.
-func (h *handle) asWriter(ctx context.Context) context.Context {
-	return context.WithValue(ctx, fs.WriterKey{}, h.opener)
-}
-
 // NewServer makes the service.
 func NewServer(opt Options) *Server {
 	opt.Grace = cmp.Or(opt.Grace, 30*time.Second)

@@ -338,10 +338,10 @@ func TestCopyBetweenForgotten(t *testing.T) {
 		_, files[i], _, err = r.Create(ctx, nil, 1, name, 0o600, syscall.O_RDWR)
 		must(t, err)
 	}
-	_, err = r.Write(ctx, files[0], []byte("copied"), 0, false)
+	_, err = r.Write(ctx, files[0], []byte("copied"), 0, fs.WriteOptions{})
 	must(t, err)
 	s.rpc.ForgetHandles()
-	if n, err := r.CopyRange(ctx, files[0], 0, files[1], 0, 6); n != 6 || err != nil {
+	if n, err := r.CopyRange(ctx, nil, files[0], 0, files[1], 0, 6); n != 6 || err != nil {
 		t.Errorf("%d bytes, %v", n, err)
 	}
 }

@@ -87,7 +87,7 @@ func TestHollowSlotsAreRewritten(t *testing.T) {
 		const punch = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
 		c.pool.SetDown(true)
 		for piece, blocks := range []uint64{63, 33, 32, 1} {
-			c.must(c.files.Allocate(ctx, h, uint64(piece)*slot.PieceBytes, blocks*wal.BlockSize, punch))
+			c.must(c.files.Allocate(ctx, nil, h, uint64(piece)*slot.PieceBytes, blocks*wal.BlockSize, punch))
 		}
 		_, err = c.files.SetAttr(ctx, nil, e.Attr.Ino, h, fs.SetAttr{Size: new(uint64(4*slot.PieceBytes + wal.BlockSize))})
 		c.must(err)

@@ -137,7 +137,7 @@ func (c *movingCluster) write(name string, first, count uint64) fs.Ino {
 	ctx := c.t.Context()
 	e, h, _, err := c.files.Create(ctx, nil, fs.RootIno, name, 0o644, syscall.O_RDWR)
 	c.must(err)
-	_, err = c.files.Write(ctx, h, make([]byte, count*wal.BlockSize), first*wal.BlockSize, false)
+	_, err = c.files.Write(ctx, h, make([]byte, count*wal.BlockSize), first*wal.BlockSize, fs.WriteOptions{})
 	c.must(err)
 	c.must(c.files.Release(ctx, h))
 	c.must(c.files.SyncAll(ctx))
@@ -244,15 +244,15 @@ func TestViewOfPooledData(t *testing.T) {
 		c.after(time.Minute, 0, 0)
 		h, _, err := view.Open(ctx, nil, ino, syscall.O_RDONLY)
 		c.must(err)
-		_, err = view.Read(ctx, h, make([]byte, 10), 0)
+		_, err = view.Read(ctx, h, make([]byte, 10), 0, fs.ReadOptions{})
 		c.must(err)
 		c.pool.Collect()
-		if _, err := view.Read(ctx, h, make([]byte, 10), slot.PieceBytes); !errors.Is(err, errors.KindIO) {
+		if _, err := view.Read(ctx, h, make([]byte, 10), slot.PieceBytes, fs.ReadOptions{}); !errors.Is(err, errors.KindIO) {
 			t.Errorf("a freed slot of an existing snapshot: %v", err)
 		}
 		snapshots.Remove("s")
 		time.Sleep(time.Millisecond)
-		if _, err := view.Read(ctx, h, make([]byte, 10), slot.PieceBytes); !errors.Is(err, errors.KindStale) {
+		if _, err := view.Read(ctx, h, make([]byte, 10), slot.PieceBytes, fs.ReadOptions{}); !errors.Is(err, errors.KindStale) {
 			t.Errorf("a freed slot of a removed snapshot: %v", err)
 		}
 	})

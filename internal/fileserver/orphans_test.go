@@ -18,7 +18,7 @@ func TestLeaderFreesOrphans(t *testing.T) {
 	_, _, empty := c.counts()
 	e, h, _, err := f.Create(ctx, nil, fs.RootIno, "big", 0o644, syscall.O_RDWR)
 	noError(t, err)
-	noError(t, f.Allocate(ctx, h, 0, 8<<30, 0))
+	noError(t, f.Allocate(ctx, nil, h, 0, 8<<30, 0))
 	noError(t, f.Release(ctx, h))
 	noError(t, f.Unlink(ctx, nil, fs.RootIno, "big"))
 	for err == nil {

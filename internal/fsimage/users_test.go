@@ -73,7 +73,7 @@ func newCluster(t *testing.T) cluster {
 		for _, name := range []string{"stored", "pooled"} {
 			e, h, _, err := files.Create(ctx, root, fs.RootIno, name, 0o644, syscall.O_RDWR)
 			must(t, err)
-			expect.Value(files.Write(ctx, h, bytes.Repeat([]byte{1}, slot.PieceBytes), 0, false))
+			expect.Value(files.Write(ctx, h, bytes.Repeat([]byte{1}, slot.PieceBytes), 0, fs.WriteOptions{}))
 			must(t, files.Release(ctx, h))
 			c.inos["/"+name] = uint64(e.Attr.Ino)
 		}

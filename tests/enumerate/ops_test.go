@@ -148,7 +148,7 @@ func createWrite(p string, n int) *op {
 		if err != nil {
 			return err
 		}
-		_, err = c.Write(c.ctx, h, bytesOf('c', n), 0, false)
+		_, err = c.Write(c.ctx, h, bytesOf('c', n), 0, fs.WriteOptions{})
 		if rerr := c.Release(c.ctx, h); err == nil {
 			err = rerr
 		}
@@ -209,7 +209,7 @@ func tmpfile(in, p string) *op {
 			return err
 		}
 		c.open = append(c.open, h)
-		if _, err := c.Write(c.ctx, h, bytesOf('t', 5000), 0, false); err != nil {
+		if _, err := c.Write(c.ctx, h, bytesOf('t', 5000), 0, fs.WriteOptions{}); err != nil {
 			return err
 		}
 		_, err = c.Link(c.ctx, root, e.Attr.Ino, dir, name)
@@ -226,7 +226,7 @@ func on(what, p string, flags uint32, f func(c *client, h fs.Handle) error) *op 
 
 func write(p string, off, n int, tag byte) *op {
 	return on(fmt.Sprintf("write(%s, %d+%d)", p, off, n), p, 0, func(c *client, h fs.Handle) error {
-		_, err := c.Write(c.ctx, h, bytesOf(tag, n), uint64(off), false)
+		_, err := c.Write(c.ctx, h, bytesOf(tag, n), uint64(off), fs.WriteOptions{})
 		return err
 	})
 }
@@ -239,7 +239,7 @@ func longWrite(p string, off, n int) *op {
 
 func syncWrite(p string, off, n int) *op {
 	o := on(fmt.Sprintf("write(%s, %d+%d, O_SYNC)", p, off, n), p, syscall.O_SYNC, func(c *client, h fs.Handle) error {
-		_, err := c.Write(c.ctx, h, bytesOf('s', n), uint64(off), false)
+		_, err := c.Write(c.ctx, h, bytesOf('s', n), uint64(off), fs.WriteOptions{})
 		return err
 	})
 	o.sync = true
@@ -248,7 +248,7 @@ func syncWrite(p string, off, n int) *op {
 
 func appendTo(p string, n int) *op {
 	return on(fmt.Sprintf("append(%s, %d)", p, n), p, syscall.O_APPEND, func(c *client, h fs.Handle) error {
-		_, err := c.Write(c.ctx, h, bytesOf('a', n), 0, false)
+		_, err := c.Write(c.ctx, h, bytesOf('a', n), 0, fs.WriteOptions{})
 		return err
 	})
 }
@@ -259,14 +259,14 @@ func openTrunc(p string) *op {
 
 func allocate(p string, off, n uint64, mode uint32) *op {
 	return on(fmt.Sprintf("fallocate(%s, %d+%d, mode %d)", p, off, n, mode), p, 0, func(c *client, h fs.Handle) error {
-		return c.Allocate(c.ctx, h, off, n, mode)
+		return c.Allocate(c.ctx, nil, h, off, n, mode)
 	})
 }
 
 func copyRange(from, to string, n uint64) *op {
 	return on(fmt.Sprintf("copy_file_range(%s, %s, %d)", from, to, n), to, 0, func(c *client, h fs.Handle) error {
 		return c.with(from, syscall.O_RDONLY, func(src fs.Handle) error {
-			_, err := c.CopyRange(c.ctx, src, 100, h, 50, n)
+			_, err := c.CopyRange(c.ctx, nil, src, 100, h, 50, n)
 			return err
 		})
 	})
@@ -347,7 +347,7 @@ func unlinkOpen(p string) *op {
 		if err := c.Unlink(c.ctx, root, dir, name); err != nil {
 			return err
 		}
-		_, err = c.Write(c.ctx, h, bytesOf('u', 20000), 0, false)
+		_, err = c.Write(c.ctx, h, bytesOf('u', 20000), 0, fs.WriteOptions{})
 		return err
 	})
 	o.name = fmt.Sprintf("unlink(%s) while it is open, and write to it", p)

@@ -78,7 +78,7 @@ func (s *state) walk(c *client, p string, ino fs.Ino) error {
 func (c *client) content(p string, size uint64) (data []byte, err error) {
 	err = c.with(p, syscall.O_RDONLY, func(h fs.Handle) error {
 		data = make([]byte, size+1)
-		n, err := c.Read(c.ctx, h, data, 0)
+		n, err := c.Read(c.ctx, h, data, 0, fs.ReadOptions{})
 		if err == nil && uint64(n) != size {
 			err = fmt.Errorf("%d bytes can be read of %d", n, size)
 		}

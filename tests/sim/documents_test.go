@@ -80,7 +80,7 @@ func (c client) writeFile(dir fs.Ino, name string, flags uint32, data []byte) er
 
 func (c client) writeAndClose(h fs.Handle, data []byte, off int) (err error) {
 	for request := range slices.Chunk(data, requestBytes) {
-		if _, err = c.Write(c.process, h, request, uint64(off), false); err != nil {
+		if _, err = c.Write(c.process, h, request, uint64(off), fs.WriteOptions{}); err != nil {
 			break
 		}
 		off += len(request)
@@ -104,7 +104,7 @@ func (c client) readFile(dir fs.Ino, name string) (content []byte, err error) {
 func (c client) readAll(h fs.Handle) (content []byte, err error) {
 	buffer := make([]byte, 32<<10)
 	for n := len(buffer); n == len(buffer) && err == nil; {
-		n, err = c.Read(c.process, h, buffer, uint64(len(content)))
+		n, err = c.Read(c.process, h, buffer, uint64(len(content)), fs.ReadOptions{})
 		content = append(content, buffer[:n]...)
 	}
 	return content, err

@@ -169,7 +169,7 @@ func (l *fileLocks) goesOn(h *fileHold) bool {
 	l.mu.Lock()
 	rival := h.rival
 	l.mu.Unlock()
-	_, err := h.server.Read(h.process, h.handle, make([]byte, 1), 0)
+	_, err := h.server.Read(h.process, h.handle, make([]byte, 1), 0, fs.ReadOptions{})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

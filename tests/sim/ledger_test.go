@@ -144,7 +144,7 @@ func (l *ledger) put(ctx context.Context, s *fileserver.FileServer, n uint64) er
 		return err
 	}
 	defer l.release(s, h)
-	_, err = s.Write(ctx, h, binary.LittleEndian.AppendUint64(nil, n), 0, false)
+	_, err = s.Write(ctx, h, binary.LittleEndian.AppendUint64(nil, n), 0, fs.WriteOptions{})
 	return err
 }
 
@@ -158,7 +158,7 @@ func (l *ledger) look(ctx context.Context, s *fileserver.FileServer) (at uint64,
 			return 0, err
 		}
 		var b [8]byte
-		_, err = s.Read(ctx, h, b[:], 0)
+		_, err = s.Read(ctx, h, b[:], 0, fs.ReadOptions{})
 		l.release(s, h)
 		if err != nil {
 			return 0, err

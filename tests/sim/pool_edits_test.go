@@ -45,7 +45,7 @@ func (e *editor) step(t *poolTask, ctx context.Context, s *fileserver.FileServer
 	}
 	defer t.release(s, h)
 	session, got := s.Clerk().Session().Writer, make([]byte, editedBytes)
-	n, err := s.Read(ctx, h, got, 0)
+	n, err := s.Read(ctx, h, got, 0, fs.ReadOptions{})
 	if err == nil {
 		err = s.SyncAll(ctx)
 	}
@@ -58,7 +58,7 @@ func (e *editor) step(t *poolTask, ctx context.Context, s *fileserver.FileServer
 		if e.pending = append(e.pending, next); next.data == nil {
 			_, err = s.SetAttr(ctx, kernel, entry.Attr.Ino, h, fs.SetAttr{Size: new(uint64(next.off))})
 		} else {
-			_, err = s.Write(ctx, h, next.data, uint64(next.off), false)
+			_, err = s.Write(ctx, h, next.data, uint64(next.off), fs.WriteOptions{})
 		}
 		if e.mixed = s.Clerk().Session().Writer != session; e.mixed || err != nil {
 			return err

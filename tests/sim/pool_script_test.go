@@ -21,7 +21,7 @@ func (p *poolRun) writeSynced(t *testing.T, m *mount, name string) {
 	e, h, _, err := s.Create(ctx, kernel, fs.RootIno, name, 0o644, rdwr)
 	f := &streamFile{file: file{name, e.Attr.Ino}}
 	if err == nil {
-		_, err = s.Write(ctx, h, f.content(0, streamBytesMax), 0, false)
+		_, err = s.Write(ctx, h, f.content(0, streamBytesMax), 0, fs.WriteOptions{})
 	}
 	if err := cmp.Or(err, s.Fsync(ctx, h, false)); err != nil {
 		t.Fatal(err)

@@ -115,7 +115,7 @@ func (p *poolRun) padRegisters(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		_, err = s.Write(ctx, h, []byte{1}, filemap.FileBytesMin, false)
+		_, err = s.Write(ctx, h, []byte{1}, filemap.FileBytesMin, fs.WriteOptions{})
 		if err := cmp.Or(err, s.Release(ctx, h)); err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (t *poolTask) fill(ctx context.Context, s *fileserver.FileServer, h fs.Hand
 	t.w.note("%s writes %d bytes to %s, inode %d", t.m.name, size, f.name, f.ino)
 	for off := 0; off < size; off += step {
 		end := min(off+step, size)
-		if _, err := s.Write(ctx, h, f.content(off, end-off), uint64(off), false); err != nil {
+		if _, err := s.Write(ctx, h, f.content(off, end-off), uint64(off), fs.WriteOptions{}); err != nil {
 			return err
 		}
 		t.offerKill(s)
@@ -210,7 +210,7 @@ func (t *poolTask) rewriteStream(ctx context.Context, s *fileserver.FileServer, 
 	defer t.release(s, h)
 	synced := int(f.synced.Load())
 	off := t.rng.IntN(synced + 1)
-	_, err = s.Write(ctx, h, f.content(off, min(synced-off, t.rng.IntN(2*slot.PieceBytes))), uint64(off), false)
+	_, err = s.Write(ctx, h, f.content(off, min(synced-off, t.rng.IntN(2*slot.PieceBytes))), uint64(off), fs.WriteOptions{})
 	return err
 }
 
@@ -223,7 +223,7 @@ func (t *poolTask) verifyStream(ctx context.Context, s *fileserver.FileServer, f
 	defer t.release(s, h)
 	off, buffer := 0, make([]byte, requestBytes)
 	for n := len(buffer); n == len(buffer) && t.w.ok(); off += n {
-		if n, err = s.Read(ctx, h, buffer, uint64(off)); err != nil || f.removed.Load() {
+		if n, err = s.Read(ctx, h, buffer, uint64(off), fs.ReadOptions{}); err != nil || f.removed.Load() {
 			return err
 		}
 		f.check(t.w, t.m.name, off, buffer[:n])

@@ -174,7 +174,7 @@ func (q *quotaRun) step(m *mount, rng *rand.Rand) {
 	default:
 		var h fs.Handle
 		if _, h, _, err = files.Create(ctx, nobody, q.dirs[i], name, 0o666, rdwr|syscall.O_TRUNC); err == nil {
-			_, err = files.Write(ctx, h, make([]byte, 1+rng.IntN(48<<10)), 0, false)
+			_, err = files.Write(ctx, h, make([]byte, 1+rng.IntN(48<<10)), 0, fs.WriteOptions{})
 			_ = files.Release(ctx, h) // faults may lose the write
 		}
 	}

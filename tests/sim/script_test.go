@@ -44,7 +44,7 @@ func TestWriteCrashRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Write(ctx, h, twice(7), 0, false); err != nil {
+		if _, err := s.Write(ctx, h, twice(7), 0, fs.WriteOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Fsync(ctx, h, false); err != nil {

@@ -230,7 +230,7 @@ func (t *task) write(ctx context.Context, s *fileserver.FileServer, owner int, r
 	v := t.w.number()
 	o := op{kind: opWrite, owner: owner, obj: r.obj(), val: v}
 	t.record(o, func(o *op) error {
-		_, err := s.Write(ctx, h, twice(v), r.off, false)
+		_, err := s.Write(ctx, h, twice(v), r.off, fs.WriteOptions{})
 		o.safe = err == nil && flags&osync != 0
 		return err
 	})
@@ -252,7 +252,7 @@ func (t *task) readWith(ctx context.Context, s *fileserver.FileServer, owner int
 	}
 	t.record(op{kind: opRead, owner: owner, obj: r.obj()}, func(o *op) error {
 		var b [16]byte
-		n, err := s.Read(ctx, h, b[:], r.off)
+		n, err := s.Read(ctx, h, b[:], r.off, fs.ReadOptions{})
 		if err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (t *task) append(ctx context.Context, s *fileserver.FileServer, owner int, 
 	}
 	v := t.w.number()
 	t.record(op{kind: opAppend, owner: owner, obj: f.name, val: v}, func(*op) error {
-		_, err := s.Write(ctx, h, []byte(token(v)), 0, false)
+		_, err := s.Write(ctx, h, []byte(token(v)), 0, fs.WriteOptions{})
 		return err
 	})
 	t.finish(ctx, written{s, h, op{kind: opSync, owner: owner, obj: f.name, val: v}})
@@ -286,7 +286,7 @@ func (t *task) readAll(ctx context.Context, s *fileserver.FileServer, owner int,
 	}
 	t.record(op{kind: opRead, owner: owner, obj: f.name}, func(o *op) error {
 		b := make([]byte, 64<<10)
-		n, err := s.Read(ctx, h, b, 0)
+		n, err := s.Read(ctx, h, b, 0, fs.ReadOptions{})
 		o.text = strings.Clone(string(b[:n]))
 		return err
 	})

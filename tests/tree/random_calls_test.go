@@ -219,15 +219,15 @@ func (c *comparison) useAndClose(h fs.Handle, fd int) {
 	switch c.rnd.IntN(3) {
 	case 0:
 		data := fmt.Append(nil, c.rnd.Uint64())
-		_, err := c.files.Write(c.ctx, h, data, off, false)
+		_, err := c.files.Write(c.ctx, h, data, off, fs.WriteOptions{})
 		c.same(fmt.Sprint("write ", off), err, func() error { _, err := unix.Pwrite(fd, data, int64(off)); return err })
 	case 1:
 		got, want := make([]byte, 32), make([]byte, 32)
-		_, err := c.files.Read(c.ctx, h, got, off)
+		_, err := c.files.Read(c.ctx, h, got, off, fs.ReadOptions{})
 		c.same(fmt.Sprint("read ", off), err, func() error { _, err := unix.Pread(fd, want, int64(off)); return err })
 		c.equal(string(got), string(want))
 	case 2:
-		c.same(fmt.Sprint("fallocate ", off), c.files.Allocate(c.ctx, h, off, 100, 0),
+		c.same(fmt.Sprint("fallocate ", off), c.files.Allocate(c.ctx, nil, h, off, 100, 0),
 			func() error { return unix.Fallocate(fd, 0, int64(off), 100) })
 	}
 	must(c.t, c.files.Release(c.ctx, h))

@@ -89,15 +89,6 @@ func (thinClient) SetKernel(*fuse.Mount, func(fs.Ino) fs.Ino)                {}
 func (thinClient) setMonitor(*activity.Monitor, Config)                      {}
 func (thinClient) warnings(Config) []string                                  { return nil }
 
-func (t thinClient) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.IOKind) (int, error) {
-	return t.Read(ctx, h, dst, off)
-}
-
-func (t thinClient) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, _ fs.IOKind,
-	killPriv, atEnd bool) (uint64, error) {
-	return t.WriteAs(ctx, h, data, off, killPriv, atEnd)
-}
-
 func (t thinClient) connected() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), probeWait)
 	defer cancel()

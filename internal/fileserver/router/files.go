@@ -73,7 +73,7 @@ func (v *virtualFiles) Open(_ context.Context, c *fs.Caller, node fs.Ino, flags 
 	return v.last, fs.OpenInfo{DirectIO: true}, nil
 }
 
-func (v *virtualFiles) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) (int, error) {
+func (v *virtualFiles) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.ReadOptions) (int, error) {
 	v.mu.Lock()
 	f := v.open[h]
 	v.mu.Unlock()

@@ -99,39 +99,30 @@ func (r *Router) ReleaseDir(ctx context.Context, h fs.Handle) error {
 }
 
 // Read implements fs.FileSystem.
-func (r *Router) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) (int, error) {
+func (r *Router) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64, opt fs.ReadOptions) (int, error) {
 	b, h, err := r.routeHandle(h)
 	if err != nil {
 		return 0, err
 	}
-	return b.files.Read(ctx, h, dst, off)
+	return b.files.Read(ctx, h, dst, off, opt)
 }
 
 // Write implements fs.FileSystem.
-func (r *Router) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, killPriv bool) (uint64, error) {
+func (r *Router) Write(ctx context.Context, h fs.Handle, data []byte, off uint64, opt fs.WriteOptions) (uint64, error) {
 	b, h, err := r.routeHandle(h)
 	if err != nil {
 		return 0, err
 	}
-	return b.files.Write(ctx, h, data, off, killPriv)
-}
-
-// WriteAs implements fs.FileSystem.
-func (r *Router) WriteAs(ctx context.Context, h fs.Handle, data []byte, off uint64, killPriv, atEnd bool) (uint64, error) {
-	b, h, err := r.routeHandle(h)
-	if err != nil {
-		return 0, err
-	}
-	return b.files.WriteAs(ctx, h, data, off, killPriv, atEnd)
+	return b.files.Write(ctx, h, data, off, opt)
 }
 
 // Allocate implements fs.FileSystem.
-func (r *Router) Allocate(ctx context.Context, h fs.Handle, off, length uint64, mode uint32) error {
+func (r *Router) Allocate(ctx context.Context, c *fs.Caller, h fs.Handle, off, length uint64, mode uint32) error {
 	b, h, err := r.routeHandle(h)
 	if err != nil {
 		return err
 	}
-	return b.files.Allocate(ctx, h, off, length, mode)
+	return b.files.Allocate(ctx, c, h, off, length, mode)
 }
 
 // Seek implements fs.FileSystem.
@@ -192,11 +183,12 @@ func (r *Router) SetLock(ctx context.Context, h fs.Handle, l fs.FileLock, wait b
 }
 
 // CopyRange implements fs.FileSystem. After KindCrossDevice the kernel copies by reading and writing.
-func (r *Router) CopyRange(ctx context.Context, from fs.Handle, fromOff uint64, to fs.Handle, toOff, length uint64) (uint64, error) {
+func (r *Router) CopyRange(ctx context.Context, c *fs.Caller, from fs.Handle, fromOff uint64,
+	to fs.Handle, toOff, length uint64) (uint64, error) {
 	if from > innerMask || to > innerMask {
 		return 0, errors.Of(errors.KindCrossDevice)
 	}
-	return r.live.files.CopyRange(ctx, from, fromOff, to, toOff, length)
+	return r.live.files.CopyRange(ctx, c, from, fromOff, to, toOff, length)
 }
 
 // StatFS implements fs.FileSystem.

@@ -19,22 +19,6 @@ func (r *Router) Given(ctx context.Context, node fs.Ino) error {
 	return r.source.Given(ctx, r.live.swap(node))
 }
 
-// ReadIO implements fs.KernelFS.
-func (r *Router) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, kind fs.IOKind) (int, error) {
-	if h > innerMask {
-		return r.Read(ctx, h, dst, off)
-	}
-	return r.source.ReadIO(ctx, h, dst, off, kind)
-}
-
-// WriteIO implements fs.KernelFS.
-func (r *Router) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, kind fs.IOKind, killPriv, atEnd bool) (uint64, error) {
-	if h > innerMask {
-		return r.WriteAs(ctx, h, data, off, killPriv, atEnd)
-	}
-	return r.source.WriteIO(ctx, h, data, off, kind, killPriv, atEnd)
-}
-
 // SetEnding implements fs.KernelFS. Only live files announce their close.
 func (r *Router) SetEnding(h fs.Handle, ending feed.Ending) {
 	if h <= innerMask {

@@ -34,15 +34,6 @@ func (withoutSource) Given(context.Context, fs.Ino) error                       
 func (withoutSource) SetEnding(fs.Handle, feed.Ending)                          {}
 func (withoutSource) SyncMount(context.Context) error                           { return nil }
 
-func (w withoutSource) ReadIO(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.IOKind) (int, error) {
-	return w.Read(ctx, h, dst, off)
-}
-
-func (w withoutSource) WriteIO(ctx context.Context, h fs.Handle, data []byte, off uint64, _ fs.IOKind,
-	killPriv, atEnd bool) (uint64, error) {
-	return w.WriteAs(ctx, h, data, off, killPriv, atEnd)
-}
-
 func (w withoutSource) StatFSAt(ctx context.Context, _ *fs.Caller, _ fs.Ino) (fs.StatFS, error) {
 	return w.StatFS(ctx)
 }

@@ -14,10 +14,10 @@ func TestOnlySnapshotsServesAKernel(t *testing.T) {
 	w.snapshot("s")
 	f := OnlySnapshots(w.views)
 	h, got := open(t, f, "s", "f"), make([]byte, 10)
-	if n, err := f.ReadIO(ctx, h, got, 1, fs.IOPages); err != nil || string(got[:n]) != "ld" {
+	if n, err := f.Read(ctx, h, got, 1, fs.ReadOptions{}); err != nil || string(got[:n]) != "ld" {
 		t.Errorf("read %q: %v", got[:n], err)
 	}
-	if _, err := f.WriteIO(ctx, h, got, 0, fs.IOPages, false, false); err == nil {
+	if _, err := f.Write(ctx, h, got, 0, fs.WriteOptions{Position: fs.AtOffset}); err == nil {
 		t.Error("a snapshot took a write")
 	}
 	_, err := f.StatFSAt(ctx, root, fs.RootIno)

@@ -78,7 +78,7 @@ func (w *world) route(subdir string) *Router {
 func (w *world) write(dir fs.Ino, name, content string) {
 	_, h, _, err := w.Create(ctx, root, dir, name, 0o644, syscall.O_WRONLY|syscall.O_TRUNC)
 	must(w.t, err)
-	_, err = w.Write(ctx, h, []byte(content), 0, false)
+	_, err = w.Write(ctx, h, []byte(content), 0, fs.WriteOptions{})
 	must(w.t, err)
 	must(w.t, w.Release(ctx, h))
 }
@@ -108,7 +108,7 @@ func open(t *testing.T, f fs.FileSystem, names ...string) fs.Handle {
 
 func read(f fs.FileSystem, h fs.Handle) (string, error) {
 	buf := make([]byte, 100)
-	n, err := f.Read(ctx, h, buf, 0)
+	n, err := f.Read(ctx, h, buf, 0, fs.ReadOptions{})
 	return string(buf[:n]), err
 }
 
@@ -168,7 +168,7 @@ func TestFsyncOfSubdirectory(t *testing.T) {
 		_, file, _, err := r.Create(ctx, root, fs.RootIno, "f", 0o644, syscall.O_WRONLY)
 		must(t, err)
 		must(t, r.SyncAll(ctx))
-		_, err = r.Write(ctx, file, []byte("dirty"), 0, false)
+		_, err = r.Write(ctx, file, []byte("dirty"), 0, fs.WriteOptions{})
 		must(t, err)
 		before := w.log.Durable()
 		top, err := r.OpenDir(ctx, root, fs.RootIno)

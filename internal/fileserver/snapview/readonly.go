@@ -64,22 +64,17 @@ func (ReadOnly) Tmpfile(context.Context, *fs.Caller, fs.Ino, uint32, uint32) (fs
 }
 
 // Write fails with KindReadOnly.
-func (ReadOnly) Write(context.Context, fs.Handle, []byte, uint64, bool) (uint64, error) {
-	return 0, errReadOnly()
-}
-
-// WriteAs fails with KindReadOnly.
-func (ReadOnly) WriteAs(context.Context, fs.Handle, []byte, uint64, bool, bool) (uint64, error) {
+func (ReadOnly) Write(context.Context, fs.Handle, []byte, uint64, fs.WriteOptions) (uint64, error) {
 	return 0, errReadOnly()
 }
 
 // Allocate fails with KindReadOnly.
-func (ReadOnly) Allocate(context.Context, fs.Handle, uint64, uint64, uint32) error {
+func (ReadOnly) Allocate(context.Context, *fs.Caller, fs.Handle, uint64, uint64, uint32) error {
 	return errReadOnly()
 }
 
 // CopyRange fails with KindReadOnly.
-func (ReadOnly) CopyRange(context.Context, fs.Handle, uint64, fs.Handle, uint64, uint64) (uint64, error) {
+func (ReadOnly) CopyRange(context.Context, *fs.Caller, fs.Handle, uint64, fs.Handle, uint64, uint64) (uint64, error) {
 	return 0, errReadOnly()
 }
 

@@ -198,9 +198,9 @@ func (p *Pool) handleIn(ctx context.Context, s *server, h fs.Handle) (fs.Handle,
 	}
 }
 
-func (v view) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64) (n int, err error) {
+func (v view) Read(ctx context.Context, h fs.Handle, dst []byte, off uint64, _ fs.ReadOptions) (n int, err error) {
 	err = v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
-		n, err = s.ReadIO(ctx, h, dst, off, fs.IODirect)
+		n, err = s.Read(ctx, h, dst, off, fs.ReadOptions{Kind: fs.IODirect})
 		return err
 	})
 	return n, err

@@ -124,7 +124,7 @@ func (s *site) writeSmallFiles(prefix string, size int) error {
 		if err != nil {
 			return err
 		}
-		_, err = s.files.Write(ctx, h, make([]byte, smallFile), 0, false)
+		_, err = s.files.Write(ctx, h, make([]byte, smallFile), 0, fs.WriteOptions{})
 		s.must(s.files.Release(ctx, h))
 		if err != nil {
 			return err

@@ -88,7 +88,7 @@ func (s *site) punch(name string) {
 	s.must(err)
 	h, _, err := s.files.Open(ctx, nil, entry.Attr.Ino, syscall.O_RDWR)
 	s.must(err)
-	s.must(s.files.Allocate(ctx, h, 0, 2*slot.BlockSize, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
+	s.must(s.files.Allocate(ctx, nil, h, 0, 2*slot.BlockSize, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE))
 	s.must(s.files.Release(ctx, h))
 	s.must(s.files.SyncAll(ctx))
 	s.punched = 2 * slot.BlockSize

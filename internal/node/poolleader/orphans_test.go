@@ -18,7 +18,7 @@ func (l *laptop) leaveScratchFiles(count, size int) {
 	for range count {
 		_, h, _, err := l.Create(ctx, nil, fs.RootIno, "scratch", 0o644, syscall.O_RDWR)
 		s.must(err)
-		_, err = l.Write(ctx, h, bytes.Repeat([]byte{1}, size), 0, false)
+		_, err = l.Write(ctx, h, bytes.Repeat([]byte{1}, size), 0, fs.WriteOptions{})
 		s.must(err)
 		s.must(l.Unlink(ctx, nil, fs.RootIno, "scratch"))
 	}

@@ -21,7 +21,7 @@ func TestReadsWaitOnceForAnOutage(t *testing.T) {
 		h, _, err := files.Open(ctx, nil, entry.Attr.Ino, syscall.O_RDONLY)
 		s.must(err)
 		read := func() error {
-			_, err := files.Read(ctx, h, make([]byte, 1), mib/2)
+			_, err := files.Read(ctx, h, make([]byte, 1), mib/2, fs.ReadOptions{})
 			return err
 		}
 		failsAfter := func(least, most time.Duration) {

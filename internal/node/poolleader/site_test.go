@@ -252,7 +252,7 @@ func (s *site) write(name string, size int) error {
 	s.must(err)
 	defer func() { s.must(s.files.Release(ctx, h)) }()
 	for at := 0; at < size; at += mib / 4 {
-		if _, err := s.files.Write(ctx, h, data[at:at+mib/4], uint64(at), false); err != nil {
+		if _, err := s.files.Write(ctx, h, data[at:at+mib/4], uint64(at), fs.WriteOptions{}); err != nil {
 			return err
 		}
 		s.sizes[name] = at + mib/4
@@ -277,7 +277,7 @@ func (s *site) verify() {
 		s.must(err)
 		got := make([]byte, size)
 		for at := 0; at < size; at += mib / 4 {
-			_, err = files.Read(ctx, h, got[at:at+mib/4], uint64(at))
+			_, err = files.Read(ctx, h, got[at:at+mib/4], uint64(at), fs.ReadOptions{})
 			s.must(err)
 		}
 		want := content(name, size)

@@ -72,12 +72,12 @@ func (f *file) Create(name string, flags p9.OpenFlags, mode p9.FileMode, _ p9.UI
 }
 
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
-	n, err := f.Files.Read(f.ctx, f.handle, p, uint64(off))
+	n, err := f.Files.Read(f.ctx, f.handle, p, uint64(off), fs.ReadOptions{})
 	return n, errno(err)
 }
 
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
-	_, err := f.Files.Write(f.ctx, f.handle, p, uint64(off), false)
+	_, err := f.Files.Write(f.ctx, f.handle, p, uint64(off), fs.WriteOptions{})
 	if short, ok := stderrors.AsType[*fs.ShortWrite](err); ok {
 		return short.Done, nil
 	}

@@ -317,7 +317,7 @@ func (m *mount) openFile(p string) fs.Handle {
 func (m *mount) write(p string, offset uint64, data []byte) {
 	m.t.Helper()
 	h := m.openFile(p)
-	_, err := m.Write(ctx, h, data, offset, false)
+	_, err := m.Write(ctx, h, data, offset, fs.WriteOptions{})
 	must(m.t, err)
 	must(m.t, m.Release(ctx, h))
 }
@@ -325,7 +325,7 @@ func (m *mount) write(p string, offset uint64, data []byte) {
 func (m *mount) allocate(p string, offset, length uint64, mode uint32) {
 	m.t.Helper()
 	h := m.openFile(p)
-	must(m.t, m.Allocate(ctx, h, offset, length, mode))
+	must(m.t, m.Allocate(ctx, nil, h, offset, length, mode))
 	must(m.t, m.Release(ctx, h))
 }
 
@@ -347,7 +347,7 @@ func (m *mount) read(p string) []byte {
 	must(m.t, err)
 	h, data := m.openFile(p), make([]byte, e.Attr.Size)
 	for done := 0; done < len(data); {
-		n, err := m.Read(ctx, h, data[done:min(len(data), done+1<<20)], uint64(done))
+		n, err := m.Read(ctx, h, data[done:min(len(data), done+1<<20)], uint64(done), fs.ReadOptions{})
 		must(m.t, err)
 		done += n
 	}

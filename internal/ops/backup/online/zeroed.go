@@ -76,7 +76,7 @@ func punch(ctx context.Context, server *fs.Server, ino fs.Ino, e zeroed.Entry) (
 	defer func() { err = cmp.Or(err, server.Release(ctx, h)) }()
 	for _, run := range e.Blocks {
 		const mode = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
-		if err := server.Allocate(ctx, h, run.Block*wal.BlockSize, run.Count*wal.BlockSize, mode); err != nil {
+		if err := server.Allocate(ctx, nil, h, run.Block*wal.BlockSize, run.Count*wal.BlockSize, mode); err != nil {
 			return err
 		}
 	}

@@ -154,7 +154,7 @@ func (c oldCopy) create(ctx context.Context, name string) error {
 
 func (c oldCopy) writeData(ctx context.Context, h fs.Handle) error {
 	write := func(offset uint64, data []byte) error {
-		_, err := c.run.Files.Write(ctx, h, data[:min(uint64(len(data)), c.old.Size-offset)], offset, false)
+		_, err := c.run.Files.Write(ctx, h, data[:min(uint64(len(data)), c.old.Size-offset)], offset, fs.WriteOptions{})
 		return err
 	}
 	if fsimage.IsInline(c.old) {

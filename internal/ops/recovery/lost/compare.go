@@ -106,7 +106,7 @@ func (c *comparison) equal(ctx context.Context, block uint64, data []byte) error
 	offset := block * wal.BlockSize
 	data = data[:min(uint64(len(data)), c.now.Size-offset)]
 	live := make([]byte, len(data))
-	n, err := c.run.Files.Read(ctx, c.handle, live, offset)
+	n, err := c.run.Files.Read(ctx, c.handle, live, offset, fs.ReadOptions{})
 	if err == nil && !bytes.Equal(live[:n], data) {
 		return errDiffers
 	}

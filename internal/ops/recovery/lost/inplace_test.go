@@ -123,7 +123,7 @@ func TestHiddenChangeIsNotMixedWithTheBackup(t *testing.T) {
 	allocate := func(w *world, mode uint32, offset uint64) {
 		h, _, err := w.files.Open(ctx, root, w.stat("/song").Ino, unix.O_RDWR)
 		must(w, err)
-		must(w, w.files.Allocate(ctx, h, offset, wal.BlockSize, mode))
+		must(w, w.files.Allocate(ctx, nil, h, offset, wal.BlockSize, mode))
 	}
 	for name, change := range map[string]func(*world){
 		"other bytes":     func(w *world) { w.write("/song", 10, []byte("new tags")) },

@@ -38,7 +38,7 @@ func (s *spool) keep(ctx context.Context, part wal.Span, data []byte) {
 	if s.handle == 0 {
 		return
 	}
-	if _, err := s.run.Files.Write(ctx, s.handle, data, part.Block*wal.BlockSize, false); err != nil {
+	if _, err := s.run.Files.Write(ctx, s.handle, data, part.Block*wal.BlockSize, fs.WriteOptions{}); err != nil {
 		s.close(ctx)
 	}
 }
@@ -50,7 +50,7 @@ func (s *spool) readBlocks(ctx context.Context, span wal.Span, f pieceFunc) erro
 	}
 	for part := range piecesOf(span) {
 		data := make([]byte, part.Count*wal.BlockSize)
-		if n, err := s.run.Files.Read(ctx, s.handle, data, part.Block*wal.BlockSize); err != nil || n < len(data) {
+		if n, err := s.run.Files.Read(ctx, s.handle, data, part.Block*wal.BlockSize, fs.ReadOptions{}); err != nil || n < len(data) {
 			s.close(ctx)
 			return s.from.readBlocks(ctx, between(span.VDisk, part.Block, endOf(span)), f)
 		}

@@ -156,7 +156,7 @@ func (w *world) write(p string, offset uint64, data []byte) {
 	w.Helper()
 	_, h, _, err := w.files.Create(ctx, root, w.parent(p), path.Base(p), 0o644, syscall.O_RDWR)
 	must(w, err)
-	_, err = w.files.Write(ctx, h, data, offset, false)
+	_, err = w.files.Write(ctx, h, data, offset, fs.WriteOptions{})
 	must(w, err)
 	must(w, w.files.Release(ctx, h))
 }
@@ -180,7 +180,7 @@ func (w *world) tryRead(p string, offset, length uint64) ([]byte, error) {
 	h, _, err := files.Open(ctx, root, w.stat(p).Ino, syscall.O_RDONLY)
 	must(w, err)
 	data := make([]byte, length)
-	n, err := files.Read(ctx, h, data, offset)
+	n, err := files.Read(ctx, h, data, offset, fs.ReadOptions{})
 	must(w, files.Release(ctx, h))
 	return data[:n], err
 }

@@ -85,7 +85,7 @@ func (j *fileJob) copyData(ctx context.Context, draft restoring.Draft) error {
 				break
 			}
 			run := data[:min(span.Count*wal.BlockSize, old.Size-off)]
-			if _, err := j.server.WriteIO(ctx, handle, run, off, fs.IODirect, false, false); err != nil {
+			if _, err := j.server.Write(ctx, handle, run, off, fs.WriteOptions{Kind: fs.IODirect, Position: fs.AtOffset}); err != nil {
 				return err
 			}
 			data, written = data[len(run):], off+uint64(len(run))

@@ -68,7 +68,7 @@ func TestOpenFileGetsNoPrivilege(t *testing.T) {
 	w.set("/tool", fs.SetAttr{UID: new(uint32(1000)), Mtime: new(want["/tool"].mtime)})
 	h := w.open("/tool")
 	w.restore(old, Options{Path: "/"})
-	_, err := w.WriteIO(ctx, h, make([]byte, 4096), 0, fs.IOWriteBack, false, false)
+	_, err := w.Write(ctx, h, make([]byte, 4096), 0, fs.WriteOptions{Kind: fs.IOWriteBack, Position: fs.AtOffset})
 	must(t, err)
 	wantTree(t, w.tree(), want)
 }
@@ -95,7 +95,7 @@ func TestZeroedVersionIsNotRestored(t *testing.T) {
 	film, list := &layout.Inode{Ino: uint64(w.ino("/film"))}, zeroed.List{}
 	list.Add(film, []wal.Span{{VDisk: film.Ino, Count: 1}})
 	w.mkdir("/" + zeroed.Dir)
-	_, err := w.Write(ctx, w.open("/"+zeroed.Dir+"/"+zeroed.Name), expect.Value(list.Encode()), 0, false)
+	_, err := w.Write(ctx, w.open("/"+zeroed.Dir+"/"+zeroed.Name), expect.Value(list.Encode()), 0, fs.WriteOptions{})
 	must(t, err)
 	old := w.snapshot()
 	w.write("/film", 0, 2, wal.BlockSize)

@@ -135,7 +135,7 @@ func TestFileMendedInPlaceMovesBackWhole(t *testing.T) {
 	must(t, err)
 	data := make([]byte, slot.PieceBytes)
 	h := w.open(photo)
-	_, err = w.Read(ctx, h, data, 0)
+	_, err = w.Read(ctx, h, data, 0, fs.ReadOptions{})
 	must(t, err)
 	must(t, w.Release(ctx, h))
 	opt.Gaps = w.gapsWith(true, w.firstSlot(old, photo))

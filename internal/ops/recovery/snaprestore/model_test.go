@@ -98,7 +98,7 @@ func (m *model) changeContents(p string, before fs.Attr) {
 	case 1:
 		modes := []uint32{0, unix.FALLOC_FL_KEEP_SIZE, unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE}
 		h := m.open(p)
-		must(m.t, m.Allocate(ctx, h, off, uint64(m.size()), modes[m.r.IntN(len(modes))]))
+		must(m.t, m.Allocate(ctx, nil, h, off, uint64(m.size()), modes[m.r.IntN(len(modes))]))
 		must(m.t, m.Release(ctx, h))
 	default:
 		m.write(p, off, byte(m.r.Uint32()), m.size())

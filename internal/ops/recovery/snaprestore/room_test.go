@@ -64,7 +64,7 @@ func TestACopyNeedsNoRoomForAllocatedZeros(t *testing.T) {
 	w := roomyWorld(t)
 	w.writePooled("/download", 1, 1)
 	h := w.open("/download")
-	must(t, w.Allocate(ctx, h, 0, 64<<20, 0))
+	must(t, w.Allocate(ctx, nil, h, 0, 64<<20, 0))
 	must(t, w.Release(ctx, h))
 	old := w.snapshot()
 	w.removeAll("/download")

@@ -194,7 +194,7 @@ func (m *mount) write(p string, off uint64, seed byte, size int) {
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{seed}).Read(data) // never fails
 	h := m.open(p)
-	_, err := m.Write(ctx, h, data, off, false)
+	_, err := m.Write(ctx, h, data, off, fs.WriteOptions{})
 	must(m.t, err)
 	must(m.t, m.Release(ctx, h))
 }
@@ -313,7 +313,7 @@ func (m *mount) sum(a fs.Attr) (sum uint32) {
 			break // only a hole is left
 		}
 		off -= off % slot.PieceBytes
-		n, err := m.Read(ctx, h, data, off)
+		n, err := m.Read(ctx, h, data, off, fs.ReadOptions{})
 		must(m.t, err)
 		clear(data[n:])
 		sum += (crc32.ChecksumIEEE(data) ^ zeros) * uint32(2*off/slot.PieceBytes+1)
