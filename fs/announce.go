@@ -5,26 +5,35 @@ import (
 	"syscall"
 
 	"dfs/internal/vocab/feed"
+	"dfs/internal/vocab/restoring"
 )
 
-// This file turns committed operations into notices; see package feed. An operation announces before it unlocks.
+// announcer turns a session's committed operations into the notices from which other mounts make inotify events; see
+// package feed. It has one method for each kind of event. An operation announces before it unlocks.
+type announcer struct {
+	outbox  *feed.Outbox // has the lock; nil if the clerk announces nothing
+	handles *handleTable
+}
+
+// isOn reports whether another mount wants notices.
+func (a *announcer) isOn() bool { return a.outbox.IsOn() }
 
 func (at entryAt) place() feed.Place { return feed.Place{Dir: at.dir, Name: at.name} }
 
-// announce queues a notice, unless that is about an upload under a share's temporary name.
-func (ss *session) announce(n feed.Notice) {
+// notice queues a notice, unless that is about an upload under a share's temporary name.
+func (a *announcer) notice(n feed.Notice) {
 	if isUpload := n.Type == syscall.S_IFREG && n.At.IsTemporary(); !isUpload {
-		ss.outbox.Add(n)
+		a.outbox.Add(n)
 	}
 }
 
-// announceName announces the creation or the removal of a name.
-func (ss *session) announceName(kind feed.Kind, ino uint64, mode uint32, at entryAt) {
-	ss.announce(feed.Notice{Kind: kind, Type: mode & typeMask, Ino: ino, At: at.place()})
+// name announces the creation or the removal of a name.
+func (a *announcer) name(kind feed.Kind, ino uint64, mode uint32, at entryAt) {
+	a.notice(feed.Notice{Kind: kind, Type: mode & typeMask, Ino: ino, At: at.place()})
 }
 
-// announceRename notes and announces the new names of all that a rename has moved.
-func (ss *session) announceRename(r *renaming) {
+// rename notes and announces the new names of all that a rename has moved.
+func (a *announcer) rename(r *renaming) {
 	from, to := entryAt{r.dir, r.name}, entryAt{r.newDir, r.newName}
 	r.cn.met(to)
 	if r.exch {
@@ -34,29 +43,29 @@ func (ss *session) announceRename(r *renaming) {
 			first, second = second, first
 			from, to = to, from
 		}
-		ss.announceMove(first, from, to, 0)
-		ss.announceMove(second, to, from, 0)
+		a.move(first, from, to, 0)
+		a.move(second, to, from, 0)
 		return
 	}
 	if r.vn != nil {
 		r.vn.unlinked(to)
 	}
-	ss.announceMove(r.cn, from, to, r.victim)
+	a.move(r.cn, from, to, r.victim)
 }
 
-// announceMove announces an upload that gets its final name as a new file.
-func (ss *session) announceMove(n *node, from, to entryAt, victim uint64) {
+// move announces an upload that gets its final name as a new file.
+func (a *announcer) move(n *node, from, to entryAt, victim uint64) {
 	in := n.in.Load()
 	switch {
 	case in.IsRegular() && from.place().IsTemporary():
-		ss.announceName(feed.Create, n.ino, in.Mode, to)
-		if !ss.s.handles.writable(n.ino) {
-			ss.announceName(feed.CloseWrite, n.ino, in.Mode, to)
+		a.name(feed.Create, n.ino, in.Mode, to)
+		if !a.handles.writable(n.ino) {
+			a.name(feed.CloseWrite, n.ino, in.Mode, to)
 		}
 	case in.IsRegular() && to.place().IsTemporary():
-		ss.announceName(feed.Delete, n.ino, in.Mode, from)
+		a.name(feed.Delete, n.ino, in.Mode, from)
 	default:
-		ss.announce(feed.Notice{Kind: feed.Move, Type: in.Mode & typeMask, Ino: n.ino, At: from.place(), To: to.place(),
+		a.notice(feed.Notice{Kind: feed.Move, Type: in.Mode & typeMask, Ino: n.ino, At: from.place(), To: to.place(),
 			Victim: victim})
 	}
 }
@@ -64,33 +73,33 @@ func (ss *session) announceMove(n *node, from, to entryAt, victim uint64) {
 // namelessGap stands for the changes to a file that this server has not met under any name, or has forgotten since.
 var namelessGap = feed.NewGap("a file has changed whose name its writer does not know")
 
-// announceChange announces a Modify or an Attrib of n, which is loaded.
-func (ss *session) announceChange(kind feed.Kind, n *node) {
-	if !ss.outbox.IsOn() {
+// change announces a Modify or an Attrib of n, which is loaded.
+func (a *announcer) change(kind feed.Kind, n *node) {
+	if !a.isOn() {
 		return
 	}
 	in, at := n.in.Load(), n.at.Load()
 	switch {
 	case in.Nlink == 0:
 	case in.IsDir() && (at == nil || at.dir != in.Parent):
-		ss.announceName(kind, n.ino, in.Mode, entryAt{})
+		a.name(kind, n.ino, in.Mode, entryAt{})
 	case at != nil:
-		ss.announceName(kind, n.ino, in.Mode, *at)
-	case !ss.s.handles.writable(n.ino), !n.owesGap.Swap(true):
-		ss.announce(namelessGap)
+		a.name(kind, n.ino, in.Mode, *at)
+	case !a.handles.writable(n.ino), !n.owesGap.Swap(true):
+		a.notice(namelessGap)
 	}
 }
 
-// announceSetAttr chooses the kinds as Linux does, in fsnotify_change. The commit of a truncation announces itself.
-func (ss *session) announceSetAttr(n *node, a SetAttr) {
-	setsAtime := a.Atime != nil || a.AtimeNow
-	setsMtime := a.Mtime != nil || a.MtimeNow
-	setsPermissions := a.Mode != nil || a.UID != nil || a.GID != nil
+// setAttr chooses the kinds as Linux does, in fsnotify_change. The commit of a truncation announces itself.
+func (a *announcer) setAttr(n *node, set SetAttr) {
+	setsAtime := set.Atime != nil || set.AtimeNow
+	setsMtime := set.Mtime != nil || set.MtimeNow
+	setsPermissions := set.Mode != nil || set.UID != nil || set.GID != nil
 	if setsPermissions || setsAtime && setsMtime {
-		ss.announceChange(feed.Attrib, n)
+		a.change(feed.Attrib, n)
 	}
-	if setsMtime && !setsAtime && a.Size == nil {
-		ss.announceChange(feed.Modify, n)
+	if setsMtime && !setsAtime && set.Size == nil {
+		a.change(feed.Modify, n)
 	}
 }
 
@@ -109,17 +118,17 @@ func (s *Server) abandon(ctx context.Context, id Handle) {
 	_ = s.Release(ctx, id)
 }
 
-// announceClose announces the release of a handle that was open for writing. The caller holds no lock.
-func (ss *session) announceClose(n *node, ending feed.Ending) {
+// close announces the release of a handle that was open for writing. The caller holds no lock.
+func (a *announcer) close(n *node, ending feed.Ending) {
 	owesGap := n.owesGap.Swap(false)
 	in, at := n.in.Load(), n.at.Load()
 	isRemoved := in != nil && in.Nlink == 0
 	isComplete := !isRemoved && ending == feed.Closed
 	if owesGap || isComplete && at == nil {
-		ss.announce(namelessGap)
+		a.notice(namelessGap)
 	}
 	if isComplete && at != nil {
-		ss.announceName(feed.CloseWrite, n.ino, syscall.S_IFREG, *at)
+		a.name(feed.CloseWrite, n.ino, syscall.S_IFREG, *at)
 	}
 }
 
@@ -144,4 +153,19 @@ func (n *node) unlinked(at entryAt) {
 	if last := n.at.Load(); last != nil && *last == at && n.in.Load().Nlink > 0 {
 		n.at.Store(n.formerAt.Swap(nil))
 	}
+}
+
+// placement notes and announces the name that a restorer has given to a file.
+func (a *announcer) placement(p *pins, pl restoring.Placement) {
+	n, to := p.of(pl.File.Ino), entryOfName(pl.To)
+	n.met(to)
+	if pl.From.Dir != 0 {
+		a.move(n, entryOfName(pl.From), to, pl.Replaces.Ino)
+		return
+	}
+	mode := n.in.Load().Mode
+	if pl.Replaces.Ino != 0 {
+		a.name(feed.Delete, pl.Replaces.Ino, mode, to)
+	}
+	a.name(feed.Create, n.ino, mode, to)
 }

@@ -20,13 +20,13 @@ func (m *mount) subscribe() {
 	outbox := feed.NewOutbox(func() {})
 	outbox.Obey(1)
 	synctest.Wait()
-	m.cur.Load().outbox = outbox
+	m.cur.Load().announce.outbox = outbox
 }
 
 // announced checks and returns the notices since its last call.
 func (m *mount) announced(want ...string) []feed.Notice {
 	m.t.Helper()
-	notices := m.cur.Load().outbox.TakeAll()
+	notices := m.cur.Load().announce.outbox.TakeAll()
 	var got []string
 	for _, n := range notices {
 		if !n.IsValid() {

@@ -255,7 +255,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		if err := ss.setAttr(ctx, c, n, a); err != nil {
 			return err
 		}
-		ss.announceSetAttr(n, a)
+		ss.announce.setAttr(n, a)
 		changed := n.in.Load()
 		n.kernel.ChangedPermissions(permissionsOf(in), permissionsOf(changed))
 		e = ss.entryOf(&p, n, n.replyResized(ctx, changed, pagecoherence.Forced, in.Size))

@@ -166,7 +166,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		n := p.of(ino)
 		if !k.tmpfile {
 			n.met(entryAt{k.dir, k.name})
-			ss.announceName(feed.Create, ino, in.Mode, entryAt{k.dir, k.name})
+			ss.announce.name(feed.Create, ino, in.Mode, entryAt{k.dir, k.name})
 		}
 		n.kernel.Created()
 		m.e = ss.entryOf(&p, n, n.replyAttr(ctx, in, pagecoherence.Checked))
@@ -354,7 +354,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		}
 		e = ss.entryOf(&p, n, n.replyAttr(ctx, n.in.Load(), pagecoherence.Forced))
 		n.linked(entryAt{dn.ino, name})
-		ss.announceName(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
+		ss.announce.name(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
 		e.NameCacheable = ss.nameCacheable(&p, dn)
 		return ss.answerEntry(ctx, &e)
 	})

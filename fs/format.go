@@ -23,8 +23,9 @@ func (ss *session) format(ctx context.Context) (err error) {
 			_ = ss.be.Clerk.GiveBack(bctx, lockserver.LockID(layout.RootIno))
 		}
 	}()
+	damaged := repair{ss: ss} // reads what may not decode
 	if ss.s.opts.ForRepair {
-		return ss.checkFormatForRepair(bctx)
+		return damaged.checkFormat(bctx)
 	}
 	if err := ss.checkFormat(bctx); !errors.Is(err, errors.KindNotExist) {
 		return err
@@ -37,7 +38,7 @@ func (ss *session) format(ctx context.Context) (err error) {
 	if err := ss.readSuper(bctx, p.of(layout.RootIno)); !errors.Is(err, errors.KindNotExist) {
 		return err
 	}
-	if b, err := ss.readStored(bctx, p.of(layout.RootIno).id(), layout.InodeAddr(layout.RootIno)); err != nil {
+	if b, err := damaged.readStored(bctx, p.of(layout.RootIno).id(), layout.InodeAddr(layout.RootIno)); err != nil {
 		return err
 	} else if b.present {
 		return errors.New(errors.KindCorrupt, "the store has a root directory, but no superblock; run dfs fsck")

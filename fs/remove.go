@@ -90,7 +90,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	n.unlinked(entryAt{dir, name})
-	ss.announceName(feed.Delete, child, now.Type, entryAt{dir, name})
+	ss.announce.name(feed.Delete, child, now.Type, entryAt{dir, name})
 	ss.s.known.note(t, child)
 	if later {
 		ss.reaper.reapLater(child)

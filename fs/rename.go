@@ -132,7 +132,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 	r.whiteout = 0
 	r.dn.kernel.NoteRename()
 	r.ndn.kernel.NoteRename()
-	ss.announceRename(r)
+	ss.announce.rename(r)
 	ss.s.known.note(t, r.victim)
 	if later {
 		ss.reaper.reapLater(r.victim)

@@ -26,11 +26,11 @@ type storedBlock struct {
 }
 
 // readStored reads a block that the pinned lock id covers.
-func (ss *session) readStored(ctx context.Context, id lockserver.LockID, a wal.Addr) (storedBlock, error) {
-	if err := ss.flush(ctx, 0); err != nil {
+func (r *repair) readStored(ctx context.Context, id lockserver.LockID, a wal.Addr) (storedBlock, error) {
+	if err := r.ss.flush(ctx, 0); err != nil {
 		return storedBlock{}, err
 	}
-	results, err := ss.reader.read(damage.Report(ctx), []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, ss.minIndex(id))
+	results, err := r.ss.reader.read(damage.Report(ctx), []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, r.ss.minIndex(id))
 	if errors.Is(err, errors.KindCorrupt) {
 		return storedBlock{addr: a, data: make([]byte, blockSize), present: true, unreadable: true}, nil
 	} else if err != nil {
@@ -60,11 +60,11 @@ func (r *repair) commitStored(ctx context.Context, t *tx) error {
 	return r.ss.flush(ctx, t.gen)
 }
 
-// checkFormatForRepair accepts a damaged superblock, but no newer one and no unfinished restore.
-func (ss *session) checkFormatForRepair(ctx context.Context) error {
-	return ss.do1(ctx, shared(layout.RootIno), func(root *node) error {
-		ss.superIndex.Store(ss.minIndex(root.id()))
-		b, err := ss.readStored(ctx, root.id(), layout.SuperAddr())
+// checkFormat accepts a damaged superblock, but no newer one and no unfinished restore.
+func (r *repair) checkFormat(ctx context.Context) error {
+	return r.ss.do1(ctx, shared(layout.RootIno), func(root *node) error {
+		r.ss.superIndex.Store(r.ss.minIndex(root.id()))
+		b, err := r.readStored(ctx, root.id(), layout.SuperAddr())
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (ss *session) checkFormatForRepair(ctx context.Context) error {
 
 // rewriteSuper runs under the root's lock.
 func (r *repair) rewriteSuper(ctx context.Context) (bool, error) {
-	b, err := r.ss.readStored(ctx, lockserver.LockID(layout.RootIno), layout.SuperAddr())
+	b, err := r.readStored(ctx, lockserver.LockID(layout.RootIno), layout.SuperAddr())
 	if err != nil {
 		return false, err
 	}
@@ -88,7 +88,7 @@ func (r *repair) rewriteSuper(ctx context.Context) (bool, error) {
 
 func (r *repair) correctPointers(ctx context.Context) (bool, error) {
 	at := filemap.PageAt(r.Ino, filemap.Base+r.Page%filemap.PagesMax)
-	b, err := r.ss.readStored(ctx, r.n.id(), at.Addr)
+	b, err := r.readStored(ctx, r.n.id(), at.Addr)
 	if err != nil {
 		return false, err
 	}
@@ -104,7 +104,7 @@ func (r *repair) correctPointers(ctx context.Context) (bool, error) {
 // The next check corrects the inode's counts.
 func (r *repair) forgetSlot(ctx context.Context) (bool, error) {
 	owner := slot.Owner{Ino: r.Ino, Piece: r.Slot.Piece}
-	b, err := r.ss.readStored(ctx, r.n.id(), filemap.PageOf(owner).Addr)
+	b, err := r.readStored(ctx, r.n.id(), filemap.PageOf(owner).Addr)
 	if err != nil {
 		return false, err
 	}
@@ -134,7 +134,7 @@ func (r *repair) storeReadable(ctx context.Context, s slot.Info) error {
 		case err != nil:
 			return err
 		}
-		b, err := r.ss.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, s.Piece*slot.PieceBlocks+uint64(block)))
+		b, err := r.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, s.Piece*slot.PieceBlocks+uint64(block)))
 		if err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func (r *repair) zeroPastEnd(ctx context.Context) (bool, error) {
 	if in, err := r.ss.load(ctx, r.n); err != nil || r.Page*blockSize < in.Size {
 		return false, unlessGone(err)
 	}
-	b, err := r.ss.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, r.Page))
+	b, err := r.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, r.Page))
 	if err != nil || !b.unreadable {
 		return false, err
 	}
@@ -175,7 +175,7 @@ func (r *repair) correctOrphans(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	defer r.ss.be.Clerk.Unpin(id)
-	b, err := r.ss.readStored(ctx, id, layout.OrphanAddr(r.Writer, r.Page))
+	b, err := r.readStored(ctx, id, layout.OrphanAddr(r.Writer, r.Page))
 	if err != nil || !b.present {
 		return false, err
 	}

@@ -23,7 +23,7 @@ const (
 
 // correctInode replaces an inode by what correction.Inode.Correct makes of it. The next check corrects the quotas.
 func (r *repair) correctInode(ctx context.Context) (bool, error) {
-	b, err := r.ss.readStored(ctx, r.n.id(), layout.InodeAddr(r.Ino))
+	b, err := r.readStored(ctx, r.n.id(), layout.InodeAddr(r.Ino))
 	if err != nil {
 		return false, err
 	}

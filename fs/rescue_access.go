@@ -91,7 +91,7 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 		if err := t.commit(ctx); err != nil {
 			return err
 		}
-		ss.announceChange(feed.Attrib, n)
+		ss.announce.change(feed.Attrib, n)
 		if path := rescue.Path(n.ino, ss.lastEntry); access.Equals(lost.Wanted) {
 			ss.s.log.Info("a lost change of permissions was made again", "file", path)
 		} else {

@@ -144,9 +144,9 @@ func (r *restorer) applyLocked(ctx context.Context, ss *session, n *node, file r
 		return false, err
 	}
 	if s.IsLast && !unfinished {
-		ss.announceChange(feed.Attrib, n)
+		ss.announce.change(feed.Attrib, n)
 		if s.Contents && in.Nlink > 0 {
-			ss.announceClose(n, feed.Closed)
+			ss.announce.close(n, feed.Closed)
 		}
 	}
 	return unfinished, nil

@@ -24,14 +24,14 @@ func (r *restorer) Create(ctx context.Context, dir uint64, s restoring.Source) (
 			return err
 		}
 		if s.SameNumber {
-			draft, err = ss.draftWithOldNumber(ctx, parent, s)
+			draft, err = r.draftWithOldNumber(ctx, ss, parent, s)
 			return err
 		}
 		ino, err := ss.newInode(ctx)
 		if err != nil {
 			return err
 		}
-		if draft, err = ss.draftAs(ctx, ino, parent, s); err != nil {
+		if draft, err = r.draftAs(ctx, ss, ino, parent, s); err != nil {
 			ss.inodes.Return(ino)
 		}
 		return err
@@ -41,11 +41,11 @@ func (r *restorer) Create(ctx context.Context, dir uint64, s restoring.Source) (
 
 // draftWithOldNumber waits for a removed file that is still being freed. It frees no other orphan, because an absent
 // mount may have that open.
-func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode,
+func (r *restorer) draftWithOldNumber(ctx context.Context, ss *session, parent *layout.Inode,
 	s restoring.Source,
 ) (restoring.Draft, error) {
 	ino := s.Old.Ino
-	draft, err := ss.draftAs(ctx, ino, parent, s)
+	draft, err := r.draftAs(ctx, ss, ino, parent, s)
 	if !stderrors.Is(err, restoring.ErrInUse) {
 		return draft, err
 	}
@@ -55,10 +55,10 @@ func (ss *session) draftWithOldNumber(ctx context.Context, parent *layout.Inode,
 			return draft, err
 		}
 	}
-	return ss.draftAs(ctx, ino, parent, s)
+	return r.draftAs(ctx, ss, ino, parent, s)
 }
 
-func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode,
+func (r *restorer) draftAs(ctx context.Context, ss *session, ino uint64, parent *layout.Inode,
 	s restoring.Source,
 ) (draft restoring.Draft, err error) {
 	if err := ss.admit(ctx, admitSmall); err != nil {
@@ -70,7 +70,7 @@ func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode
 	}
 	err = ss.do1(ctx, exclusive(ino), func(n *node) error {
 		if s.SameNumber {
-			if err := ss.requireFree(ctx, n); err != nil {
+			if err := r.requireFree(ctx, ss, n); err != nil {
 				return err
 			}
 		}
@@ -99,7 +99,7 @@ func (ss *session) draftAs(ctx context.Context, ino uint64, parent *layout.Inode
 }
 
 // requireFree refuses a locked number that has an inode. It returns when the store has no block of that inode any more.
-func (ss *session) requireFree(ctx context.Context, n *node) error {
+func (r *restorer) requireFree(ctx context.Context, ss *session, n *node) error {
 	if _, err := ss.load(ctx, n); err != nil && !errors.Is(err, errors.KindStale) {
 		return err
 	}

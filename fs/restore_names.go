@@ -12,7 +12,7 @@ import (
 func entryOfName(at restoring.Name) entryAt { return entryAt{at.Dir, at.Base} }
 
 // inodeAt returns the inode that a name in a locked directory leads to, or 0.
-func (ss *session) inodeAt(ctx context.Context, p *pins, at restoring.Name) (uint64, error) {
+func (r *restorer) inodeAt(ctx context.Context, ss *session, p *pins, at restoring.Name) (uint64, error) {
 	e, err := ss.find(ctx, p.of(at.Dir), at.Base)
 	if errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindStale) {
 		return 0, nil
@@ -52,7 +52,7 @@ func (r *restorer) checkPlacement(ctx context.Context, ss *session, p *pins,
 	if _, err := r.loadSeen(ctx, ss, p.of(pl.File.Ino), pl.File); err != nil {
 		return pl, err
 	}
-	switch there, err := ss.inodeAt(ctx, p, pl.To); {
+	switch there, err := r.inodeAt(ctx, ss, p, pl.To); {
 	case err != nil:
 		return pl, err
 	case there == 0:
@@ -65,7 +65,7 @@ func (r *restorer) checkPlacement(ctx context.Context, ss *session, p *pins,
 		}
 	}
 	if pl.From.Dir != 0 {
-		there, err := ss.inodeAt(ctx, p, pl.From)
+		there, err := r.inodeAt(ctx, ss, p, pl.From)
 		if err != nil {
 			return pl, err
 		}
@@ -105,7 +105,7 @@ func (r *restorer) place(ctx context.Context, ss *session, p *pins, pl restoring
 	if err := r.commit(ctx, t); err != nil {
 		return err
 	}
-	ss.announcePlacement(p, pl)
+	ss.announce.placement(p, pl)
 	if reapsVictim {
 		ss.reaper.reapLater(pl.Replaces.Ino)
 	}
@@ -130,20 +130,6 @@ func (t *tx) addLink(ctx context.Context, n *node, dir *layout.Inode) error {
 	return nil
 }
 
-func (ss *session) announcePlacement(p *pins, pl restoring.Placement) {
-	n, to := p.of(pl.File.Ino), entryOfName(pl.To)
-	n.met(to)
-	if pl.From.Dir != 0 {
-		ss.announceMove(n, entryOfName(pl.From), to, pl.Replaces.Ino)
-		return
-	}
-	mode := n.in.Load().Mode
-	if pl.Replaces.Ino != 0 {
-		ss.announceName(feed.Delete, pl.Replaces.Ino, mode, to)
-	}
-	ss.announceName(feed.Create, n.ino, mode, to)
-}
-
 func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring.Version) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
@@ -154,7 +140,7 @@ func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring
 			return err
 		}
 		defer p.unlock()
-		if there, err := ss.inodeAt(ctx, &p, at); err != nil || there == 0 {
+		if there, err := r.inodeAt(ctx, ss, &p, at); err != nil || there == 0 {
 			return err
 		} else if there != file.Ino {
 			return restoring.ErrChanged
@@ -175,7 +161,7 @@ func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring
 		if err := r.commit(ctx, t); err != nil {
 			return err
 		}
-		ss.announceName(feed.Delete, n.ino, in.Mode, entryOfName(at))
+		ss.announce.name(feed.Delete, n.ino, in.Mode, entryOfName(at))
 		if reaps {
 			ss.reaper.reapLater(n.ino)
 		}

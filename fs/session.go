@@ -14,7 +14,6 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 	"dfs/internal/vocab/away"
-	"dfs/internal/vocab/feed"
 )
 
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
@@ -23,8 +22,7 @@ type session struct {
 	s  *Server
 	be Backend
 
-	outbox *feed.Outbox // nil if the clerk announces nothing
-	away   away.Clerk   // nil if the session may not be absent
+	away away.Clerk // nil if the session may not be absent
 
 	number uint64 // see overtaken.Tracker.Session
 
@@ -62,13 +60,14 @@ type session struct {
 	sweeper  sweeper
 	prefetch *prefetch.Prefetcher
 	replies  replyCache
+	announce announcer
 
 	treeMu   ilock      // the local lock of lockserver.LockRename
 	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
 }
 
 func newSession(s *Server, be Backend) *session {
-	ss := &session{s: s, be: be, outbox: be.Clerk.Outbox(), away: be.Clerk.Away(), number: s.overtaken.Session()}
+	ss := &session{s: s, be: be, away: be.Clerk.Away(), number: s.overtaken.Session()}
 	ss.ctx, ss.cancel = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
 	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}
@@ -102,6 +101,7 @@ func newSession(s *Server, be Backend) *session {
 	ss.sweeper.ss = ss
 	ss.prefetch = newPrefetcher(ss)
 	ss.replies.ss = ss
+	ss.announce = announcer{outbox: be.Clerk.Outbox(), handles: &s.handles}
 	if ss.away != nil {
 		ss.away.OnLapse(ss.flushLapsed)
 	}

@@ -141,7 +141,7 @@ func (s *Server) changeXattr(ctx context.Context, c *Caller, ino Ino, name strin
 			if err := t.commit(ctx); err != nil {
 				return err
 			}
-			ss.announceChange(feed.Attrib, n)
+			ss.announce.change(feed.Attrib, n)
 			return ss.answer(ctx, true)
 		})
 	})
