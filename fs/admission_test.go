@@ -162,7 +162,7 @@ func TestAdmissionPromisesRoomOnce(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			file := f.another(f.w.mount(Options{ReserveBatch: 1}), name)
 			synctest.Wait()
-			file.decorate(Backend{slowReserves{file.store}, file.clerk, file.queue()})
+			file.decorate(slowReserves{file.store}, file.clerk)
 			files = append(files, file)
 		}
 		var errs [2]error
@@ -205,7 +205,7 @@ func TestStatFSCountsOwnChanges(t *testing.T) {
 			empty := f.df().Avail
 			f.must(f.put(0, blocks*blockSize))
 			synctest.Wait()
-			log := f.cur.Load().be.Log
+			log := f.cur.Load().queue
 			durable := log.Durable()
 			if used := empty - f.available(); used != blocks || log.Durable() != durable {
 				t.Errorf("%s: statfs shows %d blocks of a write, or has flushed it", name, used)

@@ -56,8 +56,7 @@ func TestAllocateAmongOthers(t *testing.T) {
 				ino, h := a.create(RootIno, "f")
 				s, g, _, err := a.OpenSession(ctx, somebody, 0)
 				a.must(err)
-				ss := a.Server.cur.Load()
-				ss.be.Log = &hookedLog{Log: ss.be.Log, f: func() { c.do(b, ino) }}
+				a.decorateLog(&hookedLog{Log: a.log, f: func() { c.do(b, ino) }})
 				r := Request{Session: s, Who: somebody, Generation: g, Number: 1}
 				allocate := func(ctx context.Context) error { return a.Allocate(ctx, nil, h, 0, 600*mib, c.mode) }
 				done, err := a.Once(ctx, r, allocate)

@@ -21,7 +21,7 @@ func TestEntryWithoutInodeCostsOnlyItsName(t *testing.T) {
 			d.locks.ExpectsUnallocated = true
 			d.overwriteInode(layout.RootIno, firstEntry, string(binary.LittleEndian.AppendUint64(nil, ino)))
 			m := d.mount(Options{})
-			m.decorate(Backend{m.store, &tiringClerk{Clerk: m.clerk, t: t}, m.queue()})
+			m.decorate(m.store, &tiringClerk{Clerk: m.clerk, t: t})
 
 			_, err := m.Lookup(ctx, c, RootIno, "dir")
 			want(t, "lookup", err, syscall.EIO)

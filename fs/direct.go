@@ -57,11 +57,11 @@ func (t *tx) regularFiles() (files []direct.File) {
 	return files
 }
 
-// drain is Log.Flush for a caller that holds no inode's lock, so that waiting data can still go to the pool.
+// drain is queue.Flush for a caller that holds no inode's lock, so that waiting data can still go to the pool.
 func (ss *session) drain(ctx context.Context, gen wal.Gen) error {
 	gen, err := ss.queue.Drain(ctx, gen)
 	if err != nil {
 		return err
 	}
-	return ss.be.Log.Flush(ctx, gen)
+	return ss.queue.Flush(ctx, gen)
 }

@@ -130,7 +130,8 @@ func (s scene) cold(m *mount) scene {
 	for _, ino := range []Ino{RootIno, s.dir, s.sparse, s.small} {
 		m.must(m.clerk.GiveBack(ctx, lockserver.LockID(ino)))
 	}
-	m.decorate(Backend{faultyStore{m.store}, faultyClerk{m.clerk}, faultyLog{m.queue()}})
+	m.decorate(faultyStore{m.store}, faultyClerk{m.clerk})
+	m.decorateLog(faultyLog{m.log})
 	return s
 }
 

@@ -129,11 +129,11 @@ func TestStepsOverSessionEnd(t *testing.T) {
 			ino, h := a.create(RootIno, "f")
 			a.must(a.Allocate(ctx, nil, h, 0, 600*mib, 0))
 			a.must(a.SyncAll(ctx))
-			ss, ended := a.Server.cur.Load(), make(chan struct{})
-			ss.be.Log = &endingLog{Log: ss.be.Log, f: func() {
+			ended := make(chan struct{})
+			a.decorateLog(&endingLog{Log: a.log, f: func() {
 				a.clerk.End(errors.Of(errors.KindSessionEnded))
 				close(ended)
-			}}
+			}})
 			done := make(chan error, 1)
 			go func() { done <- c.do(a, ino, h) }()
 			<-ended

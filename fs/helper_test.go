@@ -5,15 +5,18 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
+	"dfs/lockserver"
 	"dfs/wal"
 )
 
@@ -116,7 +119,7 @@ func (w *world) attach(m *mount) {
 		_ = log.Close()
 		store.Close()
 	})
-	be := Backend{Store: m.store, Clerk: m.clerk, Log: log}
+	be := Backend{Store: m.store, Clerk: m.clerk, Log: newSwitchedLog(log)}
 	if w.backend != nil {
 		be = w.backend(m)
 	}
@@ -229,20 +232,36 @@ func (w *world) fsck() *fsck.Report {
 	return rep
 }
 
-// queue returns the log that the live session uses.
-func (m *mount) queue() wal.Log { return m.cur.Load().queue }
-
-// decorate makes the live session work through be, which wraps its backend.
-func (m *mount) decorate(be Backend) {
-	be.Store = fstest.ThroughRead(be.Store)
+// decorate makes the live session work through wrappers of its store and its clerk.
+func (m *mount) decorate(store blockstore.Store, clerk lockserver.Clerk) {
 	ss := m.cur.Load()
 	if ss.prefetch.Rules().PreparesChanges { // waits for prefillInodes, which uses the old backend
 		ino, err := ss.newInode(ctx)
 		m.must(err)
 		ss.inodes.Return(ino)
 	}
-	ss.be = be
+	ss.be.Store, ss.be.Clerk = fstest.ThroughRead(store), clerk
 }
+
+// decorateLog makes the live session work through a wrapper of m.log.
+func (m *mount) decorateLog(log wal.Log) { m.cur.Load().be.Log.(*switchedLog).to.Store(&log) }
+
+// switchedLog is a log that a test can replace behind a session's queue.
+type switchedLog struct{ to atomic.Pointer[wal.Log] }
+
+func newSwitchedLog(log wal.Log) *switchedLog {
+	l := new(switchedLog)
+	l.to.Store(&log)
+	return l
+}
+
+func (l *switchedLog) now() wal.Log                                 { return *l.to.Load() }
+func (l *switchedLog) Admit(ctx context.Context, bytes int) error   { return l.now().Admit(ctx, bytes) }
+func (l *switchedLog) Commit(op *wal.Op) (wal.Gen, error)           { return l.now().Commit(op) }
+func (l *switchedLog) Expect(d time.Duration)                       { l.now().Expect(d) }
+func (l *switchedLog) Flush(ctx context.Context, gen wal.Gen) error { return l.now().Flush(ctx, gen) }
+func (l *switchedLog) Durable() wal.Gen                             { return l.now().Durable() }
+func (l *switchedLog) LastIndex() uint64                            { return l.now().LastIndex() }
 
 // usualKernel completes a fake Invalidator, so that the Server takes the paths of a mount.
 type usualKernel struct{}

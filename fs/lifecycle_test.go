@@ -185,10 +185,10 @@ func TestSyncMountDuringTheEndOfASessionReportsItsLoss(t *testing.T) {
 	m.create(RootIno, "lost")
 	var isArmed atomic.Bool
 	synced := make(chan error, 1)
-	m.cur.Load().be.Log = pausedLog{Log: m.queue(), isArmed: &isArmed, during: func() {
+	m.decorateLog(pausedLog{Log: m.log, isArmed: &isArmed, during: func() {
 		go func() { synced <- m.SyncMount(ctx) }()
 		time.Sleep(50 * time.Millisecond) // lets a wrong reply come first
-	}}
+	}})
 	isArmed.Store(true)
 	m.SessionEnded(nil)
 	want(t, "sync", <-synced, syscall.EIO)

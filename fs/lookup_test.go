@@ -45,7 +45,7 @@ func TestLookupOfFreedInode(t *testing.T) {
 	})
 	for _, c := range []*Caller{kernelCaller, {Check: true}} {
 		b := w.mount(Options{})
-		b.decorate(Backend{b.store, &tiringClerk{Clerk: b.clerk, t: t}, b.queue()})
+		b.decorate(b.store, &tiringClerk{Clerk: b.clerk, t: t})
 		for range 2 { // the second time the lock is held
 			_, err = b.Lookup(ctx, c, dir.Attr.Ino, "..")
 			want(t, "the removed parent", err, syscall.ESTALE)

@@ -153,7 +153,7 @@ func (n *node) met(at entryAt) {
 
 // lostInodes are those with changes that were not durable.
 func (ss *session) lostInodes() map[uint64]bool {
-	durable := uint64(ss.be.Log.Durable())
+	durable := uint64(ss.queue.Durable())
 	t := &ss.nodes
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -116,7 +116,7 @@ func (f movingFiles) Copy(ctx context.Context, piece slot.Owner, rewrite bool) (
 // Adopt does not wait for room in the log, because the queue may be waiting for it. The pool's speed bounds its records.
 func (f movingFiles) Adopt(ctx context.Context, moves []*contents.Move, run grants.Run) error {
 	return f.ifMovable(ctx, exclusive(moves[0].Ino), func(n *node, in *layout.Inode) error {
-		n.limitMemory(f.ss.be.Log.Durable())
+		n.limitMemory(f.ss.queue.Durable())
 		var logged []*contents.Move
 		for _, m := range moves {
 			if err := m.Check(ctx, in); err != nil {

@@ -147,7 +147,7 @@ func (ss *session) put(n *node) {
 	if t.idle <= t.limit {
 		return
 	}
-	durable := uint64(ss.be.Log.Durable())
+	durable := uint64(ss.queue.Durable())
 	for v, tries := t.ring.prev, 0; v != &t.ring && t.idle > t.limit && tries < 16; tries++ {
 		before := v.prev
 		if v.passes > 0 && v.in.Load() != nil {
@@ -156,7 +156,7 @@ func (ss *session) put(n *node) {
 			t.link(v)
 		} else if v.lastGen.Load() <= durable {
 			if v.lastGen.Load() != 0 {
-				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
+				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.queue.LastIndex())
 			}
 			if in := v.in.Load(); in == freedInode {
 				// The lock would only displace that of a file which still exists. A restore can bring the inode back, and no
@@ -188,7 +188,7 @@ func (t *nodeTable) unlink(n *node) {
 
 // minIndex is the least index at which a replica must be read by the holder of id.
 func (ss *session) minIndex(id lockserver.LockID) uint64 {
-	return max(ss.be.Clerk.MinIndex(id), ss.superIndex.Load(), ss.be.Store.LastIndex(), ss.be.Log.LastIndex())
+	return max(ss.be.Clerk.MinIndex(id), ss.superIndex.Load(), ss.be.Store.LastIndex(), ss.queue.LastIndex())
 }
 
 // load returns the inode, from the store if need be. The caller has n pinned and

@@ -362,14 +362,13 @@ func TestLongRequestLeftBehind(t *testing.T) {
 		s, g, _, err := a.OpenSession(ctx, somebody, 0)
 		a.must(err)
 		moved := make(chan error, 1)
-		ss := a.Server.cur.Load()
-		ss.be.Log = &hookedLog{Log: ss.be.Log, f: func() {
+		a.decorateLog(&hookedLog{Log: a.log, f: func() {
 			go func() {
 				_, _, _, err := b.OpenSession(ctx, somebody, s)
 				moved <- err
 			}()
 			time.Sleep(revokePatience + time.Second) // a slow cluster
-		}}
+		}})
 		_, err = a.Once(ctx, Request{Session: s, Who: somebody, Generation: g, Number: 1}, func(ctx context.Context) error {
 			return a.Allocate(ctx, nil, h, 0, 600<<20, 0)
 		})
@@ -408,8 +407,7 @@ func TestSessionEndsBeneathARequest(t *testing.T) {
 		m := w.mount(Options{})
 		s, g, _, err := m.OpenSession(ctx, somebody, 0)
 		m.must(err)
-		ss := m.cur.Load()
-		ss.be.Log = &hookedLog{Log: ss.be.Log, f: m.store.Fence}
+		m.decorateLog(&hookedLog{Log: m.log, f: m.store.Fence})
 		if err := ask(m, Request{Session: s, Who: somebody, Generation: g, Number: 1}); !errors.Is(err, errors.KindUnavailable) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -72,7 +72,7 @@ func TestTakeoverLeavesAnAbsentMountsLocks(t *testing.T) {
 		}
 		sleeper.leave(RootIno)
 		clerk := &countingClerk{Clerk: desktop.clerk}
-		desktop.decorate(Backend{desktop.store, clerk, desktop.queue()})
+		desktop.decorate(desktop.store, clerk)
 		for i := range files {
 			desktop.lookup(RootIno, strconv.Itoa(i))
 		}

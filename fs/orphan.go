@@ -190,7 +190,7 @@ func (ss *session) deleteEmptyOrphanList() error {
 	}
 	var op wal.Op
 	op.Trims, op.AllocDelta = []wal.Span{orphanPages(ss.be.Clerk.Session().Writer, o.pages)}, -int64(o.pages)
-	if _, err := ss.be.Log.Commit(&op); err != nil {
+	if _, err := ss.queue.Commit(&op); err != nil {
 		return err
 	}
 	o.pages, o.free = 0, nil

@@ -166,7 +166,7 @@ func TestStatOfDamagedFile(t *testing.T) {
 		a.must(err)
 		store := &deafStore{Store: a.store, only: blockstore.ReadSpan{VDisk: uint64(ino), Block: 5, Count: 1}}
 		store.deaf.Store(true)
-		a.decorate(Backend{store, plainClerk{a.clerk}, a.queue()})
+		a.decorate(store, plainClerk{a.clerk})
 		_, err = a.Read(ctx, h, make([]byte, 1), 5*blockSize, ReadOptions{})
 		want(t, "a read of the damaged block", err, syscall.EIO)
 		b.write(bh, "y", 0)

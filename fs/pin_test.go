@@ -39,7 +39,7 @@ func TestSharedPinTakesLong(t *testing.T) {
 	a, b := w.mount(Options{}), w.mount(Options{})
 	ino, h := a.create(RootIno, "f")
 	clerk := &impatient{Clerk: a.clerk}
-	a.decorate(Backend{a.store, clerk, a.queue()})
+	a.decorate(a.store, clerk)
 	away := func() { // the locks of the file and of its directory
 		_, err := b.Link(ctx, root, ino, RootIno, "g")
 		b.must(err)

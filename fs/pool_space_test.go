@@ -136,7 +136,7 @@ func TestPoolMoveIsNoRemoval(t *testing.T) {
 		f.must(f.put(0, 8*blockSize))
 		time.Sleep(2 * time.Minute) // the mover stops
 		synctest.Wait()
-		f.decorate(Backend{heldStore{f.store}, f.clerk, f.queue()})
+		f.decorate(heldStore{f.store}, f.clerk)
 		want(t, "move", f.MovePieces(ctx, []slot.Owner{{Ino: uint64(f.ino)}}, false), syscall.ENOSPC)
 		f.resize(pieceBytes) // frees no block of the store
 		f.remove()

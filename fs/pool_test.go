@@ -147,7 +147,7 @@ func TestPoolHandOverAfterAMove(t *testing.T) {
 			f.must(f.put(0, pieceBytes))
 			other := f.elsewhere()
 			synctest.Wait()
-			other.decorate(Backend{slowReads{other.store}, other.clerk, other.queue()})
+			other.decorate(slowReads{other.store}, other.clerk)
 			other.read(other.h, 100, 0)
 			if f.wantPooled(slot.PieceBlocks); writes {
 				f.must(other.put(10, 10))

@@ -72,7 +72,7 @@ func (w *world) delayedMount(o Options) *mount {
 	m := w.mount(o)
 	m.attr(RootIno)
 	synctest.Wait()
-	m.decorate(Backend{delayedStore{m.store}, delayedClerk{m.clerk}, m.queue()})
+	m.decorate(delayedStore{m.store}, delayedClerk{m.clerk})
 	return m
 }
 

@@ -101,7 +101,7 @@ func TestColdFilesComeInBatches(t *testing.T) {
 				order(files)
 				m := w.mount(Options{NoAtime: true})
 				clerk := &countingClerk{Clerk: m.clerk}
-				m.decorate(Backend{m.store, clerk, m.queue()})
+				m.decorate(m.store, clerk)
 				each := func(what string, op func(smallFile)) {
 					clerk.waits.Store(0)
 					reads := w.reads(func() {
@@ -172,7 +172,7 @@ func TestTakeover(t *testing.T) {
 	a.write(h, "x", 0)
 	a.must(a.SyncAll(ctx))
 	clerk := &countingClerk{Clerk: b.clerk}
-	b.decorate(Backend{b.store, clerk, b.queue()})
+	b.decorate(b.store, clerk)
 	for _, f := range slices.Backward(files) {
 		if f != log {
 			b.lookup(f.dir, f.name)
@@ -218,7 +218,7 @@ func TestChangeDuringPrefetch(t *testing.T) {
 			changed := files[19]
 			a, b := w.mount(Options{}), w.mount(Options{})
 			done := make(chan struct{})
-			b.decorate(Backend{&interleavedStore{Store: b.store, match: match, during: func() {
+			b.decorate(&interleavedStore{Store: b.store, match: match, during: func() {
 				defer close(done)
 				h, _ := a.open(changed.ino, syscall.O_WRONLY|syscall.O_TRUNC)
 				a.write(h, strings.Repeat("n", blockSize-1), 0)
@@ -226,7 +226,7 @@ func TestChangeDuringPrefetch(t *testing.T) {
 				id := lockserver.LockID(changed.ino)
 				b.must(b.clerk.Acquire(ctx, lockserver.Request{ID: id, Mode: lockserver.Shared}))
 				b.clerk.Unpin(id)
-			}}, b.clerk, b.queue()})
+			}}, b.clerk)
 			for _, f := range files[:5] {
 				b.readFile(f)
 			}
@@ -265,7 +265,7 @@ func (s *inodeReadStore) Read(ctx context.Context, spans []blockstore.ReadSpan, 
 
 func (m *mount) countInodeReads() *inodeReadStore {
 	store := &inodeReadStore{Store: m.store}
-	m.decorate(Backend{store, m.clerk, m.queue()})
+	m.decorate(store, m.clerk)
 	return store
 }
 
@@ -308,7 +308,7 @@ func TestWalkReadsMixedDirectoriesByRange(t *testing.T) {
 		mixedDirectories(w, count)
 		m := w.mount(Options{NoAtime: true})
 		store := &inodeReadStore{Store: delayedStore{m.store}} // a hard disk
-		m.decorate(Backend{store, m.clerk, m.queue()})
+		m.decorate(store, m.clerk)
 		m.walkTree(RootIno, func(smallFile) {})
 		if spans := store.spans.Load(); spans > count*2/5 {
 			t.Errorf("%d inodes were read in %d spans", count, spans)
@@ -339,7 +339,7 @@ func TestTakeoverSeesUnflushedChanges(t *testing.T) {
 	changed := files[99]
 	h, _ := a.open(changed.ino, syscall.O_WRONLY)
 	done := make(chan struct{})
-	b.decorate(Backend{&interleavedStore{Store: b.store,
+	b.decorate(&interleavedStore{Store: b.store,
 		match: func(spans []blockstore.ReadSpan) bool {
 			last := spans[len(spans)-1]
 			return last.Count > 4 && last.Block+last.Count > uint64(changed.ino)
@@ -347,7 +347,7 @@ func TestTakeoverSeesUnflushedChanges(t *testing.T) {
 		during: func() {
 			defer close(done)
 			a.write(h, "x", blockSize)
-		}}, b.clerk, b.queue()})
+		}}, b.clerk)
 	for _, f := range files[:20] {
 		b.lookup(f.dir, f.name)
 	}

@@ -79,7 +79,7 @@ func (r *refill) run(ctx context.Context, n *node) error {
 	if movable != (mover.Write{}) {
 		r.ss.mover.Wrote(movable)
 	}
-	n.limitMemory(r.ss.be.Log.Durable())
+	n.limitMemory(r.ss.queue.Durable())
 	r.Ctime = n.in.Load().Ctime.Time()
 	return r.ss.answer(ctx, true)
 }

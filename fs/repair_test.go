@@ -211,7 +211,7 @@ func TestRepairOfAnUnreadableInode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDamagedTree(t)
 		m := d.mount(Options{})
-		m.decorate(Backend{Store: rottenStore{m.store, layout.InodeAddr(d.big)}, Clerk: plainClerk{m.clerk}, Log: m.queue()})
+		m.decorate(rottenStore{m.store, layout.InodeAddr(d.big)}, plainClerk{m.clerk})
 		for _, action := range []fsck.Action{fsck.RemoveName, fsck.Salvage} {
 			if applied, err := m.Repair(ctx, fsck.Repair{Action: action, Dir: d.dir, Name: "big", Ino: d.big, Unreadable: true}); !applied || err != nil {
 				t.Fatalf("action %d: applied %v, %v", action, applied, err)

@@ -128,7 +128,7 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 	}
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	err := ss.waited(ctx, ss.be.Log.Flush(bctx, 0), "flushing")
+	err := ss.waited(ctx, ss.queue.Flush(bctx, 0), "flushing")
 	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: %w", err)
 	}

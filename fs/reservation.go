@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
+	"dfs/fs/internal/direct"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
@@ -16,6 +17,7 @@ import (
 type reservation struct {
 	stock.Stocks
 	be    *Backend
+	queue *direct.Queue
 	waits clusterWaits
 	log   *slog.Logger
 }
@@ -68,7 +70,7 @@ func (r *reservation) fits(ctx context.Context, in *layout.Inode, blocks uint64)
 			return errors.New(errors.KindNoSpace, "an allocation of %d blocks where %d are free: %w",
 				blocks, free, stock.ErrFull)
 		}
-		if err := r.be.Log.Flush(bctx, 0); err != nil { // pending records may free blocks
+		if err := r.queue.Flush(bctx, 0); err != nil { // pending records may free blocks
 			return r.waits.waited(ctx, err, "flushing before the store is called full")
 		}
 	}

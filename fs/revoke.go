@@ -96,7 +96,7 @@ func (ss *session) revokeIndex(n *node) uint64 {
 	return ss.nodes.floor
 }
 
-func (ss *session) lastIndex() uint64 { return max(ss.be.Store.LastIndex(), ss.be.Log.LastIndex()) }
+func (ss *session) lastIndex() uint64 { return max(ss.be.Store.LastIndex(), ss.queue.LastIndex()) }
 
 // expectRevoke is called when a write is about to be answered. One whose lock was taken away after a single write the last time, as by
 // somebody who reads what is written here, is on its way before that is asked for.
@@ -108,7 +108,7 @@ func (ss *session) expectRevoke(n *node) {
 
 // flushEarly has what is dirty of n on its way while the kernel's caches are dropped.
 func (ss *session) flushEarly(n *node) {
-	if gen := wal.Gen(n.lastGen.Load()); gen > ss.be.Log.Durable() {
+	if gen := wal.Gen(n.lastGen.Load()); gen > ss.queue.Durable() {
 		ss.spawn(func(ctx context.Context) { _ = ss.drain(ctx, gen) })
 	}
 }

@@ -51,7 +51,7 @@ type session struct {
 	quotas quotaClient
 	usage  usage
 	mover  *mover.Mover
-	queue  *direct.Queue // is be.Log
+	queue  *direct.Queue // in front of be.Log; each generation in a node, a tx or the cache is the queue's
 
 	journal  *rescue.Journal // nil without Options.Rescue
 	lostKept sync.Once       // see keepLost
@@ -63,7 +63,7 @@ type session struct {
 	announce announcer
 
 	treeMu   ilock      // the local lock of lockserver.LockRename
-	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of Log.Commit
+	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of the queue
 }
 
 func newSession(s *Server, be Backend) *session {
@@ -83,7 +83,7 @@ func newSession(s *Server, be Backend) *session {
 		Log: be.Log, Mover: ss.mover, Space: ss.space.Stocks, Link: s.opts.Link, Go: ss.spawn,
 		CacheBytes: int64(s.opts.CacheBlocks) * blockSize, FailCheck: ss.failCheck, HasFailedCheck: ss.hasFailedCheck.Load,
 	})
-	ss.be.Log = ss.queue
+	ss.space.queue = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
 	if s.rescuer != nil {
 		ss.journal = rescue.NewJournal(ss.queue.Durable)
@@ -93,7 +93,7 @@ func newSession(s *Server, be Backend) *session {
 	if s.opts.Quotas != nil {
 		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())
 	}
-	ss.quotas.allowances = allowance.New(ss.quotas.leader, ss.be.Log, &ss.commitMu)
+	ss.quotas.allowances = allowance.New(ss.quotas.leader, ss.queue, &ss.commitMu)
 	ss.quotas.waits = ss
 	ss.usage.ss = ss
 	ss.orph.slots = map[layout.Orphan]orphanSlot{}

@@ -11,10 +11,10 @@ import (
 // spaceSource connects the stocks of package stock to a session. Their generations are those of the log behind the queue.
 type spaceSource struct{ ss *session }
 
-func (s spaceSource) Durable() wal.Gen { return s.ss.queue.Log().Durable() }
+func (s spaceSource) Durable() wal.Gen { return s.ss.be.Log.Durable() }
 
 func (s spaceSource) FlushTo(ctx context.Context, gen wal.Gen) error {
-	return s.ss.queue.Log().Flush(ctx, gen)
+	return s.ss.be.Log.Flush(ctx, gen)
 }
 
 func (s spaceSource) Headroom() blockstore.Headroom { return s.ss.be.Store.Headroom() }
@@ -35,7 +35,7 @@ func (s spaceSource) Settle(ctx context.Context) error {
 func (s spaceSource) Reserve(ctx context.Context, n uint64) error {
 	return s.ss.be.Store.Reserve(ctx, n)
 }
-func (s spaceSource) Flush(ctx context.Context) error { return s.ss.be.Log.Flush(ctx, 0) }
+func (s spaceSource) Flush(ctx context.Context) error { return s.ss.queue.Flush(ctx, 0) }
 func (s spaceSource) Go(f func(context.Context))      { s.ss.spawn(f) }
 
 func (s spaceSource) TakeInodes(ctx context.Context, n uint64) (blockstore.InodeRange, error) {

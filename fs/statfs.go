@@ -78,12 +78,12 @@ func (u *usage) clusterSpace(ctx context.Context) (space.Cluster, error) {
 	if unsettled {
 		ss.reaper.awaitAll(waiting)
 		removals, _ = u.removals()
-		if u.removedAfter(ss.be.Log.Durable()) {
+		if u.removedAfter(ss.queue.Durable()) {
 			_ = ss.drain(waiting, 0) // the figures are then older, or the next request fails too
 		}
 	}
 	snapshots := ss.be.Store.Headroom().Free != blockstore.Unlimited.Free
-	growth := u.growth(ss.be.Log.Durable(), 0)
+	growth := u.growth(ss.queue.Durable(), 0)
 	cluster, err := ss.mover.ClusterSpace(ctx, unsettled && snapshots)
 	if err == nil {
 		u.settle(removals)
@@ -97,7 +97,7 @@ func (u *usage) quotaRoom(ctx context.Context, ino uint64) (quota.Room, error) {
 	if tree == 0 {
 		return quota.Room{}, err
 	}
-	growth := u.growth(u.ss.be.Log.Durable(), tree)
+	growth := u.growth(u.ss.queue.Durable(), tree)
 	left, _, err := u.ss.quotas.room(ctx, tree)
 	left.Free = left.Free.Minus(growth).Positive()
 	return left, err
@@ -149,7 +149,7 @@ func (u *unreported) committed(t *tx) {
 			u.removed++
 			u.lastRemoval = t.gen
 		} else if !change.IsZero() {
-			u.grow(treeGrowth{t.gen, ti.new.Tree(), change}, t.ss.be.Log)
+			u.grow(treeGrowth{t.gen, ti.new.Tree(), change}, t.ss.queue)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error 
 }
 
 func (s contentsSource) Flush(ctx context.Context, ino uint64, gen wal.Gen) error {
-	if gen > s.ss.be.Log.Durable() {
+	if gen > s.ss.queue.Durable() {
 		s.ss.queue.Bypass(ino)
 	}
 	return s.ss.flush(ctx, gen)

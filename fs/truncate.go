@@ -80,7 +80,7 @@ func (ss *session) settleTruncate(ctx context.Context, n *node, end uint64) erro
 func (ss *session) flushTurn(ctx context.Context) error {
 	bctx, cancel := ss.bound(ctx)
 	defer cancel()
-	if err := ss.be.Log.Flush(bctx, 0); !ss.hasReached(stateStopped) && !isSessionEnd(err) {
+	if err := ss.queue.Flush(bctx, 0); !ss.hasReached(stateStopped) && !isSessionEnd(err) {
 		return ss.waited(ctx, err, "flushing while blocks are freed")
 	}
 	return nil

@@ -121,9 +121,6 @@ func (q *Queue) Stats() Stats {
 	return q.stats
 }
 
-// Log returns the log behind the queue.
-func (q *Queue) Log() wal.Log { return q.log }
-
 // LastSent returns the log's generation of the last operation that has left the queue or passed it.
 func (q *Queue) LastSent() wal.Gen { return q.gens.lastSent().log }
 
