@@ -122,7 +122,7 @@ func (a *allocation) choosePool(ctx context.Context, ss *session, ino uint64) er
 	}
 	var blocks uint64
 	var keep bool
-	err := ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) (err error) {
+	err := ss.nodes.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) (err error) {
 		keep = in.Flags&layout.FlagKeep != 0
 		if err := ss.quotas.fits(ctx, in, (a.to-a.from)/blockSize); err != nil { // EDQUOT comes before ENOSPC
 			return err

@@ -87,7 +87,7 @@ func (w *sweeper) adoptPages(ctx context.Context, writer blockstore.WriterID, id
 // readOrphanList reads the list of a retired writer. The caller has pinned its lock, id.
 func (w *sweeper) readOrphanList(ctx context.Context, writer blockstore.WriterID, id lockserver.LockID) (all []layout.Orphan, pages uint64, err error) {
 	for ; ; pages++ {
-		block, err := w.ss.reader.fetchBlock(ctx, layout.OrphanAddr(uint64(writer), pages), w.ss.minIndex(id))
+		block, err := w.ss.reader.fetchBlock(ctx, layout.OrphanAddr(uint64(writer), pages), w.ss.nodes.minIndex(id))
 		if err != nil {
 			return nil, 0, err
 		}

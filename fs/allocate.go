@@ -90,9 +90,9 @@ func (a *allocation) allocateSteps(ctx context.Context, ss *session, h *handle) 
 		if err := ss.admit(ctx, admitSmall); err != nil {
 			return err
 		}
-		err := ss.do1(ctx, exclusive(h.ino), func(n *node) error {
+		err := ss.nodes.do1(ctx, exclusive(h.ino), func(n *node) error {
 			defer n.kernel.InodeUnlocks()
-			before, err := ss.load(ctx, n)
+			before, err := ss.nodes.load(ctx, n)
 			if err != nil {
 				return err
 			}
@@ -120,7 +120,7 @@ func (a *allocation) allocateSteps(ctx context.Context, ss *session, h *handle) 
 
 // allocateNext does the next window of an allocation.
 func (a *allocation) allocateNext(ctx context.Context, ss *session, n *node, killPriv bool) error {
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return err
 	}

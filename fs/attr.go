@@ -106,19 +106,19 @@ func (ss *session) statUse(ino uint64) use {
 // lockForStat takes statUse's lock. It settles for a shared one if an absent mount is in the way of the exclusive one.
 func (ss *session) lockForStat(ctx context.Context, p *pins, ino uint64) error {
 	if u := ss.statUse(ino); u.mode == lockserver.Exclusive {
-		if err := ss.lock(away.Optional(ctx), p, u); !away.IsDeclined(err) {
+		if err := ss.nodes.lock(away.Optional(ctx), p, u); !away.IsDeclined(err) {
 			return err
 		}
 	}
-	return ss.lock(ctx, p, shared(ino))
+	return ss.nodes.lock(ctx, p, shared(ino))
 }
 
 // GetAttr tells the attributes.
 func (s *Server) GetAttr(ctx context.Context, c *Caller, ino Ino) (e Entry, err error) {
 	err = s.query(ctx, func(ss *session) error {
 		s.kernel.AwaitVoid(uint64(ino))
-		n := ss.node(uint64(ino))
-		defer ss.put(n)
+		n := ss.nodes.get(uint64(ino))
+		defer ss.nodes.put(n)
 		if e, err = ss.getAttr(ctx, c, n); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, er
 	}
 	if applied := n.kernel.Overdue(); applied != nil && in.IsRegular() {
 		p.unlock()
-		if err := ss.waitForKernel(ctx, applied); err != nil {
+		if err := ss.nodes.waitForKernel(ctx, applied); err != nil {
 			return e, err
 		}
 		return ss.getAttr(ctx, c, n)
@@ -162,7 +162,7 @@ func (ss *session) getAttr(ctx context.Context, c *Caller, n *node) (e Entry, er
 // uncachedAttr returns the attributes for a reply without a timeout.
 func (s *Server) uncachedAttr(ctx context.Context, ino Ino, kind pagecoherence.ReplyKind) (a Attr, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			a = n.replyAttr(ctx, in, kind)
 			return ss.answer(ctx, false)
 		})
@@ -176,7 +176,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 		return errors.Of(errors.KindInvalid)
 	}
 	return s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if err := ss.access(ctx, c, n, in, mask); err != nil {
 				return err
 			}
@@ -188,7 +188,7 @@ func (s *Server) Access(ctx context.Context, c *Caller, ino Ino, mask uint32) er
 // Readlink returns a symlink's target. KindInvalid if it is none.
 func (s *Server) Readlink(ctx context.Context, c *Caller, ino Ino) (target string, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if !in.IsSymlink() {
 				return errors.Of(errors.KindInvalid)
 			}
@@ -235,12 +235,12 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		if a.Size != nil {
 			u.io.Kind = pagecoherence.Truncate
 		}
-		if err := ss.lock(ctx, &p, u); err != nil {
+		if err := ss.nodes.lock(ctx, &p, u); err != nil {
 			return err
 		}
 		defer p.unlock()
 		n := p.of(uint64(ino))
-		in, err := ss.load(ctx, n)
+		in, err := ss.nodes.load(ctx, n)
 		if err != nil {
 			return err
 		}

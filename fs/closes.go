@@ -31,8 +31,8 @@ func (s *Server) noteClose(h *handle) {
 	owners := slices.Clone(h.owners)
 	h.mu.Unlock()
 	if len(owners) > 0 {
-		n := ss.node(h.ino)
-		defer ss.put(n)
+		n := ss.nodes.get(h.ino)
+		defer ss.nodes.put(n)
 		n.closes.expect(owners)
 	}
 }
@@ -60,8 +60,8 @@ func (s *Server) DrainCloses(ctx context.Context, id lockserver.LockID) {
 	if ss == nil {
 		return
 	}
-	n := ss.node(uint64(id))
-	defer ss.put(n)
+	n := ss.nodes.get(uint64(id))
+	defer ss.nodes.put(n)
 	n.closes.mu.Lock()
 	expected := maps.Clone(n.closes.due)
 	n.closes.mu.Unlock()

@@ -100,8 +100,8 @@ func (c *Collector) collectList(ctx context.Context, ss *session, w blockstore.W
 
 // due reports whether an orphan may be reaped now.
 func (c *Collector) due(ctx context.Context, ss *session, o listedOrphan, isKept bool) (due bool, err error) {
-	err = ss.do1(ctx, exclusive(o.ino), func(n *node) error {
-		in, err := ss.load(ctx, n)
+	err = ss.nodes.do1(ctx, exclusive(o.ino), func(n *node) error {
+		in, err := ss.nodes.load(ctx, n)
 		switch {
 		case errors.Is(err, errors.KindStale): // freed, or being freed
 			due = true

@@ -21,8 +21,8 @@ func (ss *session) paceCreate(ctx context.Context, dir uint64) error {
 	if !progress.IsFar(ss.s.opts.Link) {
 		return nil
 	}
-	n := ss.node(dir)
-	defer ss.put(n)
+	n := ss.nodes.get(dir)
+	defer ss.nodes.put(n)
 	changes := n.hints.changes.Load()
 	if changes == 0 || changes%contestedChangesMax != 0 || !n.hints.isContested() {
 		return nil

@@ -149,7 +149,7 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 			}
 		}()
 		var p pins
-		if err := ss.lock(ctx, &p, exclusive(k.dir), exclusive(ino)); err != nil {
+		if err := ss.nodes.lock(ctx, &p, exclusive(k.dir), exclusive(ino)); err != nil {
 			return err
 		}
 		defer p.unlock()
@@ -207,7 +207,7 @@ func (s *Server) openMade(ss *session, n *node, k making) (Handle, OpenInfo) {
 
 // makeIn puts the new inode and its name into the tx.
 func (ss *session) makeIn(ctx context.Context, t *tx, dir, n *node, k making) (*layout.Inode, error) {
-	din, err := ss.load(ctx, dir)
+	din, err := ss.nodes.load(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -337,7 +337,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 			return errors.Of(errors.KindPermission)
 		}
 		var p pins
-		if err := ss.lock(ctx, &p, exclusive(uint64(dir)), exclusive(uint64(ino))); err != nil {
+		if err := ss.nodes.lock(ctx, &p, exclusive(uint64(dir)), exclusive(uint64(ino))); err != nil {
 			return err
 		}
 		defer p.unlock()
@@ -362,11 +362,11 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 }
 
 func (ss *session) link(ctx context.Context, c *Caller, t *tx, dn, n *node, name string) error {
-	din, err := ss.load(ctx, dn)
+	din, err := ss.nodes.load(ctx, dn)
 	if err != nil {
 		return err
 	}
-	old, err := ss.load(ctx, n)
+	old, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ func (s *Server) DirectWrites() direct.Stats {
 
 // admitWrite is admit for a write to a file.
 func (ss *session) admitWrite(ctx context.Context, ino, off uint64, bytes int) error {
-	n := ss.node(ino)
-	defer ss.put(n)
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
 	return ss.admitBy(ctx, func(ctx context.Context) error {
 		return ss.queue.AdmitWrite(ctx, &n.run, off, off+uint64(bytes), bytes+admitSmall)
 	})

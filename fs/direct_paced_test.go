@@ -30,8 +30,8 @@ func (f *pooledFile) sibling(name string) *pooledFile {
 // wantDurableIn checks that the file's changes so far become durable by themselves.
 func (f *pooledFile) wantDurableIn(limit time.Duration) {
 	ss := f.cur.Load()
-	n := ss.node(uint64(f.ino))
-	defer ss.put(n)
+	n := ss.nodes.get(uint64(f.ino))
+	defer ss.nodes.put(n)
 	gen, size := n.lastGen.Load(), len(f.data)
 	time.AfterFunc(limit, func() {
 		if uint64(ss.queue.Durable()) < gen {

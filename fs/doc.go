@@ -33,7 +33,7 @@
 //     unlinked file freed. Only fsync.go waits for the disks: in Fsync, and at the unlock of a synced file.
 //  3. read.go: Read, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
-//     the inode and its first blocks (session.acquire), and LoadForRead starts the other speculative reads.
+//     the inode and its first blocks (inodeCache.acquire), and LoadForRead starts the other speculative reads.
 //  4. write.go: write cuts the data into portions of 4 MiB, and guardWrite stops a portion after a dropout or a loss.
 //     writePortion does the waits that need the file unlocked. writeLocked waits until the dirty data is under its limit
 //     (admitWrite), and then locks and loads the inode. writeLoaded finds the offset, and the room in the store or the
@@ -52,9 +52,9 @@
 // # From a cache miss to the disks
 //
 // contents.File.load reads the missing blocks into the cache. For a file in the pool, readMapped finds where each one is.
-// Both ways lead through contentsSource (store.go). A missing inode comes from the store, through session.load (node.go).
+// Both ways lead through contentsSource (store.go). A missing inode comes from the store, through inodeCache.load (node.go).
 //
-//   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied session.minIndex, which covers the grant
+//   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied inodeCache.minIndex, which covers the grant
 //     of the cluster lock and this session's records. There raftstore's ReadLocalInto reads the device.
 //   - The pool: poolrpc.Client.Get asks a node with a copy, and TryGet does so for a lone small read. There served_get.go
 //     calls Service.Read or ReadRows of internal/node/storage, which read a disk.Disk.

@@ -324,7 +324,7 @@ func (m *mount) checkIdle(other *mount) {
 		m.t.Errorf("blocks %v are still in use", pinned)
 	}
 	ids := []lockserver.LockID{lockserver.LockRename}
-	for ino, n := range ss.nodes.nodes {
+	for ino, n := range ss.nodes.byIno {
 		if open, _ := m.handles.count(ino); n.refs > open || !n.lk.free(true) {
 			m.t.Errorf("inode %d is still in use", ino)
 		}

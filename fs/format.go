@@ -31,7 +31,7 @@ func (ss *session) format(ctx context.Context) (err error) {
 		return err
 	}
 	var p pins
-	if err := ss.lock(bctx, &p, exclusive(layout.RootIno)); err != nil {
+	if err := ss.nodes.lock(bctx, &p, exclusive(layout.RootIno)); err != nil {
 		return err
 	}
 	defer p.unlock()
@@ -66,13 +66,13 @@ func (ss *session) format(ctx context.Context) (err error) {
 
 // checkFormat returns nil if the store holds a file system that this program can use, KindNotExist if it holds none.
 func (ss *session) checkFormat(ctx context.Context) error {
-	return ss.do1(ctx, shared(layout.RootIno), func(root *node) error { return ss.readSuper(ctx, root) })
+	return ss.nodes.do1(ctx, shared(layout.RootIno), func(root *node) error { return ss.readSuper(ctx, root) })
 }
 
 // readSuper needs the root's lock. It saves a round trip if the superblock has come with the grant.
 func (ss *session) readSuper(ctx context.Context, root *node) (err error) {
-	index := ss.minIndex(root.id())
-	ss.superIndex.Store(index)
+	index := ss.nodes.minIndex(root.id())
+	ss.nodes.superIndex.Store(index)
 	block := ss.prefetch.BroughtSuper(root)
 	if block == nil {
 		if block, err = ss.reader.fetchBlock(ctx, layout.SuperAddr(), index); err != nil {

@@ -56,7 +56,7 @@ func (s *Server) syncOthers(ctx context.Context, h *handle) error {
 		if ss.be.Clerk.Held(lockserver.LockID(h.ino)) != lockserver.None {
 			return ss.answer(ctx, false)
 		}
-		return ss.do1(ctx, shared(h.ino), func(*node) error { return ss.answer(ctx, false) })
+		return ss.nodes.do1(ctx, shared(h.ino), func(*node) error { return ss.answer(ctx, false) })
 	})
 }
 

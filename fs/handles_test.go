@@ -29,7 +29,7 @@ func testReleasedBesideWrite(t *testing.T) {
 	ss.bg.Wait()
 	ss.nodes.mu.Lock()
 	defer ss.nodes.mu.Unlock()
-	if n := ss.nodes.nodes[uint64(ino)]; n != nil && n.refs != 0 {
+	if n := ss.nodes.byIno[uint64(ino)]; n != nil && n.refs != 0 {
 		t.Errorf("a file that nobody has open is referenced %d times", n.refs)
 	}
 }

@@ -20,7 +20,7 @@ func (s *Server) KeepInStore(ctx context.Context, ino Ino, keep bool) error {
 			if err := ss.admit(ctx, slot.PieceBytes+admitSmall); err != nil {
 				return err
 			}
-			err := ss.withInode(ctx, exclusive(uint64(ino)), func(n *node, in *layout.Inode) error { return k.step(ctx, n, in) })
+			err := ss.nodes.withInode(ctx, exclusive(uint64(ino)), func(n *node, in *layout.Inode) error { return k.step(ctx, n, in) })
 			if err == errAwaitRoom {
 				err = k.room.await(ctx, ss, uint64(ino))
 			}

@@ -50,8 +50,8 @@ func (s *Server) Shrunk(ino Ino) bool {
 	if ss == nil {
 		return true
 	}
-	n := ss.node(uint64(ino))
-	defer ss.put(n)
+	n := ss.nodes.get(uint64(ino))
+	defer ss.nodes.put(n)
 	return n.kernel.Shrunk()
 }
 
@@ -63,27 +63,27 @@ func appends(flags uint32) bool {
 
 // lockFill locks the file for a read that fills the pages of r. It waits for the writes to those pages, and takes the
 // Exclusive lock if the pages can turn dirty.
-func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span) (pin, error) {
+func (c *inodeCache) lockFill(ctx context.Context, h *handle, r pagecoherence.Span) (pin, error) {
 	for {
 		u := use{ino: h.ino, mode: lockserver.Shared, io: pagecoherence.IO{Kind: pagecoherence.Fill, Bytes: r}}
-		if ss.s.handles.mayDirty(h.ino) {
+		if c.ss.s.handles.mayDirty(h.ino) {
 			u.mode = lockserver.Exclusive
 		}
-		l, err := ss.lockSingle(ctx, u)
+		l, err := c.lockSingle(ctx, u)
 		if err != nil {
 			return l, err
 		}
-		if u.mode == lockserver.Shared && ss.s.handles.mayDirty(h.ino) {
-			ss.unlockSingle(l) // the file was opened for writing meanwhile
+		if u.mode == lockserver.Shared && c.ss.s.handles.mayDirty(h.ino) {
+			c.unlockSingle(l) // the file was opened for writing meanwhile
 			continue
 		}
-		ready := l.n.kernel.BeginFill(r, ss.s.handles.writable(h.ino))
+		ready := l.n.kernel.BeginFill(r, c.ss.s.handles.writable(h.ino))
 		if ready == nil {
 			return l, nil
 		}
 		l.n.kernel.Park(u.io, func() {
-			ss.unlockSingle(l)
-			err = ss.waitForKernel(ctx, ready)
+			c.unlockSingle(l)
+			err = c.waitForKernel(ctx, ready)
 		})
 		if err != nil {
 			return pin{}, err
@@ -92,13 +92,13 @@ func (ss *session) lockFill(ctx context.Context, h *handle, r pagecoherence.Span
 }
 
 // waitForKernel waits until another request of the kernel has ended.
-func (ss *session) waitForKernel(ctx context.Context, ended <-chan struct{}) error {
-	return ss.s.await(ctx, ended, "waiting for another task's call on the file")
+func (c *inodeCache) waitForKernel(ctx context.Context, ended <-chan struct{}) error {
+	return c.ss.s.await(ctx, ended, "waiting for another task's call on the file")
 }
 
 // lockWrite locks the file for a write. If w is not nil, it first invalidates the pages whose fill overtook the write.
 func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write) (pin, error) {
-	l, err := ss.lockSingle(ctx, u)
+	l, err := ss.nodes.lockSingle(ctx, u)
 	if err != nil || w == nil {
 		return l, err
 	}
@@ -107,11 +107,11 @@ func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write)
 	if pages.Empty() {
 		return l, nil
 	}
-	n := ss.node(u.ino)
-	defer ss.put(n)
-	ss.unlockSingle(l)
+	n := ss.nodes.get(u.ino)
+	defer ss.nodes.put(n)
+	ss.nodes.unlockSingle(l)
 	n.kernel.InvalidateOvertaken(w, pages)
-	return ss.lockSingle(ctx, u)
+	return ss.nodes.lockSingle(ctx, u)
 }
 
 // restoreErased puts back the bytes that a write-back has replaced by the zeros of the gap before w, which may be nil.

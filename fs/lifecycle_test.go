@@ -42,7 +42,7 @@ func startingSession(t *testing.T, unsentDir string) (*session, chan error) {
 type abilities struct{ takesCalls, commits, answersRevokes bool }
 
 func abilitiesOf(ss *session) abilities {
-	commitErr := ss.do1(ctx, exclusive(uint64(RootIno)), func(n *node) error {
+	commitErr := ss.nodes.do1(ctx, exclusive(uint64(RootIno)), func(n *node) error {
 		t := ss.newTx()
 		defer t.done()
 		t.edit(n)

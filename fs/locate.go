@@ -9,7 +9,7 @@ func (s *Server) LastEntry(ino uint64) (dir uint64, name string) {
 	}
 	ss.nodes.mu.Lock()
 	defer ss.nodes.mu.Unlock()
-	if n := ss.nodes.nodes[ino]; n != nil {
+	if n := ss.nodes.byIno[ino]; n != nil {
 		if at := n.at.Load(); at != nil {
 			return at.dir, at.name
 		}
@@ -18,8 +18,8 @@ func (s *Server) LastEntry(ino uint64) (dir uint64, name string) {
 }
 
 // noteEntry records the name of an inode whose lock may have to be waited for.
-func (ss *session) noteEntry(ino uint64, at entryAt) {
-	n := ss.node(ino)
+func (c *inodeCache) noteEntry(ino uint64, at entryAt) {
+	n := c.get(ino)
 	n.seen(at)
-	ss.put(n)
+	c.put(n)
 }

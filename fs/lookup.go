@@ -20,7 +20,7 @@ const childWait = 10 * time.Millisecond
 
 // openDir returns n's directory for reading, in a tx that only holds frames.
 func (ss *session) openDir(ctx context.Context, t *tx, n *node) (*layout.Dir, error) {
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (ss *session) find(ctx context.Context, n *node, name string) (layout.Entry
 
 // search is find for the caller: who may not search a directory does not learn which names it has.
 func (ss *session) search(ctx context.Context, c *Caller, n *node, name string) (layout.Entry, error) {
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return layout.Entry{}, err
 	}
@@ -59,7 +59,7 @@ func (ss *session) search(ctx context.Context, c *Caller, n *node, name string) 
 // peek looks a name up under the directory's lock alone: what decides which locks an operation takes. The operation
 // looks it up again under them.
 func (ss *session) peek(ctx context.Context, c *Caller, dir uint64, name string) (e layout.Entry, err error) {
-	err = ss.do1(ctx, shared(dir), func(n *node) (err error) {
+	err = ss.nodes.do1(ctx, shared(dir), func(n *node) (err error) {
 		e, err = ss.search(ctx, c, n, name)
 		return err
 	})
@@ -94,7 +94,7 @@ type lookupTry struct {
 
 func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name string, try *lookupTry) (e Entry, again bool, err error) {
 	var p pins
-	if err := ss.lock(ctx, &p, shared(dir)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, shared(dir)); err != nil {
 		return e, false, err
 	}
 	defer func() { p.unlock() }()
@@ -127,8 +127,8 @@ func (ss *session) lookup(ctx context.Context, c *Caller, dir uint64, name strin
 		}
 		return e, false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
-	ss.noteEntry(child, entryAt{dir, name})
-	nameIndex := ss.minIndex(n.id())
+	ss.nodes.noteEntry(child, entryAt{dir, name})
+	nameIndex := ss.nodes.minIndex(n.id())
 	p.unlock()
 	if c != nil && c.Check {
 		e, again, err = ss.lookupBoth(ctx, c, dir, child, name)
@@ -162,13 +162,13 @@ func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(),
 	err = s.do(ctx, func(ss *session) (err error) {
 		bctx, cancel := ss.bound(ctx)
 		defer cancel()
-		if release, err = ss.pinShared(bctx, dirs); err != nil {
+		if release, err = ss.nodes.pinShared(bctx, dirs); err != nil {
 			return ss.waited(ctx, err, "waiting for locks")
 		}
 		for _, ino := range dirs {
-			n := ss.node(ino)
+			n := ss.nodes.get(ino)
 			n.kernel.Pinned(lockserver.Shared) // so a revoke, which waits for the pin, admits lookups
-			ss.put(n)
+			ss.nodes.put(n)
 		}
 		return nil
 	})
@@ -177,7 +177,7 @@ func (s *Server) HoldNames(ctx context.Context, dir, other Ino) (release func(),
 
 // lookupName finds a name, "." and ".." among them, in n, locked.
 func (ss *session) lookupName(ctx context.Context, c *Caller, n *node, name string) (e layout.Entry, err error) {
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return e, err
 	}
@@ -208,15 +208,15 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 		return e, false, nil
 	}
 	defer ss.be.Clerk.Unpin(id)
-	n := ss.node(ino)
-	defer ss.put(n)
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
 	n.seen(at)
 	n.kernel.Pinned(lockserver.Shared)
 	// The ilock of a child below the directory is out of order: it is not waited for.
 	if !n.lk.tryLock(false) {
 		// A committed inode never changes in place, so without the ilock its last committed state is right too.
 		if in := n.in.Load(); in != nil && in != freedInode {
-			if err := ss.verifyCached(n); err != nil {
+			if err := ss.nodes.verify(n); err != nil {
 				return e, false, err
 			}
 			return Entry{Attr: n.replyAttr(ctx, in, pagecoherence.Dispensable), AttrCacheable: n.kernel.CacheAttrs()}, true, nil
@@ -224,7 +224,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 		return e, false, nil
 	}
 	defer n.lk.unlock(false)
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if err != nil {
 		return e, false, err
 	}
@@ -234,7 +234,7 @@ func (ss *session) childHeld(ctx context.Context, at entryAt, ino uint64) (e Ent
 // lookupBoth answers with both locks held.
 func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64, name string) (e Entry, again bool, err error) {
 	var p pins
-	if err := ss.lock(ctx, &p, shared(dir), shared(child)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, shared(dir), shared(child)); err != nil {
 		return e, false, err
 	}
 	defer p.unlock()
@@ -242,7 +242,7 @@ func (ss *session) lookupBoth(ctx context.Context, c *Caller, dir, child uint64,
 	if err != nil || now.Ino != child {
 		return e, err == nil, err
 	}
-	in, err := ss.load(ctx, p.of(child))
+	in, err := ss.nodes.load(ctx, p.of(child))
 	if err != nil {
 		return e, false, err
 	}
@@ -257,10 +257,10 @@ func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Ent
 	child := found.Ino
 	wctx, cancel := context.WithTimeout(away.Optional(ctx), childWait+ss.prefetch.Rules().Patience)
 	req := lockserver.Request{ID: lockserver.LockID(child), Mode: lockserver.Shared}
-	n := ss.node(child)
-	defer ss.put(n)
+	n := ss.nodes.get(child)
+	defer ss.nodes.put(n)
 	n.readHints.Found(found.Type)
-	err = ss.acquire(wctx, n, shared(child), req)
+	err = ss.nodes.acquire(wctx, n, shared(child), req)
 	cancel()
 	if err == nil {
 		// Sticky: the next round finds it held, unless it goes at once.
@@ -283,8 +283,8 @@ func (ss *session) lookupLoose(ctx context.Context, dir uint64, found layout.Ent
 // childLoose answers about an inode without waiting for its lock. That can make the kernel discard all replies in flight,
 // so it must precede the first reply under the lock. If the lock has arrived during the read, the answer uses it.
 func (ss *session) childLoose(ctx context.Context, at entryAt, ino, minIndex uint64) (e Entry, err error) {
-	n := ss.node(ino)
-	defer ss.put(n)
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
 	in, err := ss.loadLoose(ctx, ino, minIndex)
 	if err != nil {
 		return e, err
@@ -308,16 +308,16 @@ func (ss *session) childLoose(ctx context.Context, at entryAt, ino, minIndex uin
 // loadLoose returns an inode without its lock, at or after minIndex: from here while it is here, because the lock may only be on its way out, and the store
 // not know the last changes yet. A kernel that is told an older, smaller size drops what a mapping has stored behind it.
 func (ss *session) loadLoose(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
-	n := ss.node(ino)
-	defer ss.put(n)
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
 	if in := n.in.Load(); in != nil && in != freedInode {
-		if err := ss.verifyCached(n); err != nil {
+		if err := ss.nodes.verify(n); err != nil {
 			return nil, err
 		}
 		n.kernel.NoteAttrs() // a revoke under way drops them with the others
 		return in, nil
 	}
-	in, err := ss.fetchInode(ctx, ino, max(minIndex, ss.minIndex(n.id()))) // that index is of after the look
+	in, err := ss.nodes.fetchInode(ctx, ino, max(minIndex, ss.nodes.minIndex(n.id()))) // that index is of after the look
 	if err == nil {
 		n.kernel.NoteSize(in.Size)
 	}

@@ -151,21 +151,6 @@ func (n *node) met(at entryAt) {
 	}
 }
 
-// lostInodes are those with changes that were not durable.
-func (ss *session) lostInodes() map[uint64]bool {
-	durable := uint64(ss.queue.Durable())
-	t := &ss.nodes
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	lost := map[uint64]bool{}
-	for ino, n := range t.nodes {
-		if n.changedGen.Load() > durable {
-			lost[ino] = true
-		}
-	}
-	return lost
-}
-
 // logLost logs what was lost, by name.
 func (ss *session) logLost(lost map[uint64]bool) {
 	awaitsRescue := ss.s.awaitingRescue()

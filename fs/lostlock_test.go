@@ -35,7 +35,7 @@ func TestLockLostWhileWaiting(t *testing.T) {
 			theirs, _, err := other.Open(ctx, root, ino, syscall.O_RDWR)
 			other.must(err)
 			var pinned pins
-			other.must(other.cur.Load().lock(ctx, &pinned, exclusive(uint64(ino))))
+			other.must(other.cur.Load().nodes.lock(ctx, &pinned, exclusive(uint64(ino))))
 			done := make(chan error, 1)
 			go func() { done <- call(m, ino, h) }()
 			synctest.Wait()

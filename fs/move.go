@@ -52,8 +52,8 @@ type movingFiles struct{ ss *session }
 var _ mover.Files = movingFiles{}
 
 func (f movingFiles) Retain(ino uint64) (release func()) {
-	n := f.ss.node(ino)
-	return func() { f.ss.put(n) }
+	n := f.ss.nodes.get(ino)
+	return func() { f.ss.nodes.put(n) }
 }
 
 func (f movingFiles) Commit(events table.Events) error {
@@ -72,7 +72,7 @@ func (f movingFiles) ifMovable(ctx context.Context, u use, step func(n *node, in
 	if maySkip && skips.IsSkipped(u.ino) {
 		return nil
 	}
-	err := f.ss.withInode(ctx, u, func(n *node, in *layout.Inode) error {
+	err := f.ss.nodes.withInode(ctx, u, func(n *node, in *layout.Inode) error {
 		if !in.Movable() {
 			return nil
 		}

@@ -20,7 +20,7 @@ import (
 type node struct {
 	ino  uint64
 	lk   ilock // taken after the cluster lock of the same inode
-	refs int   // guarded by nodeTable.mu, as are the next three
+	refs int   // guarded by inodeCache.mu, as are the next three
 	prev *node
 	next *node
 	// passes is how many more times an idle node goes through the list before it is forgotten.
@@ -78,12 +78,19 @@ func (n *node) limitMemory(durable wal.Gen) {
 // every opendir, even if it has cached everything in it.
 const directoryPasses = 3
 
-// nodeTable holds the nodes of a session: all that are referenced, and the
-// most recently used of the others. A node that is not durable is not forgotten.
-type nodeTable struct {
+// inodeCache gives a session's operations their inodes, and keeps those right while other file servers change them. An
+// operation locks an inode (pin.go) and then loads it. A revoke of the lock invalidates it (revoke.go).
+//
+// It holds all nodes that are referenced, and the most recently used of the others. A node that is not durable is not
+// forgotten.
+type inodeCache struct {
+	ss *session
+	// superIndex is the least index of every read. A restore writes all blocks under the superblock's lock alone.
+	superIndex atomic.Uint64
+
 	mu    sync.Mutex
 	limit int
-	nodes map[uint64]*node
+	byIno map[uint64]*node
 	idle  int
 	ring  node // joins the ends of the list of idle ones; its next is the newest
 	// forgot is set once a node that had changes was forgotten: a revoke of an unknown inode then answers with floor.
@@ -93,115 +100,121 @@ type nodeTable struct {
 	attrsOnly inodeSet
 }
 
-func (ss *session) node(ino uint64) *node {
-	t := &ss.nodes
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	n := t.nodes[ino]
+func (c *inodeCache) init(ss *session) {
+	c.ss = ss
+	c.limit = ss.s.opts.CacheInodes
+	c.byIno = map[uint64]*node{}
+	c.ring.prev, c.ring.next = &c.ring, &c.ring
+}
+
+// get returns the node of ino, with a reference that the caller gives back with put.
+func (c *inodeCache) get(ino uint64) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.byIno[ino]
 	if n == nil {
 		n = &node{ino: ino}
-		n.data.Init(contentsSource{ss}, ss.cache, ino)
-		attrsOnly := t.attrsOnly.remove(ino)
-		n.kernel.Init(&ss.s.kernel, ino, !attrsOnly && ss.be.Clerk.Held(n.id()) != lockserver.None)
+		n.data.Init(contentsSource{c.ss}, c.ss.cache, ino)
+		attrsOnly := c.attrsOnly.remove(ino)
+		n.kernel.Init(&c.ss.s.kernel, ino, !attrsOnly && c.ss.be.Clerk.Held(n.id()) != lockserver.None)
 		if attrsOnly {
 			n.kernel.NoteAttrs()
 		}
-		t.nodes[ino] = n
+		c.byIno[ino] = n
 	} else if n.refs == 0 {
-		t.unlink(n)
+		c.unlink(n)
 	}
 	n.refs++
 	return n
 }
 
-// peek returns the node of ino if the table has it. It takes no reference, so the result is only a hint.
-func (t *nodeTable) peek(ino uint64) *node {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.nodes[ino]
+// peek returns the node of ino if the cache has it. It takes no reference, so the result is only a hint.
+func (c *inodeCache) peek(ino uint64) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byIno[ino]
 }
 
 // peekInode is peek for the cached inode, which may be nil.
-func (t *nodeTable) peekInode(ino uint64) *layout.Inode {
-	if n := t.peek(ino); n != nil {
+func (c *inodeCache) peekInode(ino uint64) *layout.Inode {
+	if n := c.peek(ino); n != nil {
 		return n.in.Load()
 	}
 	return nil
 }
 
 // put gives a reference back.
-func (ss *session) put(n *node) {
-	t := &ss.nodes
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (c *inodeCache) put(n *node) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if n.refs--; n.refs > 0 {
 		return
 	}
 	if n.refs < 0 {
 		panic("fs: node reference count below zero")
 	}
-	t.link(n)
+	c.link(n)
 	if in := n.in.Load(); in != nil && in.IsDir() {
 		n.passes = directoryPasses
 	}
-	if t.idle <= t.limit {
+	if c.idle <= c.limit {
 		return
 	}
-	durable := uint64(ss.queue.Durable())
-	for v, tries := t.ring.prev, 0; v != &t.ring && t.idle > t.limit && tries < 16; tries++ {
+	durable := uint64(c.ss.queue.Durable())
+	for v, tries := c.ring.prev, 0; v != &c.ring && c.idle > c.limit && tries < 16; tries++ {
 		before := v.prev
 		if v.passes > 0 && v.in.Load() != nil {
 			v.passes--
-			t.unlink(v)
-			t.link(v)
+			c.unlink(v)
+			c.link(v)
 		} else if v.lastGen.Load() <= durable {
 			if v.lastGen.Load() != 0 {
-				t.floor = max(t.floor, ss.be.Store.LastIndex(), ss.queue.LastIndex())
+				c.floor = max(c.floor, c.ss.be.Store.LastIndex(), c.ss.queue.LastIndex())
 			}
 			if in := v.in.Load(); in == freedInode {
 				// The lock would only displace that of a file which still exists. A restore can bring the inode back, and no
 				// revoke would then drop its emptied map pages.
 				v.data.Invalidate()
-				ss.be.Clerk.Discard(v.ino, t.floor)
+				c.ss.be.Clerk.Discard(v.ino, c.floor)
 			} else if in != nil && v.kernel.AttrsOnly() {
-				t.attrsOnly.add(v.ino)
+				c.attrsOnly.add(v.ino)
 			}
-			t.unlink(v)
-			ss.keepName(v)
-			delete(t.nodes, v.ino)
+			c.unlink(v)
+			c.ss.keepName(v)
+			delete(c.byIno, v.ino)
 		}
 		v = before
 	}
 }
 
-func (t *nodeTable) link(n *node) {
-	n.prev, n.next = &t.ring, t.ring.next
+func (c *inodeCache) link(n *node) {
+	n.prev, n.next = &c.ring, c.ring.next
 	n.prev.next, n.next.prev = n, n
-	t.idle++
+	c.idle++
 }
 
-func (t *nodeTable) unlink(n *node) {
+func (c *inodeCache) unlink(n *node) {
 	n.prev.next, n.next.prev = n.next, n.prev
 	n.prev, n.next = nil, nil
-	t.idle--
+	c.idle--
 }
 
 // minIndex is the least index at which a replica must be read by the holder of id.
-func (ss *session) minIndex(id lockserver.LockID) uint64 {
-	return max(ss.be.Clerk.MinIndex(id), ss.superIndex.Load(), ss.be.Store.LastIndex(), ss.queue.LastIndex())
+func (c *inodeCache) minIndex(id lockserver.LockID) uint64 {
+	return max(c.ss.be.Clerk.MinIndex(id), c.superIndex.Load(), c.ss.be.Store.LastIndex(), c.ss.queue.LastIndex())
 }
 
 // load returns the inode, from the store if need be. The caller has n pinned and
 // locked. KindStale if it is free, or being freed (then it stands in node.in).
-func (ss *session) load(ctx context.Context, n *node) (*layout.Inode, error) {
-	ss.prefetch.KeepBrought(n)
+func (c *inodeCache) load(ctx context.Context, n *node) (*layout.Inode, error) {
+	c.ss.prefetch.KeepBrought(n)
 	if in := n.in.Load(); in != nil {
-		if err := ss.verifyCached(n); err != nil {
+		if err := c.verify(n); err != nil {
 			return nil, err
 		}
 		return n.found(in)
 	}
-	in, err := ss.fetchInode(ctx, n.ino, ss.minIndex(n.id()))
+	in, err := c.fetchInode(ctx, n.ino, c.minIndex(n.id()))
 	if err != nil {
 		return nil, err
 	}
@@ -218,8 +231,8 @@ func (n *node) found(in *layout.Inode) (*layout.Inode, error) {
 }
 
 // fetchInode reads an inode at or after minIndex. KindStale if it is free.
-func (ss *session) fetchInode(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
-	block, err := ss.reader.fetchBlock(ctx, layout.InodeAddr(ino), minIndex)
+func (c *inodeCache) fetchInode(ctx context.Context, ino, minIndex uint64) (*layout.Inode, error) {
+	block, err := c.ss.reader.fetchBlock(ctx, layout.InodeAddr(ino), minIndex)
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +240,7 @@ func (ss *session) fetchInode(ctx context.Context, ino, minIndex uint64) (*layou
 	if errors.Is(err, errors.KindNotExist) {
 		return nil, staleInode(ino)
 	}
-	ss.s.given.saw(ino)
+	c.ss.s.given.saw(ino)
 	return in, err
 }
 
@@ -244,4 +257,18 @@ func (n *node) loaded(in *layout.Inode) {
 	n.in.Store(in)
 	n.kept.Store(in.Size)
 	n.readHints.Loaded(in)
+}
+
+// unsaved returns the inodes with changes that are not durable.
+func (c *inodeCache) unsaved() map[uint64]bool {
+	durable := uint64(c.ss.queue.Durable())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lost := map[uint64]bool{}
+	for ino, n := range c.byIno {
+		if n.changedGen.Load() > durable {
+			lost[ino] = true
+		}
+	}
+	return lost
 }

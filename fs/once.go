@@ -49,16 +49,16 @@ func (s *Server) Once(ctx context.Context, r Request, f func(ctx context.Context
 		return nil, errors.New(errors.KindInvalid, "request %d of slot %d: there are %d slots, and numbers begin at 1", r.Number, r.Slot, layout.ClientSlots)
 	}
 	err = s.do(ctx, func(ss *session) error {
-		q := &clientRequest{r: r, ss: ss, n: ss.node(uint64(r.Session))}
-		defer ss.put(q.n)
+		q := &clientRequest{r: r, ss: ss, n: ss.nodes.get(uint64(r.Session))}
+		defer ss.nodes.put(q.n)
 		if err := q.checkOwner(ctx); err != nil {
 			return err
 		}
-		admitted, err := ss.pinOne(ctx, q.n, exclusive(uint64(r.Session)))
+		admitted, err := ss.nodes.pinOne(ctx, q.n, exclusive(uint64(r.Session)))
 		if err != nil {
 			return err
 		}
-		defer ss.unpin(pin{n: q.n, admitted: admitted})
+		defer ss.nodes.unpin(pin{n: q.n, admitted: admitted})
 		if err := q.look(ctx); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (s *Server) OpenSession(ctx context.Context, who [16]byte, old Ino) (ino In
 		}
 		ino = Ino(n.ino)
 		h = s.handles.add(ss, nil, n.ino, syscall.O_RDWR, false, false).id
-		defer ss.put(n)
+		defer ss.nodes.put(n)
 		return ss.replies.retryIfEnded(ss.flushNode(ctx, n))
 	})
 	if err != nil && h != 0 {
@@ -111,7 +111,7 @@ func (s *Server) CloseSession(ctx context.Context, who [16]byte, old Ino) error 
 		if err := ss.replies.checkOwner(ctx, who, uint64(old)); err != nil {
 			return err
 		}
-		return ss.withInode(ctx, exclusive(uint64(old)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, exclusive(uint64(old)), func(n *node, in *layout.Inode) error {
 			if _, err := clientHead(in, who); err != nil {
 				return err
 			}

@@ -24,8 +24,8 @@ func (m *mount) open(ino Ino, flags uint32) (Handle, OpenInfo) {
 
 func (m *mount) nodeOf(ino Ino) *node {
 	ss := m.Server.cur.Load()
-	n := ss.node(uint64(ino))
-	ss.put(n)
+	n := ss.nodes.get(uint64(ino))
+	ss.nodes.put(n)
 	return n
 }
 

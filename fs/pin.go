@@ -17,7 +17,7 @@ import (
 // by a commit: see replycache.go). For every inode an operation takes first the cluster lock (a pin of the clerk), then the
 // node's ilock; inodes in ascending order of number; lockserver.LockRename before every inode. While it waits for
 // a lock it holds only those below. Under these come, each alone and never held while waiting for the
-// cluster: the mutexes of node.kernel, session.commitMu, the block cache, node.data, handle mutexes, nodeTable.mu.
+// cluster: the mutexes of node.kernel, session.commitMu, the block cache, node.data, handle mutexes, inodeCache.mu.
 //
 // Exclusive use of an inode takes the pin Exclusive and the ilock exclusive; shared
 // use takes the ilock shared and the pin Shared or (reads through a writable handle) Exclusive.
@@ -53,14 +53,14 @@ type pin struct {
 
 // pins are the locks that an operation holds.
 type pins struct {
-	ss   *session
-	list []pin
-	arr  [4]pin
+	cache *inodeCache
+	list  []pin
+	arr   [4]pin
 }
 
 // lock takes the locks of an operation: the one helper that orders them and removes
 // doubles (the stronger wins). Zero inode numbers are left out. On error nothing is held.
-func (ss *session) lock(ctx context.Context, p *pins, uses ...use) error {
+func (c *inodeCache) lock(ctx context.Context, p *pins, uses ...use) error {
 	var arr [8]use
 	sorted := arr[:0]
 next:
@@ -78,17 +78,17 @@ next:
 		sorted = append(sorted, u)
 	}
 	slices.SortFunc(sorted, func(a, b use) int { return cmp.Compare(a.ino, b.ino) })
-	p.ss = ss
+	p.cache = c
 	if p.list == nil {
 		p.list = p.arr[:0]
 	}
 	if len(sorted) > 1 {
-		if err := ss.warm(ctx, sorted); err != nil {
+		if err := c.warm(ctx, sorted); err != nil {
 			return err
 		}
 	}
 	for _, u := range sorted {
-		l, err := ss.lockSingle(ctx, u)
+		l, err := c.lockSingle(ctx, u)
 		if err != nil {
 			p.unlock()
 			return err
@@ -100,92 +100,92 @@ next:
 
 // warm fetches locks that are not held in one message. They are pinned one by one
 // afterwards, because a pin is taken only after the ilock of the inode before it.
-func (ss *session) warm(ctx context.Context, uses []use) error {
+func (c *inodeCache) warm(ctx context.Context, uses []use) error {
 	var reqs []lockserver.Request
 	for _, u := range uses {
-		if ss.be.Clerk.Held(lockserver.LockID(u.ino)) < u.pinMode() {
+		if c.ss.be.Clerk.Held(lockserver.LockID(u.ino)) < u.pinMode() {
 			reqs = append(reqs, lockserver.Request{ID: lockserver.LockID(u.ino), Mode: u.pinMode()})
 		}
 	}
 	if len(reqs) < 2 {
 		return nil
 	}
-	bctx, cancel := ss.bound(ctx)
+	bctx, cancel := c.ss.bound(ctx)
 	defer cancel()
-	if err := ss.be.Clerk.Acquire(bctx, reqs...); errors.Is(err, errors.KindDeadlock) {
+	if err := c.ss.be.Clerk.Acquire(bctx, reqs...); errors.Is(err, errors.KindDeadlock) {
 		return nil // see pinOne
 	} else if err != nil {
-		return ss.waited(ctx, err, "waiting for locks")
+		return c.ss.waited(ctx, err, "waiting for locks")
 	}
 	ids := make([]lockserver.LockID, len(reqs))
 	for i, r := range reqs {
 		ids[i] = r.ID
 	}
-	ss.be.Clerk.Unpin(ids...)
+	c.ss.be.Clerk.Unpin(ids...)
 	return nil
 }
 
 // pinShared pins the cluster locks of some inodes, which may be named twice, and takes no ilock.
-func (ss *session) pinShared(ctx context.Context, inos []uint64) (unpin func(), err error) {
+func (c *inodeCache) pinShared(ctx context.Context, inos []uint64) (unpin func(), err error) {
 	var reqs []lockserver.Request
 	var ids []lockserver.LockID
 	for _, ino := range slices.Compact(slices.Sorted(slices.Values(inos))) {
 		ids = append(ids, lockserver.LockID(ino))
 		reqs = append(reqs, lockserver.Request{ID: lockserver.LockID(ino), Mode: lockserver.Shared})
 	}
-	if err := ss.be.Clerk.Acquire(ctx, reqs...); err != nil {
+	if err := c.ss.be.Clerk.Acquire(ctx, reqs...); err != nil {
 		return nil, err
 	}
-	return func() { ss.be.Clerk.Unpin(ids...) }, nil
+	return func() { c.ss.be.Clerk.Unpin(ids...) }, nil
 }
 
 // lockSingle is lock for one inode.
-func (ss *session) lockSingle(ctx context.Context, u use) (pin, error) {
-	n := ss.node(u.ino)
-	admitted, err := ss.pinOne(ctx, n, u)
+func (c *inodeCache) lockSingle(ctx context.Context, u use) (pin, error) {
+	n := c.get(u.ino)
+	admitted, err := c.pinOne(ctx, n, u)
 	if err != nil {
-		ss.put(n)
+		c.put(n)
 		return pin{}, err
 	}
-	if err := ss.lockLocal(ctx, n, u.exclusive); err != nil {
-		ss.unpin(pin{n: n, admitted: admitted})
-		ss.put(n)
+	if err := c.lockLocal(ctx, n, u.exclusive); err != nil {
+		c.unpin(pin{n: n, admitted: admitted})
+		c.put(n)
 		return pin{}, err
 	}
 	return pin{n, u.exclusive, admitted, u.io.Leaves()}, nil
 }
 
-func (ss *session) unlockSingle(l pin) {
+func (c *inodeCache) unlockSingle(l pin) {
 	l.n.lk.unlock(l.exclusive)
-	ss.unpin(l)
-	ss.put(l.n)
+	c.unpin(l)
+	c.put(l.n)
 }
 
-func (ss *session) lockLocal(ctx context.Context, n *node, exclusive bool) error {
+func (c *inodeCache) lockLocal(ctx context.Context, n *node, exclusive bool) error {
 	if n.lk.tryLock(exclusive) {
 		return nil
 	}
-	bctx, cancel := ss.boundTransfer(ctx, progress.Link.Busy)
+	bctx, cancel := c.ss.boundTransfer(ctx, progress.Link.Busy)
 	defer cancel()
-	return ss.waited(ctx, n.lk.lock(bctx, exclusive), "waiting for another operation on the file")
+	return c.ss.waited(ctx, n.lk.lock(bctx, exclusive), "waiting for another operation on the file")
 }
 
 // pinOne pins the cluster lock, or is admitted under a revoke that still serves. Who changed the inode when its lock was here last, and
 // begins with a look at it now, is likely to change it again, as one who makes names in a directory that others use: the lock
 // is asked for in the mode that spares a second hand-over.
-func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, err error) {
-	mode, clerk := u.pinMode(), ss.be.Clerk
+func (c *inodeCache) pinOne(ctx context.Context, n *node, u use) (admitted bool, err error) {
+	mode, clerk := u.pinMode(), c.ss.be.Clerk
 	req := lockserver.Request{ID: n.id(), Mode: mode}
 	if clerk.TryAcquire(req) {
 		n.kernel.Pinned(mode)
 		return false, nil
 	}
-	isInterruptedWriter := n.hints.likelyWriteNext() && ss.prefetch.Rules().PreparesChanges // its revoke lasts a round trip
+	isInterruptedWriter := n.hints.likelyWriteNext() && c.ss.prefetch.Rules().PreparesChanges // its revoke lasts a round trip
 	if isInterruptedWriter || n.hints.likelyWrite() && clerk.Held(n.id()) == lockserver.None {
 		mode = lockserver.Exclusive
 		req.Mode = mode // a revoke admits it still in the mode that it needs
 	}
-	bctx, cancel := ss.bound(ctx)
+	bctx, cancel := c.ss.bound(ctx)
 	defer cancel()
 	for {
 		wctx, wcancel := context.WithCancel(bctx)
@@ -198,7 +198,7 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		if isGuess {
 			wctx = away.Optional(wctx)
 		}
-		err := ss.acquire(wctx, n, u, req)
+		err := c.acquire(wctx, n, u, req)
 		again := n.kernel.StopWaiting(w)
 		wcancel()
 		if err == nil {
@@ -213,23 +213,23 @@ func (ss *session) pinOne(ctx context.Context, n *node, u use) (admitted bool, e
 		// KindDeadlock: another operation here has had it pinned shared for long. That one does not wait for this one.
 		again = again || errors.Is(err, errors.KindDeadlock)
 		if !again || bctx.Err() != nil || errors.Is(err, errors.KindSessionEnded) {
-			return false, ss.waited(ctx, err, "waiting for a lock")
+			return false, c.ss.waited(ctx, err, "waiting for a lock")
 		}
 	}
 }
 
 // unpin undoes pinOne.
-func (ss *session) unpin(p pin) {
+func (c *inodeCache) unpin(p pin) {
 	p.n.kernel.Finish(p.io, p.admitted)
 	if !p.admitted {
-		ss.be.Clerk.Unpin(p.n.id())
+		c.ss.be.Clerk.Unpin(p.n.id())
 	}
 }
 
 // unlock lets everything go, in reverse order.
 func (p *pins) unlock() {
 	for i := len(p.list) - 1; i >= 0; i-- {
-		p.ss.unlockSingle(p.list[i])
+		p.cache.unlockSingle(p.list[i])
 		p.list[i] = pin{}
 	}
 	p.list = p.list[:0]
@@ -256,9 +256,9 @@ func (p *pins) cacheable(ino uint64) bool {
 }
 
 // do1 runs f with one inode locked, nothing else held.
-func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error {
+func (c *inodeCache) do1(ctx context.Context, u use, f func(n *node) error) error {
 	var p pins
-	if err := ss.lock(ctx, &p, u); err != nil {
+	if err := c.lock(ctx, &p, u); err != nil {
 		return err
 	}
 	defer p.unlock()
@@ -266,9 +266,9 @@ func (ss *session) do1(ctx context.Context, u use, f func(n *node) error) error 
 }
 
 // withInode is do1, and also loads the inode.
-func (ss *session) withInode(ctx context.Context, u use, f func(n *node, in *layout.Inode) error) error {
-	return ss.do1(ctx, u, func(n *node) error {
-		in, err := ss.load(ctx, n)
+func (c *inodeCache) withInode(ctx context.Context, u use, f func(n *node, in *layout.Inode) error) error {
+	return c.do1(ctx, u, func(n *node) error {
+		in, err := c.load(ctx, n)
 		if err != nil {
 			return err
 		}
@@ -277,11 +277,11 @@ func (ss *session) withInode(ctx context.Context, u use, f func(n *node, in *lay
 }
 
 // ifIdle calls f with n locked in mode, if that needs no message and no wait.
-func (ss *session) ifIdle(n *node, mode lockserver.Mode, f func()) {
-	if !ss.be.Clerk.TryAcquire(lockserver.Request{ID: n.id(), Mode: mode}) {
+func (c *inodeCache) ifIdle(n *node, mode lockserver.Mode, f func()) {
+	if !c.ss.be.Clerk.TryAcquire(lockserver.Request{ID: n.id(), Mode: mode}) {
 		return
 	}
-	defer ss.be.Clerk.Unpin(n.id())
+	defer c.ss.be.Clerk.Unpin(n.id())
 	n.kernel.Pinned(mode)
 	if exclusive := mode == lockserver.Exclusive; n.lk.tryLock(exclusive) {
 		defer n.lk.unlock(exclusive)

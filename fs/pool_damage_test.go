@@ -104,7 +104,7 @@ func TestDamagedMapIsNotClearedByAPartialTruncation(t *testing.T) {
 func TestDamagedMapIsNotClearedByAResumedTruncation(t *testing.T) {
 	withDamagedMap(t, 40, func(f *pooledFile, _ int) {
 		ss := f.cur.Load()
-		f.must(ss.withInode(ctx, exclusive(uint64(f.ino)), func(n *node, _ *layout.Inode) error {
+		f.must(ss.nodes.withInode(ctx, exclusive(uint64(f.ino)), func(n *node, _ *layout.Inode) error {
 			t := ss.newTx()
 			defer t.done()
 			in := t.edit(n)

@@ -206,7 +206,7 @@ func TestPoolChangeDuringAMove(t *testing.T) {
 func TestPoolRecallWhileAMoveWaitsForItsLock(t *testing.T) {
 	withPool(t, 64, 64, func(t *testing.T, f *pooledFile) {
 		f.must(f.put(0, pieceBytes))
-		f.must(f.cur.Load().do1(ctx, shared(uint64(f.ino)), func(*node) error {
+		f.must(f.cur.Load().nodes.do1(ctx, shared(uint64(f.ino)), func(*node) error {
 			f.settle()
 			if len(f.pool.Table().Grants) != 1 {
 				t.Error("no move waits")

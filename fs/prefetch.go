@@ -25,20 +25,20 @@ func newPrefetcher(ss *session) *prefetch.Prefetcher {
 // prefetchSource connects package prefetch to a session.
 type prefetchSource struct{ ss *session }
 
-func (s prefetchSource) Get(ino uint64) prefetch.Node       { return s.ss.node(ino) }
-func (s prefetchSource) Put(n prefetch.Node)                { s.ss.put(n.(*node)) }
+func (s prefetchSource) Get(ino uint64) prefetch.Node       { return s.ss.nodes.get(ino) }
+func (s prefetchSource) Put(n prefetch.Node)                { s.ss.nodes.put(n.(*node)) }
 func (s prefetchSource) PeekInode(ino uint64) *layout.Inode { return s.ss.nodes.peekInode(ino) }
 func (s prefetchSource) IsReading() bool                    { return s.ss.reader.waiting.Load() > 0 }
-func (s prefetchSource) MinIndex(n prefetch.Node) uint64    { return s.ss.minIndex(n.LockID()) }
+func (s prefetchSource) MinIndex(n prefetch.Node) uint64    { return s.ss.nodes.minIndex(n.LockID()) }
 func (s prefetchSource) Clerk() lockserver.Clerk            { return s.ss.be.Clerk }
 func (s prefetchSource) Link() progress.Link                { return s.ss.s.opts.Link }
 
 func (s prefetchSource) IfIdle(n prefetch.Node, f func()) {
-	s.ss.ifIdle(n.(*node), lockserver.Shared, f)
+	s.ss.nodes.ifIdle(n.(*node), lockserver.Shared, f)
 }
 
 func (s prefetchSource) Load(ctx context.Context, n prefetch.Node) (*layout.Inode, error) {
-	return s.ss.load(ctx, n.(*node))
+	return s.ss.nodes.load(ctx, n.(*node))
 }
 
 func (s prefetchSource) Keep(n prefetch.Node, in *layout.Inode) {
@@ -66,11 +66,11 @@ func (n *node) Data() *contents.File      { return &n.data }
 func (n *node) Hints() *prefetch.Hints    { return &n.readHints }
 
 // acquire waits for n's cluster lock. If the inode will not be cached by then, the grant may bring it.
-func (ss *session) acquire(ctx context.Context, n *node, u use, req lockserver.Request) error {
+func (c *inodeCache) acquire(ctx context.Context, n *node, u use, req lockserver.Request) error {
 	if n.in.Load() != nil && !n.kernel.Revoking() {
-		return ss.be.Clerk.Acquire(ctx, req)
+		return c.ss.be.Clerk.Acquire(ctx, req)
 	}
-	return ss.prefetch.Acquire(ctx, n, req, u.exclusive)
+	return c.ss.prefetch.Acquire(ctx, n, req, u.exclusive)
 }
 
 // prefillInodes follows the start of a session. The first create cannot ask for inode numbers together with blocks,

@@ -16,7 +16,7 @@ import (
 // Lookup, it leaves that inode's lock with its writer.
 func (s *Server) ProbeName(ctx context.Context, at feed.Place) (ino Ino, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.do1(away.Optional(ctx), shared(at.Dir), func(n *node) error {
+		return ss.nodes.do1(away.Optional(ctx), shared(at.Dir), func(n *node) error {
 			n.kernel.NoteNames()
 			e, err := ss.find(ctx, n, at.Name)
 			if err != nil {

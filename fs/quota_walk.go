@@ -45,7 +45,7 @@ type quotaDir struct {
 }
 
 func (d quotaDir) label(ctx context.Context) (label quota.Label, err error) {
-	err = d.ss.withInode(ctx, shared(d.ino), func(_ *node, in *layout.Inode) error {
+	err = d.ss.nodes.withInode(ctx, shared(d.ino), func(_ *node, in *layout.Inode) error {
 		label = in.Quota
 		return nil
 	})
@@ -56,7 +56,7 @@ func (d quotaDir) editLabel(ctx context.Context, edit func(*layout.Inode)) error
 	if err := d.ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
-	return d.ss.withInode(ctx, exclusive(d.ino), func(n *node, in *layout.Inode) error {
+	return d.ss.nodes.withInode(ctx, exclusive(d.ino), func(n *node, in *layout.Inode) error {
 		if !in.IsDir() || in.Nlink == 0 {
 			return staleInode(d.ino)
 		}
@@ -74,7 +74,7 @@ func (d quotaDir) ascend(ctx context.Context, visit func(*layout.Inode) bool) er
 	next := d.ino
 	for range depthMax {
 		at, more := next, false
-		err := d.ss.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
+		err := d.ss.nodes.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
 			if !in.IsDir() {
 				return errors.Of(errors.KindNotDir)
 			}
@@ -178,7 +178,7 @@ func (w *labelWalk) labelEntry(ctx context.Context, e layout.Entry) error {
 	ino := e.Ino
 	ss.prefetch.Access(dir, e, prefetch.Exclusive).Wait(ctx)
 	var p pins
-	if err := ss.lock(ctx, &p, shared(dir), exclusive(ino)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, shared(dir), exclusive(ino)); err != nil {
 		return err
 	}
 	defer p.unlock()
@@ -194,7 +194,7 @@ func (t *tx) commitLabel(ctx context.Context, dir *node, name string, n *node) (
 		return false, err
 	}
 	tree := dir.in.Load().Tree()
-	in, err := t.ss.load(ctx, n)
+	in, err := t.ss.nodes.load(ctx, n)
 	if err != nil || in.Quota.Within == tree {
 		return false, err
 	}

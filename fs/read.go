@@ -37,9 +37,9 @@ func (s *Server) Read(ctx context.Context, id Handle, dst []byte, off uint64, op
 // lockRead takes the lock of a read.
 func (ss *session) lockRead(ctx context.Context, h *handle, r pagecoherence.Span, kind IOKind) (pin, error) {
 	if kind == IOPages && ss.s.opts.Invalidator != nil {
-		return ss.lockFill(ctx, h, r)
+		return ss.nodes.lockFill(ctx, h, r)
 	}
-	return ss.lockSingle(ctx, shared(h.ino))
+	return ss.nodes.lockSingle(ctx, shared(h.ino))
 }
 
 func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off uint64, kind IOKind, seen *sighting) (int, error) {
@@ -50,7 +50,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	}
 	n, touch := l.n, false
 	defer func() { // before the answer, behind the locks: it waits for nothing
-		ss.unlockSingle(l)
+		ss.nodes.unlockSingle(l)
 		if touch {
 			ss.touchAtime(h.ino)
 		}
@@ -96,9 +96,9 @@ func (ss *session) touchAtime(ino uint64) {
 	if !ss.inContact() {
 		return
 	}
-	n := ss.node(ino)
-	defer ss.put(n)
-	ss.ifIdle(n, lockserver.Exclusive, func() {
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
+	ss.nodes.ifIdle(n, lockserver.Exclusive, func() {
 		in := n.in.Load()
 		if in == nil || in == freedInode {
 			return

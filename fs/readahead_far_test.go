@@ -67,9 +67,9 @@ func TestFirstReadPassesAnotherFilesReadAhead(t *testing.T) {
 	withReaderBehind(t, progress.FixedLink{Distance: farTrip}, func(t *testing.T, f *pooledFile) {
 		ss := f.cur.Load()
 		ss.prefetch.Budget.ReadsAhead.Add(1)
-		l, err := ss.lockSingle(ctx, shared(uint64(f.ino)))
+		l, err := ss.nodes.lockSingle(ctx, shared(uint64(f.ino)))
 		f.must(err)
-		defer ss.unlockSingle(l)
+		defer ss.nodes.unlockSingle(l)
 		var reader prefetch.Reader
 		for n, want := range []bool{false, true} {
 			read, err := ss.prefetch.LoadForRead(ctx, l.n, &reader, uint64(n)*kernelRead, uint64(n+1)*kernelRead)

@@ -93,7 +93,7 @@ func (ss *session) readDirBatch(ctx context.Context, h *handle, cookie uint64, p
 // listNames collects entries under the directory's lock. index is one at which all of them are there.
 func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int) (batch []layout.Entry, index uint64, nameCacheable bool, err error) {
 	var p pins
-	if err := ss.lock(ctx, &p, shared(ino)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, shared(ino)); err != nil {
 		return nil, 0, false, err
 	}
 	defer p.unlock()
@@ -118,7 +118,7 @@ func (ss *session) listNames(ctx context.Context, ino, cookie uint64, limit int)
 		err = ss.answer(ctx, false)
 	}
 	// Names are not handed out as cacheable here: the locks of a kernel's READDIRPLUS answer are let go before it is written.
-	return batch, ss.minIndex(n.id()), err == nil && ss.nameCacheable(&p, n), err
+	return batch, ss.nodes.minIndex(n.id()), err == nil && ss.nameCacheable(&p, n), err
 }
 
 // plusEntry is the entry of one child. A kernel gets attributes that may be old, and may not be kept, where the child's lock is not
@@ -127,9 +127,9 @@ func (ss *session) plusEntry(ctx context.Context, at entryAt, ino, dirIndex uint
 	if e, ok, err := ss.childHeld(ctx, at, ino); ok || err != nil {
 		return e, err
 	}
-	ss.noteEntry(ino, at)
+	ss.nodes.noteEntry(ino, at)
 	if strict {
-		err = ss.withInode(ctx, shared(ino), func(_ *node, in *layout.Inode) error {
+		err = ss.nodes.withInode(ctx, shared(ino), func(_ *node, in *layout.Inode) error {
 			e = Entry{Attr: attrOf(in)}
 			return nil
 		})

@@ -67,7 +67,7 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 		return err
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(ino)); isNoInode(err) { // the list is damaged
+	if err := ss.nodes.lock(ctx, &p, exclusive(ino)); isNoInode(err) { // the list is damaged
 		t := ss.newTx()
 		defer t.done()
 		return t.commitUnlisted(ctx, ino)
@@ -78,7 +78,7 @@ func (r *reaper) reapTurn(ctx context.Context, ino uint64) error {
 	n := p.of(ino)
 	t := ss.newTx()
 	defer t.done()
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	if left := n.in.Load(); left != nil && left != freedInode {
 		in, err = left, nil // load hides an inode that is being freed
 	}

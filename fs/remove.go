@@ -56,7 +56,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		ss.prefetch.Access(dir, e, prefetch.Exclusive).Wait(ctx)
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(dir), exclusive(child)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, exclusive(dir), exclusive(child)); err != nil {
 		return false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
 	defer p.unlock()
@@ -65,7 +65,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 	if err != nil || now.Ino != child {
 		return err == nil, err
 	}
-	if _, err := ss.load(ctx, n); err != nil {
+	if _, err := ss.nodes.load(ctx, n); err != nil {
 		return false, ss.entryError(ctx, entryAt{dir, name}, err)
 	}
 	t := ss.newTx()

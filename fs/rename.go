@@ -93,7 +93,7 @@ func (ss *session) renameOnce(ctx context.Context, r *renaming) (again bool, err
 		}
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(r.dir), exclusive(r.newDir), exclusive(r.child), exclusive(r.victim), exclusive(r.whiteout)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, exclusive(r.dir), exclusive(r.newDir), exclusive(r.child), exclusive(r.victim), exclusive(r.whiteout)); err != nil {
 		if r.victim > r.child { // a number that was never allocated is above all others
 			return false, ss.entryError(ctx, entryAt{r.newDir, r.newName}, err)
 		}
@@ -202,7 +202,7 @@ func (ss *session) notAncestor(ctx context.Context, ino, dir uint64) error {
 		if steps > 1<<20 {
 			return errors.New(errors.KindCorrupt, "directory %d has no way to the root; run dfs fsck", dir)
 		}
-		err := ss.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
+		err := ss.nodes.withInode(ctx, shared(at), func(_ *node, in *layout.Inode) error {
 			if !in.IsDir() {
 				return errors.Of(errors.KindNotDir)
 			}
@@ -232,12 +232,12 @@ func (ss *session) renameRecheck(ctx context.Context, p *pins, r *renaming) (aga
 	if e.Ino != r.child || v.Ino != r.victim {
 		return true, nil
 	}
-	if _, err := ss.load(ctx, r.cn); err != nil {
+	if _, err := ss.nodes.load(ctx, r.cn); err != nil {
 		return false, ss.entryError(ctx, entryAt{r.dir, r.name}, err)
 	}
 	if r.victim != 0 {
 		r.vn = p.of(r.victim)
-		if _, err := ss.load(ctx, r.vn); err != nil {
+		if _, err := ss.nodes.load(ctx, r.vn); err != nil {
 			return false, ss.entryError(ctx, entryAt{r.newDir, r.newName}, err)
 		}
 	}

@@ -108,7 +108,7 @@ func (r *repair) run(ctx context.Context) (applied bool, err error) {
 		defer ss.treeMu.unlock(true)
 	}
 	var p pins
-	if err := ss.lock(ctx, &p, exclusive(r.locked), exclusive(r.Dir)); err != nil {
+	if err := ss.nodes.lock(ctx, &p, exclusive(r.locked), exclusive(r.Dir)); err != nil {
 		return false, err
 	}
 	defer p.unlock()
@@ -182,7 +182,7 @@ func (r *repair) isLost(ctx context.Context) (bool, error) {
 		reading, cancel = progress.WithTimeout(damage.Report(ctx), unreadableWait)
 		defer cancel()
 	}
-	_, err := r.ss.load(reading, r.n)
+	_, err := r.ss.nodes.load(reading, r.n)
 	switch {
 	case err == nil:
 		return false, nil
@@ -222,7 +222,7 @@ func (r *repair) commitRemoval(ctx context.Context) error {
 }
 
 func (r *repair) relink(ctx context.Context) (bool, error) {
-	old, err := r.ss.load(ctx, r.n)
+	old, err := r.ss.nodes.load(ctx, r.n)
 	if errors.Is(err, errors.KindStale) || err == nil && old.Nlink == 0 {
 		return false, nil
 	} else if err != nil {
@@ -245,7 +245,7 @@ func (r *repair) relink(ctx context.Context) (bool, error) {
 
 // name enters in into lost+found as #NUMBER.
 func (r *repair) name(ctx context.Context, in *layout.Inode) error {
-	home, err := r.ss.load(ctx, r.dir)
+	home, err := r.ss.nodes.load(ctx, r.dir)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (r *repair) readStored(ctx context.Context, id lockserver.LockID, a wal.Add
 	if err := r.ss.flush(ctx, 0); err != nil {
 		return storedBlock{}, err
 	}
-	results, err := r.ss.reader.read(damage.Report(ctx), []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, r.ss.minIndex(id))
+	results, err := r.ss.reader.read(damage.Report(ctx), []wal.Span{{VDisk: a.VDisk, Block: a.Block, Count: 1}}, r.ss.nodes.minIndex(id))
 	if errors.Is(err, errors.KindCorrupt) {
 		return storedBlock{addr: a, data: make([]byte, blockSize), present: true, unreadable: true}, nil
 	} else if err != nil {
@@ -62,8 +62,8 @@ func (r *repair) commitStored(ctx context.Context, t *tx) error {
 
 // checkFormat accepts a damaged superblock, but no newer one and no unfinished restore.
 func (r *repair) checkFormat(ctx context.Context) error {
-	return r.ss.do1(ctx, shared(layout.RootIno), func(root *node) error {
-		r.ss.superIndex.Store(r.ss.minIndex(root.id()))
+	return r.ss.nodes.do1(ctx, shared(layout.RootIno), func(root *node) error {
+		r.ss.nodes.superIndex.Store(r.ss.nodes.minIndex(root.id()))
 		b, err := r.readStored(ctx, root.id(), layout.SuperAddr())
 		if err != nil {
 			return err
@@ -146,7 +146,7 @@ func (r *repair) storeReadable(ctx context.Context, s slot.Info) error {
 }
 
 func (r *repair) zeroPastEnd(ctx context.Context) (bool, error) {
-	if in, err := r.ss.load(ctx, r.n); err != nil || r.Page*blockSize < in.Size {
+	if in, err := r.ss.nodes.load(ctx, r.n); err != nil || r.Page*blockSize < in.Size {
 		return false, unlessGone(err)
 	}
 	b, err := r.readStored(ctx, r.n.id(), layout.DataAddr(r.Ino, r.Page))
@@ -201,7 +201,7 @@ func (r *repair) correctOrphans(ctx context.Context) (bool, error) {
 
 // listOrphan leaves the freeing to whoever adopts this session's list.
 func (r *repair) listOrphan(ctx context.Context) (bool, error) {
-	if _, err := r.ss.load(ctx, r.n); unlessGone(err) != nil {
+	if _, err := r.ss.nodes.load(ctx, r.n); unlessGone(err) != nil {
 		return false, err
 	}
 	switch in := r.n.in.Load(); { // load hides an inode that is being freed

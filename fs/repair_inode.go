@@ -119,7 +119,7 @@ func (r *repair) correctEntry(ctx context.Context) (bool, error) {
 	if err != nil || e.Ino != r.LeadsTo {
 		return false, unlessGone(err)
 	}
-	in, err := r.ss.load(ctx, r.n)
+	in, err := r.ss.nodes.load(ctx, r.n)
 	if err != nil || in.Nlink == 0 {
 		return false, unlessGone(err)
 	}

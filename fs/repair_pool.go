@@ -33,7 +33,7 @@ func (r *repair) storedPointer(ctx context.Context, piece uint64) (filemap.Point
 
 // punchLost turns the blocks of s.Mask into holes, if the file still has them in that slot.
 func (r *repair) punchLost(ctx context.Context, s slot.Info) (bool, error) {
-	if _, err := r.ss.load(ctx, r.n); errors.Is(err, errors.KindStale) {
+	if _, err := r.ss.nodes.load(ctx, r.n); errors.Is(err, errors.KindStale) {
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -53,7 +53,7 @@ func (r *repair) punchLost(ctx context.Context, s slot.Info) (bool, error) {
 
 // clearPointers makes holes of the blocks behind the file's damaged pointers.
 func (r *repair) clearPointers(ctx context.Context) (bool, error) {
-	if _, err := r.ss.load(ctx, r.n); err != nil {
+	if _, err := r.ss.nodes.load(ctx, r.n); err != nil {
 		return false, unlessGone(err)
 	}
 	return r.t.clearDamage(ctx, r.n, 0)

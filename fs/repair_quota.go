@@ -15,7 +15,7 @@ func (r *repair) correctLedger(ctx context.Context) (bool, error) {
 	case fsck.ChargeFiles:
 		events.Charge(r.Ino, quota.Amount{Files: r.Links})
 	default:
-		in, err := r.ss.load(ctx, r.n)
+		in, err := r.ss.nodes.load(ctx, r.n)
 		if unlessGone(err) != nil {
 			return false, err
 		}

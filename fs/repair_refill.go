@@ -29,7 +29,7 @@ func (s serverRecovery) Refill(ctx context.Context, r zeroed.Refill) (ctime time
 			if err := ss.admit(ctx, slot.PieceBytes+admitSmall); err != nil {
 				return err
 			}
-			err := ss.withInode(ctx, exclusive(r.Ino), func(n *node, _ *layout.Inode) error { return job.run(ctx, n) })
+			err := ss.nodes.withInode(ctx, exclusive(r.Ino), func(n *node, _ *layout.Inode) error { return job.run(ctx, n) })
 			if err != errAwaitRoom && !job.room.asksAgain(ctx, ss, err) {
 				ctime = job.Ctime
 				return err

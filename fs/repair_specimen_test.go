@@ -162,7 +162,7 @@ func (b builder) orphans() {
 	b.m.must(b.m.Unlink(ctx, root, RootIno, "gone"))
 	delete(b.inos, "/gone")
 	ino, ss := b.add("/truncating", syscall.S_IFREG, bigContent), b.m.cur.Load()
-	b.m.must(ss.withInode(ctx, exclusive(uint64(ino)), func(n *node, _ *layout.Inode) error {
+	b.m.must(ss.nodes.withInode(ctx, exclusive(uint64(ino)), func(n *node, _ *layout.Inode) error {
 		t := ss.newTx()
 		defer t.done()
 		in := t.edit(n)

@@ -15,7 +15,7 @@ const nulReplacement = "?"
 
 // replaceNULs repairs the name of the extended attribute r.Name. Without a name it repairs a symbolic link's target.
 func (r *repair) replaceNULs(ctx context.Context) (bool, error) {
-	if _, err := r.ss.load(ctx, r.n); errors.Is(err, errors.KindStale) {
+	if _, err := r.ss.nodes.load(ctx, r.n); errors.Is(err, errors.KindStale) {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -77,11 +77,11 @@ func withoutClientRequest(ctx context.Context) context.Context {
 
 // look reads the request's slot, and refuses a request that is void.
 func (q *clientRequest) look(ctx context.Context) error {
-	if err := q.ss.lockLocal(ctx, q.n, false); err != nil {
+	if err := q.ss.nodes.lockLocal(ctx, q.n, false); err != nil {
 		return err
 	}
 	defer q.n.lk.unlock(false)
-	in, err := q.ss.load(ctx, q.n)
+	in, err := q.ss.nodes.load(ctx, q.n)
 	if errors.Is(err, errors.KindStale) {
 		return q.void("it is gone")
 	}
@@ -142,7 +142,7 @@ func (q *clientRequest) enter(ctx context.Context, t *tx) error {
 		// The client may have moved on silently. A long request would hold the lock until this session is fenced.
 		return q.void("another file server has waited long for the client's session")
 	}
-	if err := t.ss.lockLocal(ctx, q.n, true); err != nil {
+	if err := t.ss.nodes.lockLocal(ctx, q.n, true); err != nil {
 		return err
 	}
 	in := q.n.in.Load()
@@ -206,7 +206,7 @@ func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node
 		return nil, 0, err
 	}
 	var generation uint64
-	err := ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
+	err := ss.nodes.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
 		head, err := clientHead(in, who)
 		if err != nil {
 			return err
@@ -222,7 +222,7 @@ func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node
 	if err != nil {
 		return nil, 0, err
 	}
-	return ss.node(ino), generation, nil
+	return ss.nodes.get(ino), generation, nil
 }
 
 // peek returns the inode that a client calls its session. It comes before the exclusive lock, with which a client could
@@ -230,14 +230,14 @@ func (c replyCache) resume(ctx context.Context, who [16]byte, ino uint64) (*node
 // Only an inode that the replica does not have yet is read under its shared lock.
 func (c replyCache) peek(ctx context.Context, ino uint64) (in *layout.Inode, err error) {
 	ss := c.ss
-	n := ss.node(ino)
-	defer ss.put(n)
+	n := ss.nodes.get(ino)
+	defer ss.nodes.put(n)
 	if in = n.in.Load(); in != nil {
 		return n.found(in)
 	}
-	if in, err = ss.fetchInode(ctx, ino, ss.minIndex(n.id())); errors.Is(err, errors.KindStale) {
-		err = ss.do1(ctx, shared(ino), func(n *node) (err error) {
-			in, err = ss.load(ctx, n)
+	if in, err = ss.nodes.fetchInode(ctx, ino, ss.nodes.minIndex(n.id())); errors.Is(err, errors.KindStale) {
+		err = ss.nodes.do1(ctx, shared(ino), func(n *node) (err error) {
+			in, err = ss.nodes.load(ctx, n)
 			return err
 		})
 	}
@@ -279,7 +279,7 @@ func (c replyCache) create(ctx context.Context, who [16]byte) (*node, uint64, er
 	if err != nil {
 		return nil, 0, err
 	}
-	err = ss.do1(ctx, exclusive(ino), func(n *node) error {
+	err = ss.nodes.do1(ctx, exclusive(ino), func(n *node) error {
 		now := ss.now()
 		t := ss.newTx()
 		defer t.done()
@@ -294,5 +294,5 @@ func (c replyCache) create(ctx context.Context, who [16]byte) (*node, uint64, er
 		ss.inodes.Return(ino)
 		return nil, 0, err
 	}
-	return ss.node(ino), 1, nil
+	return ss.nodes.get(ino), 1, nil
 }

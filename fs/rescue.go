@@ -145,7 +145,7 @@ func (ss *session) keepLost() {
 		ss.s.rescuer.Take(ss.remains())
 		ss.nodes.mu.Lock()
 		defer ss.nodes.mu.Unlock()
-		for _, n := range ss.nodes.nodes {
+		for _, n := range ss.nodes.byIno {
 			ss.keepName(n)
 		}
 	})

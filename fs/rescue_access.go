@@ -73,7 +73,7 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 	if err := ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
-	return ss.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
+	return ss.nodes.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
 		t := ss.newTx()
 		defer t.done()
 		t.mayOverdraw = true

@@ -26,7 +26,7 @@ var _ rescue.Session = (*rescueSession)(nil)
 // view calls f with an inode locked shared.
 func (r *rescueSession) view(ctx context.Context, ino uint64, f func(*session, *node, *layout.Inode) error) error {
 	return r.s.do(ctx, func(ss *session) error {
-		return ss.withInode(damage.Report(ctx), shared(ino), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(damage.Report(ctx), shared(ino), func(n *node, in *layout.Inode) error {
 			if err := f(ss, n, in); err != nil {
 				return err
 			}

@@ -27,7 +27,7 @@ type restorer struct {
 
 // loadSeen loads a locked inode, and refuses one that has no name or that somebody else has changed.
 func (r *restorer) loadSeen(ctx context.Context, ss *session, n *node, seen restoring.Version) (*layout.Inode, error) {
-	in, err := ss.load(ctx, n)
+	in, err := ss.nodes.load(ctx, n)
 	switch {
 	case errors.Is(err, errors.KindStale):
 		return nil, restoring.ErrInUse
@@ -72,7 +72,7 @@ func (r *restorer) Apply(ctx context.Context, file restoring.Version, s restorin
 			if err := ss.admit(ctx, stepBytes(s)); err != nil {
 				return err
 			}
-			return ss.do1(ctx, exclusive(file.Ino), func(n *node) (err error) {
+			return ss.nodes.do1(ctx, exclusive(file.Ino), func(n *node) (err error) {
 				unfinished, err = r.applyLocked(ctx, ss, n, file, s)
 				return err
 			})

@@ -14,7 +14,7 @@ import (
 func (r *restorer) Create(ctx context.Context, dir uint64, s restoring.Source) (draft restoring.Draft, err error) {
 	err = r.s.do(ctx, func(ss *session) error {
 		var parent *layout.Inode
-		err := ss.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {
+		err := ss.nodes.withInode(ctx, shared(dir), func(_ *node, in *layout.Inode) error {
 			parent = in
 			return nil
 		})
@@ -68,7 +68,7 @@ func (r *restorer) draftAs(ctx context.Context, ss *session, ino uint64, parent 
 	if s.Old.IsRegular() {
 		k.flags = syscall.O_WRONLY
 	}
-	err = ss.do1(ctx, exclusive(ino), func(n *node) error {
+	err = ss.nodes.do1(ctx, exclusive(ino), func(n *node) error {
 		if s.SameNumber {
 			if err := r.requireFree(ctx, ss, n); err != nil {
 				return err
@@ -100,7 +100,7 @@ func (r *restorer) draftAs(ctx context.Context, ss *session, ino uint64, parent 
 
 // requireFree refuses a locked number that has an inode. It returns when the store has no block of that inode any more.
 func (r *restorer) requireFree(ctx context.Context, ss *session, n *node) error {
-	if _, err := ss.load(ctx, n); err != nil && !errors.Is(err, errors.KindStale) {
+	if _, err := ss.nodes.load(ctx, n); err != nil && !errors.Is(err, errors.KindStale) {
 		return err
 	}
 	switch n.in.Load() {

@@ -26,7 +26,7 @@ func (r *restorer) Link(ctx context.Context, pl restoring.Placement) error {
 			return err
 		}
 		var p pins
-		err := ss.lock(ctx, &p, exclusive(pl.To.Dir), exclusive(pl.File.Ino), exclusive(pl.Replaces.Ino),
+		err := ss.nodes.lock(ctx, &p, exclusive(pl.To.Dir), exclusive(pl.File.Ino), exclusive(pl.Replaces.Ino),
 			exclusive(pl.From.Dir))
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func (r *restorer) Link(ctx context.Context, pl restoring.Placement) error {
 func (r *restorer) checkPlacement(ctx context.Context, ss *session, p *pins,
 	pl restoring.Placement,
 ) (_ restoring.Placement, err error) {
-	dir, err := ss.load(ctx, p.of(pl.To.Dir))
+	dir, err := ss.nodes.load(ctx, p.of(pl.To.Dir))
 	if errors.Is(err, errors.KindStale) || err == nil && dir.Nlink == 0 {
 		return pl, restoring.ErrChanged
 	} else if err != nil {
@@ -136,7 +136,7 @@ func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring
 			return err
 		}
 		var p pins
-		if err := ss.lock(ctx, &p, exclusive(at.Dir), exclusive(file.Ino)); err != nil {
+		if err := ss.nodes.lock(ctx, &p, exclusive(at.Dir), exclusive(file.Ino)); err != nil {
 			return err
 		}
 		defer p.unlock()

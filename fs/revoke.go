@@ -29,8 +29,8 @@ func (s *Server) PrepareRevoke(id lockserver.LockID, to lockserver.Mode) {
 	if id.Fixed() {
 		return
 	}
-	n := ss.node(uint64(id))
-	defer ss.put(n)
+	n := ss.nodes.get(uint64(id))
+	defer ss.nodes.put(n)
 	if all, writable := s.handles.count(n.ino); all > 0 {
 		n.kernel.NoteHandOver(to, writable > 0)
 	}
@@ -53,10 +53,10 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 		if err := ss.revokeFlush(0); err != nil {
 			return 0, false, err
 		}
-		return ss.lastIndex(), false, nil
+		return ss.nodes.lastIndex(), false, nil
 	}
-	n := ss.node(uint64(id))
-	defer ss.put(n)
+	n := ss.nodes.get(uint64(id))
+	defer ss.nodes.put(n)
 	n.hints.isLeaving.Store(to == lockserver.None)
 	n.kernel.Drain(to)
 	ss.wanted.end(id)
@@ -66,13 +66,13 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 			return 0, false, err
 		}
 	}
-	ss.revokeCaches(n, to)
+	ss.nodes.invalidate(n, to)
 	open = s.inUse(n.ino)
-	return ss.revokeIndex(n), open, nil
+	return ss.nodes.revokeIndex(n), open, nil
 }
 
-// revokeCaches does step 4.
-func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
+// invalidate does step 4.
+func (c *inodeCache) invalidate(n *node, to lockserver.Mode) {
 	if in := n.in.Load(); in != nil {
 		n.kernel.NoteSize(in.Size)
 	}
@@ -81,22 +81,24 @@ func (ss *session) revokeCaches(n *node, to lockserver.Mode) {
 		n.readHints.Released(n.in.Load())
 		n.in.Store(nil)
 		n.data.Invalidate()
-		ss.s.oldPages.setKeeper(n.ino, nil)
+		c.ss.s.oldPages.setKeeper(n.ino, nil)
 	}
 	n.hints.noteRevoke(to)
 }
 
 // revokeIndex is an index not below that of the last record that touched n.
-func (ss *session) revokeIndex(n *node) uint64 {
+func (c *inodeCache) revokeIndex(n *node) uint64 {
 	if n.lastGen.Load() != 0 {
-		return ss.lastIndex()
+		return c.lastIndex()
 	}
-	ss.nodes.mu.Lock()
-	defer ss.nodes.mu.Unlock()
-	return ss.nodes.floor
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.floor
 }
 
-func (ss *session) lastIndex() uint64 { return max(ss.be.Store.LastIndex(), ss.queue.LastIndex()) }
+func (c *inodeCache) lastIndex() uint64 {
+	return max(c.ss.be.Store.LastIndex(), c.ss.queue.LastIndex())
+}
 
 // expectRevoke is called when a write is about to be answered. One whose lock was taken away after a single write the last time, as by
 // somebody who reads what is written here, is on its way before that is asked for.
@@ -135,20 +137,19 @@ func (s *Server) LeaseExpired() {
 // VoidKernel implements KernelFS.
 func (s *Server) VoidKernel() {
 	if ss := s.cur.Load(); ss != nil {
-		ss.voidKernel(s.handles.inodes(), 0)
+		ss.nodes.voidKernel(s.handles.inodes(), 0)
 	}
 }
 
 // voidKernel invalidates, in the background, all that the kernel holds of this session.
-func (ss *session) voidKernel(open []uint64, loss pagecoherence.Loss) {
-	t := &ss.nodes
-	t.mu.Lock()
-	files := make([]*pagecoherence.File, 0, len(t.nodes))
-	for _, n := range t.nodes {
+func (c *inodeCache) voidKernel(open []uint64, loss pagecoherence.Loss) {
+	c.mu.Lock()
+	files := make([]*pagecoherence.File, 0, len(c.byIno))
+	for _, n := range c.byIno {
 		files = append(files, &n.kernel)
 	}
-	t.mu.Unlock()
-	ss.s.kernel.InvalidateAll(files, open, loss)
+	c.mu.Unlock()
+	c.ss.s.kernel.InvalidateAll(files, open, loss)
 }
 
 // sessionLost marks a descriptor whose session ended.

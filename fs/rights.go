@@ -29,7 +29,7 @@ func (c *Caller) LoadGroups() {
 // kernel. It calls c.LoadGroups if the result may depend on the groups.
 func (s *Server) Rights(ctx context.Context, c *Caller, ino Ino) (r Rights, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if in.Nlink == 0 {
 				return staleInode(n.ino)
 			}

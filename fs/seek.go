@@ -46,7 +46,7 @@ func (s *Server) Seek(ctx context.Context, id Handle, off uint64, whence int) (a
 }
 
 func (ss *session) seekPresent(ctx context.Context, ino, off uint64, data bool) (at uint64, err error) {
-	err = ss.withInode(ctx, shared(ino), func(n *node, in *layout.Inode) (err error) {
+	err = ss.nodes.withInode(ctx, shared(ino), func(n *node, in *layout.Inode) (err error) {
 		if at, err = n.data.Seek(ctx, in, off, data); err != nil {
 			return err
 		}

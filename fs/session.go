@@ -16,8 +16,8 @@ import (
 	"dfs/internal/vocab/away"
 )
 
-// session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of operations:
-// locking, loading, transactions and waiting for the cluster. Each other mechanism is a field with a type of its own.
+// session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of POSIX calls,
+// and their waits for the cluster. Each other mechanism is a field with a type of its own.
 type session struct {
 	s  *Server
 	be Backend
@@ -35,13 +35,11 @@ type session struct {
 	active atomic.Int64 // the operations in progress, which may hold frames of the cache
 	bg     background
 
-	// superIndex is the least index of every read. A restore writes all blocks under the superblock's lock alone.
-	superIndex atomic.Uint64
 	fileSystem [16]byte // the superblock's UUID; format sets it
 	secret     []byte   // of encrypted bundles; readSecret sets it
 
 	cache  *blockcache.Cache
-	nodes  nodeTable
+	nodes  inodeCache
 	inodes *stock.Inodes
 	orph   orphans
 	wanted wanted
@@ -88,8 +86,7 @@ func newSession(s *Server, be Backend) *session {
 	if s.rescuer != nil {
 		ss.journal = rescue.NewJournal(ss.queue.Durable)
 	}
-	ss.nodes.nodes, ss.nodes.limit = map[uint64]*node{}, s.opts.CacheInodes
-	ss.nodes.ring.prev, ss.nodes.ring.next = &ss.nodes.ring, &ss.nodes.ring
+	ss.nodes.init(ss)
 	if s.opts.Quotas != nil {
 		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())
 	}

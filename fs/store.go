@@ -72,12 +72,12 @@ func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data) error {
 type contentsSource struct{ ss *session }
 
 func (s contentsSource) ReadInto(ctx context.Context, ino uint64, spans []wal.Span, blocks [][]byte) error {
-	return s.ss.reader.readBuffers(ctx, spans, s.ss.minIndex(lockserver.LockID(ino)), blocks)
+	return s.ss.reader.readBuffers(ctx, spans, s.ss.nodes.minIndex(lockserver.LockID(ino)), blocks)
 }
 
 func (s contentsSource) Presence(ctx context.Context, ino uint64, span wal.Span) (bitmap []byte, err error) {
 	err = s.ss.reader.ask(ctx, "asking which blocks are present", func(ctx context.Context) (err error) {
-		bitmap, _, err = s.ss.be.Store.Presence(ctx, span, s.ss.minIndex(lockserver.LockID(ino)))
+		bitmap, _, err = s.ss.be.Store.Presence(ctx, span, s.ss.nodes.minIndex(lockserver.LockID(ino)))
 		return err
 	})
 	return bitmap, err
@@ -85,7 +85,7 @@ func (s contentsSource) Presence(ctx context.Context, ino uint64, span wal.Span)
 
 func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (next uint64, err error) {
 	err = s.ss.reader.ask(ctx, "asking for the next present block", func(ctx context.Context) (err error) {
-		next, err = s.ss.be.Store.SkipAbsent(ctx, from.VDisk, from.Block, s.ss.minIndex(lockserver.LockID(ino)))
+		next, err = s.ss.be.Store.SkipAbsent(ctx, from.VDisk, from.Block, s.ss.nodes.minIndex(lockserver.LockID(ino)))
 		return err
 	})
 	return next, err

@@ -105,7 +105,7 @@ func (w *sweeper) sweep(ctx context.Context, seen map[blockstore.WriterID]bool) 
 }
 
 func (w *sweeper) noteIfUnopened(ctx context.Context, ino uint64) error {
-	return w.ss.do1(ctx, exclusive(ino), func(n *node) error {
+	return w.ss.nodes.do1(ctx, exclusive(ino), func(n *node) error {
 		if !w.ss.openAnywhere(n) {
 			w.unopened[ino] = true
 		}
@@ -164,8 +164,8 @@ func (w *sweeper) lastClose(n *node, dir bool) {
 // It frees the inode if it has no name.
 func (w *sweeper) checkClosed(ctx context.Context, ino uint64) error {
 	linked := false
-	err := w.ss.do1(ctx, shared(ino), func(n *node) error {
-		in, err := w.ss.load(ctx, n)
+	err := w.ss.nodes.do1(ctx, shared(ino), func(n *node) error {
+		in, err := w.ss.nodes.load(ctx, n)
 		linked = err == nil && in.Nlink > 0
 		return err
 	})
@@ -240,7 +240,7 @@ func (w *sweeper) claim(ctx context.Context, inos []uint64) (declined []uint64) 
 			break
 		}
 		g.Go(func() error {
-			unpin, err := ss.pinShared(ctx, []uint64{ino})
+			unpin, err := ss.nodes.pinShared(ctx, []uint64{ino})
 			if err == nil {
 				unpin()
 			} else if away.IsDeclined(err) {

@@ -89,14 +89,14 @@ func (ss *session) flushTurn(ctx context.Context) error {
 // freeBefore is settleTruncate to its end, for a write. Others get the file in between: they do not wait for the write's last page, u, which the kernel may
 // hold locked. That lies behind the end of the file, so nobody has read it.
 func (ss *session) freeBefore(ctx context.Context, u use, end uint64) (err error) {
-	n := ss.node(u.ino)
-	defer ss.put(n)
+	n := ss.nodes.get(u.ino)
+	defer ss.nodes.put(n)
 	n.kernel.Park(u.io, func() {
 		for err = errUnfinished; stderrors.Is(err, errUnfinished); {
 			if err = ss.flushTurn(ctx); err != nil {
 				return
 			}
-			err = ss.withInode(ctx, exclusive(n.ino), func(n *node, _ *layout.Inode) error {
+			err = ss.nodes.withInode(ctx, exclusive(n.ino), func(n *node, _ *layout.Inode) error {
 				return ss.settleTruncate(ctx, n, end)
 			})
 		}

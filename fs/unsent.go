@@ -25,7 +25,7 @@ func (ss *session) readSecret(ctx context.Context) error {
 	ctx, cancel := ss.bound(ctx)
 	defer cancel()
 	var seed uint64
-	err := ss.withInode(ctx, shared(layout.RootIno), func(_ *node, root *layout.Inode) error {
+	err := ss.nodes.withInode(ctx, shared(layout.RootIno), func(_ *node, root *layout.Inode) error {
 		seed = root.Dir.Seed
 		return nil
 	})

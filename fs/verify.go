@@ -64,14 +64,14 @@ func inodeSum(in *layout.Inode) uint32 {
 	return crc.Checksum(block[:])
 }
 
-// verifyCached ends the session if n's cached inode has changed by itself.
-func (ss *session) verifyCached(n *node) error {
+// verify ends the session if n's cached inode has changed by itself.
+func (c *inodeCache) verify(n *node) error {
 	s := n.in.p.Load()
 	if s == nil || s.in == freedInode {
 		return nil
 	}
 	if s.in.Ino != n.ino || s.sum != inodeSum(s.in) {
-		return ss.failCheck(fmt.Errorf("the cached inode %d does not match its checksum", n.ino))
+		return c.ss.failCheck(fmt.Errorf("the cached inode %d does not match its checksum", n.ino))
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (ss *session) verifyCached(n *node) error {
 // verify checks an operation before anything shows it.
 func (t *tx) verify() error {
 	for _, ti := range t.inodes {
-		if err := t.ss.verifyCached(ti.n); err != nil {
+		if err := t.ss.nodes.verify(ti.n); err != nil {
 			return err
 		}
 	}

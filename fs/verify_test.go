@@ -61,7 +61,7 @@ func (f *flipTree) flipPointer() {
 // commit is an operation on one inode.
 func (f *flipTree) commit(ino Ino, change func(*tx, *node)) error {
 	ss := f.cur.Load()
-	return ss.withInode(ctx, exclusive(uint64(ino)), func(n *node, _ *layout.Inode) error {
+	return ss.nodes.withInode(ctx, exclusive(uint64(ino)), func(n *node, _ *layout.Inode) error {
 		t := ss.newTx()
 		defer t.done()
 		t.edit(n)

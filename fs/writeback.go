@@ -329,7 +329,7 @@ func (o *oldPages) verify(ctx context.Context, ss *session) {
 	g.SetLimit(claimsAtOnce)
 	for ino, f := range files {
 		g.Go(func() error {
-			return ss.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
+			return ss.nodes.withInode(ctx, exclusive(ino), func(n *node, in *layout.Inode) error {
 				if in.Ctime == f.ctime {
 					n.kernel.NotePages() // so that a revoke has them written back
 					o.setKeeper(ino, ss)

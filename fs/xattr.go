@@ -70,7 +70,7 @@ func (ss *session) checkXattr(ctx context.Context, c *Caller, n *node, in *layou
 // GetXattr returns a value. KindNoAttr.
 func (s *Server) GetXattr(ctx context.Context, c *Caller, ino Ino, name string) (value []byte, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) (err error) {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) (err error) {
 			if err := ss.checkXattr(ctx, c, n, in, name, layout.MayRead); err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ func (s *Server) changeXattr(ctx context.Context, c *Caller, ino Ino, name strin
 		if err := ss.admit(ctx, admitSmall+2*size); err != nil {
 			return err
 		}
-		return ss.withInode(ctx, exclusive(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, exclusive(uint64(ino)), func(n *node, in *layout.Inode) error {
 			if err := ss.checkXattr(ctx, c, n, in, name, layout.MayWrite); err != nil {
 				return err
 			}
@@ -178,7 +178,7 @@ func setACL(c *Caller, t *tx, n *node, in *layout.Inode, v layout.Blocks, name s
 // ListXattr lists the names.
 func (s *Server) ListXattr(ctx context.Context, c *Caller, ino Ino) (names []string, err error) {
 	err = s.query(ctx, func(ss *session) error {
-		return ss.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
+		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
 			names = in.XattrNames()
 			if c != nil && c.UID != 0 { // a kernel does not filter the list
 				names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, "trusted.") })
