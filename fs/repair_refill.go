@@ -10,19 +10,14 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage/zeroed"
 	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/fsparts"
 )
 
-// Recovery returns the operations that bring lost contents back.
-func (s *Server) Recovery() fsparts.Recovery { return serverRecovery{s} }
-
-type serverRecovery struct{ *Server }
-
-// Refill compares the ctime and writes under one lock, so no program's write is lost.
+// Refill overwrites blocks of a file without reading them, and returns the file's ctime. If that is no longer r.Ctime,
+// it writes nothing and gives KindAgain. It compares and writes under one lock, so no program's write is lost.
 //
 // Unlike Write, it keeps the size, the mtime and the capabilities. The ctime rises only if holes are filled or the
 // mtime is set, because only then can a program have seen other contents.
-func (s serverRecovery) Refill(ctx context.Context, r zeroed.Refill) (ctime time.Time, err error) {
+func (s *Server) Refill(ctx context.Context, r zeroed.Refill) (ctime time.Time, err error) {
 	err = s.do(ctx, func(ss *session) error {
 		job := refill{Refill: r, ss: ss}
 		for {

@@ -18,7 +18,7 @@ func TestRefillRefusesWhatDoesNotFit(t *testing.T) {
 		}
 		outdated := step("/pooled", 0, blockSize)
 		outdated.Ctime = outdated.Ctime.Add(-1)
-		if _, err := m.Recovery().Refill(ctx, outdated); !errors.Is(err, errors.KindAgain) {
+		if _, err := m.Refill(ctx, outdated); !errors.Is(err, errors.KindAgain) {
 			s.t.Errorf("an outdated ctime: %v", err)
 		}
 		for name, r := range map[string]zeroed.Refill{
@@ -28,7 +28,7 @@ func TestRefillRefusesWhatDoesNotFit(t *testing.T) {
 			"past the end":      step("/pooled", 1<<20, blockSize),
 			"a directory":       step("/hashed", 0, blockSize),
 		} {
-			if _, err := m.Recovery().Refill(ctx, r); !errors.Is(err, errors.KindInvalid) {
+			if _, err := m.Refill(ctx, r); !errors.Is(err, errors.KindInvalid) {
 				s.t.Errorf("%s: %v", name, err)
 			}
 		}

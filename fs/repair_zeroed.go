@@ -9,7 +9,9 @@ import (
 	"dfs/internal/fsimage/zeroed"
 )
 
-func (s serverRecovery) SaveZeroed(ctx context.Context, list zeroed.List) error {
+// SaveZeroed durably replaces the list of zeroed files, or removes it if it is empty. A failure or a crash leaves the
+// old list or the new one. The caller must keep other repairs out.
+func (s *Server) SaveZeroed(ctx context.Context, list zeroed.List) error {
 	const draft = zeroed.Name + ".new"
 	encoded, err := list.Encode()
 	if err != nil {

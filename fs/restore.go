@@ -13,8 +13,9 @@ import (
 	"dfs/internal/vocab/restoring"
 )
 
-func (s serverRecovery) Restorer() restoring.Files {
-	return &restorer{s: s.Server, stamped: map[uint64]layout.Time{}}
+// Restorer returns the operations that restore files from a snapshot. The server must have no kernel.
+func (s *Server) Restorer() restoring.Files {
+	return &restorer{s: s, stamped: map[uint64]layout.Time{}}
 }
 
 // restorer implements restoring.Files. restore_draft.go has Create, and restore_names.go Link and Unlink.

@@ -88,14 +88,14 @@ func (m *Mover) skipRound(ctx context.Context, policy backlog.Policy, rewrites [
 	return err
 }
 
-// IsSkipped implements fsparts.Skips.
+// IsSkipped implements fs.Skips.
 func (m *Mover) IsSkipped(ino uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.skips.files[ino]
 }
 
-// Skip implements fsparts.Skips.
+// Skip implements fs.Skips.
 func (m *Mover) Skip(skipped ...uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -24,7 +24,7 @@ var levels = [][]string{
 	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/internal/tools", "dfs/internal/testing"},
 	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
 	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"),
-	{"dfs/fs", "dfs/internal/fsimage", "dfs/internal/vocab/restoring", "dfs/internal/vocab/fsparts"}, {"dfs/lockserver"},
+	{"dfs/fs", "dfs/internal/fsimage", "dfs/internal/vocab/restoring"}, {"dfs/lockserver"},
 	{"dfs/blockstore"},
 	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
 	internal("space"), internal("vocab"), internal("base"),

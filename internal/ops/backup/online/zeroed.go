@@ -53,7 +53,7 @@ func (c Cluster) ListZeroed(ctx context.Context, restored restore.Result, report
 		}
 	}
 	return fileserver.RunJob(ctx, cl, name, nil, func(server *fs.Server) error {
-		if err := server.Recovery().SaveZeroed(ctx, list); err != nil {
+		if err := server.SaveZeroed(ctx, list); err != nil {
 			return fmt.Errorf("writing %s: %w", zeroed.Path, err)
 		}
 		for ino, entry := range added {

@@ -94,7 +94,7 @@ func TestZeroedVersionIsNoOldVersion(t *testing.T) {
 			w.write(zeroed.Path, 0, []byte("rot"))
 		}
 		w.backUp()
-		must(t, w.files.Recovery().SaveZeroed(ctx, list))
+		must(t, w.files.SaveZeroed(ctx, list))
 		w.wantFile(w.restore(lost.Beside, 1).Copy, old)
 	}
 }

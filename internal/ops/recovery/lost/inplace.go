@@ -127,7 +127,7 @@ func (j *refill) writeAll(ctx context.Context, wanted spans, read func(context.C
 }
 
 func (j *refill) write(ctx context.Context, step zeroed.Refill) (err error) {
-	if j.now.Ctime, err = j.run.Files.Recovery().Refill(ctx, step); err != nil {
+	if j.now.Ctime, err = j.run.Files.Refill(ctx, step); err != nil {
 		return err
 	}
 	offset := step.Block * wal.BlockSize

@@ -110,7 +110,7 @@ func TestSparseFileLeavesTheListOfZeroedFiles(t *testing.T) {
 	list := w.zeroedFiles()
 	in := expect.Value(w.view().Inode(uint64(w.stat("/image").Ino)))
 	list.Add(in, []wal.Span{{VDisk: in.Ino, Count: 1 << 20}})
-	must(t, w.files.Recovery().SaveZeroed(ctx, list))
+	must(t, w.files.SaveZeroed(ctx, list))
 	if f := w.restore(lost.Restored, 1); f.Refilled != piece {
 		t.Errorf("%+v", f)
 	}

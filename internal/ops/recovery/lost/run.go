@@ -213,7 +213,7 @@ func (r *run) delist(ctx context.Context) error {
 	if err := r.Lock(ctx); err != nil {
 		return err
 	}
-	err := r.Files.Recovery().SaveZeroed(ctx, list)
+	err := r.Files.SaveZeroed(ctx, list)
 	if errors.Is(err, errors.KindQuota) || errors.Is(err, errors.KindNoSpace) {
 		r.Notice(fmt.Sprintf("warning: restored files that are sparse are still listed as zeroed: %v", err))
 		return nil

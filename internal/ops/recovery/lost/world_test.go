@@ -287,7 +287,7 @@ func (w *world) repair() {
 	for _, loss := range report.Losses {
 		list.Add(expect.Value(w.view().Inode(loss.Ino)), loss.Blocks)
 	}
-	must(w, w.files.Recovery().SaveZeroed(ctx, list))
+	must(w, w.files.SaveZeroed(ctx, list))
 	for _, r := range report.Repairs {
 		_, err := w.files.Repair(ctx, r)
 		must(w, err)

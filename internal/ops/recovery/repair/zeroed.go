@@ -81,7 +81,7 @@ func (r *run) listBeforeZeroing(ctx context.Context, report *admin.FsckReport) (
 	if !hasGrown {
 		return nil
 	}
-	if err := r.server.Recovery().SaveZeroed(ctx, r.zeroed); err != nil {
+	if err := r.server.SaveZeroed(ctx, r.zeroed); err != nil {
 		return fmt.Errorf("writing %s: %w", zeroed.Path, err)
 	}
 	for _, loss := range report.Losses {
@@ -122,7 +122,7 @@ func AcceptLoss(ctx context.Context, client *admin.Client, cl *cluster.Cluster, 
 	if err := r.attach(ctx); err != nil {
 		return err
 	}
-	if err := r.server.Recovery().SaveZeroed(ctx, list); err != nil {
+	if err := r.server.SaveZeroed(ctx, list); err != nil {
 		return fmt.Errorf("writing %s: %w", zeroed.Path, err)
 	}
 	for _, loss := range accepted {

@@ -139,7 +139,7 @@ func TestFileMendedInPlaceMovesBackWhole(t *testing.T) {
 	must(t, err)
 	must(t, w.Release(ctx, h))
 	opt.Gaps = w.gapsWith(true, w.firstSlot(old, photo))
-	_, err = w.Recovery().Refill(ctx, zeroed.Refill{Ino: uint64(attr.Ino), Ctime: attr.Ctime, Data: data})
+	_, err = w.Refill(ctx, zeroed.Refill{Ino: uint64(attr.Ino), Ctime: attr.Ctime, Data: data})
 	must(t, err)
 	w.rename("/album/summer", "/album/winter")
 	if report := w.restoreAsForecast(old, opt); len(report.Failures) > 0 {

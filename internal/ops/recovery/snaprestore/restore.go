@@ -160,7 +160,7 @@ func Plan(ctx context.Context, opt Options) (*Restorer, error) {
 // once. A failure of one path is in the report. An error ends the restore, and the report then says how far it came.
 func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	if server != nil {
-		r.server, r.live = server, server.Recovery().Restorer()
+		r.server, r.live = server, server.Restorer()
 	}
 	if r.opt.Gaps != nil {
 		ctx = pool.WithOutageLimit(ctx, outageLimit)
