@@ -44,6 +44,11 @@ type Caller struct {
 	Reopens bool
 	// UsesSize: a GetAttr is for a read or a seek, which continues with the size that the kernel has afterwards.
 	UsesSize bool
+	// OpensLink: an Open accepts a symbolic link, so that the link can outlive its name.
+	OpensLink bool
+	// Keep, if not nil, asks a thin client's Lookup to open the file in the same round trip, so that the file outlives
+	// its name. If that succeeds, Lookup calls Keep, which must call release once, later. Other lookups ignore it.
+	Keep func(release func())
 	// Subtree is the path to which a certificate confines the caller, or "". The file service enforces it.
 	Subtree string
 }

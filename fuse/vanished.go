@@ -12,7 +12,6 @@ import (
 	"dfs/fuse/internal/renamerace"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/keepopen"
 )
 
 // Another mount may remove what a path led to between its LOOKUP and the request about it. A local file system has the inode in hand by then; here
@@ -116,11 +115,13 @@ func (c *conn) lookup(r *inflight, name string) (e fs.Entry, err error) {
 	}
 	defer c.vanished.waited(r.pid, r.since)
 	isKept := false
-	keeping := keepopen.With(r, func(release func()) {
+	keeping := r.caller
+	keeping.OpensLink = true
+	keeping.Keep = func(release func()) {
 		isKept = true
 		c.releaseAfterCall(r.pid, release)
-	})
-	e, err = c.fs.Lookup(keeping, &r.caller, fs.Ino(r.ino), name)
+	}
+	e, err = c.fs.Lookup(r, &keeping, fs.Ino(r.ino), name)
 	if isKept {
 		return e, err
 	}
@@ -128,21 +129,21 @@ func (c *conn) lookup(r *inflight, name string) (e fs.Entry, err error) {
 	if r.caller.Holds {
 		wait = keepWaitHeld
 	}
-	ctx, cancel := context.WithTimeout(keeping, wait)
+	ctx, cancel := context.WithTimeout(r, wait)
 	defer cancel()
-	for err == nil && !c.keep(ctx, r, e.Attr.Ino) {
+	for err == nil && !c.keep(ctx, r.pid, &keeping, e.Attr.Ino) {
 		e, err = c.fs.Lookup(r, &r.caller, fs.Ino(r.ino), name)
 	}
 	return e, err
 }
 
 // keep opens ino for keepFor, if that can be; false: it is gone, and there is time to look again.
-func (c *conn) keep(ctx context.Context, r *inflight, ino fs.Ino) bool {
-	h, _, err := c.fs.Open(ctx, &r.caller, ino, unix.O_RDONLY)
+func (c *conn) keep(ctx context.Context, pid uint32, who *fs.Caller, ino fs.Ino) bool {
+	h, _, err := c.fs.Open(ctx, who, ino, unix.O_RDONLY)
 	if err != nil {
 		return !errors.Is(err, errors.KindStale) || ctx.Err() != nil
 	}
-	c.releaseAfterCall(r.pid, func() { _ = c.fs.Release(backgroundContext, h) })
+	c.releaseAfterCall(pid, func() { _ = c.fs.Release(backgroundContext, h) })
 	return true
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/keepopen"
 )
 
 // distantFS is a thin client whose one file is gone after each lookup, unless that lookup has kept it open.
@@ -22,10 +21,10 @@ type distantFS struct {
 	handles   atomic.Int64
 }
 
-func (f *distantFS) Lookup(ctx context.Context, _ *fs.Caller, _ fs.Ino, _ string) (fs.Entry, error) {
-	if keeper := keepopen.KeeperOf(ctx); keeper != nil {
+func (f *distantFS) Lookup(_ context.Context, c *fs.Caller, _ fs.Ino, _ string) (fs.Entry, error) {
+	if c.Keep != nil {
 		f.handles.Add(1)
-		keeper(func() { f.handles.Add(-1) })
+		c.Keep(func() { f.handles.Add(-1) })
 	}
 	return fs.Entry{Attr: fs.Attr{Ino: fleetingFirst, Mode: syscall.S_IFREG | 0o644, Nlink: 1}}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 
@@ -24,22 +23,23 @@ func (s *Server) LookupOpen(ctx context.Context, r *filepb.MakeRequest) (*filepb
 		return nil, err
 	}
 	who := s.caller(ctx, r.GetCaller())
+	who.OpensLink = true
 	for lookups := 1; ; lookups++ {
 		e, err := f.Lookup(ctx, who, fs.Ino(r.GetDir()), string(r.GetName()))
 		if err != nil {
 			return nil, err
 		}
 		ino := e.Attr.Ino
-		h, _, err := withOutcome(f, &fs.Outcome{Ino: ino}).Open(keepopen.With(ctx, nil), who, ino, syscall.O_RDONLY)
+		h, _, err := withOutcome(f, &fs.Outcome{Ino: ino}).Open(ctx, who, ino, syscall.O_RDONLY)
 		if !errors.Is(err, errors.KindStale) || lookups == lookupsMax {
 			return s.opened(ctx, wanted, handle{files: f, h: h, ino: ino, flags: syscall.O_RDONLY, opener: who}, &e, err)
 		}
 	}
 }
 
-// lookupAndKeep is a Lookup that also opens the file for keeper, if it can. The caller may lack the permission to read,
-// for example.
-func (r *Remote) lookupAndKeep(ctx context.Context, req *filepb.NameRequest, keeper keepopen.Keeper) (fs.Entry, error) {
+// lookupAndKeep is a Lookup that also opens the file for fs.Caller.Keep, if it can. The caller may lack the
+// permission to read, for example.
+func (r *Remote) lookupAndKeep(ctx context.Context, req *filepb.NameRequest, keep func(release func())) (fs.Entry, error) {
 	var attr *filepb.Attr
 	err := r.conn.Query(ctx, "lookup", func(ctx context.Context, a *fileconn.Attachment) error {
 		o := r.conn.NewOpen(0, syscall.O_RDONLY, false, req.Caller) // each attempt may find another file
@@ -51,7 +51,7 @@ func (r *Remote) lookupAndKeep(ctx context.Context, req *filepb.NameRequest, kee
 		switch {
 		case err == nil:
 			attr = opened.GetAttr()
-			keeper(release)
+			keep(release)
 		case fileconn.Lost(err):
 			go release() // the node may have opened the file
 		case !errors.Is(err, errors.KindNotExist):

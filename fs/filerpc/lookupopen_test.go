@@ -11,14 +11,15 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/testing/filetest"
-	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 
 // lookupAndKeep returns a nil release if the file was not opened.
 func lookupAndKeep(t *testing.T, r *filerpc.Remote, name string) (ino fs.Ino, release func()) {
 	t.Helper()
-	e, err := r.Lookup(keepopen.With(ctx, func(f func()) { release = f }), root, fs.RootIno, name)
+	keeping := *root
+	keeping.Keep = func(f func()) { release = f }
+	e, err := r.Lookup(ctx, &keeping, fs.RootIno, name)
 	must(t, err)
 	return e.Attr.Ino, release
 }

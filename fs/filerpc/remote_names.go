@@ -5,7 +5,6 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/vocab/keepopen"
 	"dfs/internal/wire/filepb"
 )
 
@@ -14,8 +13,8 @@ import (
 // Lookup implements fs.FileSystem.
 func (r *Remote) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (e fs.Entry, err error) {
 	req := &filepb.NameRequest{Caller: r.caller(c), Dir: uint64(dir), Name: []byte(name)}
-	if keeper := keepopen.KeeperOf(ctx); keeper != nil {
-		return r.lookupAndKeep(ctx, req, keeper)
+	if c != nil && c.Keep != nil {
+		return r.lookupAndKeep(ctx, req, c.Keep)
 	}
 	out, err := fetch(ctx, r.conn.Query, "lookup", filepb.FilesClient.Lookup, req)
 	return entryOf(out), err

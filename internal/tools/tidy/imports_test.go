@@ -71,7 +71,7 @@ var directions = []direction{
 	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
 	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
 		allow: append(internal("vocab/activity", "base/boottime", "base/lineage", "base/errors", "base/escape", "vocab/feed",
-			"base/hostfile/mountinfo", "vocab/keepopen", "vocab/receipt", "base/retry", "base/runtimer", "vocab/sleep", "replay"),
+			"base/hostfile/mountinfo", "vocab/receipt", "base/retry", "base/runtimer", "vocab/sleep", "replay"),
 			"dfs/fs$", "dfs/fuse/internal")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("net/cluster", "client/config", "base/errors", "vocab/bytime",
