@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// commitMark begins a commit. In a read it would be a minimum index that no node reaches.
-	commitMark  = "\xff\xff\xff\xff\xff\xff\xff\xff"
 	lengthBytes = 8
 	// messageBytesMax bounds the message of a commit, and that of its reply.
 	messageBytesMax = 64 << 10
@@ -45,7 +43,7 @@ func (c *conn) commit(request []byte, patience time.Duration) (reply []byte, sta
 	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 		return nil, 0, err
 	}
-	c.request = appendMessage(append(c.request[:0], commitMark...), request)
+	c.request = appendCommit(c.request[:0], request)
 	if _, err := c.Write(c.request); err != nil {
 		return nil, 0, err
 	}
@@ -57,7 +55,7 @@ func (c *conn) commit(request []byte, patience time.Duration) (reply []byte, sta
 
 // serveCommit receives one commit, and replies.
 func serveCommit(ctx context.Context, in io.Reader, out io.Writer, commit CommitFunc) error {
-	request, err := readMessage(in, make([]byte, len(commitMark)+lengthBytes))
+	request, err := readMessage(in, make([]byte, tagBytes+lengthBytes))
 	if err != nil {
 		return err
 	}
@@ -67,6 +65,10 @@ func serveCommit(ctx context.Context, in io.Reader, out io.Writer, commit Commit
 	}
 	_, err = out.Write(appendMessage([]byte{statusOf(err)}, message))
 	return err
+}
+
+func appendCommit(b, message []byte) []byte {
+	return appendMessage(binary.LittleEndian.AppendUint64(b, commitTag), message)
 }
 
 func appendMessage(b, message []byte) []byte {

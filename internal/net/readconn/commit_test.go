@@ -13,6 +13,9 @@ import (
 	"dfs/internal/testing/golden"
 )
 
+// commitMark is commitTag on the wire.
+const commitMark = "\xff\xff\xff\xff\xff\xff\xff\xff"
+
 // commitByName fails or hangs if the message says so, and otherwise returns the message in capitals.
 func commitByName(ctx context.Context, request []byte) ([]byte, error) {
 	switch string(request) {

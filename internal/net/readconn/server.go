@@ -110,16 +110,17 @@ func (s *Server) serve(conn net.Conn) {
 	}
 	waiter := linger.On(conn)
 	for {
-		first, err := in.Peek(len(commitMark))
+		tag, err := in.Peek(tagBytes)
 		if err != nil {
 			return
 		}
 		waiter.Arrived()
 		watchdog.Arm()
 		lingerLimit := linger.ForCommit
-		if string(first) == commitMark {
+		switch kindOf(tag) {
+		case commitFrame:
 			err = serveCommit(ctx, in, conn, s.commit)
-		} else {
+		case readFrame:
 			lingerLimit, err = s.serveRead(ctx, in, conn)
 		}
 		if err != nil {

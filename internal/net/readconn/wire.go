@@ -14,12 +14,13 @@
 //
 // # Format
 //
-// Numbers are little-endian, and sizes are in bytes.
+// Numbers are little-endian, and sizes are in bytes. After the hello a client sends frames of two kinds, reads and
+// commits. A frame's first 8 bytes are its tag: all ones for a commit, and otherwise a read's minimum index.
 //
 //	hello     "DFSB" | version 1 | instance 8      the node replies with "DFSB", or closes the connection
-//	request   minimum index 8 | view 8 | spans 4 | for each span: vdisk 8 | block 8 | count 4
+//	read      minimum index 8 | view 8 | spans 4 | for each span: vdisk 8 | block 8 | count 4
 //	reply     status 1 | index 8 | for each span: a bit for each block, in whole bytes | all blocks
-//	commit    8 bytes of 0xff | length 8 | a message of that length
+//	commit    tag 8 | length 8 | a message of that length
 //	reply     status 1 | length 8 | a message of that length
 //
 // A reply whose status is not 0 ends after the index, or after the length.
@@ -28,6 +29,7 @@ package readconn
 import (
 	"encoding/binary"
 	"io"
+	"math"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -46,6 +48,27 @@ const (
 	spanBytes        = 8 + 8 + 4
 	replyHeadBytes   = 1 + 8
 )
+
+// frameKind says what a client's frame asks for.
+type frameKind uint8
+
+const (
+	readFrame frameKind = iota
+	commitFrame
+)
+
+const (
+	tagBytes = 8
+	// commitTag begins a commitFrame. No log reaches this index, so no readFrame begins with it.
+	commitTag uint64 = math.MaxUint64
+)
+
+func kindOf(tag []byte) frameKind {
+	if binary.LittleEndian.Uint64(tag) == commitTag {
+		return commitFrame
+	}
+	return readFrame
+}
 
 // The statuses of a reply.
 const (
