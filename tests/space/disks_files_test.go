@@ -74,7 +74,7 @@ func (c *loneCopy) check(when string) {
 	}
 	for n := range c.layout().Held.All() {
 		s, got := pooltest.Slot(slot.Ref{Segment: 1, Slot: n}, c.mask, 1), make([]byte, disk.ImageBytes)
-		_, err := c.Read(c.t.Context(), s.Ref, slot.Full, got)
+		_, err := c.Read(c.t.Context(), s.Ref, slot.Full, got, disk.Cancelable)
 		if err != nil || !bytes.Equal(got[slot.BlockSize:], s.Buffer[slot.BlockSize:]) {
 			c.t.Fatalf("%s, slot %d has changed: %v", when, n, err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/pool"
+	"dfs/internal/pool/disk"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -71,7 +72,7 @@ func (k *keeper) ruleOutNamesake(ctx context.Context, c listedCopy) error {
 	uncompared, err := k.drive.service.opt.Cluster.Pull(ctx, sources, part, held.Intersect(c.segment.Held()),
 		func(right *poolrpc.Slot) error {
 			k.drive.service.traffic.pulling.wait(ctx, right.Rows().Count()*slot.BlockSize)
-			own, err := k.disk.ReadRows(ctx, part, right.Slot, 0, scratch)
+			own, err := k.disk.ReadRows(ctx, part, right.Slot, 0, scratch, disk.Cancelable)
 			if own.HasHead && (own.Head.Info != right.Info || own.Head.Sums != right.Sums) {
 				return errNamesake
 			}

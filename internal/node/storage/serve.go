@@ -152,8 +152,8 @@ func (s *Service) Sync(ctx context.Context, id slot.DiskID, part slot.Part, slot
 
 // Read implements poolrpc.Disks.
 func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool) error {
-	return s.read(ctx, id, data, background, func(ctx context.Context, d *disk.Disk) (slot.Mask, error) {
-		head, err := d.Read(ctx, data.Ref, data.Mask, data.Buffer)
+	return s.read(ctx, id, data, background, func(d *disk.Disk, wait disk.Waiting) (slot.Mask, error) {
+		head, err := d.Read(ctx, data.Ref, data.Mask, data.Buffer, wait)
 		if err != nil {
 			return 0, err
 		}
@@ -165,8 +165,8 @@ func (s *Service) Read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, 
 // ReadRows implements poolrpc.Disks.
 func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, want slot.Mask,
 	background bool) (supply poolrpc.Supply, err error) {
-	err = s.read(ctx, id, data, background, func(ctx context.Context, d *disk.Disk) (slot.Mask, error) {
-		found, err := d.ReadRows(ctx, data.Part(), data.Slot, want, data.Buffer)
+	err = s.read(ctx, id, data, background, func(d *disk.Disk, wait disk.Waiting) (slot.Mask, error) {
+		found, err := d.ReadRows(ctx, data.Part(), data.Slot, want, data.Buffer, wait)
 		if found.Damaged {
 			s.Damaged(id, data.Part(), data.Slot)
 		}
@@ -181,18 +181,19 @@ func (s *Service) ReadRows(ctx context.Context, id slot.DiskID, data *poolrpc.Sl
 
 // read works without a table too, since a slot's head says what the slot holds. fromDisk returns the rows that it read.
 func (s *Service) read(ctx context.Context, id slot.DiskID, data *poolrpc.Slot, background bool,
-	fromDisk func(context.Context, *disk.Disk) (slot.Mask, error)) error {
+	fromDisk func(*disk.Disk, disk.Waiting) (slot.Mask, error)) error {
 	k, err := s.keeperOfCopy(id, data.Part())
 	if err != nil {
 		return err
 	}
+	wait := disk.Cancelable
 	if data.MayBlock {
-		ctx = disk.MayBlock(ctx)
+		wait = disk.Blocking
 	}
 	if data.Batch != "" {
-		k.disk.Prefetch(ctx, data.Part(), data.Batch)
+		k.disk.Prefetch(ctx, data.Part(), data.Batch, wait)
 	}
-	rows, err := fromDisk(ctx, k.disk)
+	rows, err := fromDisk(k.disk, wait)
 	if c, listed := k.lookup(data.Part()); listed && c.segment.Free.Has(data.Slot) {
 		return errors.New(errors.KindStale, "slot %v is free", data.Ref)
 	}

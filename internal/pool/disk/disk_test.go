@@ -137,7 +137,7 @@ func (r *rig) put(n int, mask slot.Mask, version int) error {
 
 func (r *rig) read(n int, mask slot.Mask, version int) error {
 	got, want := pooltest.Slot(ref(n), 0, 0), pooltest.Slot(ref(n), mask, version)
-	_, err := r.Read(r.t.Context(), ref(n), mask, got.Buffer)
+	_, err := r.Read(r.t.Context(), ref(n), mask, got.Buffer, disk.Cancelable)
 	for _, block := range mask.All() {
 		if err == nil && !bytes.Equal(got.Row(block), want.Row(block)) {
 			r.t.Fatalf("block %d of slot %d has wrong bytes", block, n)

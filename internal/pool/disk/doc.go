@@ -28,7 +28,7 @@
 // An error of a write or a sync fails the disk until it is opened again, because Linux reports such an error only once.
 // The exception is a write into a rotten record, which costs only the slots in that record. A failed disk still serves
 // reads, until Poll finds it dead. I/O runs on the disk's own goroutines, so a caller can leave a hanging disk behind.
-// A caller that has another way to do that uses MayBlock. Only a call that hangs outlives Close.
+// A caller that has another way to do that reads with Blocking. Only a call that hangs outlives Close.
 //
 // # The file system below
 //

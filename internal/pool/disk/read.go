@@ -35,9 +35,9 @@ func (s *buffer) release() { s.disk.buffers.Put(s) }
 
 // Read reads a slot's head from a whole copy, and verifies those wanted blocks that the slot has. It fails with
 // KindNotExist for an absent slot, and with KindCorrupt for a damaged or unreadable one. image is as for Write.
-func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte) (slot.Head, error) {
+func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []byte, wait Waiting) (slot.Head, error) {
 	s, part := d.bufferAt(image), ref.Segment.Whole()
-	if err := d.withFile(ctx, part, func(f File) error { return s.read(f, part, ref.Slot, want) }); err != nil {
+	if err := d.withFile(ctx, part, wait, func(f File) error { return s.read(f, part, ref.Slot, want) }); err != nil {
 		return slot.Head{}, err
 	}
 	return s.Head, nil
@@ -45,8 +45,8 @@ func (d *Disk) Read(ctx context.Context, ref slot.Ref, want slot.Mask, image []b
 
 // Prefetch starts reading slots with few seeks. The disk does not read ahead by itself, because a reader asks other
 // copies for the slots that follow.
-func (d *Disk) Prefetch(ctx context.Context, part slot.Part, slots slot.Set) {
-	_ = d.withFile(ctx, part, func(f File) error { // Read reports any error
+func (d *Disk) Prefetch(ctx context.Context, part slot.Part, slots slot.Set, wait Waiting) {
+	_ = d.withFile(ctx, part, wait, func(f File) error { // Read reports any error
 		prefetch(f, part.Shard, slots)
 		return nil
 	})
@@ -59,8 +59,10 @@ func prefetch(f File, shard slot.Shard, slots slot.Set) {
 }
 
 // withFile calls use without the copy's lock.
-func (d *Disk) withFile(ctx context.Context, part slot.Part, use func(File) error) error {
-	return d.withCopy(ctx, part, func(c *copyFile) error {
+func (d *Disk) withFile(ctx context.Context, part slot.Part, wait Waiting, use func(File) error) error {
+	return d.runAs(ctx, wait, func() error {
+		c := d.acquire(part)
+		defer d.release(c, false)
 		f, err := c.fileForReading()
 		if err != nil {
 			return err

@@ -30,14 +30,15 @@ func TestOnlyAReadThatMayBlockOutlastsItsContext(t *testing.T) {
 		simulated(t, func(r *rig, d *simdisk.Disk, _ *meter) {
 			r.ok(r.put(0, 1, 1))
 			ctx, cancel := context.WithCancel(r.t.Context())
+			wait := disk.Cancelable
 			if mayBlock {
-				ctx = disk.MayBlock(ctx)
+				wait = disk.Blocking
 			}
 			d.Hang()
 			defer d.Resume()
 			returned := make(chan error, 1)
 			go func() {
-				_, err := r.Read(ctx, ref(0), 1, make([]byte, disk.ImageBytes))
+				_, err := r.Read(ctx, ref(0), 1, make([]byte, disk.ImageBytes), wait)
 				returned <- err
 			}()
 			synctest.Wait()

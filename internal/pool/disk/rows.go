@@ -18,9 +18,9 @@ type Remains struct {
 // ReadRows reads a slot's head and the wanted rows, and verifies only the head. Damage costs only the block in which it
 // lies: a reader can check the rows against the head of another shard. ReadRows fails with KindNotExist for an absent
 // slot. image is as for Write.
-func (d *Disk) ReadRows(ctx context.Context, part slot.Part, n int, want slot.Mask, image []byte) (Remains, error) {
+func (d *Disk) ReadRows(ctx context.Context, part slot.Part, n int, want slot.Mask, image []byte, wait Waiting) (Remains, error) {
 	var found Remains
-	err := d.withFile(ctx, part, func(f File) (err error) {
+	err := d.withFile(ctx, part, wait, func(f File) (err error) {
 		found, err = d.bufferAt(image).readRows(f, part, n, want&part.Shard.Rows(slot.Full))
 		return err
 	})

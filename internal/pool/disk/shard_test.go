@@ -53,7 +53,7 @@ func (s shardRig) store(image *slot.Image) error {
 func (s shardRig) remains(want *slot.Image) (disk.Remains, error) {
 	s.t.Helper()
 	got := slot.Image{Buffer: bytes.Repeat([]byte{0xa5}, disk.ImageBytes)}
-	found, err := s.ReadRows(s.t.Context(), s.part, want.Slot, slot.Full, got.Buffer)
+	found, err := s.ReadRows(s.t.Context(), s.part, want.Slot, slot.Full, got.Buffer, disk.Cancelable)
 	for _, row := range (found.Rows & want.Rows()).All() {
 		if !bytes.Equal(got.Row(row), want.Row(row)) {
 			s.t.Fatalf("row %d of slot %d of %v has wrong bytes", row, want.Slot, s.part)

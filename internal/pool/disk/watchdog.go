@@ -43,17 +43,21 @@ func newWatchdog(path string) *watchdog {
 		places: make(chan struct{}, callsMax), hung: make(chan struct{})}
 }
 
-type mayBlockKey struct{}
+// Waiting says how a caller waits for the disk.
+type Waiting uint8
 
-// MayBlock returns a context in which a disk's calls run on the caller's goroutine, which saves two wake-ups. A call
-// that has begun then returns only when the disk replies.
-func MayBlock(ctx context.Context) context.Context {
-	return context.WithValue(ctx, mayBlockKey{}, true)
-}
+const (
+	// Cancelable runs a call on another goroutine, so the caller can leave a hanging disk behind.
+	Cancelable Waiting = iota
+	// Blocking runs a call on the caller's goroutine, which saves two wake-ups. A call that has begun then returns only
+	// when the disk replies.
+	Blocking
+)
 
-// run calls f on another goroutine, except under MayBlock. After an error f may still be running, so the caller must not
-// touch what f uses.
-func (w *watchdog) run(ctx context.Context, f func() error) error {
+// run calls f on another goroutine. After an error f may still be running, so the caller must not touch what f uses.
+func (w *watchdog) run(ctx context.Context, f func() error) error { return w.runAs(ctx, Cancelable, f) }
+
+func (w *watchdog) runAs(ctx context.Context, wait Waiting, f func() error) error {
 	w.mu.Lock()
 	hung := w.hung
 	w.mu.Unlock()
@@ -64,7 +68,7 @@ func (w *watchdog) run(ctx context.Context, f func() error) error {
 	for ctx.Err() == nil {
 		select {
 		case places <- struct{}{}:
-			if ctx.Value(mayBlockKey{}) != nil {
+			if wait == Blocking {
 				return w.watch(f)
 			}
 			places = nil
