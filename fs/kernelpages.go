@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 	"dfs/lockserver"
 )
 
@@ -120,7 +121,7 @@ func (ss *session) restoreErased(ctx context.Context, n *node, w *pagecoherence.
 	for ; w != nil && len(w.Erased) > 0; w.Erased = w.Erased[1:] {
 		erased, in := w.Erased[0], n.in.Load()
 		data := make([]byte, len(erased.Data))
-		got, err := n.data.ReadAt(ctx, in, data, erased.Off)
+		got, err := n.data.ReadAt(ctx, in, data, erased.Off, pool.Random)
 		if err != nil {
 			return err
 		}

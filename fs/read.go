@@ -63,7 +63,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if kind == IOPages && ss.s.opts.Invalidator != nil {
 		n.kernel.BeforeFill(ctx, arrived, pagecoherence.Span{From: off, To: off + uint64(len(dst))}, in.Size)
 	}
-	got, err := n.data.ReadAt(read.Context, in, dst, off)
+	got, err := n.data.ReadAt(ctx, in, dst, off, read.Pattern)
 	if err != nil {
 		return 0, err
 	}

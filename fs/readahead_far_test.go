@@ -74,7 +74,7 @@ func TestFirstReadPassesAnotherFilesReadAhead(t *testing.T) {
 		for n, want := range []bool{false, true} {
 			read, err := ss.prefetch.LoadForRead(ctx, l.n, &reader, uint64(n)*kernelRead, uint64(n+1)*kernelRead)
 			f.must(err)
-			if queues := pool.IsSequential(read.Context); queues != want {
+			if queues := read.Pattern == pool.Sequential; queues != want {
 				t.Errorf("read %d joins the pipeline: %v", n, queues)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/damage"
@@ -126,7 +127,7 @@ func (r *repair) storeReadable(ctx context.Context, s slot.Info) error {
 	for _, block := range s.Mask.All() {
 		read := slot.Data{Info: s, Blocks: [][]byte{make([]byte, blockSize)}}
 		read.Mask = 1 << block
-		switch err := r.ss.reader.readSlots(ctx, []slot.Data{read}); {
+		switch err := r.ss.reader.readSlots(ctx, []slot.Data{read}, pool.Random); {
 		case errors.Is(err, errors.KindStale):
 			return nil
 		case errors.Is(err, errors.KindCorrupt):

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
 )
@@ -93,7 +94,7 @@ func (r *rescueSession) Read(ctx context.Context, ino uint64, dst []byte, off, e
 			return err
 		}
 		d.Off, d.Bytes = at, dst[:min(uint64(len(dst)), end-at, in.Size-at)]
-		_, err = n.data.ReadAt(ctx, in, d.Bytes, at)
+		_, err = n.data.ReadAt(ctx, in, d.Bytes, at, pool.Random)
 		n.data.Evict(at/blockSize, len(d.Bytes)/blockSize) // a large file would displace all that programs use
 		return err
 	})

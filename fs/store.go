@@ -57,15 +57,15 @@ func (r *blockReader) readBuffers(ctx context.Context, spans []blockstore.ReadSp
 }
 
 // readSlots is pool.Reader.Get, bounded in time.
-func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data) error {
+func (r *blockReader) readSlots(ctx context.Context, reads []slot.Data, pattern pool.Pattern) error {
 	if r.pool == nil {
 		return errors.New(errors.KindIO, "inode %d has data in the pool, which this file server cannot reach", reads[0].Ino)
 	}
 	if len(reads) == 1 && r.pool.TryGet(reads[0]) {
 		return nil
 	}
-	ctx = pool.WithOutageLimit(ctx, r.outageLimit)
-	return r.ask(ctx, "reading from the pool", func(ctx context.Context) error { return r.pool.Get(ctx, reads) })
+	opt := pool.GetOptions{Pattern: pattern, OutageLimit: r.outageLimit}
+	return r.ask(ctx, "reading from the pool", func(ctx context.Context) error { return r.pool.Get(ctx, reads, opt) })
 }
 
 // contentsSource connects package contents to a session.
@@ -92,8 +92,8 @@ func (s contentsSource) SkipAbsent(ctx context.Context, ino uint64, from wal.Add
 }
 
 // ReadSlots reports a freed slot as KindIO, because no slot is freed while a valid lock covers its pointer.
-func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data) error {
-	err := s.ss.reader.readSlots(ctx, reads)
+func (s contentsSource) ReadSlots(ctx context.Context, reads []slot.Data, pattern pool.Pattern) error {
+	err := s.ss.reader.readSlots(ctx, reads, pattern)
 	if !errors.Is(err, errors.KindStale) && !errors.Is(err, errors.KindCorrupt) {
 		return err
 	}

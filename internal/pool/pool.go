@@ -64,33 +64,26 @@ type Reader interface {
 	// Get fills the buffers of each read, and verifies every block. It tries all copies, and retries unreachable ones
 	// until ctx ends. KindStale means that a slot is free, and KindCorrupt that the copies cannot supply a block. After
 	// an error the content of the buffers is undefined. Get does not touch the buffers after it has returned.
-	Get(ctx context.Context, reads []slot.Data) error
+	Get(ctx context.Context, reads []slot.Data, opt GetOptions) error
 }
 
-type sequentialKey struct{}
-
-// Sequential marks the context of a Get that is one of many for a sequential reader. Their rate counts, so from afar
-// they wait behind each other.
-func Sequential(ctx context.Context) context.Context {
-	return context.WithValue(ctx, sequentialKey{}, true)
+// GetOptions are the options of a Get.
+type GetOptions struct {
+	Pattern Pattern
+	// OutageLimit, if positive, makes a Get fail with KindIO instead of retrying, once the leader has seen all disks that
+	// it waits for down for longer than this.
+	OutageLimit time.Duration
 }
 
-// IsSequential reports whether ctx has the mark of Sequential.
-func IsSequential(ctx context.Context) bool { return ctx.Value(sequentialKey{}) != nil }
+// Pattern says how a read relates to the reader's other reads.
+type Pattern uint8
 
-type outageLimitKey struct{}
-
-// WithOutageLimit makes a Get fail with KindIO instead of retrying, once the leader has seen all disks that it waits for
-// down for longer than limit. A limit that is not positive has no effect.
-func WithOutageLimit(ctx context.Context, limit time.Duration) context.Context {
-	return context.WithValue(ctx, outageLimitKey{}, limit)
-}
-
-// OutageLimit returns the limit of WithOutageLimit, or 0.
-func OutageLimit(ctx context.Context) time.Duration {
-	limit, _ := ctx.Value(outageLimitKey{}).(time.Duration)
-	return limit
-}
+const (
+	// Random is a read whose latency counts.
+	Random Pattern = iota
+	// Sequential is one of many reads of a sequential reader. Their rate counts, so from afar they wait behind each other.
+	Sequential
+)
 
 // Client is the pool as one writer uses it. It is safe for concurrent use.
 type Client interface {

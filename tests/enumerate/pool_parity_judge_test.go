@@ -168,7 +168,7 @@ func readBack(ctx context.Context, reader pool.Reader, slots slot.Set, mask slot
 		}
 		got, want = append(got, read), append(want, right)
 	}
-	if err := reader.Get(ctx, got); err != nil {
+	if err := reader.Get(ctx, got, pool.GetOptions{}); err != nil {
 		return fmt.Errorf("%w: %w", errSlotLost, err)
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -10,6 +10,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/net/cluster"
+	"dfs/internal/pool"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
 	"dfs/internal/pool/table"
@@ -194,7 +195,7 @@ func (s *slotContent) read(client *poolrpc.Client, blocks slot.Mask) error {
 	for range blocks.Count() {
 		read.Blocks = append(read.Blocks, make([]byte, slot.BlockSize))
 	}
-	if err := client.Get(ctx, []slot.Data{read}); err != nil {
+	if err := client.Get(ctx, []slot.Data{read}, pool.GetOptions{}); err != nil {
 		return err
 	}
 	for rank, block := range blocks.All() {

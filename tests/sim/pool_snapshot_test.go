@@ -5,6 +5,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/net/cluster"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/poolrpc"
 	"dfs/internal/pool/slot"
@@ -45,7 +46,7 @@ func (p *poolRun) readSnapshot(ctx context.Context, cl *cluster.Cluster, s *snap
 	}
 	client := poolrpc.Dial(cl, poolrpc.Options{Log: p.w.logger(operatorHost)})
 	defer client.Close()
-	if err := client.Get(ctx, reads); err != nil {
+	if err := client.Get(ctx, reads, pool.GetOptions{}); err != nil {
 		p.checkNotLost(err)
 		return err
 	}

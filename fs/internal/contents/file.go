@@ -18,6 +18,7 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/fsimage"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
 )
@@ -32,7 +33,7 @@ type Session interface {
 	Presence(ctx context.Context, ino uint64, span wal.Span) ([]byte, error)
 	SkipAbsent(ctx context.Context, ino uint64, from wal.Addr) (uint64, error)
 	// ReadSlots is pool.Reader.Get.
-	ReadSlots(ctx context.Context, reads []slot.Data) error
+	ReadSlots(ctx context.Context, reads []slot.Data, pattern pool.Pattern) error
 	// Flush returns when gen is durable. The caller holds the lock of ino.
 	Flush(ctx context.Context, ino uint64, gen wal.Gen) error
 	// Bound limits a wait for the cluster. Waited converts the error of such a wait into the operation's error.

@@ -10,6 +10,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -143,7 +144,7 @@ func (f *File) nextPage(ctx context.Context, page uint64) (uint64, error) {
 }
 
 // readMapped reads consecutive data blocks, each from where the map says.
-func (f *File) readMapped(ctx context.Context, first uint64, blocks [][]byte) error {
+func (f *File) readMapped(ctx context.Context, first uint64, blocks [][]byte, pattern pool.Pattern) error {
 	var (
 		pooled []slot.Data
 		spans  []wal.Span
@@ -176,7 +177,7 @@ func (f *File) readMapped(ctx context.Context, first uint64, blocks [][]byte) er
 	if len(pooled) == 0 {
 		return nil
 	}
-	return f.ss.ReadSlots(ctx, pooled)
+	return f.ss.ReadSlots(ctx, pooled, pattern)
 }
 
 // Unstored counts the blocks of a range that the store lacks.

@@ -9,6 +9,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -166,7 +167,7 @@ func (m *Move) ReadPooled(ctx context.Context) (complete bool, err error) {
 	if m.unread.Mask == 0 {
 		return true, nil
 	}
-	err = m.f.ss.ReadSlots(ctx, []slot.Data{m.unread})
+	err = m.f.ss.ReadSlots(ctx, []slot.Data{m.unread}, pool.Random)
 	if err != nil && m.stale.Load() {
 		return false, nil
 	}
@@ -250,7 +251,7 @@ func (e Edit) MoveBack(piece uint64) error {
 	}
 	for from, to := range runsOf(piece, p.Mask) {
 		data := make([]byte, (to-from)*blockSize)
-		if err := e.f.readBlocks(e.ctx, data, from*blockSize); err != nil {
+		if err := e.f.readBlocks(e.ctx, data, from*blockSize, pool.Random); err != nil {
 			return err
 		}
 		if err := e.unmap(from, to); err != nil {

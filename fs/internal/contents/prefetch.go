@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/wal"
 )
@@ -18,12 +19,12 @@ func (f *File) Evict(first uint64, count int) { f.cache.Evict(layout.DataAddr(f.
 
 // Prefetch reads the data blocks [first, end), at most ReadRun, into the cache. It stops at an error, and
 // returns the number of blocks that it has read.
-func (f *File) Prefetch(ctx context.Context, first, end uint64) (fetched int) {
+func (f *File) Prefetch(ctx context.Context, first, end uint64, pattern pool.Pattern) (fetched int) {
 	for b := first; b < end; b++ {
 		if f.pres.knownAbsent(b) || f.Cached(b) {
 			continue
 		}
-		got, err := f.fetchRun(ctx, b, int(end-b), false)
+		got, err := f.fetchRun(ctx, b, int(end-b), false, pattern)
 		if err != nil {
 			break
 		}
@@ -58,7 +59,7 @@ func (f *File) PrefetchMetadata(ctx context.Context, blocks []uint64) error {
 	if len(frames) == 0 {
 		return nil
 	}
-	if err := f.load(ctx, l, frames, spans...); err != nil {
+	if err := f.load(ctx, l, pool.Random, frames, spans...); err != nil {
 		return err
 	}
 	for _, frame := range frames {

@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 	"dfs/wal"
 )
 
@@ -28,7 +29,7 @@ func TestOfferCachesOnlyContents(t *testing.T) {
 		t.Error("a block beyond the end was cached")
 	}
 	got := make([]byte, 2)
-	if _, err := f.ReadAt(t.Context(), in, got, blockSize-1); err != nil || string(got) != "ab" {
+	if _, err := f.ReadAt(t.Context(), in, got, blockSize-1, pool.Random); err != nil || string(got) != "ab" {
 		t.Fatalf("read %q across the offered blocks: %v", got, err)
 	}
 	if pinned := cache.Pinned(); len(pinned) > 0 {

@@ -7,6 +7,7 @@ import (
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/vocab/damage"
 	"dfs/wal"
@@ -21,7 +22,7 @@ type frameRun [ReadRun]*blockcache.Frame
 var runPool = sync.Pool{New: func() any { return new(frameRun) }}
 
 // ReadAt reads the bytes of a locked inode; it returns fewer than asked for only at the end.
-func (f *File) ReadAt(ctx context.Context, in *layout.Inode, dst []byte, off uint64) (int, error) {
+func (f *File) ReadAt(ctx context.Context, in *layout.Inode, dst []byte, off uint64, pattern pool.Pattern) (int, error) {
 	if in.IsDir() {
 		return 0, errors.Of(errors.KindIsDir)
 	}
@@ -39,7 +40,7 @@ func (f *File) ReadAt(ctx context.Context, in *layout.Inode, dst []byte, off uin
 	for done := 0; done < len(dst); {
 		at := off + uint64(done)
 		step := min(len(dst)-done, ReadRun*blockSize-int(at%blockSize))
-		if err := f.readBlocks(ctx, dst[done:done+step], at); err != nil {
+		if err := f.readBlocks(ctx, dst[done:done+step], at, pattern); err != nil {
 			return 0, err
 		}
 		done += step
@@ -48,12 +49,12 @@ func (f *File) ReadAt(ctx context.Context, in *layout.Inode, dst []byte, off uin
 }
 
 // readBlocks reads at most ReadRun blocks.
-func (f *File) readBlocks(ctx context.Context, dst []byte, off uint64) (err error) {
+func (f *File) readBlocks(ctx context.Context, dst []byte, off uint64, pattern pool.Pattern) (err error) {
 	first := off / blockSize
 	run := runPool.Get().(*frameRun)
 	frames := run[:BlocksFor(off+uint64(len(dst)))-first]
 	if f.cache.GetRun(layout.DataAddr(f.ino, first), frames) < len(frames) {
-		err = f.fillMisses(ctx, first, frames)
+		err = f.fillMisses(ctx, first, frames, pattern)
 	}
 	for i, skip := 0, off%blockSize; err == nil && i < len(frames); i, skip = i+1, 0 {
 		data := zeroBlock[:]
@@ -69,7 +70,7 @@ func (f *File) readBlocks(ctx context.Context, dst []byte, off uint64) (err erro
 }
 
 // fillMisses sets each nil frame, with a reference, unless its block is a known hole.
-func (f *File) fillMisses(ctx context.Context, first uint64, frames []*blockcache.Frame) error {
+func (f *File) fillMisses(ctx context.Context, first uint64, frames []*blockcache.Frame, pattern pool.Pattern) error {
 	for i := range frames {
 		if frames[i] != nil || f.pres.knownAbsent(first+uint64(i)) {
 			continue
@@ -78,7 +79,7 @@ func (f *File) fillMisses(ctx context.Context, first uint64, frames []*blockcach
 		for end < len(frames) && frames[end] == nil {
 			end++
 		}
-		if err := f.fillRun(ctx, first+uint64(i), frames[i:end]); err != nil {
+		if err := f.fillRun(ctx, first+uint64(i), frames[i:end], pattern); err != nil {
 			return err
 		}
 	}
@@ -86,7 +87,7 @@ func (f *File) fillMisses(ctx context.Context, first uint64, frames []*blockcach
 }
 
 // fillRun sets at least the first of a run of nil frames. It joins a read that is in progress, or starts one.
-func (f *File) fillRun(ctx context.Context, first uint64, frames []*blockcache.Frame) error {
+func (f *File) fillRun(ctx context.Context, first uint64, frames []*blockcache.Frame, pattern pool.Pattern) error {
 	bctx, cancel := f.ss.Bound(ctx) // for the wait for another's read and one's own
 	defer cancel()
 	for {
@@ -98,14 +99,14 @@ func (f *File) fillRun(ctx context.Context, first uint64, frames []*blockcache.F
 			f.cache.GetRun(layout.DataAddr(f.ino, first+1), frames[1:])
 			return nil
 		}
-		if got, err := f.fetchRun(bctx, first, len(frames), late); copy(frames, got) > 0 || err != nil {
+		if got, err := f.fetchRun(bctx, first, len(frames), late, pattern); copy(frames, got) > 0 || err != nil {
 			return f.ss.Waited(ctx, err, "reading")
 		}
 	}
 }
 
 // fetchRun is fetch for data. It stops at a known hole, because the store may still have what was just freed there.
-func (f *File) fetchRun(ctx context.Context, first uint64, want int, late bool) ([]*blockcache.Frame, error) {
+func (f *File) fetchRun(ctx context.Context, first uint64, want int, late bool, pattern pool.Pattern) ([]*blockcache.Frame, error) {
 	for i := 1; i < want; i++ {
 		if f.pres.knownAbsent(first + uint64(i)) {
 			want = i
@@ -114,17 +115,17 @@ func (f *File) fetchRun(ctx context.Context, first uint64, want int, late bool) 
 	if err := f.flushZeros(ctx); err != nil {
 		return nil, err
 	}
-	return f.fetch(ctx, first, want, blockcache.NewLoad(late))
+	return f.fetch(ctx, first, want, blockcache.NewLoad(late), pattern)
 }
 
 // fetch reads up to want blocks into the cache, and returns their frames with references. It stops at
 // a block that is cached or, unless l takes over, being read; see Cache.Get.
-func (f *File) fetch(ctx context.Context, first uint64, want int, l *blockcache.Load) ([]*blockcache.Frame, error) {
+func (f *File) fetch(ctx context.Context, first uint64, want int, l *blockcache.Load, pattern pool.Pattern) ([]*blockcache.Frame, error) {
 	frames := f.cache.Claim(layout.DataAddr(f.ino, first), want, l)
 	if len(frames) == 0 {
 		return nil, nil
 	}
-	if err := f.load(ctx, l, frames, f.span(first, first+uint64(len(frames)))); err != nil {
+	if err := f.load(ctx, l, pattern, frames, f.span(first, first+uint64(len(frames)))); err != nil {
 		return nil, err
 	}
 	return frames, nil
@@ -139,7 +140,7 @@ func (f *File) frame(ctx context.Context, block uint64, meta bool) (*blockcache.
 		}
 		l := blockcache.NewLoad(late)
 		l.IsMetadata = meta
-		frames, err := f.fetch(ctx, block, 1, l)
+		frames, err := f.fetch(ctx, block, 1, l, pool.Random)
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +154,7 @@ func (f *File) frame(ctx context.Context, block uint64, meta bool) (*blockcache.
 }
 
 // load reads spans into the frames that were claimed for l, and ends l. A file's data comes in one span.
-func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcache.Frame, spans ...wal.Span) error {
+func (f *File) load(ctx context.Context, l *blockcache.Load, pattern pool.Pattern, frames []*blockcache.Frame, spans ...wal.Span) error {
 	blocks := make([][]byte, len(frames))
 	for i, frame := range frames {
 		blocks[i] = frame.Target()
@@ -164,7 +165,7 @@ func (f *File) load(ctx context.Context, l *blockcache.Load, frames []*blockcach
 	ctx = l.Progress.Attach(ctx)
 	var err error
 	if first := spans[0].Block; first < layout.DataBlocksMax && f.mapped.Load() {
-		err = f.readMapped(ctx, first, blocks)
+		err = f.readMapped(ctx, first, blocks, pattern)
 	} else {
 		err = f.ss.ReadInto(ctx, f.ino, spans, blocks)
 	}

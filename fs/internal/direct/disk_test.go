@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"dfs/fs/layout"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -204,7 +205,7 @@ func (d *disk) SkipAbsent(_ context.Context, _ uint64, from wal.Addr) (uint64, e
 	return next, nil
 }
 
-func (d *disk) ReadSlots(_ context.Context, reads []slot.Data) error {
+func (d *disk) ReadSlots(_ context.Context, reads []slot.Data, _ pool.Pattern) error {
 	for _, r := range reads {
 		for rank, block := range r.Mask.All() {
 			copy(r.Blocks[rank], d.slots[r.Ref].blocks[block])

@@ -9,6 +9,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/lockserver"
 )
@@ -173,7 +174,7 @@ func (p *Prefetcher) Header(in *layout.Inode) {
 			}
 			var presence sync.WaitGroup
 			presence.Go(func() { n.Data().PrefetchPresence(ctx, 0) })
-			n.Data().Prefetch(ctx, 0, min(headBlocks, contents.BlocksFor(in.Size)))
+			n.Data().Prefetch(ctx, 0, min(headBlocks, contents.BlocksFor(in.Size)), pool.Random)
 			presence.Wait()
 		})
 	})

@@ -94,8 +94,8 @@ func pieceEnd(off uint64) uint64   { return pieceStart(off + slot.PieceBytes - 1
 // Read is a program's read, as LoadForRead has prepared it.
 type Read struct {
 	Inode   *layout.Inode
-	Context context.Context // for the read itself; it tells the pool whether that is part of a run
-	Streams bool            // the run goes through a file that is larger than the cache
+	Pattern pool.Pattern // for the read itself
+	Streams bool         // the run goes through a file that is larger than the cache
 }
 
 // LoadForRead is Nodes.Load for a read of the bytes [off, end), and fetches what will probably be read next.
@@ -111,15 +111,15 @@ func (p *Prefetcher) LoadForRead(ctx context.Context, n Node, r *Reader, off, en
 		return Read{}, err
 	}
 	n.Hints().lastRead.set(first, count)
-	read := Read{Inode: in, Context: ctx}
+	read := Read{Inode: in}
 	if readsBlocks := off < min(end, in.Size) && in.Flags&layout.FlagInline == 0; readsBlocks && p.ss.ReadAheadBytes > 0 {
-		p.readAhead(&read, n, r, off, end)
+		p.readAhead(ctx, &read, n, r, off, end)
 	}
 	return read, nil
 }
 
-func (p *Prefetcher) readAhead(read *Read, n Node, r *Reader, off, end uint64) {
-	ctx, in, rules := read.Context, read.Inode, p.Rules()
+func (p *Prefetcher) readAhead(ctx context.Context, read *Read, n Node, r *Reader, off, end uint64) {
+	in, rules := read.Inode, p.Rules()
 	cacheBytes, limit := int64(p.ss.Cache.Limit())*blockSize, int64(p.ss.ReadAheadBytes)
 	if limit == ReadAheadDefault {
 		limit = max(limit, p.Budget.lead(rules))
@@ -132,7 +132,7 @@ func (p *Prefetcher) readAhead(read *Read, n Node, r *Reader, off, end uint64) {
 		reach{fileSize: in.Size, windowMax: uint64(min(limit, budget)), headStart: rules.headStart, byPieces: byPieces})
 	read.Streams = s.window == uint64(limit) && in.Size > uint64(cacheBytes)
 	if passesOthers := s.beginsRun && p.Budget.ReadsAhead.Load() > 0; rules.sharesLink && s.window > 0 && !passesOthers {
-		read.Context = pool.Sequential(ctx)
+		read.Pattern = pool.Sequential
 	}
 	mayYield := rules.sharesLink && p.Budget.isSlow()
 	if mayYield && s.beginsRun && !n.Data().Cached(off/blockSize) {
@@ -144,12 +144,12 @@ func (p *Prefetcher) readAhead(read *Read, n Node, r *Reader, off, end uint64) {
 	switch {
 	case isHead && rules.sharesLink:
 		r.postpone(s.from)
-		p.readNow(ctx, n, off, end)
+		p.readNow(ctx, n, off, end, pool.Random)
 	case mayYield && p.lastMiss.Load().holdsUp(r):
 		r.postpone(s.from)
 	case splitsPiece && !n.Data().Cached((end-1)/blockSize): // one request fetches that piece for the read and the prefetch
 		p.readLater(n, r, border, s.to)
-		p.readNow(read.Context, n, max(off, pieceStart(end)), border)
+		p.readNow(ctx, n, max(off, pieceStart(end)), border, read.Pattern)
 	default:
 		p.readLater(n, r, s.from, s.to)
 	}
@@ -160,11 +160,11 @@ func (m *miss) holdsUp(r *Reader) bool {
 }
 
 // readNow reads the bytes [from, to) of one piece into the cache.
-func (p *Prefetcher) readNow(ctx context.Context, n Node, from, to uint64) {
+func (p *Prefetcher) readNow(ctx context.Context, n Node, from, to uint64, pattern pool.Pattern) {
 	ctx, cancel := briefly(ctx)
 	defer cancel()
 	end, began := p.Budget.Begin(int64(to-from)), time.Now()
-	fetched := n.Data().Prefetch(ctx, from/blockSize, contents.BlocksFor(to))
+	fetched := n.Data().Prefetch(ctx, from/blockSize, contents.BlocksFor(to), pattern)
 	end(int64(fetched)*blockSize, time.Since(began))
 }
 
@@ -203,11 +203,11 @@ func growStack() {
 
 // readIfIdle reads blocks of data if n can be locked without a wait. It returns how many it has fetched.
 func (p *Prefetcher) readIfIdle(ctx context.Context, n Node, first, count uint64) (fetched int64) {
-	ctx, cancel := progress.WithTimeout(pool.Sequential(ctx), pinnedReadMax)
+	ctx, cancel := progress.WithTimeout(ctx, pinnedReadMax)
 	defer cancel()
 	p.ss.IfIdle(n, func() {
 		if exists(n.Inode()) { // only the inode says where the blocks are
-			fetched = int64(n.Data().Prefetch(ctx, first, first+count))
+			fetched = int64(n.Data().Prefetch(ctx, first, first+count, pool.Sequential))
 		}
 	})
 	return fetched

@@ -10,6 +10,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -217,7 +218,8 @@ func (s Store) isFileData(ctx context.Context, v blockstore.View, span wal.Span)
 
 // readPooled skips the slots that no disk has intact. A disk that does not reply is an error.
 func (s Store) readPooled(ctx context.Context, slots []slot.Data) error {
-	err := flow.Bounded(ctx, func(ctx context.Context) error { return s.Pool.Get(ctx, slots) })
+	opt := pool.GetOptions{OutageLimit: s.OutageLimit}
+	err := flow.Bounded(ctx, func(ctx context.Context) error { return s.Pool.Get(ctx, slots, opt) })
 	if !errors.Is(err, errors.KindCorrupt) || s.Skip == nil {
 		return err
 	}

@@ -4,6 +4,7 @@ package logical
 
 import (
 	"context"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/layout"
@@ -21,6 +22,8 @@ const ReadBlocksMax = 256
 type Store struct {
 	Reader blockstore.SnapshotReader
 	Pool   pool.Reader // nil if the cluster has no pool
+	// OutageLimit is that of pool.GetOptions.
+	OutageLimit time.Duration
 	// LastRevival returns a log index after which no slot of the pool was revived. It is nil if that is unknown.
 	LastRevival func(context.Context) (uint64, error)
 	// Skip gets each span of a regular file with data that the cluster has lost. That data reads as zeros. Calls may

@@ -93,7 +93,9 @@ func (r stripedRig) readsWithoutEach(width int) {
 		visible := func(c table.Copy) bool { return c.Shard.Width() == width && c != absent }
 		for n := range s.Held().All() {
 			got := pooltest.Slot(ref(r.segment, n), stripedMask, 2).Data()
-			r.ok(r.network.ReadFrom(visible, func(from pool.Reader) error { return from.Get(r.Context(), []slot.Data{got}) }))
+			r.ok(r.network.ReadFrom(visible, func(from pool.Reader) error {
+				return from.Get(r.Context(), []slot.Data{got}, pool.GetOptions{})
+			}))
 			if !slices.EqualFunc(got.Blocks, r.piece(n).Blocks, bytes.Equal) {
 				r.Fatalf("slot %d has wrong bytes without %v", n, absent)
 			}

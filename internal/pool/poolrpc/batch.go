@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
+	"dfs/internal/pool"
 	"dfs/internal/pool/slot"
 )
 
@@ -33,6 +34,7 @@ type batch struct {
 	client     *Client
 	segment    slot.SegmentID
 	patience   time.Duration
+	opt        pool.GetOptions
 	background bool
 	reads      []*read // those that are not done
 	part       int     // its number in a spread read
@@ -194,7 +196,7 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 		blocks += int64(w.mask.Count())
 	}
 	p := b.client.peers.at(from.Address)
-	q.pipelined = b.client.peers.pipelines(ctx)
+	q.pipelined = b.client.peers.pipelines(b.opt.Pattern)
 	p.outstanding.Add(blocks)
 	defer p.outstanding.Add(-blocks)
 	limit := p.gets

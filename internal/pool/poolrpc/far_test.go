@@ -114,12 +114,12 @@ func TestLostIdleConnectionsBlameNoDisk(t *testing.T) {
 		},
 	} {
 		fromAfar(t, func(t *testing.T, c *farClient) {
-			for _, ctx := range []context.Context{t.Context(), pool.Sequential(t.Context())} {
+			for _, opt := range []pool.GetOptions{{}, sequential} {
 				c.readHead()
 				time.Sleep(time.Minute)
 				lose(c)
 				began := time.Now()
-				must(t, readBack(ctx, c, c.slots))
+				must(t, readBackWith(t.Context(), c, c.slots, opt))
 				if took := time.Since(began); took > time.Second {
 					t.Errorf("%s: the read took %v", name, took)
 				}
@@ -168,7 +168,7 @@ func TestSequentialReadsShareAConnectionUnlessItIsLossy(t *testing.T) {
 	for _, outOfOrder := range []uint32{0, 100} {
 		fromAfar(t, func(t *testing.T, c *farClient) {
 			c.peers.losses.note(transport.TCPState{PacketsReceived: 1000, PacketsOutOfOrder: outOfOrder}, slowReply)
-			must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+			must(t, readBackWith(t.Context(), c, c.slots, sequential))
 			if shared := c.dials.Load() == 3; shared != (outOfOrder == 0) {
 				t.Errorf("%d dials with %d packets out of order", c.dials.Load(), outOfOrder)
 			}
@@ -182,20 +182,20 @@ func TestCancelledReadSparesItsPipeline(t *testing.T) {
 		fromAfar(t, func(t *testing.T, c *farClient) {
 			var running sync.WaitGroup
 			for i := range reads {
-				ctx, cancel := context.WithCancel(pool.Sequential(t.Context()))
+				ctx, cancel := context.WithCancel(t.Context())
 				t.Cleanup(cancel)
 				if i == cancelled {
 					time.AfterFunc(10*time.Millisecond, cancel)
 				}
 				running.Go(func() {
-					if err := readBack(ctx, c, c.slots[4*i:][:4]); (err != nil) != (i == cancelled) {
+					if err := readBackWith(ctx, c, c.slots[4*i:][:4], sequential); (err != nil) != (i == cancelled) {
 						t.Errorf("read %d, with read %d cancelled: %v", i, cancelled, err)
 					}
 				})
 				time.Sleep(time.Millisecond)
 			}
 			running.Wait()
-			must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+			must(t, readBackWith(t.Context(), c, c.slots, sequential))
 			c.wantNoSuspects()
 		})
 	}
@@ -211,7 +211,7 @@ func TestPipelineSurvivesFaults(t *testing.T) {
 		fromAfar(t, func(t *testing.T, c *farClient) {
 			began := time.Now()
 			time.AfterFunc(10*time.Millisecond, func() { fault(c.nodes[0]) })
-			if err := readBack(pool.Sequential(t.Context()), c, c.slots); err != nil || time.Since(began) > 2*time.Second {
+			if err := readBackWith(t.Context(), c, c.slots, sequential); err != nil || time.Since(began) > 2*time.Second {
 				t.Errorf("%s: %v after %v", name, err, time.Since(began))
 			}
 		})
@@ -248,7 +248,7 @@ func TestReadsBehindALongProbeBlameNoDisk(t *testing.T) {
 		c := newFarClient(w, progress.FixedLink{Distance: 100 * time.Millisecond, Delay: time.Second})
 		time.Sleep(time.Minute)
 		c.forgotten.Store(c.dials.Load())
-		must(t, readBack(pool.Sequential(t.Context()), c, c.slots))
+		must(t, readBackWith(t.Context(), c, c.slots, sequential))
 		c.wantNoSuspects()
 	})
 }
@@ -257,7 +257,7 @@ func TestReadsBehindALongProbeBlameNoDisk(t *testing.T) {
 // node would.
 func (c *farClient) streamPastFirstNode() {
 	c.suspects.add(c.nodes[0].Disk, time.Nanosecond)
-	must(c.w.t, readBack(pool.Sequential(c.w.t.Context()), c, c.slots[:batchSlots]))
+	must(c.w.t, readBackWith(c.w.t.Context(), c, c.slots[:batchSlots], sequential))
 }
 
 func TestStreamKeepsItsDisks(t *testing.T) {
@@ -280,11 +280,11 @@ func TestStreamKeepsItsDisks(t *testing.T) {
 		fromAfar(t, func(t *testing.T, c *farClient) {
 			c.streamPastFirstNode()
 			test.meanwhile(c)
-			ctx := t.Context()
+			var opt pool.GetOptions
 			if !test.isLone {
-				ctx = pool.Sequential(ctx)
+				opt = sequential
 			}
-			must(t, readBack(ctx, c, c.slots))
+			must(t, readBackWith(t.Context(), c, c.slots, opt))
 			if asked := c.peers.at(c.nodes[0].Address).received.Load() > 0; asked != test.asksFirstNode {
 				t.Errorf("%s: whether the first node has replied is %v", name, asked)
 			}

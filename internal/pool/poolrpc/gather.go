@@ -23,7 +23,7 @@ func (b *batch) gather(ctx context.Context, sources []source) {
 		if i > 0 {
 			b.client.locations.set(b.segment, nil)
 		}
-		if b.client.peers.pipelines(ctx) {
+		if b.client.peers.pipelines(b.opt.Pattern) {
 			l = b.client.peers.preferPipelined(l)
 		}
 		b.gatherFrom(ctx, l)

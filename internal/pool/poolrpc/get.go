@@ -19,7 +19,7 @@ import (
 const getBatchesMax = 8
 
 // Get implements pool.Reader.
-func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
+func (c *Client) Get(ctx context.Context, reads []slot.Data, opt pool.GetOptions) error {
 	var batches []*batch
 	var last *batch
 	for _, d := range reads {
@@ -30,7 +30,7 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 			continue
 		}
 		if last == nil || last.segment != d.Segment || len(last.reads) == batchSlots {
-			last = &batch{client: c, segment: d.Segment, patience: getPatience}
+			last = &batch{client: c, segment: d.Segment, patience: getPatience, opt: opt}
 			batches = append(batches, last)
 		}
 		last.reads = append(last.reads, &read{Data: d})
@@ -40,7 +40,7 @@ func (c *Client) Get(ctx context.Context, reads []slot.Data) error {
 	ctx, cancel := c.untilClose(ctx)
 	defer cancel()
 	oneSlot := len(batches) == 1 && len(last.reads) == 1
-	if alone && oneSlot && progress.IsFar(c.peers.way) && !pool.IsSequential(ctx) {
+	if alone && oneSlot && progress.IsFar(c.peers.way) && opt.Pattern == pool.Random {
 		return c.getSpread(ctx, last)
 	}
 	if len(batches) == 1 {
@@ -79,9 +79,9 @@ func (c *Client) get(ctx context.Context, b *batch) error {
 			r := b.reads[max(0, slices.IndexFunc(b.reads, current.isLost))]
 			return errors.New(errors.KindCorrupt, "no copy has piece %d of inode %d intact (slot %v); "+
 				"see dfs pool status --lost", r.Piece, r.Ino, r.Ref)
-		case current.areDownFor(b.awaited, pool.OutageLimit(ctx)):
+		case current.areDownFor(b.awaited, b.opt.OutageLimit):
 			return errors.New(errors.KindIO, "the pool disks with data of inode %d have been down for more than %v; "+
-				"see dfs status: %v", b.reads[0].Ino, pool.OutageLimit(ctx), b.unreachable)
+				"see dfs status: %v", b.reads[0].Ino, b.opt.OutageLimit, b.unreachable)
 		}
 		b.patience = min(2*b.patience, patienceMax)
 		if backoff.Wait(ctx) != nil {

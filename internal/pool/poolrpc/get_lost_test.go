@@ -55,13 +55,13 @@ func TestOnlyALongOutageEndsAReadEarly(t *testing.T) {
 				data, client := w.store(pieces(0, 1, slot.Full)), w.client("client")
 				w.setDown(nodes, 0b11)
 				w.locked(func() { w.downSeconds = map[slot.DiskID]uint64{nodes[0].Disk: c.first, nodes[1].Disk: c.second} })
-				limited := pool.WithOutageLimit(t.Context(), c.limit)
-				ctx, cancel := context.WithTimeout(limited, 2*time.Second)
+				limited := pool.GetOptions{OutageLimit: c.limit}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 				defer cancel()
-				wantKind(t, readBack(ctx, client, data), c.want)
+				wantKind(t, readBackWith(ctx, client, data, limited), c.want)
 				nodes[0].setDead(false)
 				nodes[1].setDead(false)
-				must(t, readBack(limited, client, data))
+				must(t, readBackWith(t.Context(), client, data, limited))
 			})
 		})
 	}

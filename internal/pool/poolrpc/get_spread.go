@@ -34,7 +34,7 @@ func (c *Client) getSpread(ctx context.Context, b *batch) error {
 	began := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	for i, d := range parts {
-		part := &batch{client: c, segment: b.segment, patience: b.patience, reads: []*read{{Data: d}}, part: i}
+		part := &batch{client: c, segment: b.segment, patience: b.patience, opt: b.opt, reads: []*read{{Data: d}}, part: i}
 		group.Go(func() error { return c.get(ctx, part) })
 	}
 	err := group.Wait()

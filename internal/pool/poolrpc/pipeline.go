@@ -29,9 +29,9 @@ type pipelinePlace struct {
 	ok    bool          // false if the connection is closed instead
 }
 
-// pipelines reports whether a read with this context belongs into a pipeline.
-func (ps *peers) pipelines(ctx context.Context) bool {
-	return progress.IsFar(ps.way) && pool.IsSequential(ctx) && !ps.losses.down.Load()
+// pipelines reports whether a read of this pattern belongs into a pipeline.
+func (ps *peers) pipelines(pattern pool.Pattern) bool {
+	return progress.IsFar(ps.way) && pattern == pool.Sequential && !ps.losses.down.Load()
 }
 
 // preferPipelined returns a layout whose trusted sources are only the disks with a recent pipeline, if those suffice.

@@ -364,11 +364,17 @@ func pieces(from, to int, mask slot.Mask) (list []slot.Data) {
 
 // readBack reads into separate blocks, and compares.
 func readBack(ctx context.Context, c pool.Reader, want []slot.Data) error {
+	return readBackWith(ctx, c, want, pool.GetOptions{})
+}
+
+var sequential = pool.GetOptions{Pattern: pool.Sequential}
+
+func readBackWith(ctx context.Context, c pool.Reader, want []slot.Data, opt pool.GetOptions) error {
 	got := make([]slot.Data, len(want))
 	for i, d := range want {
 		got[i] = slot.Data{Info: d.Info, Blocks: slices.Collect(slices.Chunk(make([]byte, len(d.Blocks)*slot.BlockSize), slot.BlockSize))}
 	}
-	if err := c.Get(ctx, got); err != nil {
+	if err := c.Get(ctx, got, opt); err != nil {
 		return err
 	}
 	if !slices.EqualFunc(got, want, sameData) {

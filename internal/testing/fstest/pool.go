@@ -159,7 +159,7 @@ func (p *Pool) SlotReads() int {
 }
 
 // Get implements pool.Reader.
-func (p *Pool) Get(_ context.Context, reads []slot.Data) error {
+func (p *Pool) Get(_ context.Context, reads []slot.Data, _ pool.GetOptions) error {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	p.reads += len(reads)
@@ -229,8 +229,8 @@ type poolClient struct {
 	writer blockstore.WriterID
 }
 
-func (c poolClient) Get(ctx context.Context, reads []slot.Data) error {
-	return c.d.Pool().Get(ctx, reads)
+func (c poolClient) Get(ctx context.Context, reads []slot.Data, opt pool.GetOptions) error {
+	return c.d.Pool().Get(ctx, reads, opt)
 }
 
 func (c poolClient) PutCost() pool.PutCost {

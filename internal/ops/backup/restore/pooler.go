@@ -9,6 +9,7 @@ import (
 	"dfs/internal/base/flow"
 	"dfs/internal/base/retry"
 	"dfs/internal/fsimage/logical"
+	"dfs/internal/pool"
 	"dfs/internal/pool/filemap"
 	"dfs/internal/pool/slot"
 	"dfs/wal"
@@ -190,5 +191,5 @@ func (w *pooler) get(ctx context.Context, reads []slot.Data) error {
 	if len(reads) == 0 {
 		return nil
 	}
-	return flow.Bounded(ctx, func(ctx context.Context) error { return w.Pool.Get(ctx, reads) })
+	return flow.Bounded(ctx, func(ctx context.Context) error { return w.Pool.Get(ctx, reads, pool.GetOptions{}) })
 }

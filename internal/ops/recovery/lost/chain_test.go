@@ -31,9 +31,9 @@ type zerosForLost struct {
 	mark string
 }
 
-func (z zerosForLost) Get(ctx context.Context, reads []slot.Data) error {
+func (z zerosForLost) Get(ctx context.Context, reads []slot.Data, opt pool.GetOptions) error {
 	for _, read := range reads {
-		err := z.pool.Get(ctx, []slot.Data{read})
+		err := z.pool.Get(ctx, []slot.Data{read}, opt)
 		if errors.Is(err, errors.KindCorrupt) {
 			for _, block := range read.Blocks {
 				clear(block)

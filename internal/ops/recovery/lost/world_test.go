@@ -243,7 +243,7 @@ func (d disks) Locate(_ context.Context, id slot.SegmentID) (*table.Segment, []p
 
 func (d disks) Probe(ctx context.Context, _ []pool.Location, blocks slot.Info) (slot.Mask, error) {
 	buffers := slices.Collect(slices.Chunk(make([]byte, blocks.Mask.Count()*slot.BlockSize), slot.BlockSize))
-	if d.Get(ctx, []slot.Data{{Info: blocks, Blocks: buffers}}) != nil {
+	if d.Get(ctx, []slot.Data{{Info: blocks, Blocks: buffers}}, pool.GetOptions{}) != nil {
 		return blocks.Mask, nil
 	}
 	return 0, nil

@@ -12,7 +12,6 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage/logical"
-	"dfs/internal/pool"
 	"dfs/internal/vocab/restoring"
 )
 
@@ -243,9 +242,10 @@ func unlessDamage(err error) error {
 // ContentsComparer returns a diff.Options.SameContents. It reads only the pieces whose pointers do not prove them equal.
 // What cannot be read counts as different.
 func ContentsComparer(store logical.Store, from, to blockstore.View) func(_ context.Context, a, b *layout.Inode) (bool, error) {
+	store.OutageLimit = outageLimit
 	r := &Restorer{old: newSnapshot(store, from), now: newSnapshot(store, to)}
 	return func(ctx context.Context, a, b *layout.Inode) (bool, error) {
-		same, err := r.sameContents(pool.WithOutageLimit(ctx, outageLimit), a, b)
+		same, err := r.sameContents(ctx, a, b)
 		if stderrors.Is(err, errLost) {
 			return false, nil
 		}

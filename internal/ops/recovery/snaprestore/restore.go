@@ -33,7 +33,6 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/fsimage/logical"
 	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/pool"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/vocab/restoring"
 )
@@ -163,7 +162,7 @@ func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 		r.server, r.live = server, server.Restorer()
 	}
 	if r.opt.Gaps != nil {
-		ctx = pool.WithOutageLimit(ctx, outageLimit)
+		r.old.store.OutageLimit, r.now.store.OutageLimit = outageLimit, outageLimit
 	}
 	r.untouchedLosses = maps.Clone(r.opt.Losses)
 	var err error
