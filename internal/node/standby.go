@@ -33,7 +33,7 @@ func (g *group) newStandbys(opt *Options) *standby.Manager {
 	storeDrives := sync.OnceValue(func() []string { return g.disks.StoreDrives() })
 	return standby.New(standby.Options{
 		Data: opt.Data, Replica: g.replica, Source: g.replica.Standbys(), Start: opt.StartStandby, Log: g.log,
-		Sites:      func() []storage.Site { return g.disks.Sites(storeDrives()) },
+		Disks:      func() []storage.DiskInfo { return g.disks.DiskInfos(storeDrives()) },
 		Passphrase: g.passphrase, StoreDrives: storeDrives,
 		Owner: opt.disk,
 		MarkOld: func(ctx context.Context, disk slot.DiskID, written time.Time) error {

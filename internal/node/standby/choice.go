@@ -41,7 +41,7 @@ func (m *Manager) Set(ctx context.Context, in *poolpb.PlaceStandbyRequest) (note
 			notes = []string{"without a standby, the names of all files are lost with the store's disk, unless that has a mirror or a backup"}
 		}
 	default:
-		if c.Disk, err = m.findPlace(s, in.Place); err != nil {
+		if c.Disk, err = m.findDisk(s, in.Place); err != nil {
 			return nil, err
 		}
 	}
@@ -63,22 +63,22 @@ func (m *Manager) Await(ctx context.Context) error {
 	return m.opt.Source.Await(ctx, m.opt.Replica.Applied())
 }
 
-// findPlace takes a disk's path or id.
-func (m *Manager) findPlace(s *situation, where string) (slot.DiskID, error) {
+// findDisk takes a disk's path or id.
+func (m *Manager) findDisk(s *situation, where string) (slot.DiskID, error) {
 	if !s.isLone {
 		return 0, errors.New(errors.KindInvalid, "a cluster with several voters keeps no standby, because each voter has the store")
 	}
-	i := slices.IndexFunc(s.places, func(p place) bool {
+	i := slices.IndexFunc(s.disks, func(p poolDisk) bool {
 		return p.Path == filepath.Clean(where) || strings.EqualFold(p.ID.String(), where)
 	})
 	if i < 0 {
 		return 0, errors.New(errors.KindNotExist, "the store's node has no pool disk %.200q: give one from dfs disk ls, or auto or off", where)
 	}
-	p := s.places[i]
+	p := s.disks[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	reason := p.obstacle()
-	if hasOne := m.find(func(sb *standby) bool { return sb.Disk == p.ID && !sb.isObsolete() }) != nil; !hasOne {
+	if hasOne := m.find(func(sb *standby) bool { return sb.DiskID == p.ID && !sb.isObsolete() }) != nil; !hasOne {
 		reason = cmp.Or(reason, p.shortage(true))
 	}
 	if reason != "" {

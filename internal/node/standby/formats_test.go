@@ -21,12 +21,12 @@ func TestGoldenChoice(t *testing.T) {
 
 func TestGoldenMemoryOfWhatWasSent(t *testing.T) {
 	m := memory{dir: t.TempDir(), sent: map[slot.DiskID]uint64{7: stillSending, 8: 100}}
-	expect.NoError(t, m.store(whereabouts{Disk: 7, Path: "/srv/disk1"}))
+	expect.NoError(t, m.store(diskRef{DiskID: 7, Path: "/srv/disk1"}))
 	golden.Check(t, "standby-json-v1-sent.hex", []byte(expect.ReadFile(t, filepath.Join(m.dir, memoryName))))
 }
 
 func TestGoldenMemory(t *testing.T) {
 	m := memory{dir: t.TempDir()}
-	expect.NoError(t, m.store(whereabouts{Disk: 7, Path: "/srv/disk1"}))
+	expect.NoError(t, m.store(diskRef{DiskID: 7, Path: "/srv/disk1"}))
 	golden.Check(t, "standby-json-v1.hex", []byte(expect.ReadFile(t, filepath.Join(m.dir, memoryName))))
 }

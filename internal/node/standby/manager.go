@@ -1,6 +1,10 @@
 // Package standby keeps a replica of a lone voter's store on one of the node's pool disks. It decides where standbys
 // run, and starts their processes. Package raftstore feeds them.
 //
+// The node has one current standby. If that stops or should move, the node builds one successor, which then takes over.
+// Other standbys are leftovers, such as one on a disk that returns. Each is run and judged too, because it may be newer
+// than the store. One that works spares the build of a successor.
+//
 // # Contract
 //
 // Writers wait for a standby only while it makes progress, and no fault of one stops the node.
@@ -15,7 +19,7 @@
 // because the owner has turned it off, or the cluster works with a second voter. After a recovery, and while the store
 // is marked as old, a standby may have more than the store. Then none is removed.
 //
-//	draft ── whole ──► unjudged ──► follows ──► behind, once the node's log no longer reaches it
+//	draft ── whole ──► unjudged ──► following ──► behind, once the node's log no longer reaches it
 //	                      └───────► ahead, which proves the store old
 //
 // Manager.mu is a leaf lock, but for the figures that a disk keeps in memory.
@@ -37,7 +41,6 @@ import (
 	"dfs/internal/space"
 	"dfs/internal/space/diskspace"
 	"dfs/internal/vocab/standbyfeed"
-	"dfs/internal/wire/poolpb"
 )
 
 // Rounds are more frequent while the node's disks open.
@@ -50,7 +53,7 @@ type Options struct {
 	Source  standbyfeed.Source
 	Start   Starter
 	Owner   *diskspace.Owner // of the store's disk
-	Sites   func() []storage.Site
+	Disks   func() []storage.DiskInfo
 	// StoreDrives names the drives below the store. It is empty if they are unknown.
 	StoreDrives func() []string
 	// Passphrase returns the cluster's, from memory. It is zero if there is none.
@@ -70,17 +73,17 @@ type Manager struct {
 	limiting   atomic.Pointer[space.StandbyDisk] // nil unless a standby follows the log
 
 	mu sync.Mutex
-	fleet
+	planner
 }
 
 // New returns a Manager. It must precede the start of the replica, which would otherwise cut the log that a standby needs.
 func New(opt Options) *Manager {
 	m := &Manager{opt: opt, protection: protectionOf(opt.Data), memory: memory{dir: opt.Data}, wake: make(chan struct{}, 1)}
-	m.hosts, m.started = map[slot.DiskID]*host{}, time.Now()
+	m.open, m.started = map[slot.DiskID]*openDisk{}, time.Now()
 	status := opt.Replica.Status()
 	m.memory.startIndex = max(status.LastLogIndex, status.CheckpointIndex)
 	if remembered, exists := m.memory.load(); exists {
-		m.current = &standby{whereabouts: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
+		m.current = &standby{diskRef: remembered, progress: standbyfeed.Progress{Moved: time.Now()}}
 		opt.Owner.LimitStore(diskspace.PresentCapacity)
 	}
 	opt.Source.Expect(m.expected(&situation{now: time.Now(), patience: patienceMax}))
@@ -117,7 +120,7 @@ func (m *Manager) round(ctx context.Context) {
 	if !s.hasPool {
 		return
 	}
-	m.memory.noteDisks(s.places, m.opt.Replica.Applied())
+	m.memory.noteDisks(s.disks, m.opt.Replica.Applied())
 	m.mu.Lock()
 	m.followDisks(ctx, s)
 	m.update(s)
@@ -131,12 +134,12 @@ func (m *Manager) round(ctx context.Context) {
 
 	var err error
 	if current != nil {
-		err = m.memory.store(current.whereabouts)
-	} else if p.endsAll {
+		err = m.memory.store(current.diskRef)
+	} else if p.removesAll {
 		err = m.memory.clear()
 	}
 	if err == nil && p.proof != nil {
-		err = m.opt.MarkOld(ctx, p.proof.Disk, p.proof.written)
+		err = m.opt.MarkOld(ctx, p.proof.DiskID, p.proof.written)
 	}
 	if err != nil && ctx.Err() == nil {
 		m.opt.Log.Warn("cannot record the state of the standby, and will retry", "error", err)
@@ -145,49 +148,49 @@ func (m *Manager) round(ctx context.Context) {
 
 // followDisks ends the standbys of a disk that has closed, and looks into one that has opened. It needs mu.
 func (m *Manager) followDisks(ctx context.Context, s *situation) {
-	for id, h := range m.hosts {
-		if s.place(id).Disk == h.disk {
+	for id, d := range m.open {
+		if s.disk(id).Disk == d.Disk {
 			continue
 		}
-		h.close()
-		delete(m.hosts, id)
-		m.all = slices.DeleteFunc(m.all, func(sb *standby) bool { return sb.host == h })
-		if m.current != nil && m.current.host == h {
-			m.current = &standby{whereabouts: m.current.whereabouts, progress: m.current.progress}
+		d.close()
+		delete(m.open, id)
+		m.all = slices.DeleteFunc(m.all, func(sb *standby) bool { return sb.disk == d })
+		if m.current != nil && m.current.disk == d {
+			m.current = &standby{diskRef: m.current.diskRef, progress: m.current.progress}
 		}
 	}
-	for _, p := range s.places {
-		if p.Disk == nil || m.hosts[p.ID] != nil {
+	for _, p := range s.disks {
+		if p.Disk == nil || m.open[p.ID] != nil {
 			continue
 		}
-		h := &host{Disk: p.ID, Path: p.Path, disk: p.Disk}
-		h.life, h.close = context.WithCancel(ctx)
-		m.hosts[p.ID] = h
-		m.wg.Go(func() { m.scan(h) })
+		d := &openDisk{DiskID: p.ID, Path: p.Path, Disk: p.Disk}
+		d.life, d.close = context.WithCancel(ctx)
+		m.open[p.ID] = d
+		m.wg.Go(func() { m.scan(d) })
 	}
 }
 
 // carryOut needs mu.
 func (m *Manager) carryOut(p plan, s *situation) {
 	for _, sb := range p.remove {
-		isReplaced := !p.endsAll && !sb.isObsolete() // without a pause, the next round would return to a preferred disk
-		if s.hasStopped(sb) && (sb.isDraft || isReplaced) {
-			sb.host.noteFailure(errNoProgress, s.patience)
+		isReplaced := !p.removesAll && !sb.isObsolete() // without a pause, the next round would return to a preferred disk
+		if s.hasStopped(sb) && (sb.state == draft || isReplaced) {
+			sb.disk.noteFailure(errNoProgress, s.patience)
 		}
 		m.all = slices.DeleteFunc(m.all, func(other *standby) bool { return other == sb })
 		m.wg.Go(func() { m.remove(sb) })
 	}
-	if p.endsAll {
+	if p.removesAll {
 		m.current = nil
 	}
 	if p.buildOn != nil {
-		draft := m.hosts[p.buildOn.ID].newStandby("")
-		draft.isDraft = true
-		m.all = append(m.all, draft)
-		p.start = append(p.start, draft)
+		sb := m.open[p.buildOn.ID].newStandby("")
+		sb.state = draft
+		m.all = append(m.all, sb)
+		p.start = append(p.start, sb)
 	}
 	for _, sb := range p.start {
-		life, stop := context.WithCancel(sb.host.life)
+		life, stop := context.WithCancel(sb.disk.life)
 		sb.stop, sb.ended = stop, make(chan struct{})
 		m.wg.Go(func() {
 			defer close(sb.ended)
@@ -198,32 +201,24 @@ func (m *Manager) carryOut(p plan, s *situation) {
 
 // tendDisks withholds the room of standbys from the pool, and lets the passphrase open their disks. It needs mu.
 func (m *Manager) tendDisks(s *situation) {
-	for id, h := range m.hosts {
+	for id, d := range m.open {
 		var room disk.StandbyRoom
 		var passphrase vault.Recipient
 		hasStandby := false
 		for _, sb := range m.all {
-			if sb.host != h {
+			if sb.disk != d {
 				continue
 			}
 			hasStandby, passphrase = true, s.passphrase
 			if !sb.isObsolete() {
-				room.Bytes += s.place(id).roomBytes
+				room.Bytes += s.disk(id).roomBytes
 				room.UsedBytes += sb.progress.UsedBytes
 			}
 		}
-		h.disk.SetStandbyRoom(room)
-		isUnknown := !h.isScanned || hasStandby && passphrase.Public == ""
-		if h.disk.Protection().State.IsEncrypted() && !isUnknown && h.wrap.isDue(passphrase) {
-			m.wg.Go(func() { m.keepPassphrase(h, passphrase) })
+		d.SetStandbyRoom(room)
+		isUnknown := !d.isScanned || hasStandby && passphrase.Public == ""
+		if d.Protection().State.IsEncrypted() && !isUnknown && d.wrap.isDue(passphrase) {
+			m.wg.Go(func() { m.keepPassphrase(d, passphrase) })
 		}
 	}
-}
-
-// EraseLimit returns what the leader tells the pool's disks, or nil. The caller must have read the table before.
-func (m *Manager) EraseLimit() *poolpb.EraseLimit {
-	s := m.observeStore()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.eraseLimit(s)
 }

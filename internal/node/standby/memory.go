@@ -14,15 +14,15 @@ import (
 
 const memoryName, memoryMagic, memoryVersion = "standby.json", "dfs-standby", 1
 
-// whereabouts names a standby's disk.
-type whereabouts struct {
-	Disk slot.DiskID `json:"disk,string"`
-	Path string      `json:"path"`
+// diskRef names a standby's disk.
+type diskRef struct {
+	DiskID slot.DiskID `json:"disk,string"`
+	Path   string      `json:"path"`
 }
 
 // record is the body of the file.
 type record struct {
-	whereabouts
+	diskRef
 	// Sent has, for each disk, the highest log index that a standby there can have got from this store. A rollback of the
 	// store takes it back too. So a standby beyond it has another history, even if the log is cut there.
 	Sent map[slot.DiskID]uint64 `json:"sent,omitempty"`
@@ -42,11 +42,11 @@ type memory struct {
 }
 
 // load takes a file that it cannot read for that of a standby on an unknown disk.
-func (m *memory) load() (_ whereabouts, exists bool) {
+func (m *memory) load() (_ diskRef, exists bool) {
 	m.sent = map[slot.DiskID]uint64{}
 	content, err := os.ReadFile(filepath.Join(m.dir, memoryName))
 	if os.IsNotExist(err) {
-		return whereabouts{}, false
+		return diskRef{}, false
 	}
 	var r record
 	if jsonfile.Decode(content, memoryMagic, memoryVersion, &r) != nil {
@@ -59,14 +59,14 @@ func (m *memory) load() (_ whereabouts, exists bool) {
 		}
 		m.sent[id] = index
 	}
-	return r.whereabouts, true
+	return r.diskRef, true
 }
 
 // noteDisks assumes that a disk without a record has got the whole log so far.
-func (m *memory) noteDisks(places []place, applied uint64) {
+func (m *memory) noteDisks(disks []poolDisk, applied uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, p := range places {
+	for _, p := range disks {
 		if _, isKnown := m.sent[p.ID]; !isKnown {
 			m.sent[p.ID] = max(m.startIndex, applied)
 		}
@@ -87,17 +87,17 @@ func (m *memory) beginSending(id slot.DiskID) error {
 	if m.stored == nil {
 		return nil
 	}
-	return m.write(m.stored.whereabouts)
+	return m.write(m.stored.diskRef)
 }
 
-func (m *memory) store(w whereabouts) error {
+func (m *memory) store(w diskRef) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.write(w)
 }
 
 // storeFirst keeps the record of another standby.
-func (m *memory) storeFirst(w whereabouts) error {
+func (m *memory) storeFirst(w diskRef) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.stored != nil {
@@ -107,11 +107,11 @@ func (m *memory) storeFirst(w whereabouts) error {
 }
 
 // write leaves a file alone that is current. It needs mu.
-func (m *memory) write(w whereabouts) error {
-	if m.stored != nil && m.stored.whereabouts == w && maps.Equal(m.stored.Sent, m.sent) {
+func (m *memory) write(w diskRef) error {
+	if m.stored != nil && m.stored.diskRef == w && maps.Equal(m.stored.Sent, m.sent) {
 		return nil
 	}
-	r := &record{whereabouts: w, Sent: maps.Clone(m.sent)}
+	r := &record{diskRef: w, Sent: maps.Clone(m.sent)}
 	content, err := jsonfile.Encode(memoryMagic, memoryVersion, r)
 	if err == nil {
 		err = durable.WriteFile(m.dir, memoryName, content)

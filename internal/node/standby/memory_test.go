@@ -9,16 +9,16 @@ import (
 )
 
 func TestWhatWasSentEndsAtTheNextStart(t *testing.T) {
-	dir, places := t.TempDir(), newBox().places
+	dir, disks := t.TempDir(), newBox().disks
 	run := func(startIndex uint64, want map[slot.DiskID]uint64) *memory {
 		t.Helper()
 		m := &memory{dir: dir, startIndex: startIndex}
 		m.load()
-		m.noteDisks(places[:len(want)], 0)
+		m.noteDisks(disks[:len(want)], 0)
 		if !maps.Equal(m.sent, want) {
 			t.Errorf("after the start at %d: %v, want %v", startIndex, m.sent, want)
 		}
-		expect.NoError(t, m.store(whereabouts{Disk: 1}))
+		expect.NoError(t, m.store(diskRef{DiskID: 1}))
 		return m
 	}
 	expect.NoError(t, run(10, map[slot.DiskID]uint64{1: 10, 2: 10}).beginSending(1))

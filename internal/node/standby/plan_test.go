@@ -25,42 +25,42 @@ const gib = 1 << 30
 
 // box is a lone voter with the disks /1, /2 and /3, of which /2 is the roomiest.
 type box struct {
-	fleet
+	planner
 	*situation
 }
 
 func newBox() *box {
 	now := time.Unix(2_000_000_000, 0)
-	b := &box{fleet: fleet{hosts: map[slot.DiskID]*host{}, started: now.Add(-time.Hour)},
+	b := &box{planner: planner{open: map[slot.DiskID]*openDisk{}, started: now.Add(-time.Hour)},
 		situation: &situation{now: now, patience: time.Minute, hasPool: true, isLone: true, hasLeader: true}}
 	for id, free := range []uint64{1: 10 * gib, 2: 30 * gib, 3: 20 * gib}[1:] {
-		at := whereabouts{Disk: slot.DiskID(id + 1), Path: fmt.Sprint("/", id+1)}
-		b.places = append(b.places, place{Site: storage.Site{ID: at.Disk, Path: at.Path, Disk: new(disk.Disk)},
+		at := diskRef{DiskID: slot.DiskID(id + 1), Path: fmt.Sprint("/", id+1)}
+		b.disks = append(b.disks, poolDisk{DiskInfo: storage.DiskInfo{ID: at.DiskID, Path: at.Path, Disk: new(disk.Disk)},
 			freeBytes: free, roomBytes: gib, standbyBytes: gib})
-		b.hosts[at.Disk] = &host{whereabouts: at, isScanned: true}
+		b.open[at.DiskID] = &openDisk{diskRef: at, isScanned: true}
 	}
 	return b
 }
 
 // add makes a running standby that has covered index 100 just now. The first whole one is the current one.
 func (b *box) add(id slot.DiskID, changes ...func(*standby)) *standby {
-	sb := b.hosts[id].newStandby("dir")
-	sb.fate, sb.stop = follows, func() {}
+	sb := b.open[id].newStandby("dir")
+	sb.state, sb.stop = following, func() {}
 	sb.progress = standbyfeed.Progress{Synced: 100, Covered: 100, Moved: b.now, UsedBytes: gib}
 	for _, change := range changes {
 		change(sb)
 	}
 	b.all = append(b.all, sb)
-	if b.current == nil && !sb.isDraft {
+	if b.current == nil && sb.state != draft {
 		b.current = sb
 	}
 	return sb
 }
 
-func asDraft(sb *standby) { sb.isDraft, sb.fate = true, unjudged }
+func asDraft(sb *standby) { sb.state = draft }
 
-func with(f fate) func(*standby) {
-	return func(sb *standby) { sb.fate, sb.written = f, sb.progress.Moved.Add(-time.Hour) }
+func with(st state) func(*standby) {
+	return func(sb *standby) { sb.state, sb.written = st, sb.progress.Moved.Add(-time.Hour) }
 }
 
 func pausedFor(d time.Duration) func(*standby) {
@@ -76,21 +76,21 @@ func unmeasured(sb *standby) { sb.progress.UsedBytes = 0 }
 
 // remember leaves a standby whose disk is missing.
 func (b *box) remember(id slot.DiskID, since time.Duration) {
-	b.current = &standby{whereabouts: b.hosts[id].whereabouts, progress: standbyfeed.Progress{Moved: b.now.Add(-since)}}
-	b.places[id-1].Disk = nil
-	delete(b.hosts, id)
+	b.current = &standby{diskRef: b.open[id].diskRef, progress: standbyfeed.Progress{Moved: b.now.Add(-since)}}
+	b.disks[id-1].Disk = nil
+	delete(b.open, id)
 }
 
 func (b *box) setFree(bytes uint64) {
-	for i := range b.places {
-		b.places[i].freeBytes = bytes
+	for i := range b.disks {
+		b.disks[i].freeBytes = bytes
 	}
 }
 
 // outgrow leaves a standby half of its room.
 func (b *box) outgrow(sb *standby) {
 	sb.progress.UsedBytes = gib / 2
-	b.places[sb.Disk-1].freeBytes = 0
+	b.disks[sb.DiskID-1].freeBytes = 0
 }
 
 // decide returns the plan, the limit of erasing and the status in words.
@@ -124,12 +124,12 @@ var planCases = map[string]struct {
 }{
 	"the roomiest disk":  {func(*box) {}, "build /2, building /2"},
 	"the owner's choice": {func(b *box) { b.choice.Disk = 1 }, "build /1, building /1"},
-	"unfit disks": {func(b *box) { b.places[1].SharesStoreDrive, b.places[2].isExposed = true, true },
+	"unfit disks": {func(b *box) { b.disks[1].SharesStoreDrive, b.disks[2].isExposed = true, true },
 		"build /1, building /1"},
 	"no room":                      {func(b *box) { b.setFree(gib + gib/2) }, "missing /1 has 1.5 GiB free, and needs 2.0 GiB"},
 	"a chosen disk may be fuller":  {func(b *box) { b.setFree(gib); b.choice.Disk = 3 }, "build /3, building /3"},
-	"a disk that is still opening": {func(b *box) { b.started = b.now; b.hosts[1].isScanned = false }, "building"},
-	"a disk that has failed to take one": {func(b *box) { b.hosts[2].retryAt = b.now.Add(time.Second) },
+	"a disk that is still opening": {func(b *box) { b.started = b.now; b.open[1].isScanned = false }, "building"},
+	"a disk that has failed to take one": {func(b *box) { b.open[2].retryAt = b.now.Add(time.Second) },
 		"build /3, building /3"},
 	"a draft counts":     {func(b *box) { b.add(2, asDraft) }, "limit 100/100, building /2"},
 	"a draft that hangs": {func(b *box) { b.add(2, asDraft, pausedFor(time.Minute)) }, "remove /2, limit 50/-, building"},
@@ -147,11 +147,11 @@ var planCases = map[string]struct {
 		"it makes no progress; a new one cannot be built: /1 has 0 B free, and needs 1.0 GiB"},
 	"a missing disk is awaited": {func(b *box) { b.remember(2, 20*time.Second) }, "limit 0/0, stopped /2 /2 is out of use"},
 	"but not for ever":          {func(b *box) { b.remember(2, time.Minute) }, "build /3, limit 0/-, stopped /2 /3 /2 is out of use"},
-	"a drain":                   {func(b *box) { b.add(2); b.places[1].Draining = true }, "build /3, limit 100/100, following /2 /3"},
+	"a drain":                   {func(b *box) { b.add(2); b.disks[1].Draining = true }, "build /3, limit 100/100, following /2 /3"},
 	"a move waits for the new one": {func(b *box) { b.add(2); b.add(1, lagging); b.choice.Disk = 1 },
 		"limit 70/70, following /2 /1"},
 	"a move ends": {func(b *box) { b.add(2); b.add(1); b.choice.Disk = 1 }, "remove /2, limit 100/100, following /1"},
-	"a choice that is too full": {func(b *box) { b.add(2); b.choice.Disk = 1; b.places[0].freeBytes = 0 },
+	"a choice that is too full": {func(b *box) { b.add(2); b.choice.Disk = 1; b.disks[0].freeBytes = 0 },
 		"limit 100/100, following /2 /1 has 0 B free, and needs 1.0 GiB"},
 	"an unjudged one stays": {func(b *box) { b.add(2); b.add(1, with(unjudged), pausedFor(0)) }, "limit 50/50, following /2 /1"},
 	"one that is ahead":     {func(b *box) { b.add(1); b.add(2, with(ahead)) }, "mark /2, limit 100/100, following /1"},
@@ -165,30 +165,41 @@ var planCases = map[string]struct {
 	"an old store keeps one that is ahead": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.isOld, b.isRecovered = true, true },
 		"limit 100/100, following /1"},
 	"off waits for the judgement": {func(b *box) { b.add(1, with(unjudged)); b.choice.Off = true }, "limit 100/100, off"},
-	"a forgotten disk holds up nothing": {func(b *box) { b.remember(3, 0); b.places = b.places[:2]; b.setFree(0) },
+	"a forgotten disk holds up nothing": {func(b *box) { b.remember(3, 0); b.disks = b.disks[:2]; b.setFree(0) },
 		"limit -/-, stopped /3 its disk has left the node; a new one cannot be built: /1 has 0 B free, and needs 2.0 GiB"},
 	"a resume gives it up": {func(b *box) { b.add(1); b.add(2, with(ahead)); b.timeline = slot.Timeline(b.now.Unix()) },
 		"remove /2, limit 100/100, following /1"},
-	"an SSD comes first":               {func(b *box) { b.places[0].isSSD = true }, "build /1, building /1"},
-	"the owner's choice before an SSD": {func(b *box) { b.places[0].isSSD, b.choice.Disk = true, 3 }, "build /3, building /3"},
-	"an SSD without room": {func(b *box) { b.add(2); b.places[0].isSSD, b.places[0].freeBytes = true, gib },
+	"an SSD comes first":               {func(b *box) { b.disks[0].isSSD = true }, "build /1, building /1"},
+	"the owner's choice before an SSD": {func(b *box) { b.disks[0].isSSD, b.choice.Disk = true, 3 }, "build /3, building /3"},
+	"an SSD without room": {func(b *box) { b.add(2); b.disks[0].isSSD, b.disks[0].freeBytes = true, gib },
 		"limit 100/100, following /2"},
-	"a new SSD":             {func(b *box) { b.add(2); b.places[0].isSSD = true }, "build /1, limit 100/100, following /2 /1"},
-	"a move to an SSD ends": {func(b *box) { b.add(2); b.add(1); b.places[0].isSSD = true }, "remove /2, limit 100/100, following /1"},
-	"no move between SSDs": {func(b *box) { b.add(1); b.places[0].isSSD, b.places[1].isSSD = true, true },
+	"a new SSD":                    {func(b *box) { b.add(2); b.disks[0].isSSD = true }, "build /1, limit 100/100, following /2 /1"},
+	"a move to an SSD ends":        {func(b *box) { b.add(2); b.add(1); b.disks[0].isSSD = true }, "remove /2, limit 100/100, following /1"},
+	"a missing disk may be an SSD": {func(b *box) { b.remember(2, 0); b.disks[0].isSSD = true }, "limit 0/0, following /2"},
+	"no move between SSDs": {func(b *box) { b.add(1); b.disks[0].isSSD, b.disks[1].isSSD = true, true },
 		"limit 100/100, following /1"},
 	"an outgrown one needs only its room": {func(b *box) { b.setFree(gib); b.outgrow(b.add(1)) },
 		"build /2, limit 100/100, following /1 /2"},
 	"an outgrown one stays without room": {func(b *box) { b.setFree(0); b.outgrow(b.add(1)) },
 		"limit 100/100, following /1 it has outgrown that disk, and /2 has 0 B free, and needs 1.0 GiB"},
-	"an outgrown one leaves an SSD": {func(b *box) { b.outgrow(b.add(1)); b.add(2); b.places[0].isSSD = true },
+	"an outgrown one leaves an SSD": {func(b *box) { b.outgrow(b.add(1)); b.add(2); b.disks[0].isSSD = true },
 		"remove /1, limit 100/100, following /2"},
-	"an unmeasured one has not outgrown its disk": {func(b *box) { b.add(1, unmeasured); b.places[0].freeBytes = 0 },
+	"an unmeasured one has not outgrown its disk": {func(b *box) { b.add(1, unmeasured); b.disks[0].freeBytes = 0 },
 		"limit 100/100, following /1"},
 	"an unmeasured replacement stays": {func(b *box) { b.setFree(0); b.outgrow(b.add(1)); b.add(2, unmeasured, lagging) },
 		"limit 70/70, following /1 /2"},
 	"a new one beside a broken one needs only its room": {func(b *box) { b.add(3, with(behind)); b.setFree(gib) },
 		"build /3, limit 100/-, stopped /3 /3 it makes no progress"},
+	"leftovers go together": {func(b *box) { b.add(1); b.add(1, with(behind)); b.add(2); b.add(3, pausedFor(time.Minute)) },
+		"remove /1, remove /2, remove /3, limit 100/100, following /1"},
+	"leftovers stay until one has caught up": {func(b *box) { b.add(1, with(behind)); b.add(2, pausedFor(time.Minute)); b.add(3, lagging) },
+		"limit 70/70, following /3"},
+	"leftovers stay after a recovery": {func(b *box) { b.add(1); b.add(2); b.add(3, with(behind)); b.isRecovered = true },
+		"limit 100/100, following /1"},
+	"a leftover spares a build": {func(b *box) { b.add(1, with(behind)); b.add(2, with(behind)); b.add(3, with(unjudged)) },
+		"limit 100/100, stopped /1 /3 it makes no progress"},
+	"a leftover that is ahead stops a move": {func(b *box) { b.add(1); b.add(2); b.add(3, with(ahead)); b.choice.Disk = 2 },
+		"mark /3, limit 100/100, following /2"},
 	"off":                 {func(b *box) { b.add(1); b.choice.Off = true }, "remove /1, limit 100/100, off"},
 	"off in an old store": {func(b *box) { b.add(1); b.choice.Off, b.isRecovered = true, true }, "limit 100/100, off"},
 	"a second voter":      {func(b *box) { b.add(1); b.isLone = false }, "remove /1, limit 100/100"},
@@ -209,14 +220,14 @@ func TestPlan(t *testing.T) {
 func TestAStandbyDoesNotReturnAtOnceToAnSSDOnWhichItHasStopped(t *testing.T) {
 	b := newBox()
 	b.now = time.Now()
-	b.places[0].isSSD = true
+	b.disks[0].isSSD = true
 	b.add(1, pausedFor(time.Minute), func(sb *standby) { sb.stop, sb.dir = nil, "" })
 	b.add(2)
 	b.update(b.situation)
-	m := &Manager{fleet: b.fleet}
+	m := &Manager{planner: b.planner}
 	m.carryOut(plan{remove: b.plan(b.situation).remove}, b.situation)
 	m.wg.Wait()
-	b.fleet = m.fleet
+	b.planner = m.planner
 	if got, want := b.decide(), "limit 100/100, following /2"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -240,15 +251,15 @@ func TestOnlyAnUnusedStandbyIsRemoved(t *testing.T) {
 }
 
 func TestADamagedRecordStillCountsAsAStandby(t *testing.T) {
-	dir, at := t.TempDir(), whereabouts{Disk: 7, Path: "/disk"}
+	dir, at := t.TempDir(), diskRef{DiskID: 7, Path: "/disk"}
 	first := memory{dir: dir}
-	expect.NoError(t, stderrors.Join(first.storeFirst(at), first.storeFirst(whereabouts{Disk: 8})))
+	expect.NoError(t, stderrors.Join(first.storeFirst(at), first.storeFirst(diskRef{DiskID: 8})))
 	if got, exists := (&memory{dir: dir}).load(); got != at || !exists {
 		t.Errorf("loaded %v, %v", got, exists)
 	}
 	expect.WriteFile(t, filepath.Join(dir, memoryName), "{")
 	second := memory{dir: dir}
-	if got, exists := second.load(); got != (whereabouts{}) || !exists {
+	if got, exists := second.load(); got != (diskRef{}) || !exists {
 		t.Errorf("loaded %v, %v", got, exists)
 	}
 	expect.NoError(t, second.clear())

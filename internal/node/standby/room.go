@@ -11,12 +11,12 @@ func (s *situation) isMeasured(sb *standby) bool { return s.follows(sb) && s.use
 
 // usedBytes leaves out the growth since the disk's last measurement, which still counts as free there.
 func (s *situation) usedBytes(sb *standby) uint64 {
-	return min(sb.progress.UsedBytes, s.place(sb.Disk).standbyBytes)
+	return min(sb.progress.UsedBytes, s.disk(sb.DiskID).standbyBytes)
 }
 
 // diskOf describes the disk of a standby that is measured.
 func (s *situation) diskOf(sb *standby) space.StandbyDisk {
-	at := s.place(sb.Disk)
+	at := s.disk(sb.DiskID)
 	return space.StandbyDisk{Own: s.usedBytes(sb) + at.withheldBytes, PoolFree: at.freeBytes, Log: at.logBytes}
 }
 
@@ -27,26 +27,18 @@ func (s *situation) hasOutgrown(sb *standby) bool {
 		return false
 	}
 	d := s.diskOf(sb)
-	return d.Own+d.PoolFree+s.storeBytes/16 < s.place(sb.Disk).roomBytes
-}
-
-// needsOnlyItsRoom reports whether a new standby may take more than half of a disk's free space. It may if writers would
-// soon fail otherwise, or if it takes the place of a broken one on that disk.
-func (f *fleet) needsOnlyItsRoom(s *situation, at place) bool {
-	c := f.current
-	replacesBroken := c != nil && c.Disk == at.ID && (c.isObsolete() || c.problem != nil)
-	return at.ID == s.choice.Disk || replacesBroken || s.hasOutgrown(c)
+	return d.Own+d.PoolFree+s.storeBytes/16 < s.disk(sb.DiskID).roomBytes
 }
 
 // storeLimit returns the argument of diskspace.Owner.LimitStore, and the disk that sets the limit.
-func (f *fleet) storeLimit(s *situation) (bytes int64, _ *space.StandbyDisk) {
-	c := f.current
+func (pl *planner) storeLimit(s *situation) (bytes int64, _ *space.StandbyDisk) {
+	c := pl.current
 	switch {
 	case c == nil || !s.isLone || c.isObsolete():
 		return diskspace.NoLimit, nil
 	case s.hasStopped(c) || s.now.Sub(c.progress.Moved) >= silenceMax:
 		return diskspace.NoLimit, nil
-	case !s.isMeasured(c) || s.place(c.Disk).Disk == nil: // it is starting
+	case !s.isMeasured(c) || s.disk(c.DiskID).Disk == nil: // it is starting
 		return diskspace.PresentCapacity, nil
 	}
 	d := s.diskOf(c)

@@ -16,9 +16,9 @@ func TestOnlyAWorkingStandbyLimitsTheStore(t *testing.T) {
 		"a draft": {func(b *box) { b.add(1, asDraft) }, diskspace.NoLimit},
 		"one that has just grown": {func(b *box) {
 			b.add(1).progress.UsedBytes = 2 * gib
-			b.places[0].freeBytes, b.places[0].withheldBytes = 8*gib, gib
+			b.disks[0].freeBytes, b.disks[0].withheldBytes = 8*gib, gib
 		}, 9 * gib},
-		"a working one":         {func(b *box) { b.add(1); b.places[0].freeBytes, b.places[0].withheldBytes = 8*gib, gib }, 9 * gib},
+		"a working one":         {func(b *box) { b.add(1); b.disks[0].freeBytes, b.disks[0].withheldBytes = 8*gib, gib }, 9 * gib},
 		"one that starts":       {func(b *box) { b.add(1, with(unjudged)) }, diskspace.PresentCapacity},
 		"an unmeasured one":     {func(b *box) { b.add(1, unmeasured) }, diskspace.PresentCapacity},
 		"a disk that opens":     {func(b *box) { b.remember(1, time.Second) }, diskspace.PresentCapacity},
@@ -33,15 +33,5 @@ func TestOnlyAWorkingStandbyLimitsTheStore(t *testing.T) {
 		if got, _ := b.storeLimit(b.situation); got != c.want {
 			t.Errorf("%s: the limit is %d, want %d", name, got, c.want)
 		}
-	}
-}
-
-func TestStatusElectsNoStandby(t *testing.T) {
-	b := newBox()
-	first := b.add(1, with(behind))
-	b.add(2)
-	b.describe(b.situation)
-	if b.current != first {
-		t.Error("the status has changed the current standby")
 	}
 }

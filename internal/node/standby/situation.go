@@ -1,16 +1,13 @@
 package standby
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fscrypt"
-	"dfs/internal/base/parse"
 	"dfs/internal/node/storage"
 	"dfs/internal/pool/slot"
 	"dfs/internal/vocab/standbydir"
@@ -39,12 +36,12 @@ type situation struct {
 	choice     choice
 	choiceErr  error
 	passphrase vault.Recipient
-	places     []place
+	disks      []poolDisk
 }
 
-// place is a disk of the node.
-type place struct {
-	storage.Site
+// poolDisk is a disk of the node, as it is now.
+type poolDisk struct {
+	storage.DiskInfo
 	freeBytes     uint64 // for the pool, with the erasable bytes
 	withheldBytes uint64 // free too, but kept for a standby
 	standbyBytes  uint64 // in use before that was measured
@@ -72,17 +69,17 @@ func (m *Manager) observeStore() *situation {
 }
 
 func (m *Manager) observe() *situation {
-	sites := m.opt.Sites() // first: a disk is accepted only after it has had its say on the store's age
+	infos := m.opt.Disks() // first: a disk is accepted only after it has had its say on the store's age
 	s := m.observeStore()
 	s.isMirrored = s.isMirrored && len(m.opt.StoreDrives()) != 1
 	entry := choiceKind.Get(m.opt.Replica, "")
 	s.choice, s.choiceErr = entry.Value, entry.Err
 	s.passphrase = m.opt.Passphrase()
-	for _, site := range sites {
-		p := place{Site: site}
-		if d := site.Disk; d != nil {
+	for _, info := range infos {
+		p := poolDisk{DiskInfo: info}
+		if d := info.Disk; d != nil {
 			room := d.Room()
-			p.freeBytes = room.FreeBytes + min(site.ErasableBytes, room.UsedBytes)
+			p.freeBytes = room.FreeBytes + min(info.ErasableBytes, room.UsedBytes)
 			p.withheldBytes = room.WithheldBytes
 			p.standbyBytes = room.StandbyBytes
 			p.isSSD = d.IsSSD
@@ -90,7 +87,7 @@ func (m *Manager) observe() *situation {
 			p.roomBytes = standbydir.RoomBytes(s.storeBytes, d.SizeBytes())
 			p.isExposed = isExposed(d.Protection().State, m.protection)
 		}
-		s.places = append(s.places, p)
+		s.disks = append(s.disks, p)
 	}
 	return s
 }
@@ -116,63 +113,30 @@ func strength(s vault.State) int {
 	return 0
 }
 
-// place returns the zero place for a disk that the node does not have.
-func (s *situation) place(id slot.DiskID) place {
-	if i := slices.IndexFunc(s.places, func(p place) bool { return p.ID == id }); i >= 0 {
-		return s.places[i]
+// disk returns the zero value for a disk that the node does not have.
+func (s *situation) disk(id slot.DiskID) poolDisk {
+	if i := slices.IndexFunc(s.disks, func(p poolDisk) bool { return p.ID == id }); i >= 0 {
+		return s.disks[i]
 	}
-	return place{}
-}
-
-// obstacle says why no standby should be on the disk, or returns "".
-func (p place) obstacle() string {
-	path := escape.ShellWord(p.Path)
-	switch {
-	case p.ID == 0:
-		return "its disk has left the node"
-	case p.Disk == nil:
-		return path + " is out of use"
-	case p.Draining:
-		return path + " is draining"
-	case p.SharesStoreDrive:
-		return path + " is on the store's drive"
-	case p.isExposed:
-		return path + " is not encrypted, and the store is"
-	}
-	return ""
-}
-
-// shortage says why a new standby does not fit, or returns "". As a rule it leaves half of the free space, so that it
-// never fills the pool.
-func (p place) shortage(needsOnlyItsRoom bool) string {
-	needed := standbydir.FreeFactor * p.roomBytes
-	if needsOnlyItsRoom {
-		needed = p.roomBytes
-	}
-	if p.freeBytes >= needed {
-		return ""
-	}
-	return fmt.Sprintf("%s has %s free, and needs %s", escape.ShellWord(p.Path), parse.SizeText(p.freeBytes), parse.SizeText(needed))
+	return poolDisk{}
 }
 
 // hasStopped reports whether a standby is no longer expected to make progress.
 func (s *situation) hasStopped(sb *standby) bool {
-	return sb.fate == behind || s.now.Sub(sb.progress.Moved) >= s.patience
+	return sb.state == behind || s.now.Sub(sb.progress.Moved) >= s.patience
 }
 
 // follows reports whether a standby, which may be nil, is whole and gets the log.
 func (s *situation) follows(sb *standby) bool {
-	return sb != nil && sb.fate == follows && !s.hasStopped(sb)
+	return sb != nil && sb.state == following && !s.hasStopped(sb)
 }
 
-// isPreferred reports whether a disk is the owner's choice or, without a choice, an SSD.
-func (s *situation) isPreferred(id slot.DiskID) bool {
-	if s.choice.Disk != 0 {
-		return id == s.choice.Disk
-	}
-	return s.place(id).isSSD
+func (s *situation) hasCaughtUp(sb *standby) bool {
+	return s.follows(sb) && (sb.progress.Lacks.IsZero() || s.now.Sub(sb.progress.Lacks) < caughtUpLag)
 }
 
-func (s *situation) preferredPlaces() []place {
-	return slices.DeleteFunc(slices.Clone(s.places), func(p place) bool { return !s.isPreferred(p.ID) })
+// provesOld also holds after a recovery, which may have begun from an older standby or from a cut log. It ends with the
+// resume of the pool: a mark's timeline is its time in seconds, and is later than the standby's last entry.
+func (s *situation) provesOld(sb *standby) bool {
+	return sb.state == ahead && !s.isOld && (s.isRecovered || sb.written.Unix() >= int64(s.timeline))
 }

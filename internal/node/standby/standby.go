@@ -35,25 +35,25 @@ var (
 	errGone       = stderrors.New("its directory is gone")
 )
 
-// fate is what the node's log says about a whole standby.
-type fate int
+// state is a step in a standby's life. The package comment has the transitions.
+type state int
 
 const (
-	unjudged fate = iota
-	follows
-	behind
-	ahead
+	unjudged  state = iota // whole, and not compared with the node's log since its last start
+	draft                  // being built
+	following              // the node's log continues it
+	behind                 // the node's log no longer reaches it
+	ahead                  // it has an entry that the node's log lacks
 )
 
 // standby is one directory. Manager.mu guards the fields that change.
 type standby struct {
-	whereabouts
-	host *host
+	diskRef
+	disk *openDisk // nil for a current standby whose disk is closed
 
 	dir      string // "" until a draft has one
-	isDraft  bool
-	fate     fate
-	written  time.Time // of the last entry, if the fate is ahead
+	state    state
+	written  time.Time // of the last entry, if it is ahead
 	progress standbyfeed.Progress
 	problem  error // of the last run, until it makes progress again
 
@@ -62,14 +62,14 @@ type standby struct {
 }
 
 // isGone reports whether no standby can return in the place of a remembered one.
-func (sb *standby) isGone() bool { return sb.host == nil && sb.fate == behind }
+func (sb *standby) isGone() bool { return sb.disk == nil && sb.state == behind }
 
-func (sb *standby) isObsolete() bool { return sb.fate == behind || sb.fate == ahead }
+func (sb *standby) isObsolete() bool { return sb.state == behind || sb.state == ahead }
 
-// host is a pool disk, from its opening to its closing. Manager.mu guards the fields that change.
-type host struct {
-	whereabouts
-	disk  *disk.Disk
+// openDisk is a pool disk, from its opening to its closing. Manager.mu guards the fields that change.
+type openDisk struct {
+	diskRef
+	*disk.Disk
 	life  context.Context
 	close context.CancelFunc
 
@@ -81,17 +81,17 @@ type host struct {
 	retryPause time.Duration
 }
 
-func (h *host) newStandby(dir string) *standby {
-	return &standby{whereabouts: h.whereabouts, host: h, dir: dir, progress: standbyfeed.Progress{Moved: time.Now()}}
+func (d *openDisk) newStandby(dir string) *standby {
+	return &standby{diskRef: d.diskRef, disk: d, dir: dir, progress: standbyfeed.Progress{Moved: time.Now()}}
 }
 
-func (h *host) noteFailure(err error, firstPause time.Duration) {
-	h.retryPause = min(max(2*h.retryPause, firstPause), retryPauseMax)
-	h.failure, h.retryAt = err, time.Now().Add(h.retryPause)
+func (d *openDisk) noteFailure(err error, firstPause time.Duration) {
+	d.retryPause = min(max(2*d.retryPause, firstPause), retryPauseMax)
+	d.failure, d.retryAt = err, time.Now().Add(d.retryPause)
 }
 
-func (h *host) list() (standbydir.Listing, error) {
-	dir, err := h.disk.DataDir(h.life)
+func (d *openDisk) list() (standbydir.Listing, error) {
+	dir, err := d.DataDir(d.life)
 	if err != nil {
 		return standbydir.Listing{}, err
 	}
@@ -99,41 +99,41 @@ func (h *host) list() (standbydir.Listing, error) {
 }
 
 // scan finds the whole standbys of a disk, and removes its drafts.
-func (m *Manager) scan(h *host) {
-	found, err := h.list()
-	for ; err != nil; found, err = h.list() {
-		if retry.Sleep(h.life, restartPauseMax) != nil {
+func (m *Manager) scan(d *openDisk) {
+	found, err := d.list()
+	for ; err != nil; found, err = d.list() {
+		if retry.Sleep(d.life, restartPauseMax) != nil {
 			return
 		}
-		m.opt.Log.Warn("cannot look for a standby", "path", h.Path, "error", err)
+		m.opt.Log.Warn("cannot look for a standby", "path", d.Path, "error", err)
 	}
-	for _, draft := range found.Drafts {
-		m.removeDir(h, draft)
+	for _, dir := range found.Drafts {
+		m.removeDir(d, dir)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if h.life.Err() != nil {
+	if d.life.Err() != nil {
 		return
 	}
-	h.isScanned = true
+	d.isScanned = true
 	chans.Wake(m.wake)
-	wasHere := func() bool { return m.current != nil && m.current.host == nil && m.current.Disk == h.Disk }
+	wasHere := func() bool { return m.current != nil && m.current.disk == nil && m.current.DiskID == d.DiskID }
 	for _, dir := range found.Whole {
-		sb := h.newStandby(dir)
+		sb := d.newStandby(dir)
 		m.all = append(m.all, sb)
 		if m.current == nil || wasHere() {
 			m.current = sb
 		}
 	}
 	if wasHere() {
-		m.current.fate, m.current.problem = behind, errGone
+		m.current.state, m.current.problem = behind, errGone
 	}
 }
 
 // keepRunning builds a draft, and then runs the whole standby again and again, until the log cannot continue it.
 func (m *Manager) keepRunning(ctx context.Context, sb *standby, patience time.Duration) {
 	log := m.opt.Log.With("path", sb.Path)
-	if sb.isDraft {
+	if sb.state == draft {
 		log.Info("building a standby of the store")
 		if err := m.build(ctx, sb); err != nil {
 			m.mu.Lock()
@@ -141,7 +141,7 @@ func (m *Manager) keepRunning(ctx context.Context, sb *standby, patience time.Du
 			sb.problem = err
 			if ctx.Err() == nil {
 				log.Warn("cannot build a standby of the store", "error", err)
-				sb.host.noteFailure(err, patience)
+				sb.disk.noteFailure(err, patience)
 			}
 			return
 		}
@@ -166,44 +166,44 @@ func (m *Manager) noteEnd(sb *standby, err error) (isNews, isFinal bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	isNews = sb.problem == nil
-	sb.problem, sb.fate = err, unjudged
+	sb.problem, sb.state = err, unjudged
 	if newer, isAhead := stderrors.AsType[standbyfeed.AheadError](err); isAhead {
-		sb.fate, sb.written = ahead, newer.Written
+		sb.state, sb.written = ahead, newer.Written
 	} else if stderrors.Is(err, standbyfeed.ErrBehind) {
-		sb.fate = behind
+		sb.state = behind
 	}
 	return isNews || sb.isObsolete(), sb.isObsolete()
 }
 
 // build makes a draft whole. The directory gets its final name last.
 func (m *Manager) build(ctx context.Context, sb *standby) error {
-	found, err := sb.host.list()
+	found, err := sb.disk.list()
 	if err != nil {
 		return err
 	}
-	draft, whole := found.NextDraft, strings.TrimSuffix(found.NextDraft, standbydir.DraftSuffix)
-	if err := os.Mkdir(draft, 0o700); err != nil {
+	draftDir, wholeDir := found.NextDraft, strings.TrimSuffix(found.NextDraft, standbydir.DraftSuffix)
+	if err := os.Mkdir(draftDir, 0o700); err != nil {
 		return err
 	}
 	m.mu.Lock()
-	sb.dir = draft
+	sb.dir = draftDir
 	m.mu.Unlock()
-	if err := durable.WriteFile(draft, standbydir.Mark, nil); err != nil {
+	if err := durable.WriteFile(draftDir, standbydir.Mark, nil); err != nil {
 		return err
 	}
 	if err := m.runOnce(ctx, sb); err != nil {
 		return err
 	}
-	if err := m.memory.storeFirst(sb.whereabouts); err != nil {
+	if err := m.memory.storeFirst(sb.diskRef); err != nil {
 		return err
 	}
-	if err := os.Rename(draft, whole); err != nil {
+	if err := os.Rename(draftDir, wholeDir); err != nil {
 		return err
 	}
 	m.mu.Lock()
-	sb.dir, sb.isDraft = whole, false
+	sb.dir, sb.state = wholeDir, unjudged
 	m.mu.Unlock()
-	return durable.SyncDir(filepath.Dir(whole))
+	return durable.SyncDir(filepath.Dir(wholeDir))
 }
 
 // runOnce starts the standby's process, and feeds it.
@@ -221,35 +221,35 @@ func (m *Manager) runOnce(ctx context.Context, sb *standby) error {
 			return
 		}
 		sb.progress, sb.problem = p, nil
-		if !sb.isDraft {
-			sb.fate = follows
+		if sb.state != draft {
+			sb.state = following
 		}
 	}
-	room := int64(standbydir.RoomBytes(0, sb.host.disk.SizeBytes()))
-	return m.opt.Source.Feed(ctx, link, standbyfeed.Options{IsDraft: sb.isDraft, LogBytes: room, Report: report,
-		SentMax: m.memory.sentTo(sb.Disk), BeforeSending: func() error { return m.memory.beginSending(sb.Disk) }})
+	room := int64(standbydir.RoomBytes(0, sb.disk.SizeBytes()))
+	return m.opt.Source.Feed(ctx, link, standbyfeed.Options{IsDraft: sb.state == draft, LogBytes: room, Report: report,
+		SentMax: m.memory.sentTo(sb.DiskID), BeforeSending: func() error { return m.memory.beginSending(sb.DiskID) }})
 }
 
-// remove ends a standby that has left the fleet, and removes its directory.
+// remove ends a standby that the planner has dropped, and removes its directory.
 func (m *Manager) remove(sb *standby) {
 	if sb.stop != nil {
 		sb.stop()
 		<-sb.ended
 	}
 	if sb.dir != "" {
-		m.removeDir(sb.host, sb.dir)
+		m.removeDir(sb.disk, sb.dir)
 	}
 }
 
 // removeDir leaves what it cannot remove to the next opening of the disk.
-func (m *Manager) removeDir(h *host, dir string) {
-	_, err := h.disk.DataDir(h.life)
+func (m *Manager) removeDir(d *openDisk, dir string) {
+	_, err := d.DataDir(d.life)
 	if err == nil {
 		err = removeStandby(dir)
 	}
 	if err == nil {
 		m.opt.Log.Info("removed a standby of the store", "dir", dir)
-	} else if h.life.Err() == nil {
+	} else if d.life.Err() == nil {
 		m.opt.Log.Warn("cannot remove a standby of the store", "dir", dir, "error", err)
 	}
 }
@@ -267,11 +267,11 @@ func removeStandby(dir string) error {
 	if !hostfile.Exists(filepath.Join(dir, standbydir.Mark)) {
 		return errors.New(errors.KindInvalid, "it lacks the file %q, so it may be in use as a store", standbydir.Mark)
 	}
-	draft := dir + standbydir.DraftSuffix
-	if err := cmp.Or(os.Rename(dir, draft), durable.SyncDir(filepath.Dir(dir))); err != nil {
+	draftDir := dir + standbydir.DraftSuffix
+	if err := cmp.Or(os.Rename(dir, draftDir), durable.SyncDir(filepath.Dir(dir))); err != nil {
 		return err
 	}
-	return os.RemoveAll(draft)
+	return os.RemoveAll(draftDir)
 }
 
 // passphraseWrap is what is known of a disk's wrap for the passphrase.
@@ -290,13 +290,13 @@ func (w *passphraseWrap) isDue(to vault.Recipient) bool {
 	return true
 }
 
-func (m *Manager) keepPassphrase(h *host, to vault.Recipient) {
-	err := h.disk.KeepPassphrase(h.life, to)
-	if err != nil && h.life.Err() == nil {
-		m.opt.Log.Warn("cannot update the passphrase of the standby's disk", "path", h.Path, "error", err)
-		_ = retry.Sleep(h.life, retryPauseMax) // a new attempt would wake the disk
+func (m *Manager) keepPassphrase(d *openDisk, to vault.Recipient) {
+	err := d.KeepPassphrase(d.life, to)
+	if err != nil && d.life.Err() == nil {
+		m.opt.Log.Warn("cannot update the passphrase of the standby's disk", "path", d.Path, "error", err)
+		_ = retry.Sleep(d.life, retryPauseMax) // a new attempt would wake the disk
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.wrap.isBusy, h.wrap.isKept = false, err == nil
+	d.wrap.isBusy, d.wrap.isKept = false, err == nil
 }

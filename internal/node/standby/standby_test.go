@@ -34,7 +34,7 @@ func TestTheRestartsOfAStandbyAreNoProgress(t *testing.T) {
 			Source: dyingSource{retries: 7 * time.Second}, Log: slog.New(slog.DiscardHandler),
 			Start: func(string) (standbyfeed.Link, func(), error) { return standbyfeed.Link{}, func() {}, nil },
 		}}
-		m.current = (&host{disk: new(disk.Disk)}).newStandby("dir")
+		m.current = (&openDisk{Disk: new(disk.Disk)}).newStandby("dir")
 		go m.keepRunning(t.Context(), m.current, patienceMax)
 		check := func(after time.Duration, what string, isRight func(*situation) bool) {
 			time.Sleep(after)

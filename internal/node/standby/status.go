@@ -2,6 +2,7 @@ package standby
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"dfs/internal/base/escape"
@@ -10,7 +11,7 @@ import (
 	"dfs/internal/vocab/standbydir"
 )
 
-// Status describes the standby from memory. It is nil unless this node is the only voter, and has a pool.
+// Status describes the standby from memory, and changes nothing. It is nil unless this node is the only voter, and has a pool.
 func (m *Manager) Status() *report.Standby {
 	s := m.observe()
 	if !s.hasPool || !s.isLone {
@@ -36,35 +37,45 @@ func (m *Manager) Forecast() (_ slot.DiskID, roomBytes uint64, problem string) {
 	if !s.isLone || s.choice.Off || len(m.known()) > 0 {
 		return 0, 0, ""
 	}
-	p, problem := m.choose(s, s.places)
+	p, problem := m.choose(s, s.disks)
 	if p == nil {
 		return 0, 0, problem
 	}
 	return p.ID, p.roomBytes, ""
 }
 
-func (f *fleet) describe(s *situation) *report.Standby {
+// IsJudging reports whether a standby may still prove the store old.
+func (m *Manager) IsJudging() bool {
+	s := m.observe()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	awaitsScan := func(d poolDisk) bool { return d.Disk != nil && m.isUnscanned(d) }
+	mayProve := func(sb *standby) bool { return s.provesOld(sb) || sb.state == unjudged && sb.problem == nil }
+	return s.hasPool && s.isLone && (slices.ContainsFunc(s.disks, awaitsScan) || slices.ContainsFunc(m.known(), mayProve))
+}
+
+func (pl *planner) describe(s *situation) *report.Standby {
 	if s.choice.Off {
 		return &report.Standby{State: report.StandbyOff}
 	}
-	p := f.plan(s)
-	next := f.replacement(s, p)
+	p := pl.plan(s)
 	out := &report.Standby{State: report.StandbyMissing, FastCommits: s.hasFastCommits()}
+	shown := pl.movingTo(s, p)
+	switch {
+	case pl.current != nil:
+		out.MovingTo = shown.Path
+		shown = pl.current.diskRef
+		pl.describeCurrent(s, out)
+	case shown.DiskID != 0 || p.problem == "": // a build that only waits has no problem
+		out.State = report.StandbyBuilding
+	}
+	if shown.DiskID != 0 {
+		out.Disk, out.Path = shown.DiskID.String(), shown.Path
+	}
+	out.RoomBytes = cmp.Or(s.disk(shown.DiskID).roomBytes, standbydir.RoomBytes(s.storeBytes, 0))
 	if s.choiceErr != nil {
 		p.problem = cmp.Or(p.problem, s.choiceErr.Error())
 	}
-	shown := next
-	switch {
-	case f.current != nil:
-		shown, out.MovingTo = f.current.whereabouts, next.Path
-		f.describeCurrent(s, out)
-	case next.Disk != 0 || p.isWaiting:
-		out.State = report.StandbyBuilding
-	}
-	if shown.Disk != 0 {
-		out.Disk, out.Path = shown.Disk.String(), shown.Path
-	}
-	out.RoomBytes = cmp.Or(s.place(shown.Disk).roomBytes, standbydir.RoomBytes(s.storeBytes, 0))
 	if out.Problem != "" && p.problem != "" {
 		p.problem = "; a new one cannot be built: " + p.problem
 	}
@@ -72,35 +83,33 @@ func (f *fleet) describe(s *situation) *report.Standby {
 	return out
 }
 
-// replacement returns where a standby is being built or is catching up, beside the current one.
-func (f *fleet) replacement(s *situation, p plan) whereabouts {
+// movingTo returns where a successor is being built or is catching up.
+func (pl *planner) movingTo(s *situation, p plan) diskRef {
 	if p.buildOn != nil {
-		return whereabouts{Disk: p.buildOn.ID, Path: p.buildOn.Path}
+		return diskRef{DiskID: p.buildOn.ID, Path: p.buildOn.Path}
 	}
-	isUnderWay := func(sb *standby) bool {
-		return sb != f.current && sb.problem == nil && !s.hasStopped(sb) && !f.isSuperseded(s, sb)
+	isUnderWay := func(sb *standby) bool { return pl.mayTakeOver(s, sb) && sb.problem == nil && !pl.isSuperseded(s, sb) }
+	if sb := pl.find(isUnderWay); sb != nil {
+		return sb.diskRef
 	}
-	if sb := f.find(isUnderWay); sb != nil {
-		return sb.whereabouts
-	}
-	return whereabouts{}
+	return diskRef{}
 }
 
 // describeCurrent does not wait for the full patience if the cause of a pause is known.
-func (f *fleet) describeCurrent(s *situation, out *report.Standby) {
-	c := f.current
+func (pl *planner) describeCurrent(s *situation, out *report.Standby) {
+	c := pl.current
 	out.State = report.StandbyFollowing
 	if !c.progress.Lacks.IsZero() {
 		out.LagSeconds = seconds(s.now.Sub(c.progress.Lacks))
 	}
 	var cause string
-	if at := s.place(c.Disk); c.problem != nil {
+	if at := s.disk(c.DiskID); c.problem != nil {
 		cause = c.problem.Error()
 	} else if at.Disk == nil || at.isExposed {
 		cause = at.obstacle()
 	}
 	paused := s.now.Sub(c.progress.Moved)
-	if c.fate != follows {
+	if c.state != following {
 		out.LagSeconds = max(out.LagSeconds, seconds(paused), 1) // nothing shows that it is up to date
 	}
 	if s.hasStopped(c) || c.isObsolete() || paused >= silenceMax || cause != "" && paused >= patienceMin {

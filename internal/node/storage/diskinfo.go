@@ -8,8 +8,8 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-// Site is one of the node's disks, as a place for a standby of the store.
-type Site struct {
+// DiskInfo describes one of the node's disks, for the choice of the standby's disk.
+type DiskInfo struct {
 	ID   slot.DiskID
 	Path string
 	// Disk is nil unless the disk works, and the leader has accepted it.
@@ -20,8 +20,8 @@ type Site struct {
 	ErasableBytes uint64
 }
 
-// Sites lists the node's disks, from memory. It takes the result of StoreDrives.
-func (s *Service) Sites(storeDrives []string) (sites []Site) {
+// DiskInfos lists the node's disks, from memory. It takes the result of StoreDrives.
+func (s *Service) DiskInfos(storeDrives []string) (infos []DiskInfo) {
 	isBelowStore := func(name string) bool { return slices.Contains(storeDrives, name) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,16 +29,16 @@ func (s *Service) Sites(storeDrives []string) (sites []Site) {
 		if d.id == 0 || d.refusal != "" {
 			continue
 		}
-		site := Site{ID: d.id, Path: d.path}
+		info := DiskInfo{ID: d.id, Path: d.path}
 		if health, _ := d.health(); health == poolpb.Health_HEALTH_OK && d.keeper.isListed() {
-			site.Disk = d.keeper.disk
-			site.ErasableBytes, _ = d.keeper.erasable()
-			site.Draining = d.keeper.isDraining()
-			site.SharesStoreDrive = site.Disk.SharesStore || slices.ContainsFunc(d.keeper.driveNames, isBelowStore)
+			info.Disk = d.keeper.disk
+			info.ErasableBytes, _ = d.keeper.erasable()
+			info.Draining = d.keeper.isDraining()
+			info.SharesStoreDrive = info.Disk.SharesStore || slices.ContainsFunc(d.keeper.driveNames, isBelowStore)
 		}
-		sites = append(sites, site)
+		infos = append(infos, info)
 	}
-	return sites
+	return infos
 }
 
 func (k *keeper) isDraining() bool {
