@@ -60,7 +60,7 @@ const predecessorsMax = 16
 // succeed notes the orphan lists that the same mount's earlier sessions may have left.
 func (w *sweeper) succeed(old *session) {
 	writers := slices.Clone(old.sweeper.predecessors)
-	if old.away != nil && old.orph.hasPages() {
+	if old.guard.mayBeAbsent() && old.orph.hasPages() {
 		writers = append(writers, old.be.Clerk.Session().Writer)
 	}
 	w.predecessors = writers[max(0, len(writers)-predecessorsMax):]

@@ -41,7 +41,7 @@ func (s *Server) Allocate(ctx context.Context, c *Caller, id Handle, off, length
 			return err
 		}
 		if mode&(fallocPunchHole|fallocZeroRange) != 0 {
-			if err := ss.interlockBytes(h.ino, a.at, a.to); err != nil {
+			if err := ss.guard.interlockBytes(h.ino, a.at, a.to); err != nil {
 				return err
 			}
 		}

@@ -224,7 +224,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		}
 	}
 	err = s.doThrough(ctx, hd, func(ss *session) error {
-		if err := ss.interlockSetAttr(ctx, uint64(ino), hd, a); err != nil {
+		if err := ss.guard.interlockSetAttr(ctx, uint64(ino), hd, a); err != nil {
 			return err
 		}
 		if err := ss.admit(ctx, admitSmall); err != nil {
@@ -259,7 +259,7 @@ func (s *Server) SetAttr(ctx context.Context, c *Caller, ino Ino, h Handle, a Se
 		changed := n.in.Load()
 		n.kernel.ChangedPermissions(permissionsOf(in), permissionsOf(changed))
 		e = ss.entryOf(&p, n, n.replyResized(ctx, changed, pagecoherence.Forced, in.Size))
-		return ss.answerEntry(ctx, &e)
+		return ss.guard.answerEntry(ctx, &e)
 	})
 	return e, err
 }

@@ -174,13 +174,13 @@ func (s *Server) make(ctx context.Context, k making) (m made, err error) {
 		if k.open {
 			m.id, m.in = s.openMade(ss, n, k)
 		}
-		return ss.answerEntry(ctx, &m.e)
+		return ss.guard.answerEntry(ctx, &m.e)
 	})
 	if err != nil && m.id != 0 {
 		s.abandon(ctx, m.id)
 		m.id = 0
 	}
-	s.noteOpen(ctx, m.id, sighting{}, &m.in)
+	s.guard.noteOpen(ctx, m.id, sighting{}, &m.in)
 	return m, err
 }
 
@@ -356,7 +356,7 @@ func (s *Server) Link(ctx context.Context, c *Caller, ino, dir Ino, name string)
 		n.linked(entryAt{dn.ino, name})
 		ss.announce.name(feed.Create, n.ino, e.Attr.Mode, entryAt{dn.ino, name})
 		e.NameCacheable = ss.nameCacheable(&p, dn)
-		return ss.answerEntry(ctx, &e)
+		return ss.guard.answerEntry(ctx, &e)
 	})
 	return e, err
 }

@@ -34,7 +34,7 @@
 //  3. read.go: Read, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (inodeCache.acquire), and LoadForRead starts the other speculative reads.
-//  4. write.go: write cuts the data into portions of 4 MiB, and guardWrite stops a portion after a dropout or a loss.
+//  4. write.go: write cuts the data into portions of 4 MiB, and lossGuard stops a portion after a dropout or a loss.
 //     writePortion does the waits that need the file unlocked. writeLocked waits until the dirty data is under its limit
 //     (admitWrite), and then locks and loads the inode. writeLoaded finds the offset, and the room in the store or the
 //     pool (admission). writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx with contents.Edit.Write.

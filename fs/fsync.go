@@ -30,7 +30,7 @@ func (s *Server) FsyncDir(ctx context.Context, id Handle) error { return s.Fsync
 func (s *Server) fsync(ctx context.Context, h *handle) error {
 	return s.do(ctx, func(ss *session) error {
 		n := h.hold(ss)
-		if err := s.takeLostSync(ctx, h); err != nil { // looked at in the session that is to be flushed: the one before may have ended just now
+		if err := s.guard.takeLostSync(ctx, h); err != nil { // looked at in the session that is to be flushed: the one before may have ended just now
 			return err
 		}
 		h.noteSync(ss)
@@ -50,7 +50,7 @@ func (s *Server) fsync(ctx context.Context, h *handle) error {
 // syncOthers makes another mount's changes of the file durable: that mount flushes them when its lock is revoked.
 func (s *Server) syncOthers(ctx context.Context, h *handle) error {
 	return s.do(ctx, func(ss *session) error {
-		if h.ino == layout.RootIno && !ss.inContact() { // in a dropout, a mount with nothing to send can still end
+		if h.ino == layout.RootIno && !ss.guard.inContact() { // in a dropout, a mount with nothing to send can still end
 			return nil
 		}
 		if ss.be.Clerk.Held(lockserver.LockID(h.ino)) != lockserver.None {
@@ -90,11 +90,11 @@ func (s *Server) finishCommit(ctx context.Context, h *handle) error {
 		return nil
 	}
 	return s.do(ctx, func(ss *session) error {
-		at, hasName := ss.lastEntry(h.ino)
+		at, hasName := ss.guard.lastEntry(h.ino)
 		if !hasName {
 			return ss.flush(ctx, 0)
 		}
-		if ss != syncedIn && s.untold.has(at.Dir) {
+		if ss != syncedIn && s.guard.untold.has(at.Dir) {
 			return errLost()
 		}
 		if dir := ss.nodes.peek(at.Dir); dir != nil && dir.lastGen.Load() != 0 {

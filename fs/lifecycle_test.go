@@ -93,7 +93,7 @@ func TestSessionTransitions(t *testing.T) {
 					if isDone := ss.ctx.Err() != nil; isDone != (c.state >= stateStopped) {
 						t.Errorf("the context is done: %v", isDone)
 					}
-					if c.state >= stateStopped && ss.endsLosslessly(ctx) != slices.Contains(names, "lapse") {
+					if c.state >= stateStopped && ss.guard.endsLosslessly(ctx) != slices.Contains(names, "lapse") {
 						t.Error("an end must be lossless after a lapse, and only then")
 					}
 					synctest.Wait()

@@ -122,17 +122,43 @@ func (h *handle) tellLostWrite(off uint64, w writing) error {
 	return h.takeLostWrite()
 }
 
+// checkWriteAfterLoss reports lost data to a write, or refuses one that would destroy what a rescue needs.
+func (g *sessionGuard) checkWriteAfterLoss(h *handle, off uint64, length int, w *writing) error {
+	if err := h.tellLostWrite(off, *w); err != nil {
+		return err
+	}
+	// The interlock lets a write-back pass, because the kernel would not repeat it. The rescued copy then gets a mark.
+	if w.atEnd || w.kind == IOWriteBack {
+		return nil
+	}
+	return g.interlockBytes(h.ino, off, off+uint64(length))
+}
+
+// reportAtClose returns the report of lost data for a close(2).
+func (g *lossGuard) reportAtClose(h *handle) error { return h.tellLost(lossAtSync, lossAtRelease) }
+
+// reportAtRelease returns the report of lost data for the release of a handle of ino, unless a close has given it.
+func (g *lossGuard) reportAtRelease(ino uint64, lost loss) error {
+	switch {
+	case lost&lossAtRelease != 0:
+		return errLost()
+	case lost != lossNone:
+		g.untold.take(ino)
+	}
+	return nil
+}
+
 // takeLostSync is takeLostWrite for an fsync, which also reports what was lost before the file was opened. A thin client's numbered request is done
 // again, and what it was answered before is durable: it has lost nothing.
-func (s *Server) takeLostSync(ctx context.Context, h *handle) error {
+func (g *lossGuard) takeLostSync(ctx context.Context, h *handle) error {
 	err := h.tellLost(lossAtSync, lossUntold)
 	if err != nil {
-		s.untold.take(h.ino)
+		g.untold.take(h.ino)
 	}
 	if clientRequestOf(ctx) != nil {
 		return h.fail()
 	}
-	if err == nil && h.kernel && s.untold.take(h.ino) { // a thin client has no part in what others lost
+	if err == nil && h.kernel && g.untold.take(h.ino) { // a thin client has no part in what others lost
 		return errLost()
 	}
 	return err
@@ -152,15 +178,15 @@ func (n *node) met(at entryAt) {
 }
 
 // logLost logs what was lost, by name.
-func (ss *session) logLost(lost map[uint64]bool) {
-	awaitsRescue := ss.s.awaitingRescue()
+func (g *sessionGuard) logLost(lost map[uint64]bool) {
+	awaitsRescue := g.rescuer.Inodes()
 	messages := map[string]string{}
 	for ino := range lost {
-		file := ss.path(ino)
+		file := g.path(ino)
 		switch {
 		case awaitsRescue[ino]:
 			messages[file] = "unsaved changes of a file could not be applied; the file will be rescued"
-		case ss.journal != nil && isDirectory(ss.nodes.peek(ino)): // its new files are not lost
+		case g.rescues && isDirectory(g.ss.nodes.peek(ino)): // its new files are not lost
 			messages[file] = "unsaved changes of a directory could not be applied"
 		default:
 			messages[file] = "unsaved changes of a file are lost"
@@ -168,17 +194,17 @@ func (ss *session) logLost(lost map[uint64]bool) {
 	}
 	for i, file := range slices.Sorted(maps.Keys(messages)) {
 		if i == lostLogMax {
-			ss.s.log.Warn("unsaved changes of more files could not be applied", "more", len(messages)-i)
+			g.s.log.Warn("unsaved changes of more files could not be applied", "more", len(messages)-i)
 			return
 		}
-		ss.s.log.WarnContext(loglimit.Exempt(ss.ctx), messages[file], slog.String("file", file))
+		g.s.log.WarnContext(loglimit.Exempt(g.ss.ctx), messages[file], slog.String("file", file))
 	}
 }
 
 // path is where ino was met, as far as this server knows, with its number.
-func (ss *session) path(ino uint64) string {
-	if _, hasName := ss.lastEntry(ino); !hasName && ino != layout.RootIno {
+func (g *sessionGuard) path(ino uint64) string {
+	if _, hasName := g.lastEntry(ino); !hasName && ino != layout.RootIno {
 		return fmt.Sprintf("(inode %d)", ino)
 	}
-	return fmt.Sprintf("%s (inode %d)", rescue.Path(ino, ss.lastEntry), ino)
+	return fmt.Sprintf("%s (inode %d)", rescue.Path(ino, g.lastEntry), ino)
 }

@@ -180,7 +180,7 @@ func (c *inodeCache) put(n *node) {
 				c.attrsOnly.add(v.ino)
 			}
 			c.unlink(v)
-			c.ss.keepName(v)
+			c.ss.guard.keepName(v)
 			delete(c.byIno, v.ino)
 		}
 		v = before

@@ -29,7 +29,7 @@ func (s *Server) Read(ctx context.Context, id Handle, dst []byte, off uint64, op
 		return err
 	})
 	if err == nil {
-		s.noteRead(ctx, h, seen)
+		s.guard.noteRead(ctx, h, seen)
 	}
 	return got, err
 }
@@ -77,7 +77,7 @@ func (ss *session) readHandle(ctx context.Context, h *handle, dst []byte, off ui
 	if err := ss.answer(ctx, false); err != nil {
 		return 0, err
 	}
-	*seen = ss.see(n, in)
+	*seen = ss.guard.see(n, in)
 	touch = !ss.s.opts.NoAtime && h.flags&syscall.O_NOATIME == 0 && n.needsAtime(in, ss.s.opts.Now())
 	return got, nil
 }
@@ -93,7 +93,7 @@ func (n *node) needsAtime(in *layout.Inode, now time.Time) bool {
 
 // touchAtime sets atime if the exclusive lock is at hand and nobody else works on the inode. It does not wait.
 func (ss *session) touchAtime(ino uint64) {
-	if !ss.inContact() {
+	if !ss.guard.inContact() {
 		return
 	}
 	n := ss.nodes.get(ino)

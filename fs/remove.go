@@ -49,7 +49,7 @@ func (ss *session) removeOnce(ctx context.Context, c *Caller, dir uint64, name s
 		return false, err
 	}
 	child := e.Ino
-	if err := ss.interlockName(ctx, dir, child); err != nil {
+	if err := ss.guard.interlockName(ctx, dir, child); err != nil {
 		return false, err
 	}
 	if first {

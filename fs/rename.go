@@ -53,7 +53,7 @@ func (s *Server) Rename(ctx context.Context, c *Caller, dir Ino, name string, ne
 	return s.do(ctx, func(ss *session) (err error) {
 		r := renaming{c: c, dir: uint64(dir), name: name, newDir: uint64(newDir), newName: newName,
 			noReplace: flags&renameNoReplace != 0, exch: flags&renameExchange != 0}
-		r.hasWaited = ss != live && ss.away != nil
+		r.hasWaited = ss != live && ss.guard.mayBeAbsent()
 		if flags&renameWhiteout != 0 {
 			if r.whiteout, err = ss.newInode(ctx); err != nil {
 				return err
@@ -156,7 +156,7 @@ func (ss *session) renamePeek(ctx context.Context, r *renaming) error {
 	if err != nil {
 		return err
 	}
-	return ss.interlockRename(ctx, r)
+	return ss.guard.interlockRename(ctx, r)
 }
 
 func isDirType(t uint32) bool { return t&typeMask == 0o040000 }

@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	stderrors "errors"
 	"slices"
 
 	"dfs/fs/internal/rescue"
@@ -16,30 +17,27 @@ import (
 type serverRescue struct{ *Server }
 
 func (s serverRescue) RescueState() away.RescueState {
-	if s.rescuer == nil {
-		return away.RescueState{}
-	}
 	ss := s.latest()
 	if ss != nil && ss.hasReached(stateEnded) { // SessionEnded may not have got that far
-		ss.keepLost()
+		ss.guard.keepLost()
 	}
-	return s.rescuer.State()
+	return s.guard.rescuer.State()
 }
 
 func (s serverRescue) DirtyFiles() (files away.Files) {
 	ss := s.cur.Load()
-	if ss == nil || ss.journal == nil {
+	if ss == nil || !ss.guard.rescues {
 		return files
 	}
-	inos := ss.journal.AtRisk()
-	for ino := range s.deferred.files() {
+	inos := ss.guard.journal.AtRisk()
+	for ino := range s.guard.deferred.files() {
 		if !slices.Contains(inos, ino) {
 			inos = append(inos, ino)
 		}
 	}
 	files.Count = len(inos)
 	for _, ino := range inos[:min(len(inos), rescue.NamesMax)] {
-		files.First = append(files.First, rescue.Path(ino, ss.lastEntry))
+		files.First = append(files.First, rescue.Path(ino, ss.guard.lastEntry))
 	}
 	return files
 }
@@ -60,14 +58,6 @@ func (c *Caller) user() rescue.User {
 	return rescue.User{UID: c.UID, GID: c.GID}
 }
 
-// noteWrite tells the journal of a write to the bytes [off, end).
-func (t *tx) noteWrite(w *writing, off, end uint64) {
-	t.noted.by = w.by
-	if !w.atEnd {
-		t.noted.writeOff, t.noted.writeEnd = off, end
-	}
-}
-
 // nameChange is a name that an operation gives to an inode, or takes from it. A rename does both.
 type nameChange struct {
 	n        *node
@@ -76,7 +66,7 @@ type nameChange struct {
 
 // noteName tells the journal of a name. from or to may be zero.
 func (t *tx) noteName(c *Caller, n *node, from, to entryAt) {
-	if t.ss.journal != nil {
+	if t.ss.guard.rescues {
 		t.noted.by = c.user()
 		t.noted.names = append(t.noted.names, nameChange{n, from, to})
 	}
@@ -95,40 +85,11 @@ func (t *tx) noteRename(r *renaming) {
 
 func (at entryAt) entry() rescue.Entry { return rescue.Entry{Dir: at.dir, Name: at.name} }
 
-// swapAndNote is swap, and notes the operation in the journal.
-func (t *tx) swapAndNote(ctx context.Context) {
-	var room [4]rescue.Change
-	changes := room[:0]
-	isExempt := clientRequestOf(ctx) != nil || isRescue(ctx)
-	for _, ti := range t.inodes {
-		c := rescue.Change{Old: ti.old, New: ti.new, Exempt: isExempt, By: t.noted.by, Access: t.noted.access}
-		if ti.n == t.modified {
-			c.Modifies = true
-			c.Cleared = t.blocks.Cleared(&ti.n.data)
-			c.Truncates = t.noted.truncates
-			c.WriteOff, c.WriteEnd = t.noted.writeOff, t.noted.writeEnd
-		}
-		for _, name := range t.noted.names {
-			if name.n == ti.n {
-				c.Unlinked, c.Linked = name.from.entry(), name.to.entry()
-			}
-		}
-		changes = append(changes, c)
-	}
-	if k := t.ss.s.interlock(); k != nil && !t.ss.hasReached(stateStopped) { // a change that is lost already ends no protection
-		k.Note(changes)
-	}
-	t.ss.journal.Note(t.gen, changes, t.swap)
-}
-
-// flushIfUnrescuable makes a committed change durable if the rescuer has no room for it. The caller may hold locks.
-func (ss *session) flushIfUnrescuable(ctx context.Context) error {
-	if ss.journal == nil || !ss.s.rescuer.IsFull() || isRescue(ctx) {
-		return nil
-	}
-	bctx, cancel := ss.bound(ctx)
+// flushUnrescuable makes a committed change durable, because the rescuer has no room for it. The caller may hold locks.
+func (g *sessionGuard) flushUnrescuable(ctx context.Context) error {
+	bctx, cancel := g.ss.bound(ctx)
 	defer cancel()
-	err := ss.waited(ctx, ss.queue.Flush(bctx, 0), "flushing")
+	err := g.ss.waited(ctx, g.ss.queue.Flush(bctx, 0), "flushing")
 	if isSessionEnd(err) {
 		return errors.New(errors.KindIO, "the session with the cluster ended before the change was durable: %w", err)
 	}
@@ -137,76 +98,56 @@ func (ss *session) flushIfUnrescuable(ctx context.Context) error {
 
 // keepLost gives the lost files of a stopped or ended session to the rescuer. It must precede freeCache, and may be
 // repeated.
-func (ss *session) keepLost() {
-	if ss.journal == nil {
+func (g *sessionGuard) keepLost() {
+	if !g.rescues {
 		return
 	}
-	ss.lostKept.Do(func() {
-		ss.s.rescuer.Take(ss.remains())
-		ss.nodes.mu.Lock()
-		defer ss.nodes.mu.Unlock()
-		for _, n := range ss.nodes.byIno {
-			ss.keepName(n)
+	g.lostKept.Do(func() {
+		g.rescuer.Take(g.remains())
+		g.ss.nodes.mu.Lock()
+		defer g.ss.nodes.mu.Unlock()
+		for _, n := range g.ss.nodes.byIno {
+			g.keepName(n)
 		}
 	})
 }
 
 // remains returns what would be left of the session if it ended now.
-func (ss *session) remains() rescue.Ended {
-	return rescue.Ended{At: ss.s.opts.Now(), Journal: ss.journal, Cache: ss.cache, EntryOf: ss.lastEntry,
-		IsSuspect: ss.hasFailedCheck.Load(), Deferred: ss.s.deferredPages}
+func (g *sessionGuard) remains() rescue.Ended {
+	return rescue.Ended{At: g.s.opts.Now(), Journal: g.journal, Cache: g.ss.cache, EntryOf: g.lastEntry,
+		IsSuspect: g.ss.hasFailedCheck.Load(), Deferred: g.deferredPages}
 }
 
 // keepName remembers the name of a node that is about to be forgotten.
-func (ss *session) keepName(n *node) {
-	if ss.journal == nil {
+func (g *sessionGuard) keepName(n *node) {
+	if !g.rescues {
 		return
 	}
 	in := n.in.Load()
 	if e, ok := n.entry(); ok && in != freedInode {
-		ss.s.rescuer.Names.Add(n.ino, e, in == nil || in.IsDir())
+		g.rescuer.Names.Add(n.ino, e, in == nil || in.IsDir())
 	}
-}
-
-// entry returns the name under which n was met last, unless that was a lookup of "..".
-func (n *node) entry() (rescue.Entry, bool) {
-	at := n.at.Load()
-	if at == nil || at.name == ".." {
-		return rescue.Entry{}, false
-	}
-	return at.entry(), true
 }
 
 // lastEntry returns the name under which this session or an earlier one met an inode last.
-func (ss *session) lastEntry(ino uint64) (rescue.Entry, bool) {
-	if n := ss.nodes.peek(ino); n != nil {
+func (g *sessionGuard) lastEntry(ino uint64) (rescue.Entry, bool) {
+	if n := g.ss.nodes.peek(ino); n != nil {
 		if e, ok := n.entry(); ok {
 			return e, true
 		}
 	}
-	if ss.s.rescuer == nil {
-		return rescue.Entry{}, false
-	}
-	return ss.s.rescuer.Names.Get(ino)
-}
-
-// awaitingRescue returns the inode numbers of the files that the rescuer holds.
-func (s *Server) awaitingRescue() map[uint64]bool {
-	if s.rescuer == nil {
-		return nil
-	}
-	return s.rescuer.Inodes()
+	return g.rescuer.Names.Get(ino)
 }
 
 // startRescue rescues what earlier sessions have lost. Server.begin waits for this work before the next session takes
 // operations. So none of the rescue's operations is repeated in a session that lacks the ones before it.
-func (ss *session) startRescue() {
-	if ss.journal == nil {
+func (g *sessionGuard) startRescue() {
+	if !g.rescues {
 		return
 	}
-	ss.spawn(func(ctx context.Context) {
-		for again := true; again; again = ss.awaitUnsent(ctx) {
-			ss.s.rescuer.Run(context.WithValue(ctx, rescueKey{}, true), &rescueSession{s: ss.s, changed: map[uint64]bool{}})
+	g.ss.spawn(func(ctx context.Context) {
+		for again := true; again; again = g.awaitUnsent(ctx) {
+			g.rescuer.Run(context.WithValue(ctx, rescueKey{}, true), &rescueSession{s: g.s, changed: map[uint64]bool{}})
 		}
 	})
 }
@@ -215,3 +156,17 @@ type rescueKey struct{}
 
 // isRescue reports whether an operation belongs to a rescue.
 func isRescue(ctx context.Context) bool { return ctx.Value(rescueKey{}) != nil }
+
+// awaitFence follows a flush that has returned err. If a fence has refused it, awaitFence waits for the session's end.
+func (g *sessionGuard) awaitFence(ctx context.Context, err error) {
+	if g.rescues && isSessionEnd(stderrors.Unwrap(err)) {
+		_ = g.s.awaitEnd(ctx, g.ss) // err says more
+	}
+}
+
+// watch makes the session the one of which the rescuer keeps a provisional copy.
+func (g *sessionGuard) watch() {
+	if g.rescues {
+		g.rescuer.Watch(g.remains)
+	}
+}

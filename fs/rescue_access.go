@@ -18,7 +18,7 @@ import (
 
 // noteAccess tells the journal what the tx has done to the owner, the mode or the ACLs of n, its only inode.
 func (t *tx) noteAccess(ctx context.Context, n *node) error {
-	if t.ss.journal == nil {
+	if !t.ss.guard.rescues {
 		return nil
 	}
 	unchanged := t.ss.newTx()
@@ -33,48 +33,45 @@ func (t *tx) noteAccess(ctx context.Context, n *node) error {
 }
 
 // redoRestrictions fails only if the cluster does not answer. The next session then tries again.
-func (ss *session) redoRestrictions(ctx context.Context) error {
-	if ss.journal == nil {
-		return nil
-	}
-	restrictions := ss.s.rescuer.Restrictions()
+func (g *sessionGuard) redoRestrictions(ctx context.Context) error {
+	restrictions := g.rescuer.Restrictions()
 	if len(restrictions) == 0 {
 		return nil
 	}
-	if !ss.enter() {
+	if !g.ss.enter() {
 		return errors.Of(errors.KindSessionEnded)
 	}
-	defer ss.leave()
-	g, gctx := errgroup.WithContext(damage.Report(ctx))
-	g.SetLimit(claimsAtOnce)
+	defer g.ss.leave()
+	group, gctx := errgroup.WithContext(damage.Report(ctx))
+	group.SetLimit(claimsAtOnce)
 	for _, lost := range restrictions {
-		g.Go(func() error {
-			switch err := ss.redoRestriction(gctx, lost); {
+		group.Go(func() error {
+			switch err := g.redoRestriction(gctx, lost); {
 			case err == nil, errors.Is(err, errors.KindStale):
 			case isDamage(err), errors.Is(err, errors.KindNoSpace), errors.Is(err, errors.KindQuota):
-				ss.s.log.Error("a change of permissions is lost: make it again",
-					"file", rescue.Path(lost.Ino, ss.lastEntry), "cause", err, "ino", lost.Ino)
+				g.s.log.Error("a change of permissions is lost: make it again",
+					"file", rescue.Path(lost.Ino, g.lastEntry), "cause", err, "ino", lost.Ino)
 			default:
 				return err
 			}
 			return nil
 		})
 	}
-	if err := g.Wait(); errors.Is(err, errors.KindReadOnly) {
+	if err := group.Wait(); errors.Is(err, errors.KindReadOnly) {
 		return nil // awaitUnsent tries again
 	} else if err != nil {
 		return err
 	}
-	ss.s.rescuer.ForgetRestrictions(len(restrictions))
+	g.rescuer.ForgetRestrictions(len(restrictions))
 	return nil
 }
 
-func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction) error {
-	if err := ss.admit(ctx, admitSmall); err != nil {
+func (g *sessionGuard) redoRestriction(ctx context.Context, lost rescue.Restriction) error {
+	if err := g.ss.admit(ctx, admitSmall); err != nil {
 		return err
 	}
-	return ss.nodes.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
-		t := ss.newTx()
+	return g.ss.nodes.withInode(ctx, exclusive(lost.Ino), func(n *node, in *layout.Inode) error {
+		t := g.ss.newTx()
 		defer t.done()
 		t.mayOverdraw = true
 		now, err := rescue.AccessOf(in, t.vdisk(ctx, n))
@@ -91,11 +88,11 @@ func (ss *session) redoRestriction(ctx context.Context, lost rescue.Restriction)
 		if err := t.commit(ctx); err != nil {
 			return err
 		}
-		ss.announce.change(feed.Attrib, n)
-		if path := rescue.Path(n.ino, ss.lastEntry); access.Equals(lost.Wanted) {
-			ss.s.log.Info("a lost change of permissions was made again", "file", path)
+		g.ss.announce.change(feed.Attrib, n)
+		if path := rescue.Path(n.ino, g.lastEntry); access.Equals(lost.Wanted) {
+			g.s.log.Info("a lost change of permissions was made again", "file", path)
 		} else {
-			ss.s.log.Warn("only a part of a lost change of permissions was made again: check it, and repeat it",
+			g.s.log.Warn("only a part of a lost change of permissions was made again: check it, and repeat it",
 				"file", path, "ino", n.ino)
 		}
 		return nil

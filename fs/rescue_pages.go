@@ -27,28 +27,27 @@ func (m *mappedFiles) get() map[uint64]*rescue.Mapped {
 }
 
 // noteMapped runs at the end of a session, before the kernel's pages are voided.
-func (ss *session) noteMapped() {
-	s := ss.s
-	if s.rescuer == nil {
+func (g *sessionGuard) noteMapped() {
+	if !g.rescues {
 		return
 	}
-	earlier, files := s.oldPages.mapped.get(), map[uint64]*rescue.Mapped{}
-	for _, ino := range slices.DeleteFunc(s.handles.inodes(), func(ino uint64) bool { return !s.handles.mayDirty(ino) }) {
-		hasOlderPages := s.kernel.VoidEnded(ino) != nil || s.deferred.hasOld(ss, ino)
-		now := ss.mapped(ino)
+	earlier, files := g.oldPages.mapped.get(), map[uint64]*rescue.Mapped{}
+	for _, ino := range slices.DeleteFunc(g.s.handles.inodes(), func(ino uint64) bool { return !g.s.handles.mayDirty(ino) }) {
+		hasOlderPages := g.s.kernel.VoidEnded(ino) != nil || g.deferred.hasOld(g.ss, ino)
+		now := g.mapped(ino)
 		if now == nil || hasOlderPages && earlier[ino] != nil {
 			now = earlier[ino]
 		}
 		files[ino] = now
 	}
-	s.oldPages.mapped.mu.Lock()
-	defer s.oldPages.mapped.mu.Unlock()
-	s.oldPages.mapped.files = files
+	g.oldPages.mapped.mu.Lock()
+	defer g.oldPages.mapped.mu.Unlock()
+	g.oldPages.mapped.files = files
 }
 
 // mapped returns nil if the session has not loaded the file.
-func (ss *session) mapped(ino uint64) *rescue.Mapped {
-	n := ss.nodes.peek(ino)
+func (g *sessionGuard) mapped(ino uint64) *rescue.Mapped {
+	n := g.ss.nodes.peek(ino)
 	if n == nil {
 		return nil
 	}
@@ -56,37 +55,37 @@ func (ss *session) mapped(ino uint64) *rescue.Mapped {
 	if in == nil || in == freedInode {
 		return nil
 	}
-	return rescue.NewMapped(in, ss.lastEntry, ss.s.opts.Now())
+	return rescue.NewMapped(in, g.lastEntry, g.s.opts.Now())
 }
 
 // pagesOf describes b for the rescuer. ok is false if no session knows the file.
-func (s *Server) pagesOf(b writeBack) (p rescue.Pages, ok bool) {
+func (g *lossGuard) pagesOf(b writeBack) (p rescue.Pages, ok bool) {
 	p = rescue.Pages{By: b.h.opener, Off: b.off, Data: b.data, Number: b.number}
 	if b.how.sentUnder != nil && !b.how.isOld {
-		p.File = b.how.sentUnder.mapped(b.h.ino)
+		p.File = b.how.sentUnder.guard.mapped(b.h.ino)
 	}
 	if p.File == nil {
-		p.File = s.oldPages.mapped.get()[b.h.ino]
+		p.File = g.oldPages.mapped.get()[b.h.ino]
 	}
 	if p.File == nil { // the write-back has overtaken noteMapped
-		p.File = s.latest().mapped(b.h.ino)
+		p.File = g.s.latest().guard.mapped(b.h.ino)
 	}
 	return p, p.File != nil
 }
 
 // rescuePages is for a write-back that will not reach its file.
-func (s *Server) rescuePages(b writeBack) {
-	if p, ok := s.pagesOf(b); ok && s.rescuer != nil {
-		s.rescuer.AddPages(p)
+func (g *lossGuard) rescuePages(b writeBack) {
+	if p, ok := g.pagesOf(b); ok && g.rescues {
+		g.rescuer.AddPages(p)
 	} else {
-		s.log.Error("unsaved stores through a mapping are lost", "file", s.latest().path(b.h.ino))
+		g.s.log.Error("unsaved stores through a mapping are lost", "file", g.s.latest().guard.path(b.h.ino))
 	}
 }
 
 // deferredPages is for a provisional copy.
-func (s *Server) deferredPages() (pages []rescue.Pages) {
-	for _, b := range s.deferred.all() {
-		if p, ok := s.pagesOf(b); ok {
+func (g *lossGuard) deferredPages() (pages []rescue.Pages) {
+	for _, b := range g.deferred.all() {
+		if p, ok := g.pagesOf(b); ok {
 			pages = append(pages, p)
 		}
 	}
@@ -96,45 +95,44 @@ func (s *Server) deferredPages() (pages []rescue.Pages) {
 // AwaitPages implements rescue.Session.
 func (r *rescueSession) AwaitPages(ctx context.Context) {
 	var invalidations []<-chan struct{}
-	for ino := range r.s.oldPages.mapped.get() {
+	for ino := range r.s.guard.oldPages.mapped.get() {
 		if ended := r.s.kernel.VoidEnded(ino); ended != nil {
 			invalidations = append(invalidations, ended)
 		}
 	}
-	r.s.awaitWriteBacks(ctx, invalidations)
-	_ = r.s.awaitDeferred(ctx) // the rescue's next call reports an error
+	r.s.guard.awaitWriteBacks(ctx, invalidations)
+	_ = r.s.guard.awaitDeferred(ctx) // the rescue's next call reports an error
 }
 
 // collectPages takes the dirty pages out of the kernel when the mount ends. The Server is closed, so each write-back fails.
-func (ss *session) collectPages() {
-	s := ss.s
-	if s.kernel.Invalidator == nil {
+func (g *sessionGuard) collectPages() {
+	if g.s.kernel.Invalidator == nil {
 		return
 	}
-	ss.noteMapped()
+	g.noteMapped()
 	var invalidations []<-chan struct{}
-	for ino := range s.oldPages.mapped.get() {
+	for ino := range g.oldPages.mapped.get() {
 		ended := make(chan struct{})
 		invalidations = append(invalidations, ended)
 		go func() {
 			defer close(ended)
-			s.kernel.Invalidator.DropData(ino, 0, 0)
+			g.s.kernel.Invalidator.DropData(ino, 0, 0)
 		}()
 	}
-	s.awaitWriteBacks(context.Background(), invalidations)
+	g.awaitWriteBacks(context.Background(), invalidations)
 }
 
 // awaitWriteBacks waits for invalidations, as long as the rescuer gets pages.
-func (s *Server) awaitWriteBacks(ctx context.Context, invalidations []<-chan struct{}) {
+func (g *lossGuard) awaitWriteBacks(ctx context.Context, invalidations []<-chan struct{}) {
 	for len(invalidations) > 0 {
-		before := s.rescuer.WriteBacks()
+		before := g.rescuer.WriteBacks()
 		select {
 		case <-invalidations[0]:
 			invalidations = invalidations[1:]
 		case <-ctx.Done():
 			return
 		case <-time.After(pagesQuiet):
-			if s.rescuer.WriteBacks() == before {
+			if g.rescuer.WriteBacks() == before {
 				return
 			}
 		}

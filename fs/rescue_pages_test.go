@@ -182,7 +182,7 @@ func TestWhatIsRescuedOfAMapping(t *testing.T) {
 			s.clerk.End(nil)
 		}, blocks("aRc"), map[string]string{changedCopy: blocks("MRN")}},
 		"no room for all pages": {blocks("abc"), func(s *mappingScene) {
-			s.rescuer.HeldBytesMax = blockSize
+			s.guard.rescuer.HeldBytesMax = blockSize
 			s.dirty(blocks("M"), 0)
 			s.dirty(blocks("N"), 2)
 			s.fence()
@@ -236,12 +236,12 @@ func TestLatePagesAreRescued(t *testing.T) {
 // deferPages cuts the link, and defers write-backs of the third page.
 func (s *mappingScene) deferPages(letters ...string) {
 	s.away.isCut.Store(true)
-	how := writing{kind: IOWriteBack, sentUnder: s.cur.Load()}
+	how := writing{kind: IOWriteBack, guardedWrite: guardedWrite{sentUnder: s.cur.Load()}}
 	for _, letter := range letters {
-		s.tryDefer(writeBack{h: expect.Value(s.handles.get(s.h)), data: []byte(blocks(letter)), off: 2 * blockSize, how: how,
-			number: s.deferred.arrivals.Add(1)})
+		s.guard.tryDefer(writeBack{h: expect.Value(s.handles.get(s.h)), data: []byte(blocks(letter)), off: 2 * blockSize, how: how,
+			number: s.guard.deferred.arrivals.Add(1)})
 	}
-	if len(s.deferred.all()) != len(letters) {
+	if len(s.guard.deferred.all()) != len(letters) {
 		s.t.Fatal("the write-backs are not deferred")
 	}
 }

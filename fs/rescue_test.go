@@ -492,7 +492,7 @@ func TestRescueAfterOwnerMovesFolder(t *testing.T) {
 // A mount that holds too much acknowledges only durable changes, so further fences add nothing.
 func TestRescueBoundsMemory(t *testing.T) {
 	withLaptop(t, 4096, Options{}, func(t *testing.T, l *laptop) {
-		l.rescuer.HeldBytesMax = 1 << 20
+		l.guard.rescuer.HeldBytesMax = 1 << 20
 		large := l.stall()
 		for i := range 3 {
 			ino := l.saveAs(root, RootIno, fmt.Sprint(i), "acknowledged")

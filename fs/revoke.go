@@ -81,7 +81,7 @@ func (c *inodeCache) invalidate(n *node, to lockserver.Mode) {
 		n.readHints.Released(n.in.Load())
 		n.in.Store(nil)
 		n.data.Invalidate()
-		c.ss.s.oldPages.setKeeper(n.ino, nil)
+		c.ss.guard.oldPages.setKeeper(n.ino, nil)
 	}
 	n.hints.noteRevoke(to)
 }

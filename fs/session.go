@@ -10,10 +10,8 @@ import (
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/prefetch"
-	"dfs/fs/internal/rescue"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
-	"dfs/internal/vocab/away"
 )
 
 // session is what a Server keeps for one Backend. Its caches die with it. Its methods are the steps of POSIX calls,
@@ -21,10 +19,6 @@ import (
 type session struct {
 	s  *Server
 	be Backend
-
-	away away.Clerk // nil if the session may not be absent
-
-	number uint64 // see overtaken.Tracker.Session
 
 	state          atomic.Int32 // a sessionState; written under Server.mu
 	hasSavedAll    atomic.Bool  // the result of flushLapsed, which may arrive in any state from lapsed on
@@ -36,7 +30,6 @@ type session struct {
 	bg     background
 
 	fileSystem [16]byte // the superblock's UUID; format sets it
-	secret     []byte   // of encrypted bundles; readSecret sets it
 
 	cache  *blockcache.Cache
 	nodes  inodeCache
@@ -51,21 +44,19 @@ type session struct {
 	mover  *mover.Mover
 	queue  *direct.Queue // in front of be.Log; each generation in a node, a tx or the cache is the queue's
 
-	journal  *rescue.Journal // nil without Options.Rescue
-	lostKept sync.Once       // see keepLost
-
 	reaper   reaper
 	sweeper  sweeper
 	prefetch *prefetch.Prefetcher
 	replies  replyCache
 	announce announcer
+	guard    sessionGuard
 
 	treeMu   ilock      // the local lock of lockserver.LockRename
 	commitMu sync.Mutex // keeps space accounting and orphan slots in the order of the queue
 }
 
 func newSession(s *Server, be Backend) *session {
-	ss := &session{s: s, be: be, away: be.Clerk.Away(), number: s.overtaken.Session()}
+	ss := &session{s: s, be: be}
 	ss.ctx, ss.cancel = context.WithCancelCause(context.Background())
 	source := spaceSource{ss}
 	ss.space = reservation{be: &ss.be, waits: ss, log: s.log}
@@ -83,9 +74,6 @@ func newSession(s *Server, be Backend) *session {
 	})
 	ss.space.queue = ss.queue
 	ss.cache = blockcache.New(s.opts.CacheBlocks, ss.queue.Durable)
-	if s.rescuer != nil {
-		ss.journal = rescue.NewJournal(ss.queue.Durable)
-	}
 	ss.nodes.init(ss)
 	if s.opts.Quotas != nil {
 		ss.quotas.leader = s.opts.Quotas(be.Clerk.Session())
@@ -99,23 +87,9 @@ func newSession(s *Server, be Backend) *session {
 	ss.prefetch = newPrefetcher(ss)
 	ss.replies.ss = ss
 	ss.announce = announcer{outbox: be.Clerk.Outbox(), handles: &s.handles}
-	if ss.away != nil {
-		ss.away.OnLapse(ss.flushLapsed)
-	}
+	ss.guard.init(ss)
 	return ss
 }
-
-// enter counts an operation in, unless the session has stopped. leave must follow a true result.
-func (ss *session) enter() bool {
-	ss.active.Add(1)
-	if ss.hasReached(stateStopped) {
-		ss.active.Add(-1)
-		return false
-	}
-	return true
-}
-
-func (ss *session) leave() { ss.active.Add(-1) }
 
 // spawn runs f in the background with the session's context. Once the session is stopping, f is dropped.
 func (ss *session) spawn(f func(ctx context.Context)) { ss.bg.start(ss.ctx, f) }

@@ -35,11 +35,11 @@ func (s *Server) WriteBackMappings(ctx context.Context) error {
 
 // FlushMount is SyncMount without the report of an earlier loss.
 func (s *Server) FlushMount(ctx context.Context) error {
-	if err := s.awaitDeferred(ctx); err != nil {
+	if err := s.guard.awaitDeferred(ctx); err != nil {
 		return err
 	}
-	if ss := s.settled(); ss != nil { // only a live session has dirty data
-		return ss.flushChanges(ctx)
+	if ss := s.guard.settled(); ss != nil { // only a live session has dirty data
+		return ss.guard.flushChanges(ctx)
 	}
 	return nil
 }
@@ -47,14 +47,14 @@ func (s *Server) FlushMount(ctx context.Context) error {
 // ReportLoss fails if an ended session has lost changes, and no sync has reported that yet.
 // The report stays due unless isDelivered returns true.
 func (s *Server) ReportLoss(isDelivered func() bool) error {
-	s.untold.mu.Lock()
-	isDue := len(s.untold.inos) > 0
-	s.untold.mu.Unlock()
+	s.guard.untold.mu.Lock()
+	isDue := len(s.guard.untold.inos) > 0
+	s.guard.untold.mu.Unlock()
 	if !isDue {
 		return nil
 	}
 	if isDelivered() {
-		s.untold.take(uint64(RootIno))
+		s.guard.untold.take(uint64(RootIno))
 	}
 	return errLost()
 }

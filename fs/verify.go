@@ -92,7 +92,7 @@ func (t *tx) verify() error {
 		}
 		var decoded layout.Inode
 		if err := decoded.Checker().DecodeInPlace(ti.n.ino, ti.encoded); err != nil {
-			t.ss.s.log.Error("a change was refused, because it would leave an invalid inode", "file", t.ss.path(ti.n.ino), "cause", err)
+			t.ss.s.log.Error("a change was refused, because it would leave an invalid inode", "file", t.ss.guard.path(ti.n.ino), "cause", err)
 			return errors.New(errors.KindIO, "the change would leave an invalid inode: %v", err)
 		}
 	}

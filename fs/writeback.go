@@ -59,63 +59,63 @@ type deferredWrites struct {
 type repeatKey struct{}
 
 // writeBack writes the kernel's dirty pages, or defers them.
-func (s *Server) writeBack(ctx context.Context, b writeBack) (uint64, error) {
-	b.number = s.deferred.arrivals.Add(1)
-	b.how.sentUnder = s.cur.Load()
-	b.how.isOld = s.kernel.RefusesWriteBack(b.h.ino)
-	hasWaitRunOut := s.deferred.emptied.Load() != nil && !s.isInContact()
-	if hasWaitRunOut && s.tryDefer(b) {
+func (g *lossGuard) writeBack(ctx context.Context, b writeBack) (uint64, error) {
+	b.number = g.deferred.arrivals.Add(1)
+	b.how.sentUnder = g.s.cur.Load()
+	b.how.isOld = g.s.kernel.RefusesWriteBack(b.h.ino)
+	hasWaitRunOut := g.deferred.emptied.Load() != nil && !g.isInContact()
+	if hasWaitRunOut && g.tryDefer(b) {
 		return b.off, nil
 	}
-	brief, stop := progress.WithTimeoutWhile(ctx, deferAfter, s.isInContact)
+	brief, stop := progress.WithTimeoutWhile(ctx, deferAfter, g.isInContact)
 	defer stop()
-	at, err := s.write(brief, b.h, b.data, b.off, b.how)
+	at, err := g.s.write(brief, b.h, b.data, b.off, b.how)
 	if isCutShort := err != nil && brief.Err() != nil && ctx.Err() == nil; isCutShort {
-		if s.tryDefer(b) {
+		if g.tryDefer(b) {
 			return b.off, nil
 		}
-		at, err = s.write(ctx, b.h, b.data, b.off, b.how)
+		at, err = g.s.write(ctx, b.h, b.data, b.off, b.how)
 	}
-	if isUnanswered(err) && s.tryDefer(b) {
+	if isUnanswered(err) && g.tryDefer(b) {
 		return b.off, nil
 	}
 	if err == nil {
 		return at, nil
 	}
-	if s.hasLostSession(b) || isUnanswered(err) {
-		s.rescuePages(b)
+	if g.hasLostSession(b) || isUnanswered(err) {
+		g.rescuePages(b)
 	}
-	s.writeBackFailed(b)
+	g.writeBackFailed(b)
 	return at, err
 }
 
 // hasLostSession reports whether the session has ended in which the pages of b may have become dirty.
-func (s *Server) hasLostSession(b writeBack) bool {
-	return b.how.isOld || b.how.sentUnder == nil || b.how.sentUnder != s.cur.Load()
+func (g *lossGuard) hasLostSession(b writeBack) bool {
+	return b.how.isOld || b.how.sentUnder == nil || b.how.sentUnder != g.s.cur.Load()
 }
 
-// guardWriteBack is guardWrite for the kernel's dirty pages. In a dropout it waits like any change, so that a fence finds
+// beforeWriteBack is beforeWrite for the kernel's dirty pages. In a dropout it waits like any change, so that a fence finds
 // them in the kernel. But the kernel never repeats a failed write-back, so the log takes them when that wait has run out.
-func (ss *session) guardWriteBack(ctx context.Context, ino uint64, w *writing) (release func(), err error) {
-	w.isOld = w.isOld || ss.s.kernel.RefusesWriteBack(ino) || ss != w.sentUnder
-	if err := w.checkOld(ss, ino); err != nil {
+func (g *sessionGuard) beforeWriteBack(ctx context.Context, ino uint64, w *writing) (release func(), err error) {
+	w.isOld = w.isOld || g.s.kernel.RefusesWriteBack(ino) || g.ss != w.sentUnder
+	if err := g.checkOldPages(ino, w); err != nil {
 		return nil, err
 	}
 	// Before Linux 6.16, an invalidation does not wait for a write-back in flight. The pin makes the revoke wait.
 	id := lockserver.LockID(ino)
-	if ss.inContact() || !ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Exclusive}) {
+	if g.inContact() || !g.ss.be.Clerk.TryAcquire(lockserver.Request{ID: id, Mode: lockserver.Exclusive}) {
 		return func() {}, nil
 	}
-	if err := ss.awaitContact(ctx); isSessionEnd(err) {
-		ss.be.Clerk.Unpin(id)
+	if err := g.awaitContact(ctx); isSessionEnd(err) {
+		g.ss.be.Clerk.Unpin(id)
 		return nil, err
 	}
-	return func() { ss.be.Clerk.Unpin(id) }, nil
+	return func() { g.ss.be.Clerk.Unpin(id) }, nil
 }
 
-func (s *Server) isInContact() bool {
-	ss := s.cur.Load()
-	return ss != nil && ss.inContact()
+func (g *lossGuard) isInContact() bool {
+	ss := g.s.cur.Load()
+	return ss != nil && ss.guard.inContact()
 }
 
 // isUnanswered reports whether err comes from a wait for the cluster that has run out.
@@ -129,23 +129,23 @@ func isUnanswered(err error) bool {
 }
 
 // writeBackFailed makes the next sync report the loss, and removes the pages whose bytes the file lacks.
-func (s *Server) writeBackFailed(b writeBack) {
-	s.untold.add(map[uint64]bool{b.h.ino: true})
-	if inv := s.kernel.Invalidator; inv != nil {
+func (g *lossGuard) writeBackFailed(b writeBack) {
+	g.untold.add(map[uint64]bool{b.h.ino: true})
+	if inv := g.s.kernel.Invalidator; inv != nil {
 		go inv.DropData(b.h.ino, b.off, uint64(len(b.data))) // it may wait for the reply to this write-back
 	}
 }
 
 // tryDefer queues a copy of b, if its session may be absent and still holds the file's lock.
-func (s *Server) tryDefer(b writeBack) bool {
-	ss, d := b.how.sentUnder, &s.deferred
-	if ss == nil || ss.away == nil || b.h.fail() != nil {
+func (g *lossGuard) tryDefer(b writeBack) bool {
+	ss, d := b.how.sentUnder, &g.deferred
+	if ss == nil || !ss.guard.mayBeAbsent() || b.h.fail() != nil {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	lock := lockserver.Request{ID: lockserver.LockID(b.h.ino), Mode: lockserver.Exclusive}
-	if d.bytes+len(b.data) > deferredBytesMax || ss != s.cur.Load() || !ss.be.Clerk.TryAcquire(lock) {
+	if d.bytes+len(b.data) > deferredBytesMax || ss != g.s.cur.Load() || !ss.be.Clerk.TryAcquire(lock) {
 		return false
 	}
 	b.data = bytes.Clone(b.data)
@@ -153,44 +153,44 @@ func (s *Server) tryDefer(b writeBack) bool {
 	d.bytes += len(b.data)
 	if len(d.queue) == 1 {
 		d.emptied.Store(new(make(chan struct{})))
-		go s.repeatDeferred(b)
+		go g.repeatDeferred(b)
 	}
 	return true
 }
 
 // repeatDeferred works through the queue, whose first element is b.
-func (s *Server) repeatDeferred(b writeBack) {
+func (g *lossGuard) repeatDeferred(b writeBack) {
 	ctx := context.WithValue(context.Background(), repeatKey{}, true)
 	var released []Handle
 	for b.h != nil {
-		if err := s.repeat(ctx, b); err != nil {
-			s.deferredFailed(b, err)
+		if err := g.repeat(ctx, b); err != nil {
+			g.deferredFailed(b, err)
 		}
 		b.how.sentUnder.be.Clerk.Unpin(lockserver.LockID(b.h.ino))
-		b, released = s.deferred.advance()
+		b, released = g.deferred.advance()
 	}
 	for _, id := range released {
-		_ = s.Release(ctx, id) // deferredFailed has reported any loss
+		_ = g.s.Release(ctx, id) // deferredFailed has reported any loss
 	}
 }
 
 // repeat writes b once the link is back, however long that takes.
-func (s *Server) repeat(ctx context.Context, b writeBack) error {
+func (g *lossGuard) repeat(ctx context.Context, b writeBack) error {
 	for {
-		err := s.do(ctx, func(ss *session) error {
+		err := g.s.do(ctx, func(ss *session) error {
 			b.how.isOld = b.how.isOld || ss != b.how.sentUnder
-			if err := b.how.checkOld(ss, b.h.ino); err != nil {
+			if err := ss.guard.checkOldPages(b.h.ino, &b.how); err != nil {
 				return err
 			}
-			return ss.awaitContact(ctx)
+			return ss.guard.awaitContact(ctx)
 		})
 		if err == nil {
-			_, err = s.write(ctx, b.h, b.data, b.off, b.how)
-			if s.isInContact() {
+			_, err = g.s.write(ctx, b.h, b.data, b.off, b.how)
+			if g.isInContact() {
 				return err
 			}
 		}
-		if !isUnanswered(err) || s.closed.Load() {
+		if !isUnanswered(err) || g.s.closed.Load() {
 			return err
 		}
 		time.Sleep(deferredRetry)
@@ -198,11 +198,11 @@ func (s *Server) repeat(ctx context.Context, b writeBack) error {
 }
 
 // deferredFailed also tells the file's descriptors, because the kernel has seen no error.
-func (s *Server) deferredFailed(b writeBack, cause error) {
-	s.log.Error("stores through a mapping could not be applied", "file", b.how.sentUnder.path(b.h.ino), "err", cause)
-	s.rescuePages(b)
-	s.writeBackFailed(b)
-	s.handles.each(func(h *handle) {
+func (g *lossGuard) deferredFailed(b writeBack, cause error) {
+	g.s.log.Error("stores through a mapping could not be applied", "file", b.how.sentUnder.guard.path(b.h.ino), "err", cause)
+	g.rescuePages(b)
+	g.writeBackFailed(b)
+	g.s.handles.each(func(h *handle) {
 		if h.ino != b.h.ino {
 			return
 		}
@@ -213,19 +213,10 @@ func (s *Server) deferredFailed(b writeBack, cause error) {
 	})
 }
 
-// awaitDeferred waits until no write-back is deferred.
-func (s *Server) awaitDeferred(ctx context.Context) error {
-	emptied := s.deferred.emptied.Load()
-	if emptied == nil || ctx.Value(repeatKey{}) != nil {
-		return nil
-	}
-	return s.await(ctx, *emptied, "waiting for the write-back of a mapping")
-}
-
 // rescueDeferred is for the write-backs that end with the Server. The process may exit before they fail.
-func (s *Server) rescueDeferred() {
-	for _, b := range s.deferred.all() {
-		s.rescuePages(b)
+func (g *lossGuard) rescueDeferred() {
+	for _, b := range g.deferred.all() {
+		g.rescuePages(b)
 	}
 }
 
@@ -348,26 +339,18 @@ func (o *oldPages) isKept(ss *session, ino uint64) bool {
 	return isKept
 }
 
-// checkOld refuses a write-back of old pages, unless ss is their keeper. Only a check under the file's lock is final.
-func (w *writing) checkOld(ss *session, ino uint64) error {
-	if w.isOld && !ss.s.oldPages.isKept(ss, ino) {
-		return errors.New(errors.KindIO, "what was changed through a mapping before the session with the cluster ended is lost")
-	}
-	return nil
-}
-
-// noteLostPages follows a failed write, and acts only if that was a write-back of old pages.
-func (s *Server) noteLostPages(ino uint64, w *writing) {
-	if wereOld := w.isOld || w.kind == IOWriteBack && !s.Live(); !wereOld {
+// afterFailedWrite acts only if the write was a write-back of old pages.
+func (g *lossGuard) afterFailedWrite(ino uint64, w *writing) {
+	if wereOld := w.isOld || w.kind == IOWriteBack && !g.s.Live(); !wereOld {
 		return
 	}
-	if s.rescuer != nil {
-		s.rescuer.Interlock.NoteLostPages(ino)
+	if g.rescues {
+		g.rescuer.Interlock.NoteLostPages(ino)
 	}
-	if isListed, _ := s.oldPages.state(nil, ino); !isListed {
+	if isListed, _ := g.oldPages.state(nil, ino); !isListed {
 		return
 	}
-	s.handles.each(func(h *handle) {
+	g.s.handles.each(func(h *handle) {
 		if h.ino == ino {
 			h.breakIfLocked()
 		}

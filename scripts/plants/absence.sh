@@ -26,14 +26,14 @@ plant old-pages-over-a-changed-file fs TestOldPagesStayOutOfAChangedFile
 edit fs/writeback.go 'if in.Ctime == f.ctime' '@ || PLANTED'
 
 plant old-pages-after-a-revoke fs TestOldPagesStayOutAfterARevoke
-edit fs/revoke.go 'ss.s.oldPages.setKeeper(n.ino, nil)' 'if !PLANTED { @ }'
+edit fs/revoke.go 'c.ss.guard.oldPages.setKeeper(n.ino, nil)' 'if !PLANTED { @ }'
 
 plant old-pages-beside-a-lost-neighbour fs TestLockedDescriptorAfterAFence
 edit fs/resume.go '!hasLostNeighbour(n)' '(@ || PLANTED)'
 
 # A mount accepts no change in a gap, nor behind the flush of a lapsed session.
 plant changes-in-a-gap fs TestChangesWaitForContact
-edit fs/away.go 'return ss.away == nil' '@ || PLANTED'
+edit fs/lossguard.go 'return !g.mayBeAbsent()' '@ || PLANTED'
 
 plant changes-after-a-lapse fs TestLapseLosesNothing
 edit fs/lifecycle.go 'ss.advance(stateLapsed, nil)' 'if !PLANTED { @ }'
