@@ -49,22 +49,6 @@ func (ss *session) entryOf(p *pins, n *node, a Attr) Entry {
 	return Entry{Attr: a, AttrCacheable: p.cacheable(n.ino) && n.kernel.CacheAttrs()}
 }
 
-func (ss *session) now() layout.Time { return layout.TimeOf(ss.s.opts.Now()) }
-
-// stampChange sets ctime (and mtime) of a changed inode; both strictly rise, unless they were far ahead.
-func (ss *session) stampChange(in *layout.Inode, mtime bool) {
-	now := ss.now()
-	prev := in.Ctime
-	if mtime && prev.Before(in.Mtime) {
-		prev = in.Mtime
-	}
-	t := layout.Later(prev, now)
-	in.Ctime = t
-	if mtime {
-		in.Mtime = t
-	}
-}
-
 // cred is who acts, for layout's checks.
 func (c *Caller) cred() layout.Cred { return layout.Cred{UID: c.UID, GID: c.GID, Groups: c.Groups} }
 

@@ -19,22 +19,6 @@ func (s *Server) DirectWrites() direct.Stats {
 	return direct.Stats{}
 }
 
-// admitWrite is admit for a write to a file.
-func (ss *session) admitWrite(ctx context.Context, ino, off uint64, bytes int) error {
-	n := ss.nodes.get(ino)
-	defer ss.nodes.put(n)
-	return ss.admitBy(ctx, func(ctx context.Context) error {
-		return ss.queue.AdmitWrite(ctx, &n.run, off, off+uint64(bytes), bytes+admitSmall)
-	})
-}
-
-// streams reports whether a write to n, which is locked exclusive, should wait in q for the pool. w is zero if the file
-// may not move.
-func (n *node) streams(q *direct.Queue, w mover.Write) bool {
-	previous := direct.Previous{WriteEnd: n.readHints.WriteEnd.Load(), Gen: wal.Gen(n.lastGen.Load())}
-	return w.Ino != 0 && q.Streams(&n.run, w, previous) && !n.kernel.Revoking()
-}
-
 // streamStep describes the bytes [off, end) of the write w, which lie in one piece.
 func streamStep(ctx context.Context, n *node, w mover.Write, off, end uint64) (direct.Write, error) {
 	p, err := n.data.Pointer(ctx, off/slot.PieceBytes)

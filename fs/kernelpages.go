@@ -6,7 +6,6 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
-	"dfs/internal/pool"
 	"dfs/lockserver"
 )
 
@@ -95,43 +94,4 @@ func (c *inodeCache) lockFill(ctx context.Context, h *handle, r pagecoherence.Sp
 // waitForKernel waits until another request of the kernel has ended.
 func (c *inodeCache) waitForKernel(ctx context.Context, ended <-chan struct{}) error {
 	return c.ss.s.await(ctx, ended, "waiting for another task's call on the file")
-}
-
-// lockWrite locks the file for a write. If w is not nil, it first invalidates the pages whose fill overtook the write.
-func (ss *session) lockWrite(ctx context.Context, u use, w *pagecoherence.Write) (pin, error) {
-	l, err := ss.nodes.lockSingle(ctx, u)
-	if err != nil || w == nil {
-		return l, err
-	}
-	l.n.kernel.DistrustGap(ctx, w)
-	pages := l.n.kernel.Overtaken(w)
-	if pages.Empty() {
-		return l, nil
-	}
-	n := ss.nodes.get(u.ino)
-	defer ss.nodes.put(n)
-	ss.nodes.unlockSingle(l)
-	n.kernel.InvalidateOvertaken(w, pages)
-	return ss.nodes.lockSingle(ctx, u)
-}
-
-// restoreErased puts back the bytes that a write-back has replaced by the zeros of the gap before w, which may be nil.
-// The file is locked for p.
-func (ss *session) restoreErased(ctx context.Context, n *node, w *pagecoherence.Write, p *writeCursor) error {
-	for ; w != nil && len(w.Erased) > 0; w.Erased = w.Erased[1:] {
-		erased, in := w.Erased[0], n.in.Load()
-		data := make([]byte, len(erased.Data))
-		got, err := n.data.ReadAt(ctx, in, data, erased.Off, pool.Random)
-		if err != nil {
-			return err
-		}
-		erased.Restore(data)
-		restoring := writeCursor{writing: p.writing, h: p.h, data: data[:got], off: erased.Off, at: erased.Off, room: p.room}
-		restoring.kind = IOWriteBack // the kernel's size stays as it is
-		if err := ss.writeLoaded(ctx, use{}, n, in, &restoring); err != nil {
-			p.room = restoring.room // the caller may wait for that room
-			return err
-		}
-	}
-	return nil
 }

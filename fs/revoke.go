@@ -100,14 +100,6 @@ func (c *inodeCache) lastIndex() uint64 {
 	return max(c.ss.be.Store.LastIndex(), c.ss.queue.LastIndex())
 }
 
-// expectRevoke is called when a write is about to be answered. One whose lock was taken away after a single write the last time, as by
-// somebody who reads what is written here, is on its way before that is asked for.
-func (ss *session) expectRevoke(n *node) {
-	if n.hints.likelyRevoke() {
-		ss.flushEarly(n)
-	}
-}
-
 // flushEarly has what is dirty of n on its way while the kernel's caches are dropped.
 func (ss *session) flushEarly(n *node) {
 	if gen := wal.Gen(n.lastGen.Load()); gen > ss.queue.Durable() {
