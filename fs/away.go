@@ -7,7 +7,7 @@ import (
 	"dfs/internal/vocab/away"
 )
 
-// This file has what a session that may be absent does differently. Package away has the rules, and resume.go what
+// This file has the flushes and replies of a session that may be absent. Package away has the rules, and resume.go what
 // passes on to the next session.
 
 // answerEntry is answer for a change that returns e. After a lapse the kernel must not cache e, because it would get the

@@ -9,7 +9,7 @@ import (
 	"dfs/wal"
 )
 
-// Package direct describes a bulk write. This file prepares one for tx.submit, and move.go has the calls from the mover.
+// Package direct describes a bulk write. This file prepares its steps for tx.submit, and move.go has the calls from the mover.
 
 // DirectWrites describes the live session's writes to the pool.
 func (s *Server) DirectWrites() direct.Stats {

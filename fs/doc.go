@@ -20,13 +20,14 @@
 // # Where to start
 //
 // Package fuse turns each request of the kernel into a call of Server, by way of the router, which adds the directory
-// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.Write (internal/fileserver/router/kernel.go) to
+// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.Write (internal/fileserver/router/handles.go) to
 // Server.Write. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
 // and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
 //  1. server.go: the comment of Server has the steps of every operation. Server.do runs one in the current session, which
-//     holds the locks, the caches and the log. The type node is the session's cached state of one inode, and a pin is an
-//     operation's use of a cluster lock.
+//     holds the locks, the caches and the log. Its inodeCache, ss.nodes, locks and loads inodes. The type node is the
+//     cached state of one inode, and a pin is an operation's use of a cluster lock. You can skip each call of s.guard and
+//     ss.guard, the lossGuard: it delays or refuses a call only during a dropout, or after a session has lost changes.
 //  2. create.go: Server.Create calls make, which shows all those steps for a new file. For one that exists, handles.go
 //     has Server.Open. Each close(2) calls Flush, which writes nothing: it drops the process's POSIX locks, and reports
 //     data that an ended session has lost. After the last close, Release drops the handle and its flock, and has an
@@ -34,7 +35,7 @@
 //  3. read.go: Read, then readHandle. That locks the inode, loads it with LoadForRead, and calls contents.File.ReadAt.
 //     "From a cache miss to the disks" follows ReadAt. All else is prefetch, which you can skip: the lock's grant may bring
 //     the inode and its first blocks (inodeCache.acquire), and LoadForRead starts the other speculative reads.
-//  4. write.go: write cuts the data into portions of 4 MiB, and lossGuard stops a portion after a dropout or a loss.
+//  4. write.go has a write's steps in their order. write cuts the data into portions of 4 MiB.
 //     writePortion does the waits that need the file unlocked. writeLocked waits until the dirty data is under its limit
 //     (admitWrite), and then locks and loads the inode. writeLoaded finds the offset, and the room in the store or the
 //     pool (admission). writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx with contents.Edit.Write.
@@ -61,8 +62,8 @@
 //
 // # From submit to the disks
 //
-// The session's log is in memory: a direct.Queue in front of a wal.Writer. Only the replicas' Raft log is on a disk.
-// While the queue is empty, it passes a small write on at once:
+// The session's log is in memory: a direct.Queue (session.queue) in front of a wal.Writer (Backend.Log). Only the
+// replicas' Raft log is on a disk. While the queue is empty, it passes a small write on at once:
 //
 //  1. wal.Writer.Commit adds the operation to the running transaction, beside earlier ones. write(2) returns.
 //  2. The writer seals that transaction into one record when it is full, or when an fsync or a revoke waits for it.
@@ -77,6 +78,12 @@
 //
 // A commit leaves its generation in node.lastGen. Server.Fsync waits for step 7 of that generation, through
 // session.flushNode, direct.Queue.Flush and Writer.Flush.
+//
+// A lone fsync, the usual case of a database, takes a shortcut in place of steps 3, 4 and 7. It does so if no other flush
+// waits, all earlier records are acknowledged, the record has at most 60 KiB, and the last commit was quick.
+// Writer.commitItself seals the record on the fsync's own goroutine, and blockrpc.Client.Shortcut sends it over a read
+// connection. On the leader, commitLone calls raftstore's Propose, and replies after steps 5 and 6. If that fails, or takes
+// more than 50 ms, the record goes on with step 3.
 //
 // With a pool, the data of a bulk write skips the Raft log. Such a write is part of at least 64 KiB of consecutive new bytes
 // (direct.Queue.Streams). It waits in the queue, as do all later operations, and write(2) returns at once. The mover
@@ -98,13 +105,15 @@
 //	internal/direct          the queue in which bulk writes wait for the pool
 //	internal/rescue          saves the files whose changes have ended with a session
 //	internal/mover           moves pieces to the pool, through movingFiles
+//	inodeCache               locks, loads and invalidates inodes: node.go, pin.go, revoke.go
+//	lossGuard                all about dropouts and lost changes; its comment lists the files
 //	blockReader              reads from the store and the pool
 //	reservation, admission   a session's room in the store; one large write's room in the store and the pool
 //	quotaClient, labelWalk   asking for allowances; passing a new quota on to all below
 //	usage                    the figures of statfs
 //	orphans, reaper, sweeper the orphan list, freeing in steps, and finding what to free
 //	Collector                the same for ended sessions, without a mount
-//	announce.go, probe.go    notices of changes, and the reads of a mount that replays them
+//	announcer, probe.go      notices of changes, and the reads of a mount that replays them
 //	replyCache               exactly-once changes of thin clients
 //
 // # Recovery

@@ -9,7 +9,8 @@ import (
 	"dfs/lockserver"
 )
 
-// This file takes the locks for requests that fill or change the kernel's pages. Package pagecoherence has the rules.
+// This file connects the kernel's pages to the Server, and locks a file for a read that fills them.
+// Package pagecoherence has the rules.
 
 // kernelInvalidator adapts an Invalidator to the plain inode numbers of package pagecoherence.
 type kernelInvalidator struct{ inv Invalidator }

@@ -152,6 +152,7 @@ func (g *sessionGuard) startRescue() {
 	})
 }
 
+// rescueKey marks the context of a rescue, which uses the Server's ordinary calls. Only the lossGuard sets and reads it.
 type rescueKey struct{}
 
 // isRescue reports whether an operation belongs to a rescue.

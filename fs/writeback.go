@@ -55,7 +55,8 @@ type deferredWrites struct {
 	released []Handle // stay open until the queue is empty, so that the next session checks their files (oldPages)
 }
 
-// repeatKey marks the context in which deferred write-backs are repeated.
+// repeatKey marks the context in which deferred write-backs are repeated. Only the lossGuard sets and reads it, so the
+// steps of a write in between need no argument for it.
 type repeatKey struct{}
 
 // writeBack writes the kernel's dirty pages, or defers them.
