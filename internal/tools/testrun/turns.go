@@ -21,7 +21,7 @@ const releaseSuite = suitePrefix + "release"
 
 // fixedStories names the tests that a suite runs in every turn. The other suites have a short test as their story.
 var fixedStories = map[string][]string{
-	suitePrefix + "browser":    {"TestAFamilysEvening"},
+	suitePrefix + "browser":    {"TestAFamilysEvening", "TestAPhotoIsSentByALink"},
 	suitePrefix + "console":    {"TestInBrowser"},
 	suitePrefix + "diagnose":   {"TestDoctorAndDebug"},
 	suitePrefix + "encryption": {"TestFromOneBoxToThree", "TestABoxSurvivesItsSSD"},

@@ -6,8 +6,9 @@ import { openMenu, report } from "./dialog.js";
 import { download, downloadEntry } from "./viewer.js";
 import { keyOf } from "./selection.js";
 import { sortEntries } from "./order.js";
-import { canChange, navigate, shown } from "./folder.js";
+import { canChange, canLink, navigate, shown } from "./folder.js";
 import { showVersions } from "./versions.js";
+import { offerLink } from "./links.js";
 import { askAndChange, changeEach, describeEntries, outcomeOf, outermost, undoFor } from "./changes.js";
 import { confirmDelete, confirmPurge, confirmRestore } from "./deletion.js";
 
@@ -128,6 +129,7 @@ export function showEntryMenu(entry) {
     writable && ["Rename", () => rename(entry)],
     writable && ["Move", () => moveEntries([entry])],
     ["Copy", () => copyEntries([entry])],
+    canLink(entry) && ["Public link", () => offerLink(entry)],
     !entry.isFolder && ["Earlier versions", () => showVersions(entry)],
     shown.screen === "search" && ["Show in its folder", () => navigate(folderURL(entry.folder), entryPath(entry))],
     writable && ["Delete", () => confirmDelete([entry])],

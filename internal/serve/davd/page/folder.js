@@ -1,6 +1,6 @@
 // Shows the place that the URL names. While its rows can be used, the body's attribute data-ready has its path, followed
 // by "#search" or "#trash" on those screens. The event "drawn" follows each load, and says whether that was a refresh.
-import { folderURL, isSamePath, titleOf, visible } from "./names.js";
+import { folderURL, isSamePath, isVisitor, titleOf, visible } from "./names.js";
 import { button, bytes, count, el, fill, find, findOf, icon, messageOf, quoted } from "./text.js";
 import { entryPath, statusOf, urlOf } from "./server.js";
 import { closeDialogs, notify, report } from "./dialog.js";
@@ -10,16 +10,18 @@ import { inChosenOrder, isMostlyPhotos, prefersGrid, sortEntries } from "./order
 import { drawEntries, link } from "./rows.js";
 import { withWords } from "./search.js";
 import { placeOfURL, readPlace } from "./screens.js";
+import { drawLinkedFile } from "./visitor.js";
 
 /** @import { Path } from "./names.js" */
 /** @import { Entry } from "./server.js" */
+/** @import { FileAction } from "./viewer.js" */
 /** @import { Search } from "./search.js" */
 /** @import { Content, Place } from "./screens.js" */
 
 /** @type {Content} */
 const noContent = {
   listing: { user: "", writable: false, total: 0, used: 0, available: 0, entries: [] }, entries: [], remark: "",
-  search: undefined,
+  search: undefined, file: undefined,
 };
 
 /** What the page shows. A problem says why there is no content. */
@@ -29,7 +31,7 @@ export const shown = {
 
 export const filterField = findOf(HTMLInputElement, "#find input");
 
-/** @type {{openMenu: (entry: Entry) => void, remove: (file: Entry) => Promise<void>}} */
+/** @type {{openMenu: (entry: Entry) => void, remove: FileAction, offerLink: FileAction}} */
 let entryActions;
 let lastLoad = new AbortController();
 let lastLoadURL = "";
@@ -39,10 +41,17 @@ const announceDrawn = (/** @type {boolean} */ isRefresh) => dispatchEvent(new Cu
 /** A search of all files starts in a folder that nobody can change. */
 export const canChange = () => shown.listing.writable || (shown.screen === "search" && shown.path.length === 0);
 
+export const canSearch = () => shown.screen !== "trash" && !isVisitor;
+
+/** No public link leads to a home, to the shared folder or into a snapshot. @param {Entry} entry */
+export const canLink = (entry) => !isVisitor && entry.folder.length > 0 && !entryPath(entry).includes(".dfs");
+
 /** @param {Entry} file */
 async function viewListed(file) {
   const files = () => listed().filter(isViewable);
-  const last = await view(file, { files, remove: canChange() ? entryActions.remove : undefined });
+  const { remove, offerLink } = entryActions;
+  const last = await view(file,
+    { files, remove: canChange() ? remove : undefined, offerLink: canLink(file) ? offerLink : undefined });
   const hasLostFocus = !document.activeElement?.closest("main, footer, dialog[open]");
   if (hasLostFocus) focusRow(listed().indexOf(last), { preventScroll: true });
 }
@@ -68,10 +77,12 @@ function drawQuota() {
 
 /** Hides the controls that do not apply. An element's attribute data-if names what it needs. */
 function drawControls() {
-  const { screen, path, listing, entries, problem } = shown;
+  const { screen, path, listing, entries, problem, file } = shown;
   /** @type {Record<string, boolean>} */
   const holds = {
     login: Boolean(shown.user),
+    visitor: isVisitor,
+    rows: !file,
     content: !problem,
     entries: entries.length > 0,
     folder: screen === "folder",
@@ -93,17 +104,19 @@ function drawRemark() {
 
 /** Draws all that does not depend on the filter. */
 function drawFrame() {
-  const { screen, path, searched, user } = shown;
-  const title = { folder: titleOf(path), search: `Search for ${quoted(searched)}`, trash: "Trash" }[screen];
+  const { screen, path, searched, user, file } = shown;
+  const title = { folder: file?.name ?? titleOf(path), search: `Search for ${quoted(searched)}`, trash: "Trash" }[screen];
   document.title = `${visible(title)} · dfs`;
   fill(find("#account"), icon("user"), el("span", {}, user));
   find("#account").setAttribute("aria-label", `Account: ${user}`);
   fill(find("#heading h1"), title);
   const above = path.map((_, depth) => path.slice(0, depth)).concat(screen === "folder" ? [] : [path]);
+  if (isVisitor) above.shift(); // the linked item is the top
   fill(find("#trail"),
     ...above.map((to) => link(folderURL(to), () => navigate(folderURL(to)), el("span.name", {}, titleOf(to)))));
   drawRemark();
-  filterField.placeholder = screen === "trash" ? "Filter" : "Filter or search";
+  drawLinkedFile(file);
+  filterField.placeholder = canSearch() ? "Filter or search" : "Filter";
   drawQuota();
   drawControls();
   find("#login").hidden = true;
@@ -141,7 +154,7 @@ export function drawListed({ atLeast = 0, focusPath } = {}) {
   fill(find("#layout"), icon(isGrid ? "list" : "grid"));
   find("#layout").title = isGrid ? "Show as list" : "Show as grid";
   find("#layout").setAttribute("aria-label", find("#layout").title);
-  find("#search").hidden = !filter || screen === "trash";
+  find("#search").hidden = !filter || !canSearch();
   fill(find("#search span"), `Search subfolders for ${quoted(typed)}`);
 
   const folders = entries.filter((entry) => entry.isFolder).length;

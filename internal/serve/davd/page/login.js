@@ -1,9 +1,10 @@
-// The login page, and the menu of the account.
-import { folderURL } from "./names.js";
+// The login page, which also asks for the password of a public link, and the menu of the account.
+import { folderURL, isVisitor } from "./names.js";
 import { el, fill, find, findOf, messageOf } from "./text.js";
-import { logIn, logOut, setPassword } from "./server.js";
+import { logIn, logOut, setPassword, unlock } from "./server.js";
 import { ask, closeDialogs, notify, openDialog, openMenu, whileBusy } from "./dialog.js";
 import { hideFolder, load, shown } from "./folder.js";
+import { showMyLinks } from "./links.js";
 import { cancelUploads, forgetUploadsUnlessOf } from "./upload.js";
 
 const loginForm = findOf(HTMLFormElement, "#login");
@@ -19,17 +20,17 @@ function showLogin(reason) {
   closeDialogs();
   notify("");
   hideFolder();
-  document.title = "Log in · dfs";
+  document.title = `${isVisitor ? "Password" : "Log in"} · dfs`;
   fill(find("#login .problem"), reason);
   loginForm.hidden = false;
-  (nameField.value ? passwordField : nameField).focus();
+  (nameField.value || isVisitor ? passwordField : nameField).focus();
 }
 
 async function submitLogin() {
   fill(find("#login .problem"));
   try {
     await forgetUploadsUnlessOf(nameField.value.trim());
-    await logIn(nameField.value.trim(), passwordField.value);
+    await (isVisitor ? unlock(passwordField.value) : logIn(nameField.value.trim(), passwordField.value));
   } catch (error) {
     fill(find("#login .problem"), messageOf(error));
     passwordField.select();
@@ -93,5 +94,5 @@ export function startLogin() {
   logouts.onmessage = forgetUser;
   addEventListener("loggedout", () => showLogin(shown.user && "Your login has ended. Log in again to continue."));
   find("#account").onclick = () => openMenu(shown.user,
-    [["Connect an app", showAddresses], ["Change password", changePassword], ["Log out", leave]]);
+    [["Public links", showMyLinks], ["Connect an app", showAddresses], ["Change password", changePassword], ["Log out", leave]]);
 }

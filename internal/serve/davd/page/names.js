@@ -5,6 +5,9 @@
 const nameBytesMax = 255;
 const prefix = document.body.dataset.prefix ?? "";
 
+/** Whether the page was opened by a public link. */
+export const isVisitor = /\/\.dfs\/link\/[^/]+$/.test(prefix);
+
 // A run of escapes with the shape of one UTF-8 character, or else a single escape.
 const escapedCharacter = /%[cd].%[89ab].|%e.(?:%[89ab].){2}|%f[0-4](?:%[89ab].){3}|%[\da-f]{2}/gi;
 

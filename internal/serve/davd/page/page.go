@@ -1,4 +1,5 @@
-// Package page is the file manager that a share with accounts gives to browsers.
+// Package page is the file manager that a share with accounts gives to browsers. The visitor of a public link gets
+// the same page, read-only, with the link as its prefix.
 //
 // Users' files have the page's origin, so its policy must not allow scripts or styles from there. The page is therefore
 // one document, whose inline script and style are allowed by their hashes. The script is the modules joined in the order
@@ -25,9 +26,9 @@ var files embed.FS
 
 // modules has each module after those that it imports.
 var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "selection.js",
-	"thumbnails.js", "order.js", "rows.js", "search.js", "screens.js", "folder.js", "versions.js", "changes.js",
-	"deletion.js", "actions.js", "tools.js", "uplink.js", "dates.js", "sender.js", "upload.js", "held.js", "drop.js",
-	"login.js", "main.js"}
+	"thumbnails.js", "order.js", "rows.js", "search.js", "screens.js", "visitor.js", "folder.js", "versions.js",
+	"links.js", "changes.js", "deletion.js", "actions.js", "tools.js", "uplink.js", "dates.js", "sender.js", "upload.js",
+	"held.js", "drop.js", "login.js", "main.js"}
 
 // document is the page, cut where the prefix belongs.
 type document struct {

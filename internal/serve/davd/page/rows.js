@@ -1,9 +1,10 @@
 // Draws the entries, as rows or as the tiles of a grid.
-import { titleOf, visible } from "./names.js";
-import { bytes, day, el, fillInBatches, find, icon, iconButton, instant, moment } from "./text.js";
+import { isVisitor, titleOf, visible } from "./names.js";
+import { bytes, day, el, fill, fillInBatches, find, icon, iconButton, instant, moment } from "./text.js";
 import { urlOf } from "./server.js";
-import { kindOf } from "./viewer.js";
-import { markRow } from "./selection.js";
+import { report } from "./dialog.js";
+import { downloadEntry, kindOf } from "./viewer.js";
+import { keyOf, listed, markRow } from "./selection.js";
 import { showThumbnail } from "./thumbnails.js";
 import { hasSize } from "./order.js";
 
@@ -18,6 +19,22 @@ import { hasSize } from "./order.js";
 
 /** A refresh reuses the unchanged rows, so that a dialog can return the focus to one. @type {Map<string, HTMLElement>} */
 let drawnRows = new Map();
+
+/** The makers of the public links to an entry, by the entry's key. @type {Map<string, string[]>} */
+let linkMakers = new Map();
+
+/** @param {Element} row @param {Entry} entry */
+function markLinked(row, entry) {
+  const makers = linkMakers.get(keyOf(entry))?.join(", ");
+  fill(/** @type {Element} */ (row.querySelector(".mark")),
+    ...(makers ? [icon("link"), el("span", {}, el("span.wordy", {}, "Public link by "), makers)] : []));
+}
+
+/** Changes the rows in place, because a new row would lose the focus or a click. @param {typeof linkMakers} makers */
+export function setLinkMakers(makers) {
+  linkMakers = makers;
+  for (const [index, row] of [...find("#entries").children].entries()) markLinked(row, listed()[index]);
+}
 
 /** A link that the page follows itself, unless it is to open in another tab. @param {string} href @param {() => unknown} open */
 export function link(href, open, /** @type {Child[]} */ ...children) {
@@ -39,7 +56,7 @@ function drawLabel(entry, layout) {
       Boolean(trashed?.expires) && ` · expires ${day(trashed?.expires)}`);
   const time = trashed ? modified > 0 && `deleted ${instant(modified)}` : moment(modified);
   return el("span.label", {}, place ? el("span", {}, title, place) : title,
-    el("span.details", {}, el("span.size", {}, hasSize(entry) && bytes(size)), el("span.time", {}, time)));
+    el("span.details", {}, el("span.mark"), el("span.size", {}, hasSize(entry) && bytes(size)), el("span.time", {}, time)));
 }
 
 /** @param {Entry} entry @param {RowStyle} style */
@@ -48,10 +65,11 @@ function drawEntry(entry, { layout, open, openMenu }) {
   box.setAttribute("aria-label", visible(`Select ${entry.name}`));
   const tile = el("span.tile", {}, icon(kindOf(entry)));
   if (layout !== "list") showThumbnail(tile, entry);
-  const content = [tile, drawLabel(entry, layout)];
+  const content = [tile, drawLabel(entry, layout), layout === "grid" && el("span.mark")];
   return el("li", {}, box,
     entry.trashed ? el("a", { tabIndex: 0 }, ...content) : link(urlOf(entry), () => open(entry), ...content),
-    iconButton("more", `Actions for ${entry.name}`, () => openMenu(entry)));
+    isVisitor ? iconButton("download", `Download ${entry.name}`, () => downloadEntry(entry).catch(report))
+      : iconButton("more", `Actions for ${entry.name}`, () => openMenu(entry)));
 }
 
 /** @param {Entry[]} entries @param {RowStyle} style @param {number} atLeast so many are drawn at once */
@@ -65,6 +83,7 @@ export function drawEntries(entries, style, atLeast) {
     const row = reusable.get(key) ?? drawEntry(entry, style);
     drawnRows.set(key, row);
     markRow(row, entry);
+    markLinked(row, entry);
     return row;
   }, atLeast);
 }

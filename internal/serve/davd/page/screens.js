@@ -1,7 +1,7 @@
 // What a URL shows: a folder, the results of a search below it ("#search=TEXT"), or the trash ("/#trash").
-import { decodeName, folderURL, pathOf } from "./names.js";
+import { decodeName, folderURL, isVisitor, pathOf } from "./names.js";
 import { bytes, messageOf, quoted } from "./text.js";
-import { list } from "./server.js";
+import { list, statusOf } from "./server.js";
 import { listTrash } from "./trash.js";
 import { searchBelow } from "./search.js";
 
@@ -12,8 +12,8 @@ import { searchBelow } from "./search.js";
  * @import { Search } from "./search.js"
  * @import { TrashListing } from "./trash.js"
  * @typedef {{screen: Screen, path: Path, searched: string}} Place
- * @typedef {{listing: Listing, entries: Entry[], remark: string, search?: Search}} Content
- *   the listing is that of the place's path
+ * @typedef {{listing: Listing, entries: Entry[], remark: string, search?: Search, file?: Entry}} Content
+ *   the listing is that of the place's path. A visitor of a link to one file gets the file, and no entries
  */
 
 const searchFragment = "#search=";
@@ -27,6 +27,7 @@ export const searchURL = (folder, text) => folderURL(folder) + searchFragment + 
 export function placeOfURL() {
   const { pathname, hash } = location;
   const path = pathOf(pathname);
+  if (isVisitor) return { screen: "folder", path, searched: "" };
   const searched = hash.startsWith(searchFragment) ? decodeName(hash.slice(searchFragment.length)) : "";
   if (searched) return { screen: "search", path, searched };
   return { screen: path.length === 0 && hash === "#trash" ? "trash" : "folder", path, searched };
@@ -56,11 +57,23 @@ async function readTrashes(root) {
   return { listing: root, entries, remark: sentences.filter(Boolean).join(" ") };
 }
 
+/** Only the link's root lists a linked file. @param {Path} path @returns {Promise<Content>} */
+async function readVisited(path) {
+  const listing = await list(path).catch((error) => {
+    const isLinkedFile = path.length === 1 && statusOf(error) === 409;
+    if (isLinkedFile) return list([]);
+    throw error;
+  });
+  const file = listing.entries.find((entry) => entry.folder.length === 0 && !entry.isFolder);
+  return { listing, entries: file ? [] : listing.entries, remark: "", file };
+}
+
 /**
  * @param {Place} place @param {AbortSignal} signal ends a search @param {Search} [repeated] as for searchBelow
  * @returns {Promise<Content>}
  */
 export async function readPlace({ screen, path, searched }, signal, repeated) {
+  if (isVisitor) return readVisited(path);
   const listing = await list(path);
   if (screen === "trash") return readTrashes(listing);
   if (screen === "folder") return { listing, entries: listing.entries, remark: "" };

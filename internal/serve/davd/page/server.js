@@ -1,5 +1,5 @@
 // The page's requests. Each throws a Failure whose message can be shown. An ended login also sends the event "loggedout".
-import { decodeName, encodeName, fileURL, folderURL, freeName, pathOf } from "./names.js";
+import { decodeName, encodeName, fileURL, folderURL, freeName, isVisitor, pathOf } from "./names.js";
 
 /**
  * @import { Path } from "./names.js"
@@ -42,14 +42,18 @@ const explanations = {
   0: "The server cannot be reached. Check the connection and try again.",
   401: "Your login has ended.",
   403: "You do not have permission for this.",
-  404: "This file or folder does not exist. It may have been moved or deleted.",
+  404: isVisitor ? "This link or file is not available any more."
+    : "This file or folder does not exist. It may have been moved or deleted.",
   412: "This name is taken by another file or folder.",
   423: "Another program has locked this file. Close it there and try again.",
   503: "The storage is not available at the moment. Try again in a minute.",
   507: "There is not enough space.",
 };
 
-/** @param {number} status @param {string} reply @param {Record<number, string>} special replaces the usual messages */
+/**
+ * @param {number} status @param {string} reply
+ * @param {Record<number, string>} special replaces the usual messages. An empty one stands for the reply's own sentence
+ */
 export function failureOf(status, reply, special = {}) {
   if (status === 401 && !special[401]) dispatchEvent(new Event("loggedout"));
   const text = reply.trim();
@@ -57,7 +61,7 @@ export function failureOf(status, reply, special = {}) {
   const capitalized = text.replace(/^(?!dfs\b)./, (first) => first.toUpperCase());
   const said = isSentence ? `${capitalized}.` : `The server replied with status ${status}.`;
   if (status === 507 && isSentence) return new Failure(status, `${explanations[507]} ${said}`); // with the trash's size
-  return new Failure(status, special[status] ?? explanations[status] ?? said);
+  return new Failure(status, (special[status] ?? explanations[status]) || said);
 }
 
 /** @returns {never} */
@@ -81,6 +85,10 @@ const post = (name, fields, special) =>
 
 /** @param {string} name @param {string} password */
 export const logIn = (name, password) => post("login", { name, password }, { 401: "The name or the password is wrong." });
+
+/** @param {string} password of the visitor's link */
+export const unlock = (password) =>
+  request("POST", `${folderURL([])}?unlock`, { body: new URLSearchParams({ password }) }, { 401: "The password is wrong." });
 
 export const logOut = () => post("logout", {});
 
@@ -195,5 +203,6 @@ export async function readStart(file, length) {
 /** Throws if a GET would fail. @param {string} url */
 export const probe = (url) => request("HEAD", url, {}, {
   413: "This folder has too many files for one zip. Download its subfolders one by one.",
-  429: "Two of your zips or searches are running. Try again when one has finished.",
+  429: isVisitor ? "The server is busy with other downloads. Try again in a minute."
+    : "Two of your zips or searches are running. Try again when one has finished.",
 });

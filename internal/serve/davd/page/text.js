@@ -97,7 +97,7 @@ export function moment(seconds) {
 }
 
 /** @type {Intl.DateTimeFormat | undefined} */
-let dayFormat; // only the trash needs it
+let dayFormat; // a folder does not need it
 
 /** @param {number} [seconds] since 1970 */
 export function day(seconds = NaN) {
@@ -128,6 +128,7 @@ const shapes = {
   sort: "M8 19V5M4 9l4-4 4 4M16 5v14M12 15l4 4 4-4",
   grid: "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
   list: "M9 6h11M9 12h11M9 18h11M4 6h1M4 12h1M4 18h1",
+  link: "M10 14a4 4 0 0 0 5.7 0l3.5-3.5a4 4 0 0 0-5.7-5.7L12 6.3M14 10a4 4 0 0 0-5.7 0l-3.5 3.5a4 4 0 0 0 5.7 5.7l1.5-1.5",
   check: "M5 12l5 5 9-10",
   close: "M6 6l12 12M18 6 6 18",
 };

@@ -6,7 +6,7 @@ import { download } from "./viewer.js";
 import { listed, rowIndexOf, selectAll, selectedEntries, selectOnly } from "./selection.js";
 import { chooseOrder, orderOf, orders, switchLayout } from "./order.js";
 import { searchURL, trashURL } from "./screens.js";
-import { canChange, drawListed, filterField, navigate, shown } from "./folder.js";
+import { canChange, canSearch, drawListed, filterField, navigate, shown } from "./folder.js";
 import { showDeleted } from "./versions.js";
 import { confirmDelete, confirmEmpty, confirmPurge, confirmRestore } from "./deletion.js";
 import { copyEntries, moveEntries, newFolder, showEntryMenu, zipEntries } from "./actions.js";
@@ -32,7 +32,7 @@ function showOrders() {
 function startFilter() {
   const search = () => {
     const text = filterField.value.trim();
-    if (text && shown.screen !== "trash") navigate(searchURL(shown.path, text));
+    if (text && canSearch()) navigate(searchURL(shown.path, text));
   };
   filterField.oninput = () => {
     if (shown.screen === "search" && !filterField.value) navigate(folderURL(shown.path));
@@ -58,7 +58,7 @@ function deleteByKey() {
 /** @param {KeyboardEvent} event */
 function handleShortcut(event) {
   const isTyping = event.target instanceof HTMLInputElement && event.target.type !== "checkbox";
-  if (isTyping || !shown.user) return;
+  if (isTyping || find("#folder").hidden || shown.file) return;
   const key = (event.ctrlKey || event.metaKey ? "Ctrl+" : "") + event.key.toLowerCase();
   if (key === "Ctrl+z" && !event.shiftKey) /** @type {HTMLElement | null} */ (noticeArea.querySelector(".undo"))?.click();
   if (document.querySelector("dialog[open]")) return;

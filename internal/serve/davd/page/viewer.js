@@ -1,5 +1,5 @@
 // Opens files in place, or downloads them. HTML is shown as text and SVG as an image, so neither runs.
-import { extensionOf } from "./names.js";
+import { extensionOf, isVisitor } from "./names.js";
 import { bytes, el, fill, find, iconButton, messageOf } from "./text.js";
 import { probe, readStart, urlOf } from "./server.js";
 import { alertLine, noticeArea, openDialog, report, whileBusy } from "./dialog.js";
@@ -20,7 +20,7 @@ const kinds = [
   ["text", /^\.(txt|md|csv|tsv|log|json|xml|ya?ml|toml|ini|conf|srt|ics|vcf|tex|x?html?|css|js|sh|py|go|c|h)$/i],
 ];
 
-/** @param {Entry} entry */
+/** @param {Pick<Entry, "name" | "isFolder">} entry */
 export function kindOf({ name, isFolder }) {
   if (isFolder) return "folder";
   const extension = extensionOf(name);
@@ -36,8 +36,11 @@ export async function download(url) {
   el("a", { href: url, download: "" }).click();
 }
 
+/** Without a query, a file's public address leads a browser to the page. */
+const downloadQuery = isVisitor ? "?download" : "";
+
 /** @param {Entry} entry a folder comes as a zip */
-export const downloadEntry = (entry) => download(urlOf(entry) + (entry.isFolder ? "?zip" : ""));
+export const downloadEntry = (entry) => download(urlOf(entry) + (entry.isFolder ? "?zip" : downloadQuery));
 
 /** @param {Entry} file @param {HTMLElement} stage */
 async function drawText(file, stage) {
@@ -60,6 +63,12 @@ async function drawMedia(file, stage) {
   await new Promise((resolve) => media.addEventListener("error", resolve));
   await probe(src);
   throw new Error("The browser cannot show this file. Download it to open it with another program.");
+}
+
+/** @param {Entry} file @param {HTMLElement} stage */
+export function drawPreview(file, stage) {
+  const draw = kindOf(file) === "text" ? drawText : drawMedia;
+  draw(file, stage).catch((error) => fill(stage, el("p.blank", {}, messageOf(error))));
 }
 
 /** The URL of the file that the current entry of the history shows. @returns {string | undefined} */
@@ -110,7 +119,10 @@ function closeByBack(dialog, viewed) {
   return leave;
 }
 
-/** @typedef {{files?: () => Entry[], remove?: (file: Entry) => Promise<void>}} ViewerOptions the arrows reach the files */
+/**
+ * @typedef {(file: Entry) => Promise<void>} FileAction
+ * @typedef {{files?: () => Entry[], remove?: FileAction, offerLink?: FileAction}} ViewerOptions the arrows reach the files
+ */
 
 class Viewer {
   problem = alertLine();
@@ -124,13 +136,14 @@ class Viewer {
   drawn = ""; // identifies the content on the stage
 
   /** @param {Entry} first @param {ViewerOptions} options */
-  constructor(first, { files = () => [first], remove }) {
+  constructor(first, { files = () => [first], remove, offerLink }) {
     const { dialog } = this;
     this.file = first;
     this.currentFiles = files;
     this.leave = closeByBack(dialog, urlOf(first));
     const deleteFile = () => whileBusy(this.title, () => remove?.(this.file)).catch(report);
     this.title.after(iconButton("download", "Download", () => downloadEntry(this.file).catch(report)));
+    if (offerLink) this.title.after(iconButton("link", "Public link", () => whileBusy(this.title, () => offerLink(this.file))));
     // The second click of a double click would delete the next file.
     if (remove) this.title.after(iconButton("trash", "Delete", ({ detail: clicks }) => clicks < 2 && deleteFile()));
     dialog.append(noticeArea);
@@ -174,8 +187,7 @@ class Viewer {
     this.dialog.querySelector(".stage")?.replaceWith(stage);
     fill(this.title, file.name);
     fill(this.problem);
-    const draw = kindOf(file) === "text" ? drawText : drawMedia;
-    draw(file, stage).catch((error) => fill(stage, el("p.blank", {}, messageOf(error))));
+    drawPreview(file, stage);
     if (viewedURL()) history.replaceState({ viewed: urlOf(file) }, "");
   }
 }
