@@ -37,7 +37,7 @@ func (q *request) pageHandler() func() error {
 		"GET list":  func() error { return sendFolder(x, q.ReadOnly) },
 		"GET state": func() error { return sendFileState(x) },
 		"GET busy":  func() error { return sendIsBusy(x, q.locks) },
-		"GET held":  func() error { return sendHeld(x) },
+		"GET usage": func() error { return sendHiddenUsage(x) },
 
 		"GET trash": trash.list, "POST restore": trash.restore, "POST purge": trash.purge, "POST empty": trash.empty,
 		"POST trash": func() error { return trash.put(q.begin, q.locks) },

@@ -8,7 +8,7 @@ import { deleteViewed } from "./deletion.js";
 import { showEntryMenu } from "./actions.js";
 import { startTools } from "./tools.js";
 import { startUploads } from "./upload.js";
-import { startHeld } from "./held.js";
+import { startUsage } from "./usage.js";
 import { startDrop } from "./drop.js";
 import { startLogin } from "./login.js";
 
@@ -17,7 +17,7 @@ startTools();
 startSelection();
 startLogin();
 startUploads();
-startHeld();
+startUsage();
 startLinks();
 startDrop();
 startFolder({ openMenu: showEntryMenu, remove: deleteViewed, offerLink });

@@ -28,7 +28,7 @@ var files embed.FS
 var modules = []string{"names.js", "text.js", "server.js", "trash.js", "dialog.js", "viewer.js", "selection.js",
 	"thumbnails.js", "order.js", "rows.js", "search.js", "screens.js", "visitor.js", "folder.js", "versions.js",
 	"links.js", "changes.js", "deletion.js", "actions.js", "tools.js", "uplink.js", "dates.js", "sender.js", "upload.js",
-	"held.js", "drop.js", "login.js", "main.js"}
+	"usage.js", "drop.js", "login.js", "main.js"}
 
 // document is the page, cut where the prefix belongs.
 type document struct {

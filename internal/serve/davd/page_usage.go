@@ -15,15 +15,15 @@ import (
 // uploadAttr describes an unfinished upload as "ID SIZE PATH", so that the page can list it in any browser.
 const uploadAttr = "user.dfs.upload"
 
-// held is the reply to "GET TOP/?held": what counts against a top folder's quota, but is in none of its folders.
-type held struct {
-	TrashBytes int64        `json:"bytes"`
-	More       bool         `json:"more"` // the trash may hold more
-	Uploads    []heldUpload `json:"uploads"`
+// hiddenUsage is the reply to "GET TOP/?usage": what counts against a top folder's quota, but is in none of its folders.
+type hiddenUsage struct {
+	TrashBytes int64          `json:"bytes"`
+	More       bool           `json:"more"` // the trash may hold more
+	Uploads    []listedUpload `json:"uploads"`
 }
 
-// heldUpload is an unfinished upload of the account.
-type heldUpload struct {
+// listedUpload is an unfinished upload of the account.
+type listedUpload struct {
 	ID      string `json:"id"`
 	Href    string `json:"href"` // of its destination
 	Size    int64  `json:"size"`
@@ -31,7 +31,7 @@ type heldUpload struct {
 	Changed int64  `json:"changed"` // seconds since 1970
 }
 
-func sendHeld(x *exchange) error {
+func sendHiddenUsage(x *exchange) error {
 	var listing trash.Listing
 	bin, err := pageTrash{x}.open()
 	if err == errNoTrash {
@@ -39,17 +39,17 @@ func sendHeld(x *exchange) error {
 	} else if err == nil {
 		listing, _ = bin.Count(x.http.Context()) // the trash's own screen reports its faults
 	}
-	uploads, err := heldUploads(x)
+	uploads, err := listUnfinished(x)
 	if err != nil {
 		return x.unlessAborted(err)
 	}
-	return x.sendJSON(held{TrashBytes: listing.Bytes, More: listing.IsIncomplete, Uploads: uploads})
+	return x.sendJSON(hiddenUsage{TrashBytes: listing.Bytes, More: listing.IsIncomplete, Uploads: uploads})
 }
 
-// heldUploads has only the account's own files whose name follows from their id. Others can put files into the shared
+// listUnfinished has only the account's own files whose name follows from their id. Others can put files into the shared
 // folder's directory.
-func heldUploads(x *exchange) ([]heldUpload, error) {
-	uploads := []heldUpload{}
+func listUnfinished(x *exchange) ([]listedUpload, error) {
+	uploads := []listedUpload{}
 	dir, err := x.user.OpenHidden(x.path, serve.Uploads)
 	if holdsNoUpload(err) {
 		return uploads, nil
@@ -62,7 +62,7 @@ func heldUploads(x *exchange) ([]heldUpload, error) {
 			if unlessHidden(err) != nil && !errors.Is(err, syscall.ENODATA) {
 				return err
 			}
-			u, isWellFormed := parseHeldUpload(file, string(text))
+			u, isWellFormed := parseListedUpload(file, string(text))
 			if isWellFormed && x.user.Owns(file) && file.Name() == unfinishedNameOf(x.user, u.ID) {
 				u.Href = hrefBelow(x.prefix, "", false) + u.Href
 				uploads = append(uploads, u)
@@ -73,9 +73,9 @@ func heldUploads(x *exchange) ([]heldUpload, error) {
 	return uploads, err
 }
 
-func parseHeldUpload(file os.FileInfo, attribute string) (_ heldUpload, isWellFormed bool) {
+func parseListedUpload(file os.FileInfo, attribute string) (_ listedUpload, isWellFormed bool) {
 	stat, _ := posixclient.StatOf(file)
-	u := heldUpload{Stored: file.Size(), Changed: stat.Ctime.Unix()}
+	u := listedUpload{Stored: file.Size(), Changed: stat.Ctime.Unix()}
 	_, err := fmt.Sscanln(attribute, &u.ID, &u.Size, &u.Href)
 	return u, err == nil && uploadID.MatchString(u.ID) && u.Size >= 0 && strings.HasPrefix(u.Href, "/")
 }

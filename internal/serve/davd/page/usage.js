@@ -9,15 +9,15 @@ import { load, navigate, shown } from "./folder.js";
 import { isUploading, upload } from "./upload.js";
 
 /**
- * @typedef {{id: string, href: string, size: number, stored: number, changed: number}} HeldUpload
- * @typedef {{bytes: number, more: boolean, uploads: HeldUpload[]}} Held as in page_held.go
+ * @typedef {{id: string, href: string, size: number, stored: number, changed: number}} ListedUpload
+ * @typedef {{bytes: number, more: boolean, uploads: ListedUpload[]}} HiddenUsage as in page_usage.go
  */
 
-let heldTop = "";
-let isHeldCurrent = false;
+let measuredTop = "";
+let isUsageCurrent = false;
 let lastMeasuring = new AbortController();
 
-/** Only the user can open the local file again. @param {HeldUpload} unfinished @param {File} file */
+/** Only the user can open the local file again. @param {ListedUpload} unfinished @param {File} file */
 async function continueUpload({ id, href, size }, file) {
   const path = pathOf(href);
   if (file.size !== size) throw new Error(`This is another file. Choose the one that was to become ${quoted(titleOf(path))}.`);
@@ -25,18 +25,18 @@ async function continueUpload({ id, href, size }, file) {
   upload([{ path: hasFolder ? path : [...shown.path, titleOf(path)], file, earlierID: id }]);
 }
 
-/** @param {HeldUpload} unfinished */
+/** @param {ListedUpload} unfinished */
 const confirmDiscard = ({ id, href }) => ask({
   title: `Discard the upload of ${quoted(titleOf(pathOf(href)))}?`,
   body: [el("p", {}, "This deletes the part that has arrived. The file on your device stays.")],
   choices: ["Discard"],
   isDestructive: true,
-  submit: () => request("POST", `${folderURL([heldTop])}?discard=${id}`).then(() => load()),
+  submit: () => request("POST", `${folderURL([measuredTop])}?discard=${id}`).then(() => load()),
 });
 
-/** @param {HeldUpload[]} uploads */
+/** @param {ListedUpload[]} uploads */
 function showUnfinished(uploads) {
-  const drawRow = (/** @type {HeldUpload} */ unfinished) => {
+  const drawRow = (/** @type {ListedUpload} */ unfinished) => {
     const path = pathOf(unfinished.href);
     const chooser = el("input", { type: "file", hidden: true });
     chooser.onchange = () => {
@@ -56,32 +56,32 @@ function showUnfinished(uploads) {
     el("div.results", {}, el("p.muted", {}, hint), el("ul.rows", {}, ...uploads.map(drawRow))), alertLine());
 }
 
-/** @param {Held} [held] */
-function drawHeld(held = { bytes: 0, more: false, uploads: [] }) {
-  const { uploads } = held;
-  const hasTrash = held.bytes > 0 || held.more;
-  fill(find("#quota div"), hasTrash && link(trashURL, () => navigate(trashURL), `The trash holds ${sizeOfTrash(held)}`));
+/** @param {HiddenUsage} [usage] */
+function drawUsage(usage = { bytes: 0, more: false, uploads: [] }) {
+  const { uploads } = usage;
+  const hasTrash = usage.bytes > 0 || usage.more;
+  fill(find("#quota div"), hasTrash && link(trashURL, () => navigate(trashURL), `The trash holds ${sizeOfTrash(usage)}`));
   const stored = uploads.reduce((sum, unfinished) => sum + unfinished.stored, 0);
   fill(find("#unfinished"), uploads.length > 0 &&
     button("button.quiet", () => showUnfinished(uploads), `${count(uploads.length, "unfinished upload")}: ${bytes(stored)}`));
 }
 
 /** Counting a trash is slow, so a step to another folder of the same top keeps the figures. @param {boolean} isRefresh */
-async function measureHeld(isRefresh) {
+async function measureUsage(isRefresh) {
   const top = shown.user && [shown.user, "shared"].includes(shown.path[0]) ? shown.path[0] : "";
-  if (top === heldTop && isHeldCurrent && !isRefresh) return;
-  isHeldCurrent = false;
+  if (top === measuredTop && isUsageCurrent && !isRefresh) return;
+  isUsageCurrent = false;
   lastMeasuring.abort();
   lastMeasuring = new AbortController();
-  if (top !== heldTop) drawHeld();
-  heldTop = top;
+  if (top !== measuredTop) drawUsage();
+  measuredTop = top;
   if (!top || isUploading()) return;
-  const held = await getJSON(`${folderURL([top])}?held`, lastMeasuring.signal).catch(() => {}); // the folder is usable without
-  if (!held || isUploading()) return;
-  drawHeld(/** @type {Held} */ (held));
-  isHeldCurrent = true;
+  const usage = await getJSON(`${folderURL([top])}?usage`, lastMeasuring.signal).catch(() => {}); // the folder is usable without
+  if (!usage || isUploading()) return;
+  drawUsage(/** @type {HiddenUsage} */ (usage));
+  isUsageCurrent = true;
 }
 
-export function startHeld() {
-  addEventListener("drawn", (event) => measureHeld(/** @type {CustomEvent<boolean>} */ (event).detail));
+export function startUsage() {
+  addEventListener("drawn", (event) => measureUsage(/** @type {CustomEvent<boolean>} */ (event).detail));
 }

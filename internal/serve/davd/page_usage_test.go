@@ -9,7 +9,7 @@ import (
 func (v visitor) wantUnfinished(top, want string) {
 	v.Helper()
 	var got []string
-	for _, u := range decode[held](v, http.StatusOK, "GET "+top+"/?held").Uploads {
+	for _, u := range decode[hiddenUsage](v, http.StatusOK, "GET "+top+"/?usage").Uploads {
 		got = append(got, fmt.Sprintf("%s %s %d/%d", u.ID[30:], u.Href, u.Stored, u.Size))
 	}
 	if fmt.Sprint(got) != want {
@@ -25,8 +25,8 @@ func (h *household) testOnlyOwnUploadsAreListed(t *testing.T) {
 	first.post(http.StatusNoContent, "part&at=0", "abc")
 	uma.wantUnfinished("/shared", "[01 /shared/a%20film%F6 3/6]")
 	uma.wantUnfinished("/uma", "[]")
-	ben.send(http.StatusNotFound, "GET /uma/?held", "")
-	uma.send(http.StatusNotFound, "GET /?held", "")
+	ben.send(http.StatusNotFound, "GET /uma/?usage", "")
+	uma.send(http.StatusNotFound, "GET /?usage", "")
 
 	must(t, h.Homes.Chmod("/shared/.dfs-uploads-70000/"+unfinishedNameOf(uma.User, first.id), 0o660)) // as a failed finish does
 	ben.wantUnfinished("/shared", "[]")
