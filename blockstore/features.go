@@ -14,18 +14,19 @@ type Features uint64
 
 // The features.
 const (
-	FeatureCatalog    Features = 1 << iota // the replicated key/value table
-	FeatureSnapshots                       // snapshots of the whole store
-	FeaturePool                            // file contents on pool disks; only dfs pool enable activates it
-	FeatureQuotas                          // directory quotas; the first dfs quota set activates it
-	FeatureParity                          // shards in the pool; the first --parity activates it
-	FeatureAccounts                        // accounts and the role share; dfs user add or dfs share enable activates it
-	FeatureEncryption                      // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
-	FeatureRevival                         // dropped slots can return
-	FeatureOneBox                          // a pool across the disks of one node; the first --across disks activates it
+	FeatureCatalog     Features = 1 << iota // the replicated key/value table
+	FeatureSnapshots                        // snapshots of the whole store
+	FeaturePool                             // file contents on pool disks; only dfs pool enable activates it
+	FeatureQuotas                           // directory quotas; the first dfs quota set activates it
+	FeatureParity                           // shards in the pool; the first --parity activates it
+	FeatureAccounts                         // accounts and the role share; dfs user add or dfs share enable activates it
+	FeatureEncryption                       // encryption at rest; dfs init --encrypt or dfs encryption enable activates it
+	FeatureRevival                          // dropped slots can return
+	FeatureOneBox                           // a pool across the disks of one node; the first --across disks activates it
+	FeaturePublicLinks                      // public links, whose marks every file server must maintain; the first link activates it
 
 	knownFeatures = FeatureCatalog | FeatureSnapshots | FeaturePool | FeatureQuotas | FeatureParity | FeatureAccounts |
-		FeatureEncryption | FeatureRevival | FeatureOneBox
+		FeatureEncryption | FeatureRevival | FeatureOneBox | FeaturePublicLinks
 )
 
 // SupportedFeatures is the set that every cluster gets: a new one at its start, an older one once all its nodes and
@@ -42,7 +43,7 @@ func (f Features) Has(want Features) bool { return f&want == want }
 // Names lists the features in bit order. A feature of a newer binary is named by its bit, as in "feature-7".
 func (f Features) Names() []string {
 	known := [...]string{"catalog", "snapshots", "pool", "quotas", "parity", "accounts", "encryption", "revival",
-		"one-box"}
+		"one-box", "public-links"}
 	names := []string{}
 	for rest := uint64(f); rest != 0; rest &= rest - 1 {
 		if bit := bits.TrailingZeros64(rest); bit < len(known) {

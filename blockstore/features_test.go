@@ -15,7 +15,7 @@ func activation(f Features, checked WriterID) Command {
 
 func TestFeatureNames(t *testing.T) {
 	for f, want := range map[Features]string{0: "none", 1<<63 | 1: "catalog, feature-63",
-		knownFeatures: "catalog, snapshots, pool, quotas, parity, accounts, encryption, revival, one-box"} {
+		knownFeatures: "catalog, snapshots, pool, quotas, parity, accounts, encryption, revival, one-box, public-links"} {
 		if got := f.String(); got != want {
 			t.Errorf("%#x is %q, want %q", uint64(f), got, want)
 		}

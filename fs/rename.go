@@ -331,6 +331,9 @@ func (ss *session) renameChange(ctx context.Context, t *tx, r *renaming) (later 
 			d.In.Nlink++
 		}
 		ss.stampChange(vin, false)
+		if err := t.dropLinkMark(ctx, r.vn); err != nil {
+			return false, err
+		}
 	case r.vn != nil:
 		if err := nd.Replace(r.newName, r.child, typ); err != nil {
 			return false, err
@@ -356,5 +359,5 @@ func (ss *session) renameChange(ctx context.Context, t *tx, r *renaming) (later 
 	if cross {
 		ss.stampChange(nd.In, true)
 	}
-	return later, nil
+	return later, t.dropLinkMark(ctx, r.cn)
 }

@@ -194,7 +194,8 @@ func (t *tx) restoreAttributes(ctx context.Context, n *node, s restoring.Step) (
 func (t *tx) restoreXattrs(ctx context.Context, n *node, wanted []restoring.Xattr) (unfinished bool, err error) {
 	in, blocks := t.edit(n), t.vdisk(ctx, n)
 	for _, name := range in.XattrNames() {
-		if !slices.ContainsFunc(wanted, func(x restoring.Xattr) bool { return x.Name == name }) {
+		isWanted := slices.ContainsFunc(wanted, func(x restoring.Xattr) bool { return x.Name == name })
+		if !isWanted && name != layout.XattrLinkMark {
 			if err := in.XattrRemove(blocks, name); err != nil {
 				return false, err
 			}

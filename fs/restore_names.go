@@ -127,7 +127,7 @@ func (t *tx) addLink(ctx context.Context, n *node, dir *layout.Inode) error {
 	}
 	in.Nlink++
 	t.ss.stampChange(in, false)
-	return nil
+	return t.dropLinkMark(ctx, n)
 }
 
 func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring.Version) error {

@@ -67,6 +67,15 @@ func (ss *session) checkXattr(ctx context.Context, c *Caller, n *node, in *layou
 	return nil
 }
 
+// dropLinkMark is for an inode that gets a name.
+func (t *tx) dropLinkMark(ctx context.Context, n *node) error {
+	in := t.edit(n)
+	if _, isMarked := in.XattrSize(layout.XattrLinkMark); !isMarked {
+		return nil
+	}
+	return in.XattrRemove(t.vdisk(ctx, n), layout.XattrLinkMark)
+}
+
 // GetXattr returns a value. KindNoAttr.
 func (s *Server) GetXattr(ctx context.Context, c *Caller, ino Ino, name string) (value []byte, err error) {
 	err = s.query(ctx, func(ss *session) error {

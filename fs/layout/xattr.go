@@ -21,6 +21,10 @@ const (
 	xattrHereMax = 1024
 )
 
+// XattrLinkMark holds a random value on each inode along the path of a public link. An inode loses it when it gets a name,
+// and no restore brings it back. So a link ends for good when its item moves, even if that returns.
+const XattrLinkMark = "trusted.dfs.link-mark"
+
 // xattrView is one encoded attribute.
 type xattrView []byte
 

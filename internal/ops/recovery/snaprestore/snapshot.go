@@ -68,7 +68,9 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restorin
 		if err != nil {
 			return nil, removedMeanwhile(err)
 		}
-		list = append(list, restoring.Xattr(x))
+		if x.Name != layout.XattrLinkMark {
+			list = append(list, restoring.Xattr(x))
+		}
 	}
 	return list, nil
 }
