@@ -7,6 +7,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/auth/account"
+	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
 )
 
@@ -41,7 +42,12 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 		return f, nil
 	}
 	var below fs.FileSystem = f
-	if account.IsIdentity(id) {
+	if id.Item != nil && view != blockstore.Live {
+		return nil, errors.New(errors.KindAccess, "a public link reaches no snapshot")
+	}
+	if id.Item != nil {
+		below = linked{FileSystem: f, item: *id.Item}
+	} else if account.IsIdentity(id) {
 		below = household{FileSystem: f, namedIn: fs.Ino(proof.GetDir())}
 	}
 	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil

@@ -207,6 +207,9 @@ func (s *Server) files(ctx context.Context, inodes ...uint64) (FileSystem, error
 	return f, nil
 }
 
+// Files returns the file system for the node's own use.
+func (s *Server) Files(ctx context.Context) (fs.FileSystem, error) { return s.fileSystem(ctx) }
+
 // fileSystem returns the file system, opening it at the first call; ctx bounds the wait.
 func (s *Server) fileSystem(ctx context.Context) (FileSystem, error) {
 	s.openMu.Lock()

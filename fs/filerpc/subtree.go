@@ -68,6 +68,10 @@ func (t *subtree) findRoot(ctx context.Context) error {
 	if t.root != 0 {
 		return nil
 	}
+	if t.id.Item != nil {
+		t.root = linkRoot
+		return nil
+	}
 	at := fs.RootIno
 	for name := range strings.FieldsFuncSeq(t.id.Subtree, func(r rune) bool { return r == '/' }) {
 		e, err := t.files.Lookup(ctx, superuser, at, name)

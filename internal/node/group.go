@@ -30,6 +30,7 @@ import (
 	"dfs/internal/node/storage"
 	"dfs/internal/node/upgrade"
 	"dfs/internal/node/watch"
+	"dfs/internal/wire/clusterpb"
 	"dfs/lockserver"
 	"dfs/lockserver/lockrpc"
 )
@@ -126,7 +127,8 @@ func (g *group) register(opt *Options, server *host) (err error) {
 		return err
 	}
 	options.Absent = reservations.New(g.replica, g.locks, g.log)
-	options.Replica = g.guardHistory(server)
+	guarded := g.guardHistory(server)
+	options.Replica = guarded
 	blocks, err := blockrpc.NewServer(options)
 	if err != nil {
 		return err
@@ -148,13 +150,21 @@ func (g *group) register(opt *Options, server *host) (err error) {
 	g.snapshots = snapshots.NewManager(g.replica, g.pool.leader, g.locks.Barrier, g.log)
 	g.snapshots.Register(server)
 	g.quotas = quotas.Register(server, g.replica, g.locks, g.activate(blockstore.FeatureQuotas), g.peers, g.log)
-	accounts.Register(server, accounts.Options{Replica: g.replica, Activate: g.activate(blockstore.FeatureAccounts),
-		Peers: g.peers, Quotas: g.quotas, Log: g.log})
-	server.logins.Replica = g.replica
+	g.openAccounts(server, guarded.age)
 	g.openAutoCheck(opt, server)
 	maintenance.Register(server, g.replica, g.log)
 	server.each(filerpc.NewChecker(g.replica, g.device).WithPool(g.peers).Register)
 	return nil
+}
+
+func (g *group) openAccounts(server *host, age func() clusterpb.Age) {
+	server.logins.Replica = g.replica
+	server.logins.ClusterID = g.replica.ClusterID
+	activateLinks := func(ctx context.Context) error { // a link is not worth the session of a sleeping laptop
+		return g.activator().Activate(ctx, upgrade.Request{Features: blockstore.FeaturePublicLinks, WaitsForAbsent: true})
+	}
+	accounts.Register(server, accounts.Options{Replica: g.replica, Activate: g.activate(blockstore.FeatureAccounts),
+		ActivateLinks: activateLinks, Age: age, Verifier: &server.logins, Peers: g.peers, Quotas: g.quotas, Log: g.log})
 }
 
 func (g *group) activator() upgrade.Activator {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"dfs/internal/fileserver"
+	"dfs/internal/node/accounts"
 	"dfs/internal/node/maintenance"
 	"dfs/internal/vocab/leading"
 )
@@ -22,6 +23,7 @@ func (g *group) startLeaderWork(ctx context.Context) {
 	start(g.quotas.RunWalks)
 	start(g.watcher.SampleUsage)
 	start(g.pool.mover.Run)
+	start(func(ctx context.Context) { accounts.RemoveExpiredLinks(ctx, g.replica) })
 	start(func(ctx context.Context) { maintenance.RemoveAbandoned(ctx, g.replica, g.autoCheck.Uses, g.log) })
 	start(func(ctx context.Context) {
 		fileserver.CollectOrphans(ctx, g.replica, g.locks.KeptOrphans(), g.peers, g.log)

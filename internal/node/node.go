@@ -156,6 +156,7 @@ func Start(opt Options) (*Node, error) {
 	}
 	n := &Node{host: h, group: g, files: newFileService(&opt, g.peers), dial: opt.Host.Dial}
 	h.each(n.files.rpc.Register)
+	h.logins.Files = n.files.rpc.Files
 	web.RegisterVisitors(h, opt.Credentials, n.Admit)
 	if n.disks, err = openDisks(&opt, h, g.peers, g.replica.Applied); err != nil {
 		return nil, cmp.Or(err, n.Close(context.Background()))

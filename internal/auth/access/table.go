@@ -105,6 +105,18 @@ var table = map[string]rule{
 	accountpb.Accounts_ChangeOwnPassword_FullMethodName: logins,
 	accountpb.Accounts_FindEnded_FullMethodName:         logins,
 
+	accountpb.PublicLinks_Make_FullMethodName:           logins,
+	accountpb.PublicLinks_List_FullMethodName:           logins,
+	accountpb.PublicLinks_Carry_FullMethodName:          logins,
+	accountpb.PublicLinks_End_FullMethodName:            logins,
+	accountpb.PublicLinks_Open_FullMethodName:           logins,
+	accountpb.PublicLinks_ReportRollback_FullMethodName: logins,
+	accountpb.PublicLinks_ListAll_FullMethodName:        adminQuery,
+	accountpb.PublicLinks_EndAny_FullMethodName:         adminAct,
+	accountpb.PublicLinks_EndAll_FullMethodName:         adminAct,
+	accountpb.PublicLinks_TurnOff_FullMethodName:        adminAct,
+	accountpb.PublicLinks_TurnOn_FullMethodName:         adminAct,
+
 	encryptionpb.Encryption_Member_FullMethodName: status,
 	encryptionpb.Encryption_Change_FullMethodName: adminSecretAct,
 

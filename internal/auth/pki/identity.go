@@ -85,6 +85,15 @@ type Identity struct {
 	Groups   []uint32 // supplementary groups
 	Subtree  string   // a clean absolute path; "" is the whole file system
 	ReadOnly bool
+	// Item replaces Subtree for the ticket of a public link. No certificate carries one.
+	Item *Item
+}
+
+// Item is the one file or folder that a public link reaches.
+type Item struct {
+	Ino      uint64
+	Name     string // under which it lies in the link's root
+	IsCommon bool   // the link reaches only what the whole household can read
 }
 
 // String returns the role and the name, such as `mount "desk"`.

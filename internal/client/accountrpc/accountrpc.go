@@ -1,4 +1,4 @@
-// Package accountrpc is the client of the leader's Accounts service, for dfs user and for shares.
+// Package accountrpc is the client of the leader's services Accounts and PublicLinks, for dfs user, dfs link and for shares.
 package accountrpc
 
 import (
@@ -43,10 +43,14 @@ func (c *Client) Members() []string { return cluster.Addresses(c.cluster.Members
 
 type method[Q, R any] func(accountpb.AccountsClient, context.Context, Q, ...grpc.CallOption) (R, error)
 
-func ask[Q, R any](ctx context.Context, c *Client, m method[Q, R], request Q) (reply R, err error) {
+func (c *Client) atLeader(ctx context.Context, call func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
-	err = c.cluster.AskLeader(ctx, c.Wait, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+	return c.cluster.AskLeader(ctx, c.Wait, call)
+}
+
+func ask[Q, R any](ctx context.Context, c *Client, m method[Q, R], request Q) (reply R, err error) {
+	err = c.atLeader(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		reply, err = m(accountpb.NewAccountsClient(conn), ctx, request)
 		return err
 	})

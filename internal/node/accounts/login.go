@@ -6,6 +6,7 @@ import (
 
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/account"
+	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/accountpb"
 )
@@ -43,12 +44,9 @@ func (s *service) LogIn(ctx context.Context, in *accountpb.LogInRequest) (*accou
 // checkPassword returns the entry of an account that has this password.
 func (s *service) checkPassword(ctx context.Context, id string, password []byte) (e entry, _ error) {
 	right, err := s.guesses.Check(ctx, id, func() (bool, error) {
-		if err := s.hashing.Acquire(ctx, 1); err != nil {
-			return false, err
-		}
-		defer s.hashing.Release(1)
 		e = accountKind.Get(s.replica, id)
-		return e.Value.Password.Matches(string(password)) && e.Value.Exists(), nil
+		matches, err := s.matches(ctx, e.Value.Password, password)
+		return matches && e.Value.Exists(), err
 	})
 	if err == nil && !right {
 		err = errWrong()
@@ -100,10 +98,18 @@ func (s *service) FindEnded(ctx context.Context, in *accountpb.Tickets) (*accoun
 	}
 	ended := &accountpb.Tickets{}
 	for _, ticket := range in.GetTickets() {
-		id, _ := account.ParseTicket(ticket)
-		if e := accountKind.Get(s.replica, id); !e.Value.Accepts(ticket, access.CallerName(ctx), e.Version) {
+		if s.hasEnded(ticket, access.CallerName(ctx)) {
 			ended.Tickets = append(ended.Tickets, ticket)
 		}
 	}
 	return ended, nil
+}
+
+func (s *service) hasEnded(ticket, share string) bool {
+	id, _, isLink := publiclink.ParseTicket(ticket)
+	if isLink {
+		return s.verifier.hasLinkEnded(id, ticket, share)
+	}
+	e := accountKind.Get(s.replica, id)
+	return !e.Value.Accepts(ticket, share, e.Version)
 }

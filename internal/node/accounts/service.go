@@ -1,5 +1,6 @@
-// Package accounts is a node's side of the household's accounts. The leader adds and changes them, and checks logins.
-// Every member checks the tickets of file calls against its own replica (Verifier).
+// Package accounts is a node's side of the household's accounts, and of their public links (link_*.go). The leader adds
+// and changes them, and checks logins. Every member checks the tickets of file calls against its own replica
+// (Verifier).
 package accounts
 
 import (
@@ -25,6 +26,7 @@ import (
 	"dfs/internal/node/catalog"
 	"dfs/internal/node/quotas"
 	"dfs/internal/wire/accountpb"
+	"dfs/internal/wire/clusterpb"
 	"dfs/internal/wire/quotapb"
 	"dfs/internal/wire/watchpb"
 )
@@ -41,13 +43,17 @@ type entry = catalog.Entry[account.Account]
 type Options struct {
 	Replica  *raftstore.Node
 	Activate func(context.Context) error // activates the feature accounts
-	Peers    *cluster.Cluster
-	Quotas   *quotas.Service
-	Log      *slog.Logger
+	// ActivateLinks activates the feature public-links.
+	ActivateLinks func(context.Context) error
+	Age           func() clusterpb.Age
+	Verifier      *Verifier
+	Peers         *cluster.Cluster
+	Quotas        *quotas.Service
+	Log           *slog.Logger
 }
 
-// replica is the part of raftstore.Node that the service uses.
-type replica interface {
+// Replica is the part of raftstore.Node that the service uses.
+type Replica interface {
 	catalog.Viewer
 	catalog.Proposer
 	ProveLeadership(ctx context.Context) error
@@ -55,7 +61,8 @@ type replica interface {
 
 // node is what the service needs of the leader.
 type node struct {
-	replica   replica
+	replica   Replica
+	verifier  *Verifier
 	activate  func(context.Context) error
 	withFiles func(context.Context, func(fs.FileSystem) error) error // the changes are durable when it returns
 	setQuota  func(context.Context, *quotapb.SetRequest) (*quotapb.Quota, error)
@@ -75,13 +82,15 @@ func newService(n node) *service {
 		guesses: throttle.New[string](wrongPasswordDelay, account.AccountsMax)}
 }
 
-// Register adds the Accounts service to a gRPC server that was made with cluster.ServerOptions.
+// Register adds the services Accounts and PublicLinks to a gRPC server that was made with cluster.ServerOptions.
 func Register(to grpc.ServiceRegistrar, opt Options) {
-	n := node{replica: opt.Replica, activate: opt.Activate, setQuota: opt.Quotas.Set, log: opt.Log}
+	n := node{replica: opt.Replica, verifier: opt.Verifier, activate: opt.Activate, setQuota: opt.Quotas.Set, log: opt.Log}
 	n.withFiles = func(ctx context.Context, work func(fs.FileSystem) error) error {
 		return fileserver.RunJob(ctx, opt.Peers, "dfs user", opt.Log, func(files *fs.Server) error { return work(files) })
 	}
-	accountpb.RegisterAccountsServer(to, newService(n))
+	s := newService(n)
+	accountpb.RegisterAccountsServer(to, s)
+	accountpb.RegisterPublicLinksServer(to, newLinkService(s, opt.ActivateLinks, opt.Age))
 }
 
 // checkPrivate refuses a call that has crossed a network without TLS.
@@ -222,7 +231,8 @@ func (s *service) Change(ctx context.Context, in *accountpb.ChangeRequest) (out 
 }
 
 // setCredentials replaces the password unless that is empty, and adds the keys that are new.
-func (s *service) setCredentials(ctx context.Context, a *account.Account, password []byte, keys []*accountpb.Key) error {
+func (s *service) setCredentials(ctx context.Context, a *account.Account, password []byte, keys []*accountpb.Key,
+) (err error) {
 	for _, k := range keys {
 		key := account.Key{Fingerprint: k.GetFingerprint(), Comment: k.GetComment()}
 		if err := key.Validate(); err != nil {
@@ -238,15 +248,28 @@ func (s *service) setCredentials(ctx context.Context, a *account.Account, passwo
 	if len(password) == 0 {
 		return nil
 	}
+	a.Password, err = s.hash(ctx, password)
+	return err
+}
+
+// hash refuses a password that is not valid.
+func (s *service) hash(ctx context.Context, password []byte) (*account.Password, error) {
 	if err := account.CheckPassword(string(password)); err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.hashing.Acquire(ctx, 1); err != nil {
-		return err
+		return nil, err
 	}
 	defer s.hashing.Release(1)
-	a.Password = account.HashPassword(string(password))
-	return nil
+	return account.HashPassword(string(password)), nil
+}
+
+func (s *service) matches(ctx context.Context, hash *account.Password, password []byte) (bool, error) {
+	if err := s.hashing.Acquire(ctx, 1); err != nil {
+		return false, err
+	}
+	defer s.hashing.Release(1)
+	return hash.Matches(string(password)), nil
 }
 
 // withoutKey returns the account's keys except the one that has key as its fingerprint or comment.

@@ -3,16 +3,17 @@ package accounts
 import (
 	"context"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"dfs/blockstore"
+	"dfs/fs"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
+	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/node/catalog"
@@ -29,13 +30,17 @@ const (
 
 var filesPrefix = "/" + filepb.Files_ServiceDesc.ServiceName + "/"
 
-// Verifier turns a file call with a valid ticket into a call of that account. A share's call without a ticket keeps the
-// role share, which package access refuses. A Verifier without a replica changes no call.
+// Verifier turns a file call with a valid ticket into a call of that account or public link. A share's call without a
+// ticket keeps the role share, which package access refuses. A Verifier without a replica changes no call.
 type Verifier struct {
-	// Replica must be set before the first call.
-	Replica catalog.Viewer
+	// These must be set before the first call.
+	Replica   catalog.Viewer
+	ClusterID func() string
+	Files     func(context.Context) (fs.FileSystem, error) // the node's own file server
 
-	decoded sync.Map // from the id of an account to its entry, which may be out of date
+	accounts catalog.Cache[account.Account]
+	links    catalog.Cache[publiclink.Link]
+	settings catalog.Cache[linkSettings]
 }
 
 // ServerOptions must precede those of package access.
@@ -57,7 +62,7 @@ func (v *Verifier) ticketOf(ctx context.Context, method string) (ticket string, 
 func (v *Verifier) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (_ any, err error) {
 	if ticket, ok := v.ticketOf(ctx, info.FullMethod); ok {
-		if ctx, err = v.admit(ctx, ticket); err != nil {
+		if ctx, err = v.admit(ctx, ticket, info.FullMethod); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +76,7 @@ func (v *Verifier) stream(server any, stream grpc.ServerStream, info *grpc.Strea
 	if !ok {
 		return handle(server, stream)
 	}
-	ctx, err := v.admit(stream.Context(), ticket)
+	ctx, err := v.admit(stream.Context(), ticket, info.FullMethod)
 	if err != nil {
 		return err
 	}
@@ -80,7 +85,7 @@ func (v *Verifier) stream(server any, stream grpc.ServerStream, info *grpc.Strea
 	go func() {
 		defer cancel()
 		for retry.Sleep(ctx, recheckEvery) == nil {
-			if _, err := v.admit(stream.Context(), ticket); err != nil {
+			if _, err := v.admit(stream.Context(), ticket, info.FullMethod); err != nil {
 				return
 			}
 		}
@@ -95,8 +100,8 @@ type admittedStream struct {
 
 func (s admittedStream) Context() context.Context { return s.ctx }
 
-// admit returns a context whose caller is the ticket's account.
-func (v *Verifier) admit(ctx context.Context, ticket string) (context.Context, error) {
+// admit returns a context whose caller is the ticket's account or public link.
+func (v *Verifier) admit(ctx context.Context, ticket, method string) (context.Context, error) {
 	share, usesTLS := access.Caller(ctx)
 	var err error
 	if usesTLS {
@@ -107,35 +112,37 @@ func (v *Verifier) admit(ctx context.Context, ticket string) (context.Context, e
 	if err != nil {
 		return nil, err
 	}
-	id, version := account.ParseTicket(ticket)
-	e, applied := v.get(id)
-	for began := time.Now(); applied < version; e, applied = v.get(id) {
+	id, version, isLink := publiclink.ParseTicket(ticket)
+	for began := time.Now(); v.applied() < version; {
 		if time.Since(began) > lagWait || retry.Sleep(ctx, lagPause) != nil {
 			return nil, errors.New(errors.KindUnavailable, "this node does not know the login yet; go on with another")
 		}
 	}
-	if !e.Value.Accepts(ticket, share.Name, e.Version) {
-		return nil, errors.New(errors.KindPermission, "the login has ended, because its account was changed or removed")
+	var identity pki.Identity
+	if isLink {
+		identity, err = v.admitLink(ctx, id, ticket, share.Name, method)
+	} else {
+		var a account.Account
+		a, err = v.loggedIn(id, ticket, share.Name)
+		identity = a.Identity()
 	}
-	return access.WithCaller(ctx, pki.Peer{Identity: e.Value.Identity()}), nil
+	if err != nil {
+		return nil, err
+	}
+	return access.WithCaller(ctx, pki.Peer{Identity: identity}), nil
 }
 
-// get returns an account as of at least the log index applied. It decodes each version once.
-func (v *Verifier) get(id string) (e entry, applied uint64) {
-	var stored blockstore.CatalogEntry
-	var found bool
-	v.Replica.View(func(s *blockstore.State, index uint64) {
-		stored, found = s.CatalogGet(accountKind.Prefix + id)
-		applied = index
-	})
-	if !found {
-		v.decoded.Delete(id)
-		return entry{}, applied
+func (v *Verifier) applied() (index uint64) {
+	v.Replica.View(func(_ *blockstore.State, applied uint64) { index = applied })
+	return index
+}
+
+// loggedIn returns the account with that id, if it accepts the ticket.
+func (v *Verifier) loggedIn(id, ticket, share string) (account.Account, error) {
+	e := v.accounts.Get(accountKind, v.Replica, id)
+	if !e.Value.Accepts(ticket, share, e.Version) {
+		return account.Account{}, errors.New(errors.KindPermission,
+			"the login has ended, because its account was changed or removed")
 	}
-	if known, ok := v.decoded.Load(id); ok && known.(entry).Version == stored.Version {
-		return known.(entry), applied
-	}
-	e = accountKind.Get(v.Replica, id)
-	v.decoded.Store(id, e)
-	return e, applied
+	return e.Value, nil
 }
