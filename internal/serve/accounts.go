@@ -58,6 +58,9 @@ type Accounts struct {
 	copies  *semaphore.Weighted
 	running sync.WaitGroup
 
+	visitors *visitors
+	rollback sync.Once
+
 	mu     sync.Mutex
 	logins map[string]*login // by account.ID
 	// lastChores has the start of each chore's last run, by account and name.
@@ -89,8 +92,8 @@ func OpenAccounts(ctx context.Context, target *config.Target, wait time.Duration
 		return nil, err
 	}
 	a := &Accounts{target: target, allow: allow, leader: leader, log: log, logins: map[string]*login{},
-		lastChores: map[string]time.Time{},
-		guesses:    throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax), copies: semaphore.NewWeighted(copiesMax)}
+		lastChores: map[string]time.Time{}, visitors: newVisitors(),
+		guesses: throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax), copies: semaphore.NewWeighted(copiesMax)}
 	a.ctx, a.cancel = context.WithCancel(context.WithoutCancel(ctx)) // gathered writes are still sent after a signal
 	a.running.Go(a.watch)
 	return a, nil
@@ -231,25 +234,38 @@ func (a *Accounts) enter(ctx context.Context, grant *accountpb.Login) (*login, e
 	return l, nil
 }
 
-func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (*login, error) {
+func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (l *login, err error) {
+	l = &login{grant: grant, User: &User{Account: grant.GetName(), uid: grant.GetUid(), ticket: grant.GetTicket(),
+		mover: Mover{all: a.copies}, Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}
+	l.end, err = a.attach(ctx, l.User)
+	return l, err
+}
+
+// attach gives a user a connection with its ticket, until end is called.
+func (a *Accounts) attach(ctx context.Context, user *User) (end context.CancelFunc, _ error) {
 	dialing, cancel := context.WithCancel(a.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	target := &config.Target{Addrs: a.addresses(), Dial: a.target.Dial} // without Config: the share renews the certificate
 	files, err := posixclient.Options{Umask: accountUmask, Wait: a.leader.Wait}.Dial(dialing, target,
-		fileconn.Options{Ticket: grant.GetTicket(), Allow: a.allow, Name: "share of " + grant.GetName(), Ended: a.Ended})
+		fileconn.Options{Ticket: user.ticket, Allow: a.allow, Name: "share of " + user.Account, Ended: a.historyEnded})
 	if err != nil {
 		return nil, loginError(err) // the account may have changed since the grant
 	}
-	l := &login{grant: grant, User: &User{Account: grant.GetName(), uid: grant.GetUid(), mover: Mover{all: a.copies},
-		Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}
-	l.life, l.end = context.WithCancel(a.ctx)
-	l.Files = files.WithContext(l.life)
+	user.life, end = context.WithCancel(a.ctx)
+	user.Files = files.WithContext(user.life)
 	a.running.Go(func() {
-		<-l.life.Done()
+		<-user.life.Done()
 		_ = files.Close() // it does not fail
 	})
-	return l, nil
+	return end, nil
+}
+
+func (a *Accounts) historyEnded(cause error) {
+	a.rollback.Do(a.reportRollback)
+	if a.Ended != nil {
+		a.Ended(cause)
+	}
 }
 
 // addresses keeps the order of the configuration, so that an account uses the same node as other clients of this machine.
@@ -277,9 +293,11 @@ func (a *Accounts) watch() {
 	}
 }
 
-// recheck ends the logins whose tickets the nodes refuse. Without a leader they stay, so that they outlast an outage.
+// recheck ends the logins and visits whose tickets the nodes refuse. Without a leader they stay, so that they outlast an
+// outage.
 func (a *Accounts) recheck() {
-	tickets := a.tickets()
+	a.visitors.close((*Visit).isIdle)
+	tickets := append(a.tickets(), a.visitors.tickets()...)
 	if len(tickets) == 0 {
 		return
 	}
@@ -287,6 +305,7 @@ func (a *Accounts) recheck() {
 	defer cancel()
 	ended, _ := a.leader.FindEnded(ctx, tickets)
 	a.end(ended)
+	a.visitors.close(func(visit *Visit) bool { return slices.Contains(ended, visit.ticket) })
 }
 
 // LoggedIn returns the accounts that have logged in since the share's start, and have not been changed since.

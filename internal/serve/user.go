@@ -26,16 +26,17 @@ const (
 	WalksMax = 2
 )
 
-// User is whom a request acts as: an account that has logged in, or the one identity of a share.
+// User is whom a request acts as: an account that has logged in, a public link, or the one identity of a share.
 type User struct {
 	Account  string // "" for a share with one identity
 	Files    *posixclient.Client
 	Sessions *semaphore.Weighted // has SessionsMax places; nil without an account
 	Walks    *semaphore.Weighted // has WalksMax places; nil without an account
 
-	uid   uint32
-	life  context.Context
-	mover Mover
+	uid    uint32
+	ticket string
+	life   context.Context
+	mover  Mover
 }
 
 // OneIdentity returns the User of a share without accounts.

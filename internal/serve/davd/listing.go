@@ -67,7 +67,7 @@ func (q *request) showListing() error {
 	if err := listingPage.ExecuteTemplate(l.out, "head", l); err != nil {
 		return err
 	}
-	if err := q.user.ReadPages(q.Files, q.path, pageEntries, l.add); err != nil {
+	if err := q.readPages(l.add); err != nil {
 		return err
 	}
 	if err := l.sendPart(); err != nil {

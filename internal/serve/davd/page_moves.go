@@ -65,14 +65,26 @@ func (t *transfer) checkStamp() error {
 	return err
 }
 
-// trackMove follows a MOVE with ?track, which the page sends. The value "undo" asks for a stamp. The move has succeeded,
+// isPagesMove reports whether the transfer is a MOVE with ?track, which the page sends.
+func (t *transfer) isPagesMove() bool {
+	return t.isMove && t.user.IsAccount() && t.http.URL.Query().Has("track")
+}
+
+// runWithLinks is run. Only a move in the page carries public links along, because only there a person sees their marks.
+func (t *transfer) runWithLinks() error {
+	if !t.isPagesMove() {
+		return t.run()
+	}
+	return t.Accounts.MoveWithLinks(t.http.Context(), t.user, t.from, t.to, t.run)
+}
+
+// trackMove follows a move in the page. The query ?track=undo asks for a stamp. The move has succeeded,
 // so no error here fails the request.
 func (t *transfer) trackMove() {
-	query := t.http.URL.Query()
-	if !t.user.IsAccount() || !query.Has("track") {
+	if !t.isPagesMove() {
 		return
 	}
-	if query.Get("track") == "undo" {
+	if t.http.URL.Query().Get("track") == "undo" {
 		ctx, cancel := context.WithTimeout(t.http.Context(), stampWait)
 		defer cancel()
 		stamp, err := t.stampOf(ctx, t.to)

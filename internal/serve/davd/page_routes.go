@@ -15,22 +15,16 @@ import (
 )
 
 var errTooManyWalks = refusal{http.StatusTooManyRequests,
-	fmt.Sprintf("you have %d zips or searches running; wait until one has ended", serve.WalksMax)}
+	fmt.Sprintf("%d zips or searches are running; wait until one has ended", serve.WalksMax)}
 
 // pageHandler returns the handler that the method and the first key of the query name, or nil. Only a share with accounts
 // has them. The handler of a POST reads its own body.
 func (q *request) pageHandler() func() error {
-	key, _, _ := strings.Cut(q.http.URL.RawQuery, "&")
-	key, _, _ = strings.Cut(key, "=")
-	if !q.user.IsAccount() || key == "" {
+	if !q.user.IsAccount() || q.http.URL.RawQuery == "" {
 		return nil
 	}
-	method := q.http.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
 	x := q.exchange
-	trash, versions := pageTrash{x}, pageVersions{x}
+	trash, versions, links := pageTrash{x}, pageVersions{x}, pageLinks{x, q.Accounts}
 	upload := pageUpload{exchange: x, buffers: q.buffers, reserve: q.begin}
 	zip := pageZip{exchange: x, buffers: q.buffers, selections: &q.selections}
 	return map[string]func() error{
@@ -49,7 +43,19 @@ func (q *request) pageHandler() func() error {
 		"GET thumbnail": pageThumbnail{exchange: x, maker: q.thumbnails}.send,
 		"GET versions":  asWalk(x, versions.ofFile), "GET deleted": asWalk(x, versions.deleted),
 		"GET zip": asWalk(x, zip.sendFolder), "POST select": zip.addSelection, "GET selection": asWalk(x, zip.sendSelection),
-	}[method+" "+key]
+
+		"POST link": links.make, "POST endlink": links.end, "GET links": links.listAround, "GET mylinks": links.listOwn,
+	}[q.pageQuery()]
+}
+
+// pageQuery returns the method and the first key of the query, as in "GET list". A HEAD counts as a GET.
+func (x *exchange) pageQuery() string {
+	key, _, _ := strings.Cut(x.http.URL.RawQuery, "&")
+	key, _, _ = strings.Cut(key, "=")
+	if x.http.Method == http.MethodHead {
+		return http.MethodGet + " " + key
+	}
+	return x.http.Method + " " + key
 }
 
 // posts reports whether the request is the page's POST with exactly this query.
@@ -68,8 +74,7 @@ func asWalk(x *exchange, handle func() error) func() error {
 	}
 }
 
-// sendFolder sends a folder while it is read. Each entry is [name, size, seconds, isDir]. The name is percent-encoded,
-// because a JSON string cannot hold invalid UTF-8.
+// sendFolder sends a folder with its quota.
 func sendFolder(x *exchange, isReadOnly bool) error {
 	if _, err := x.statFolder(); err != nil {
 		return err
@@ -80,12 +85,23 @@ func sendFolder(x *exchange, isReadOnly bool) error {
 	}
 	user, _ := json.Marshal(x.user.Account) // it does not fail for a string
 	isWritable := !isReadOnly && x.Files.Access(x.path, unix.W_OK) == nil
+	head := fmt.Sprintf(`"user":%s,"writable":%t,"total":%d,"used":%d,"available":%d`,
+		user, isWritable, usage.Total, usage.Total-usage.Free, usage.Available)
+	return sendEntries(x, head, x.readPages)
+}
+
+func (x *exchange) readPages(use func([]os.FileInfo) error) error {
+	return x.user.ReadPages(x.Files, x.path, pageEntries, use)
+}
+
+// sendEntries sends the JSON fields in head, and then the entries while they are read. Each is [name, size, seconds, isDir].
+// The name is percent-encoded, because a JSON string cannot hold invalid UTF-8.
+func sendEntries(x *exchange, head string, readPages func(use func([]os.FileInfo) error) error) error {
 	x.beginJSON()
 	out := bufio.NewWriterSize(x.out, sendBytes) // Flush reports the errors
-	_, _ = fmt.Fprintf(out, `{"user":%s,"writable":%t,"total":%d,"used":%d,"available":%d,"entries":[`,
-		user, isWritable, usage.Total, usage.Total-usage.Free, usage.Available)
+	_, _ = fmt.Fprintf(out, `{%s,"entries":[`, head)
 	separator := ""
-	err = x.user.ReadPages(x.Files, x.path, pageEntries, func(page []os.FileInfo) error {
+	err := readPages(func(page []os.FileInfo) error {
 		page, err := x.visible(page)
 		for _, stat := range page {
 			_, err = fmt.Fprintf(out, `%s["%s",%d,%d,%t]`,

@@ -8,8 +8,8 @@
 //
 // Server admits a user (logins.go), and makes a request (request.go), which serves WebDAV's methods. What the page needs
 // beyond WebDAV is in the files page_*.go. page_routes.go lists those queries, and hands each to the type of its job:
-// pageTrash, pageUpload, nameSearch, pageThumbnail, pageVersions or pageZip. A job sees only the common part of the
-// request (exchange.go).
+// pageTrash, pageUpload, nameSearch, pageThumbnail, pageVersions, pageZip or pageLinks. A job sees only the common part of
+// the request (exchange.go). A request for a public link has no user, and goes to visitors.go instead.
 package davd
 
 import (
@@ -133,6 +133,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &response{ResponseWriter: w, control: http.NewResponseController(w)}
 	out.extendDeadline()
 	defer out.extendDeadline()
+	content := &body{ReadCloser: r.Body, control: out.control, arrival: s.arrivals.Add(1), ended: make(chan struct{})}
+	x := &exchange{http: r.Clone(r.Context()), content: content, out: out, prefix: s.Prefix, log: s.Log}
+	if v := s.linkRequestOf(x); v != nil {
+		v.reply()
+		return
+	}
 	user := s.admit(out, r)
 	if user == nil {
 		return
@@ -140,10 +146,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if user.IsAccount() { // the idle connections of many browsers must not make others wait
 		defer serve.LoggedOut(connOf(r))
 	}
-	content := &body{ReadCloser: r.Body, control: out.control, sender: senderOf(r, user), arrival: s.arrivals.Add(1),
-		ended: make(chan struct{})}
-	x := &exchange{user: user, Files: user.Files, http: r.Clone(r.Context()), content: content, out: out,
-		prefix: s.Prefix, log: s.Log}
+	content.sender = senderOf(r, user)
+	x.user = user
+	x.Files = user.Files
 	q := &request{Server: s, exchange: x}
 	if err := q.serveAcrossChanges(); err != nil {
 		err = q.explainTop(freeRoomAfter(x, err, unfinishedLifeIfFull))

@@ -50,7 +50,7 @@ func (q *request) transfer() error {
 	if err := t.checkStamp(); err != nil {
 		return err
 	}
-	switch err := t.run(); {
+	switch err := t.runWithLinks(); {
 	case errors.Is(err, serve.ErrSourceRemains), errors.Is(err, errHalfMoved):
 		return refusal{http.StatusConflict, err.Error() +
 			"; do not repeat this MOVE, which would replace the destination by the rest, but move those files singly"}
