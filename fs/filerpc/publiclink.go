@@ -13,7 +13,7 @@ import (
 )
 
 // linkRoot is the number of a public link's root, which no inode has. So a call that linked does not know fails on it.
-const linkRoot fs.Ino = layout.MaxIno + 1
+const linkRoot = fs.Ino(layout.MaxIno + 1)
 
 // anyMember has what all accounts may do, and owns nothing.
 var anyMember = &fs.Caller{UID: Nobody, GID: account.SharedGID, Check: true}

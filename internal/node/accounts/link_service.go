@@ -78,7 +78,7 @@ func (s *linkService) bind(ctx context.Context, link *publiclink.Link, maker acc
 	link.Ino = uint64(ino)
 	link.Marks = found.marks
 	link.IsFolder = isDir(found.Attr)
-	return files.SyncClient(ctx)
+	return files.SyncAll(ctx)
 }
 
 // newLink checks a request, and changes nothing unless that is valid.
