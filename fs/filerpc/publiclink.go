@@ -43,7 +43,9 @@ func (l linked) Lookup(ctx context.Context, who *fs.Caller, dir fs.Ino, name str
 	switch {
 	case dir == linkRoot && name == l.item.Name:
 		return l.FileSystem.GetAttr(ctx, who, item)
-	case dir == linkRoot, publiclink.IsHidden(name):
+	case publiclink.IsHidden(name): // after KindNotExist, posixclient would show its tree of snapshots as /.dfs
+		return fs.Entry{}, errors.Of(errors.KindNotDir)
+	case dir == linkRoot:
 		return fs.Entry{}, errors.Of(errors.KindNotExist)
 	case dir == item && name == "..":
 		return linkRootEntry(), nil

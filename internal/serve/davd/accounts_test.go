@@ -2,17 +2,14 @@ package davd
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"dfs/admin"
 	"dfs/internal/auth/account"
-	"dfs/internal/client/fileconn"
 	"dfs/internal/serve"
 	"dfs/internal/testing/accounttest"
 	"dfs/internal/testing/expect"
@@ -28,11 +25,7 @@ var must = expect.NoError
 
 func TestHousehold(t *testing.T) {
 	t.Parallel()
-	h, log := &household{Cluster: accounttest.Start(t, "anna", "ben")}, slog.New(slog.DiscardHandler)
-	accounts, err := serve.OpenAccounts(t.Context(), h.Target, time.Minute, fileconn.Privileges{}, log)
-	must(t, err)
-	t.Cleanup(accounts.Close)
-	h.share = New(Options{Accounts: accounts, Log: log})
+	h := startHousehold(t, "anna", "ben")
 	t.Run("top folders are not emptied", h.testTopFoldersAreNotEmptied)
 	t.Run("locks in a home are private", h.testLocksInAHomeArePrivate)
 	t.Run("locks end with the login", h.testLocksEndWithTheLogin)
