@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -110,8 +111,19 @@ func (s *Server) SetXattr(ctx context.Context, c *Caller, ino Ino, name string, 
 		if isACL(name) {
 			return setACL(c, t, n, in, v, name, value, int(flags))
 		}
+		if name == layout.XattrLinkMark {
+			return setLinkMark(t, n, in, v)
+		}
 		return xattrSet(t, n, in, v, name, value, int(flags))
 	})
+}
+
+// setLinkMark chooses the value itself, and keeps one that is there. So no copy of an old mark revives a link.
+func setLinkMark(t *tx, n *node, in *layout.Inode, v layout.Blocks) error {
+	if _, isMarked := in.XattrSize(layout.XattrLinkMark); isMarked {
+		return nil
+	}
+	return xattrSet(t, n, in, v, layout.XattrLinkMark, []byte(rand.Text()), 0)
 }
 
 // RemoveXattr removes one. KindNoAttr.
@@ -188,7 +200,7 @@ func setACL(c *Caller, t *tx, n *node, in *layout.Inode, v layout.Blocks, name s
 func (s *Server) ListXattr(ctx context.Context, c *Caller, ino Ino) (names []string, err error) {
 	err = s.query(ctx, func(ss *session) error {
 		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
-			names = in.XattrNames()
+			names = slices.DeleteFunc(in.XattrNames(), func(n string) bool { return n == layout.XattrLinkMark })
 			if c != nil && c.UID != 0 { // a kernel does not filter the list
 				names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, "trusted.") })
 			}

@@ -148,8 +148,9 @@ func (t *subtree) checkName(ctx context.Context, ino fs.Ino) error {
 	return err
 }
 
+// hasTicket is false for a public link, which must not reopen a file that has left its folder.
 func (t *subtree) hasTicket(ino fs.Ino, needs rights) bool {
-	return t.tickets.verify(t.proof.GetTickets(), t.permit(ino, needs))
+	return t.id.Item == nil && t.tickets.verify(t.proof.GetTickets(), t.permit(ino, needs))
 }
 
 func (t *subtree) permit(ino fs.Ino, r rights) permit { return permit{holderOf(t.id), t.view, ino, r} }

@@ -22,7 +22,8 @@ const (
 )
 
 // XattrLinkMark holds a random value on each inode along the path of a public link. An inode loses it when it gets a name,
-// and no restore brings it back. So a link ends for good when its item moves, even if that returns.
+// and no restore or copy brings it back. So a link ends for good when its item moves, even if that returns. A list of
+// attributes leaves it out, and setting it ignores the value.
 const XattrLinkMark = "trusted.dfs.link-mark"
 
 // xattrView is one encoded attribute.

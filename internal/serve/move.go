@@ -45,14 +45,11 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 	if err := files.Rename2(from, to, flags); !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
-	m.copying.Lock()
-	defer m.copying.Unlock()
-	if m.all != nil {
-		if err := m.all.Acquire(ctx, 1); err != nil {
-			return err
-		}
-		defer m.all.Release(1)
+	release, err := m.awaitTurn(ctx)
+	if err != nil {
+		return err
 	}
+	defer release()
 	files = files.WithContext(context.WithoutCancel(ctx))
 	source, err := pin(files, from)
 	if err != nil {
@@ -71,6 +68,22 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 		return fmt.Errorf("moving %q across the border of a quota: %w: %w", from, ErrSourceRemains, err)
 	}
 	return nil
+}
+
+// awaitTurn waits until a copy may begin.
+func (m *Mover) awaitTurn(ctx context.Context) (release func(), _ error) {
+	m.copying.Lock()
+	if m.all == nil {
+		return m.copying.Unlock, nil
+	}
+	if err := m.all.Acquire(ctx, 1); err != nil {
+		m.copying.Unlock()
+		return nil, err
+	}
+	return func() {
+		m.all.Release(1)
+		m.copying.Unlock()
+	}, nil
 }
 
 // pinnedName is a name in a directory that no later rename or symbolic link can exchange for another.

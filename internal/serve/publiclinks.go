@@ -41,14 +41,28 @@ func (a *Accounts) EndLink(ctx context.Context, user *User, id string) error {
 	return err
 }
 
-// MoveWithLinks runs move, and lets the links at and below from follow. A link that cannot follow has ended, and its
-// maker's list says so.
-func (a *Accounts) MoveWithLinks(ctx context.Context, user *User, from, to string, move func() error) error {
+// MoveWithLinks runs move as the user that it passes, and lets the links at and below from follow. A link that cannot
+// follow has ended, and its maker's list says so.
+//
+// The move may be a copy, which waits for other copies. The links are listed again after that wait. Otherwise one that
+// has ended meanwhile would work again, perhaps for the file that has replaced its item.
+func (a *Accounts) MoveWithLinks(ctx context.Context, user *User, from, to string, move func(*User) error) error {
 	list, err := a.Links(ctx, user, accountpb.ListLinksRequest_SCOPE_BELOW, from)
 	if err != nil {
 		return err
 	}
-	if err := move(); err != nil {
+	if len(list.GetLinks()) == 0 {
+		return move(user)
+	}
+	release, err := user.mover.awaitTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if list, err = a.Links(ctx, user, accountpb.ListLinksRequest_SCOPE_BELOW, from); err != nil {
+		return err
+	}
+	if err := move(user.withOwnMover(user.Files)); err != nil {
 		return err
 	}
 	for _, link := range list.GetLinks() {

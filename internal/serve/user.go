@@ -59,7 +59,10 @@ func (u *User) WhileLoggedIn() context.Context { return u.life }
 // ForOptionalWork returns the same user for background work that ends no mount's absence. Its calls end with ctx.
 // It must move nothing across a quota's border, because it has a Mover of its own.
 func (u *User) ForOptionalWork(ctx context.Context) *User {
-	files := u.Files.WithContext(away.Optional(ctx))
+	return u.withOwnMover(u.Files.WithContext(away.Optional(ctx)))
+}
+
+func (u *User) withOwnMover(files *posixclient.Client) *User {
 	return &User{Account: u.Account, Files: files, Sessions: u.Sessions, Walks: u.Walks, uid: u.uid, life: u.life}
 }
 

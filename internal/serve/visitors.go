@@ -25,10 +25,12 @@ import (
 )
 
 const (
-	// Visitors is the User.Account of all who open public links. They share the limits of one account.
+	// Visitors is the User.Account of all who open public links. They share the places and selections of one account.
 	Visitors = "public links"
 	// VisitsMax bounds the links that are open on one share. Each has a connection to the cluster.
 	VisitsMax = 32
+	// visitorWalksMax bounds the zips of all links. Each has WalksMax, so one link does not keep out the others.
+	visitorWalksMax = 2 * WalksMax
 	// visitIdleMax is how long a link stays open without a request.
 	visitIdleMax = time.Minute
 )
@@ -43,7 +45,8 @@ var (
 // Visit is a public link that is open. The root of its Files holds only the item, and cannot be listed.
 type Visit struct {
 	*User
-	Name string // of the item
+	Name     string              // of the item
+	AllWalks *semaphore.Weighted // of all links together
 
 	id       string
 	password []byte // a digest; nil if the link has no password
@@ -72,7 +75,7 @@ type visitors struct {
 
 func newVisitors() *visitors {
 	return &visitors{guesses: throttle.New[netip.Prefix](WrongPasswordDelay, ChecksMax),
-		walks: semaphore.NewWeighted(WalksMax), passKey: rand.Text()}
+		walks: semaphore.NewWeighted(visitorWalksMax), passKey: rand.Text()}
 }
 
 // Visit opens a link for one request, after which the caller calls Leave. It returns the item's attributes too. The
@@ -173,8 +176,8 @@ func (a *Accounts) openLink(ctx context.Context, k Knock) (*Visit, error) {
 	} else if err != nil {
 		return nil, loginError(err)
 	}
-	visit := &Visit{User: &User{Account: Visitors, Walks: a.visitors.walks, ticket: grant.GetTicket()},
-		Name: string(grant.GetName()), id: publiclink.IDOf(k.Secret), requests: 1}
+	visit := &Visit{User: &User{Account: Visitors, Walks: semaphore.NewWeighted(WalksMax), ticket: grant.GetTicket()},
+		AllWalks: a.visitors.walks, Name: string(grant.GetName()), id: publiclink.IDOf(k.Secret), requests: 1}
 	if grant.GetHasPassword() {
 		visit.password = passwordDigest(k)
 	}

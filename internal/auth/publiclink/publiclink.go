@@ -48,7 +48,7 @@ type Link struct {
 	Ino        uint64 `json:"ino"`
 	Marks      []byte `json:"marks"`      // a digest of the inodes on the path, with their layout.XattrLinkMark
 	Credential []byte `json:"credential"` // CredentialOf the maker
-	Cluster    string `json:"cluster"`    // the cluster's id, which a recovery or a rollback changes
+	History    string `json:"history"`    // of the store, which a recovery or a noticed rollback changes
 	Generation string `json:"generation"` // of the settings, which changes when all links are ended
 }
 

@@ -2,13 +2,10 @@ package accounts
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"path"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"dfs/fs"
 	"dfs/fs/layout"
@@ -42,12 +39,10 @@ func ensureMark(ctx context.Context, files fs.FileSystem, ino fs.Ino) ([]byte, e
 	if mark != nil || err != nil {
 		return mark, err
 	}
-	mark = []byte(rand.Text())
-	err = files.SetXattr(ctx, superuser, ino, layout.XattrLinkMark, mark, unix.XATTR_CREATE)
-	if errors.Is(err, errors.KindExist) {
-		return ensureMark(ctx, files, ino)
+	if err := files.SetXattr(ctx, superuser, ino, layout.XattrLinkMark, nil, 0); err != nil {
+		return nil, err
 	}
-	return mark, err
+	return files.GetXattr(ctx, superuser, ino, layout.XattrLinkMark)
 }
 
 // findItem gives KindAccess unless the account can reach and read the item. It follows no symbolic link.

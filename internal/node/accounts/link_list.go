@@ -66,7 +66,12 @@ func mayConcern(in *accountpb.ListLinksRequest, viewer account.Account, item str
 	case accountpb.ListLinksRequest_SCOPE_BELOW:
 		return contains(asked, item)
 	}
-	return contains("/"+viewer.Name, item) || contains("/"+account.Shared, item)
+	return isInTops(viewer, item)
+}
+
+// isInTops reports whether a path lies in the account's home or in the shared folder.
+func isInTops(a account.Account, name string) bool {
+	return contains("/"+a.Name, name) || contains("/"+account.Shared, name)
 }
 
 // List implements accountpb.PublicLinksServer.
@@ -120,11 +125,13 @@ func (s *linkService) End(ctx context.Context, in *accountpb.EndLinkRequest) (*a
 	if e.Value.Maker == viewer.Name {
 		return &accountpb.Empty{}, s.end(ctx, e.ID, "")
 	}
-	link, err := s.seenBy(ctx, viewer, e)
+	found, err := s.find(ctx, viewer, string(e.Value.Path)) // also for a link that is only suspended
 	switch {
-	case err != nil || link == nil:
-		return &accountpb.Empty{}, err
-	case !link.GetMayEnd():
+	case isGone(err), errors.Is(err, errors.KindAccess), err == nil && uint64(found.Ino) != e.Value.Ino:
+		return &accountpb.Empty{}, nil
+	case err != nil:
+		return nil, err
+	case found.UID != viewer.UID:
 		return nil, errors.New(errors.KindAccess, "only the maker of a public link and the owner of its item can end it")
 	}
 	return &accountpb.Empty{}, s.end(ctx, e.ID, viewer.Name)

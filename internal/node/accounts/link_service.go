@@ -109,7 +109,7 @@ func (s *linkService) newLink(ctx context.Context, maker account.Account, in *ac
 	now := time.Now().UTC().Truncate(time.Second)
 	link = publiclink.Link{Maker: maker.Name, UID: maker.UID, Name: []byte(path.Base(name)), Made: now,
 		Expires: now.AddDate(0, 0, int(in.GetDays())), Credential: publiclink.CredentialOf(maker),
-		Cluster: s.ClusterID(), Generation: settings.Value.Generation}
+		History: s.history(), Generation: settings.Value.Generation}
 	if len(in.GetPassword()) > 0 {
 		if link.Password, err = s.leader.hash(ctx, in.GetPassword()); err != nil {
 			return link, err
@@ -190,7 +190,7 @@ func (s *linkService) Carry(ctx context.Context, in *accountpb.CarryLinkRequest)
 	}
 	e, name := s.links.Get(linkKind, s.Replica, in.GetId()), string(in.GetPath())
 	before := s.judgeEntry(e)
-	if before.ended != "" {
+	if before.ended != "" || !isInTops(mover, string(e.Value.Path)) {
 		return nil, errNoLink()
 	}
 	if err := publiclink.CheckPath(name); err != nil {

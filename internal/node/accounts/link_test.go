@@ -13,6 +13,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
+	"dfs/internal/pool/table"
 	"dfs/internal/testing/expect"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/clusterpb"
@@ -91,8 +92,11 @@ func TestTheListSaysWhyALinkHasEnded(t *testing.T) {
 		"expired": shift(-7 * 24 * time.Hour), "clock was set back": shift(2 * time.Hour),
 		"recovered":   func(l *linkLeader) { l.cluster = "second" },
 		"rolled back": func(l *linkLeader) { expect.Value(l.links.ReportRollback(l.share(), nil)) },
-		"all links":   func(l *linkLeader) { expect.Value(l.links.EndAll(l.admin(), nil)) },
-		"removed":     func(l *linkLeader) { l.must(l.remove("anna")) },
+		"or rolled back": func(l *linkLeader) { // and resumed
+			l.state.Pool().Clusters = []string{table.MarkOld(1, 2).ID}
+		},
+		"all links": func(l *linkLeader) { expect.Value(l.links.EndAll(l.admin(), nil)) },
+		"removed":   func(l *linkLeader) { l.must(l.remove("anna")) },
 		"password": func(l *linkLeader) {
 			l.must(l.remove("anna"))
 			expect.Value(l.add(&accountpb.AddRequest{Id: "2", Name: "anna", Adopt: true}))

@@ -3,14 +3,17 @@ package accounts
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
 	"dfs/internal/node/catalog"
+	"dfs/internal/pool/table"
 	"dfs/internal/wire/filepb"
 )
 
@@ -54,6 +57,14 @@ type verdict struct {
 	item  item
 }
 
+// history changes when the cluster is recovered, and when the pool's disks or the standby prove the store old. Both may
+// lose the end of a link.
+func (v *Verifier) history() string {
+	var mark table.Mark
+	v.Replica.View(func(s *blockstore.State, _ uint64) { mark = table.LastMark(s.Pool().Clusters) })
+	return fmt.Sprint(v.ClusterID(), "/", mark.Timeline)
+}
+
 // judgeEntry is the part of judge that reads no file.
 func (v *Verifier) judgeEntry(e linkEntry) verdict {
 	link := e.Value
@@ -66,7 +77,7 @@ func (v *Verifier) judgeEntry(e linkEntry) verdict {
 		out.ended = e.Err.Error()
 	case link.EndedBy != "":
 		out.ended = link.EndedBy + " has ended it"
-	case link.Cluster != v.ClusterID():
+	case link.History != v.history():
 		out.ended = endedByRecovery
 	case settings.Err != nil:
 		out.ended = settings.Err.Error()
@@ -79,7 +90,7 @@ func (v *Verifier) judgeEntry(e linkEntry) verdict {
 	case !now.Before(link.Expires):
 		out.ended = "it has expired"
 	case now.Before(link.Made.Add(-clockSlack)):
-		out.ended = "the server's clock was set back"
+		out.ended = "it is suspended, because the server's clock was set back"
 	}
 	return out
 }
@@ -99,7 +110,7 @@ func (v *Verifier) judge(ctx context.Context, e linkEntry) (verdict, error) {
 	case isGone(err):
 		out.ended = "it was moved or deleted"
 	case errors.Is(err, errors.KindAccess):
-		out.ended = "its maker may not read it any more"
+		out.ended = "it is suspended, because its maker may not read it now"
 	case err != nil:
 		return verdict{}, err
 	case uint64(out.item.Ino) != e.Value.Ino:

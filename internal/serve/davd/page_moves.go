@@ -9,6 +9,8 @@ import (
 	"os"
 	"path"
 	"time"
+
+	"dfs/internal/serve"
 )
 
 const (
@@ -75,7 +77,12 @@ func (t *transfer) runWithLinks() error {
 	if !t.isPagesMove() {
 		return t.run()
 	}
-	return t.Accounts.MoveWithLinks(t.http.Context(), t.user, t.from, t.to, t.run)
+	user := t.user
+	defer func() { t.user = user }()
+	return t.Accounts.MoveWithLinks(t.http.Context(), user, t.from, t.to, func(mover *serve.User) error {
+		t.user = mover
+		return t.run()
+	})
 }
 
 // trackMove follows a move in the page. The query ?track=undo asks for a stamp. The move has succeeded,

@@ -9,13 +9,11 @@ import (
 	"os"
 	"strings"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sys/unix"
-
-	"dfs/internal/serve"
 )
 
-var errTooManyWalks = refusal{http.StatusTooManyRequests,
-	fmt.Sprintf("%d zips or searches are running; wait until one has ended", serve.WalksMax)}
+var errTooManyWalks = refusal{http.StatusTooManyRequests, "too many zips or searches are running; wait until one has ended"}
 
 // pageHandler returns the handler that the method and the first key of the query name, or nil. Only a share with accounts
 // has them. The handler of a POST reads its own body.
@@ -65,13 +63,15 @@ func (q *request) posts(query string) bool {
 
 // asWalk counts a handler against the account's limit on requests that take memory for each name.
 func asWalk(x *exchange, handle func() error) func() error {
-	return func() error {
-		if !x.user.Walks.TryAcquire(1) {
-			return errTooManyWalks
-		}
-		defer x.user.Walks.Release(1)
-		return handle()
+	return func() error { return limited(x.user.Walks, handle) }
+}
+
+func limited(walks *semaphore.Weighted, handle func() error) error {
+	if !walks.TryAcquire(1) {
+		return errTooManyWalks
 	}
+	defer walks.Release(1)
+	return handle()
 }
 
 // sendFolder sends a folder with its quota.

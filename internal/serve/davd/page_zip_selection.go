@@ -27,6 +27,7 @@ var errNoSelection = refusal{http.StatusNotFound, "this selection has expired; s
 type selection struct {
 	id, folder string
 	lines      string // as posted, which takes less memory than the paths
+	expiry     *time.Timer
 }
 
 // selections is ready for use.
@@ -39,20 +40,21 @@ func (s *selections) add(account, folder, lines string) (id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id = rand.Text()
-	kept := append(s.byAccount[account], selection{id: id, folder: folder, lines: lines})
+	expiry := time.AfterFunc(selectionLife, func() { s.remove(account, id) })
+	kept := append(s.byAccount[account], selection{id: id, folder: folder, lines: lines, expiry: expiry})
 	bytes := 0
 	for _, one := range kept {
 		bytes += len(one.lines)
 	}
 	for len(kept) > selectionsMax || bytes > selectionBytesMax {
 		bytes -= len(kept[0].lines)
+		kept[0].expiry.Stop()
 		kept = slices.Delete(kept, 0, 1)
 	}
 	if s.byAccount == nil {
 		s.byAccount = map[string][]selection{}
 	}
 	s.byAccount[account] = kept
-	time.AfterFunc(selectionLife, func() { s.remove(account, id) })
 	return id
 }
 

@@ -85,7 +85,7 @@ func (v *linkRequest) serve() error {
 	if v.path, err = v.storedPath(v.path); err != nil {
 		return err
 	}
-	err = v.route()
+	err = v.route(visit)
 	if err != nil && visit.WhileLoggedIn().Err() != nil {
 		return serve.ErrNoLink
 	}
@@ -93,8 +93,9 @@ func (v *linkRequest) serve() error {
 }
 
 // route lists all that a visitor can ask for.
-func (v *linkRequest) route() error {
+func (v *linkRequest) route(visit *serve.Visit) error {
 	zip := pageZip{exchange: v.exchange, buffers: v.buffers, selections: &v.selections}
+	walk := func(handle func() error) error { return limited(visit.AllWalks, asWalk(v.exchange, handle)) }
 	switch v.pageQuery() {
 	case "GET list":
 		return v.list()
@@ -104,11 +105,11 @@ func (v *linkRequest) route() error {
 		}
 		return pageThumbnail{exchange: v.exchange, maker: v.thumbnails}.send()
 	case "GET zip":
-		return asWalk(v.exchange, zip.sendFolder)()
+		return walk(zip.sendFolder)
 	case "POST select":
-		return zip.addSelection()
+		return walk(zip.addSelection)
 	case "GET selection":
-		return asWalk(v.exchange, zip.sendSelection)()
+		return walk(zip.sendSelection)
 	}
 	if v.http.Method == http.MethodGet || v.http.Method == http.MethodHead { // with any other query, such as a chat program adds
 		return v.show()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/fs/layout"
 	"dfs/internal/auth/publiclink"
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/fileconn"
@@ -41,7 +42,7 @@ func TestPublicLinks(t *testing.T) {
 		"file": h.testALinkToAFile, "reach": h.testWhatALinkReaches, "ticket": h.testWhatATicketReaches,
 		"ends": h.testWhatEndsALink, "moves": h.testAMoveInThePageCarriesALink, "password": h.testALinksPassword,
 		"others": h.testLinksOfOthers, "account": h.testLinksFollowTheAccount, "refusals": h.testRefusedLinks,
-		"many": h.testIdleLinksGiveWay,
+		"many": h.testLinksLeaveRoomForOthers,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -189,7 +190,11 @@ func (h *household) testWhatATicketReaches(t *testing.T, v visitor) {
 	if _, err := sub.ParentOf(home.Ino); err == nil {
 		t.Error("the number of a directory outside is admitted")
 	}
+	left := expect.Value(visit.Files.Open("/album/sub/a", os.O_RDONLY, 0))
 	must(t, v.Files.Rename("/ticket/album/sub", "/ticket/sub"))
+	if _, err := left.Stat(); err == nil {
+		t.Error("the number of a file that has left is admitted")
+	}
 	if entries, err := sub.ReadDir(10); err == nil {
 		t.Errorf("a directory that has left lists %v", entries)
 	}
@@ -218,6 +223,14 @@ func (h *household) testWhatEndsALink(t *testing.T, v visitor) {
 		{"put back", func(dir, name string) {
 			must(t, h.Homes.Rename2(dir+"/b", name, posixclient.RenameExchange))
 			must(t, h.Homes.Rename2(name, dir+"/b", posixclient.RenameExchange))
+		}},
+		{"put back", func(_, name string) {
+			mark := expect.Value(h.Homes.Getxattr(name, layout.XattrLinkMark))
+			if listed := expect.Value(h.Homes.Listxattr(name)); len(listed) > 0 {
+				t.Errorf("a copy would take %v along", listed)
+			}
+			thereAndBack(name)
+			must(t, h.Homes.Setxattr(name, layout.XattrLinkMark, mark, 0))
 		}},
 		{"hard link", func(_, name string) {
 			must(t, h.Homes.Link(name, name+"~"))
@@ -261,6 +274,12 @@ func (h *household) testAMoveInThePageCarriesALink(t *testing.T, v visitor) {
 		Ticket: h.ticketOf(t, "ben"), Id: file.Link.ID, Path: []byte("/moves/diary")})
 	if err == nil {
 		t.Error("ben has pointed a link at its maker's diary")
+	}
+	accounttest.Write(t, ben.Files, "/shared/of ben")
+	_, err = accountrpc.AskLinks(t.Context(), h.Accounts, accountpb.PublicLinksClient.Carry, &accountpb.CarryLinkRequest{
+		Ticket: h.ticketOf(t, "ben"), Id: v.link("/moves/diary", "").Link.ID, Path: []byte("/shared/of ben")})
+	if err == nil {
+		t.Error("ben has pointed a link into another home at his own file")
 	}
 	ben.send(http.StatusCreated, "MOVE /shared/moved?track", "", "Destination: /ben/moved")
 	h.wantEnded(v, folder, "moved")
@@ -313,6 +332,7 @@ func (h *household) testLinksOfOthers(t *testing.T, v visitor) {
 	ben.send(http.StatusForbidden, "POST /?endlink="+folder.Link.ID, "")
 	ben.send(http.StatusNoContent, "POST /?endlink="+diary.Link.ID, "") // as for a link that does not exist
 	v.wantServed(diary.Href, "/others/diary")
+	must(t, h.Homes.Chmod("/shared/trip/bens", 0o600)) // which only suspends the link
 	ben.send(http.StatusNoContent, "POST /?endlink="+bens.Link.ID, "")
 	h.wantEnded(v, bens, "ben has ended it")
 }
@@ -343,8 +363,16 @@ func (h *household) testRefusedLinks(t *testing.T, v visitor) {
 	v.wantGone(publiclink.Dir)
 }
 
-func (h *household) testIdleLinksGiveWay(t *testing.T, v visitor) {
+func (h *household) testLinksLeaveRoomForOthers(t *testing.T, v visitor) {
 	accounttest.Write(t, v.Files, "/many/a")
+	accounttest.Write(t, v.Files, "/many/busy/a", "/many/other/a")
+	busy := v.link("/many/busy", "")
+	visit, _, err := h.share.Accounts.Visit(t.Context(), serve.Knock{From: serve.Peer(""), Secret: busy.secret()})
+	must(t, err)
+	defer h.share.Accounts.Leave(visit)
+	must(t, visit.Walks.Acquire(t.Context(), serve.WalksMax))
+	v.stranger(http.StatusTooManyRequests, "POST "+busy.Href+"?select", "a")
+	v.stranger(http.StatusOK, "GET "+v.link("/many/other", "").Href+"?zip", "")
 	for range serve.VisitsMax + 1 {
 		v.wantServed(v.link("/many/a", "").Href, "/many/a")
 	}
