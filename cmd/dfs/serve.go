@@ -35,8 +35,8 @@ func newServeCommand() *cobra.Command {
 	return cmd
 }
 
-// share is what the subcommands of dfs serve have in common.
-type share struct {
+// shareCommand is what the subcommands of dfs serve have in common.
+type shareCommand struct {
 	listen             string
 	readOnly, insecure bool
 	asRoot             bool
@@ -56,7 +56,7 @@ type share struct {
 }
 
 // command makes a subcommand. check runs before anything is opened, and run serves until its context ends.
-func (s *share) command(name, short, example string, check func() error, run func(context.Context) error) *cobra.Command {
+func (s *shareCommand) command(name, short, example string, check func() error, run func(context.Context) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: name + " PATH", Short: short, Example: "  dfs serve " + name + " " + example, Args: rangeArgs(0, 1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -76,12 +76,12 @@ func (s *share) command(name, short, example string, check func() error, run fun
 	return cmd
 }
 
-func (s *share) addClusterFlags(flags *pflag.FlagSet) {
+func (s *shareCommand) addClusterFlags(flags *pflag.FlagSet) {
 	addClusterFlag(flags)
 	durationVar(flags, &s.wait, "wait", 30*time.Second, "how long to wait for a node to reply")
 }
 
-func (s *share) start(c *cobra.Command, check func() error, run func(context.Context) error) (err error) {
+func (s *shareCommand) start(c *cobra.Command, check func() error, run func(context.Context) error) (err error) {
 	if err := check(); err != nil {
 		return usageError{err}
 	}
@@ -102,7 +102,7 @@ func (s *share) start(c *cobra.Command, check func() error, run func(context.Con
 	return s.open(c.Context(), run)
 }
 
-func (s *share) parse(args []string) (err error) {
+func (s *shareCommand) parse(args []string) (err error) {
 	if s.withAccounts {
 		if len(args) > 0 {
 			return stderrors.New("--accounts takes no PATH, because the root is " + account.Root)
@@ -137,9 +137,9 @@ func isLocal(listen string) bool {
 }
 
 // exposed reports whether other machines could connect, although --insecure-listen is not given.
-func (s *share) exposed() bool { return !s.insecure && !isLocal(s.listen) }
+func (s *shareCommand) exposed() bool { return !s.insecure && !isLocal(s.listen) }
 
-func (s *share) open(ctx context.Context, run func(context.Context) error) (err error) {
+func (s *shareCommand) open(ctx context.Context, run func(context.Context) error) (err error) {
 	ctx, s.end = context.WithCancelCause(ctx)
 	defer s.end(nil)
 	connect := s.openFiles
@@ -164,12 +164,12 @@ func (s *share) open(ctx context.Context, run func(context.Context) error) (err 
 }
 
 // connOptions are those of a share without accounts.
-func (s *share) connOptions() fileconn.Options {
+func (s *shareCommand) connOptions() fileconn.Options {
 	return fileconn.Options{Ticket: fileconn.NoTicket, Allow: s.allow, Ended: s.end}
 }
 
 // openFiles sets s.files, which also renews the certificate of s.target.
-func (s *share) openFiles(ctx context.Context) (closeFiles func() error, _ error) {
+func (s *shareCommand) openFiles(ctx context.Context) (closeFiles func() error, _ error) {
 	client, err := dialFiles(ctx, s.target, s.wait, false, s.connOptions())
 	if err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func (s *share) openFiles(ctx context.Context) (closeFiles func() error, _ error
 }
 
 // ready announces the share, and returns its listener.
-func (s *share) ready() net.Listener {
+func (s *shareCommand) ready() net.Listener {
 	if _, isClient := s.clientIdentity(); s.target.Credentials != nil && !isClient && !s.withAccounts {
 		s.log.Warn("the share's users act as this process's user; a certificate of the role client would limit them",
 			"uid", os.Geteuid())

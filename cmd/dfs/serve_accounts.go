@@ -21,7 +21,7 @@ import (
 )
 
 func newServeAccountsCommand() *cobra.Command {
-	s := &share{withAccounts: true}
+	s := &shareCommand{withAccounts: true}
 	web := &webdavFlags{share: s}
 	var sftpListen string
 	var legacySSH bool
@@ -87,7 +87,7 @@ func serveBoth(ctx context.Context, web *webdavFlags, sftpListen string, legacyS
 }
 
 // checkAccountsAddress refuses what a cluster without TLS cannot protect.
-func (s *share) checkAccountsAddress(listen string) error {
+func (s *shareCommand) checkAccountsAddress(listen string) error {
 	if s.target.Credentials == nil && !isLocal(listen) {
 		return usageError{fmt.Errorf("%w; or listen on 127.0.0.1 instead of %s", account.ErrPlain(), listen)}
 	}
@@ -95,7 +95,7 @@ func (s *share) checkAccountsAddress(listen string) error {
 }
 
 // openAccounts sets s.accounts.
-func (s *share) openAccounts(ctx context.Context) (closeAccounts func() error, err error) {
+func (s *shareCommand) openAccounts(ctx context.Context) (closeAccounts func() error, err error) {
 	if err := s.checkAccountsAddress(s.listen); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 func newServeSFTPCommand() *cobra.Command {
-	var s share
+	var s shareCommand
 	var opt sftpd.Options
 	check := func() (err error) {
 		switch {
@@ -64,7 +64,7 @@ func addLegacyFlag(c *cobra.Command, target *bool) {
 }
 
 // stateFile returns the path of a key that the share makes itself.
-func (s *share) stateFile(name string) (string, error) {
+func (s *shareCommand) stateFile(name string) (string, error) {
 	dir := cmp.Or(s.stateDir, os.Getenv("STATE_DIRECTORY"))
 	if dir == "" {
 		home, err := os.UserHomeDir()
@@ -77,7 +77,7 @@ func (s *share) stateFile(name string) (string, error) {
 }
 
 func newServe9PCommand() *cobra.Command {
-	var s share
+	var s shareCommand
 	check := func() error {
 		if s.exposed() {
 			return stderrors.New("9P has no authentication: listen on 127.0.0.1 or unix:PATH, or add --insecure-listen")

@@ -15,7 +15,7 @@ import (
 )
 
 // checkReach refuses a share that would give all files, or root's rights, to guests without being asked to.
-func (s *share) checkReach() error {
+func (s *shareCommand) checkReach() error {
 	id, isClient := s.clientIdentity()
 	uid := uint32(os.Geteuid())
 	if isClient {
@@ -34,7 +34,7 @@ func (s *share) checkReach() error {
 }
 
 // enterRoot confines the share to its directory.
-func (s *share) enterRoot(client *posixclient.Client) (err error) {
+func (s *shareCommand) enterRoot(client *posixclient.Client) (err error) {
 	s.files, err = client.WithRoot(s.dir)
 	if err == nil {
 		_, err = s.files.Stat("/")
@@ -57,7 +57,7 @@ func (s *share) enterRoot(client *posixclient.Client) (err error) {
 }
 
 // clientIdentity returns the share's certificate, if that has the role client.
-func (s *share) clientIdentity() (_ pki.Identity, ok bool) {
+func (s *shareCommand) clientIdentity() (_ pki.Identity, ok bool) {
 	if s.target.Credentials == nil {
 		return pki.Identity{}, false
 	}
@@ -66,7 +66,7 @@ func (s *share) clientIdentity() (_ pki.Identity, ok bool) {
 }
 
 // rootInCluster returns the share's directory as an administrator sees it, and how to make it for the share's user.
-func (s *share) rootInCluster() (dir, mkdir string) {
+func (s *shareCommand) rootInCluster() (dir, mkdir string) {
 	id, ok := s.clientIdentity()
 	if !ok {
 		return s.dir, "with: dfs mkdir -p " + escape.ShellWord(s.dir)

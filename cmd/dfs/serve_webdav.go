@@ -17,14 +17,14 @@ const loginsDirName = "browser_logins"
 // webdavFlags describes the WebDAV side of a share.
 type webdavFlags struct {
 	davd.Options
-	share          *share
+	share          *shareCommand
 	proxies        []string
 	noTLS          bool
 	ownCertificate string // its file, if a share with accounts has no other
 }
 
 func newServeWebDAVCommand() *cobra.Command {
-	var s share
+	var s shareCommand
 	web := &webdavFlags{share: &s}
 	run := func(ctx context.Context) error {
 		server, err := web.server()

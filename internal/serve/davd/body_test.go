@@ -35,12 +35,12 @@ func TestOnlyItsSenderEndsAnUploadAndOnlyIfItHasStalled(t *testing.T) {
 		{name: "a refused request", sender: "anna", header: "(<opaquelocktoken:none>)", want: errChanged},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			share := New(Options{})
+			server := New(Options{})
 			client, conn := net.Pipe()
 			newRequest := func(sender string) *request {
 				content := &body{ReadCloser: conn, control: http.NewResponseController(pipeReply{conn: conn}), sender: sender,
-					arrival: share.arrivals.Add(1), ended: make(chan struct{})}
-				return &request{Server: share, exchange: &exchange{user: serve.OneIdentity(nil), content: content,
+					arrival: server.arrivals.Add(1), ended: make(chan struct{})}
+				return &request{Server: server, exchange: &exchange{user: serve.OneIdentity(nil), content: content,
 					path: "/file", http: httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/file", nil)}}
 			}
 			first, second := newRequest("anna"), newRequest(c.sender)
@@ -53,7 +53,7 @@ func TestOnlyItsSenderEndsAnUploadAndOnlyIfItHasStalled(t *testing.T) {
 				defer close(first.content.ended)
 				_, uploadErr = io.Copy(io.Discard, first.content)
 				time.Sleep(2 * stallWait) // a slow cluster
-				share.locks.end(first.changes)
+				server.locks.end(first.changes)
 			}()
 			go func() {
 				for start := time.Now(); time.Since(start) < c.sendsFor; time.Sleep(stallAfter / 4) {

@@ -20,7 +20,7 @@ import (
 
 const formType = "Content-Type: application/x-www-form-urlencoded"
 
-// freshShare returns a share that knows only what loginsDir holds.
+// freshShare returns a server that knows only what loginsDir holds.
 func (h *household) freshShare(t *testing.T, loginsDir string) *Server {
 	log := slog.New(slog.DiscardHandler)
 	accounts, err := serve.OpenAccounts(t.Context(), h.Target, time.Minute, fileconn.Privileges{}, log)
@@ -30,9 +30,9 @@ func (h *household) freshShare(t *testing.T, loginsDir string) *Server {
 }
 
 // browserCookie logs in, and returns the cookie's value.
-func browserCookie(t *testing.T, share *Server, name string) string {
+func browserCookie(t *testing.T, server *Server, name string) string {
 	form := url.Values{"name": {name}, "password": {accounttest.Password}}.Encode()
-	cookie, err := http.ParseSetCookie(send(t, share, http.StatusNoContent, "POST /.dfs/login", form, formType).Header().Get("Set-Cookie"))
+	cookie, err := http.ParseSetCookie(send(t, server, http.StatusNoContent, "POST /.dfs/login", form, formType).Header().Get("Set-Cookie"))
 	must(t, err)
 	return cookie.Value
 }
@@ -45,15 +45,15 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	share := h.freshShare(t, dir)
 	list := func(status int, cookie string) {
 		t.Helper()
-		send(t, share, status, "GET /lena/?list", "", cookieHeader(cookie))
+		send(t, server, status, "GET /lena/?list", "", cookieHeader(cookie))
 	}
-	logIn := func() string { return browserCookie(t, share, "lena") }
+	logIn := func() string { return browserCookie(t, server, "lena") }
 	kept, left, leftLater, damaged := logIn(), logIn(), logIn(), logIn()
-	send(t, share, http.StatusNoContent, "POST /.dfs/logout", "", cookieHeader(left))
+	send(t, server, http.StatusNoContent, "POST /.dfs/logout", "", cookieHeader(left))
 	must(t, os.Truncate(loginFiles(dir).pathOf(digestOf(damaged)), 20))
 	saved, err := os.ReadFile(loginFiles(dir).pathOf(digestOf(kept)))
 	must(t, err)
-	if sealed := share.cookies.byDigest[digestOf(kept)].Sealed; strings.Contains(fmt.Sprintf("%s%s", saved, sealed), kept) ||
+	if sealed := server.cookies.byDigest[digestOf(kept)].Sealed; strings.Contains(fmt.Sprintf("%s%s", saved, sealed), kept) ||
 		strings.Contains(string(sealed), "lena") {
 		t.Errorf("the file reveals the cookie or the ticket: %s", saved)
 	}
@@ -72,7 +72,7 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	for _, cookie := range []string{left, damaged, "other", string(digestOf(kept))} {
 		list(http.StatusUnauthorized, cookie)
 	}
-	send(t, share, http.StatusNoContent, "POST /.dfs/logout", "", cookieHeader(leftLater))
+	send(t, server, http.StatusNoContent, "POST /.dfs/logout", "", cookieHeader(leftLater))
 
 	share = h.freshShare(t, dir)
 	list(http.StatusUnauthorized, leftLater)
@@ -85,8 +85,8 @@ func (h *household) testLoginsWithoutAUsableDirectory(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "logins")
 	must(t, os.WriteFile(file, nil, 0o600))
 	share := h.freshShare(t, file)
-	cookie := cookieHeader(browserCookie(t, share, "anna"))
-	send(t, share, http.StatusOK, "GET /anna/?list", "", cookie)
-	send(t, share, http.StatusNoContent, "POST /.dfs/logout", "", cookie)
-	send(t, share, http.StatusUnauthorized, "GET /anna/?list", "", cookie)
+	cookie := cookieHeader(browserCookie(t, server, "anna"))
+	send(t, server, http.StatusOK, "GET /anna/?list", "", cookie)
+	send(t, server, http.StatusNoContent, "POST /.dfs/logout", "", cookie)
+	send(t, server, http.StatusUnauthorized, "GET /anna/?list", "", cookie)
 }

@@ -69,16 +69,16 @@ func (w warnings) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// share is a running server.
-type share struct {
+// runningShare is a running server.
+type runningShare struct {
 	address string
 	log     warnings
 }
 
-func (h *household) share(t *testing.T, legacy bool) share {
+func (h *household) share(t *testing.T, legacy bool) runningShare {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	s := share{address: listener.Addr().String(), log: make(warnings, 100)}
+	s := runningShare{address: listener.Addr().String(), log: make(warnings, 100)}
 	log := slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	server, err := New(Options{Accounts: h.accounts, HostKey: h.hostKey, Legacy: legacy, Log: log})
 	must(t, err)
@@ -91,7 +91,7 @@ func (h *household) share(t *testing.T, legacy bool) share {
 	return s
 }
 
-func (s share) wantLogged(t *testing.T, text string) {
+func (s runningShare) wantLogged(t *testing.T, text string) {
 	t.Helper()
 	select {
 	case line := <-s.log:
@@ -104,7 +104,7 @@ func (s share) wantLogged(t *testing.T, text string) {
 }
 
 // logIn uses anna's password unless config has another way.
-func (s share) logIn(t *testing.T, config ssh.ClientConfig) (*sftp.Client, error) {
+func (s runningShare) logIn(t *testing.T, config ssh.ClientConfig) (*sftp.Client, error) {
 	config.User = "Anna"
 	config.HostKeyCallback = ssh.InsecureIgnoreHostKey()
 	if config.Auth == nil {
