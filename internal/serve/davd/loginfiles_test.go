@@ -20,7 +20,7 @@ import (
 
 const formType = "Content-Type: application/x-www-form-urlencoded"
 
-// freshShare returns a server that knows only what loginsDir holds.
+// freshShare returns a share that knows only what loginsDir holds.
 func (h *household) freshShare(t *testing.T, loginsDir string) *Server {
 	log := slog.New(slog.DiscardHandler)
 	accounts, err := serve.OpenAccounts(t.Context(), h.Target, time.Minute, fileconn.Privileges{}, log)
@@ -42,7 +42,7 @@ func cookieHeader(value string) string { return "Cookie: " + cookieName + "=" + 
 func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	h.Add(t, "lena")
 	dir := filepath.Join(t.TempDir(), "logins")
-	share := h.freshShare(t, dir)
+	server := h.freshShare(t, dir)
 	list := func(status int, cookie string) {
 		t.Helper()
 		send(t, server, status, "GET /lena/?list", "", cookieHeader(cookie))
@@ -59,7 +59,7 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	}
 	must(t, os.WriteFile(loginFiles(dir).pathOf(digestOf("other")), saved, 0o600))
 
-	share = h.freshShare(t, dir)
+	server = h.freshShare(t, dir)
 	noVerdict, cancel := context.WithCancel(t.Context())
 	cancel()
 	request, reply := httptest.NewRequestWithContext(noVerdict, "GET", "/lena/?list", nil), httptest.NewRecorder()
@@ -74,7 +74,7 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	}
 	send(t, server, http.StatusNoContent, "POST /.dfs/logout", "", cookieHeader(leftLater))
 
-	share = h.freshShare(t, dir)
+	server = h.freshShare(t, dir)
 	list(http.StatusUnauthorized, leftLater)
 	_, err = h.share.Accounts.ChangePassword(t.Context(), serve.Peer(""), "lena", accounttest.Password, "battery staple")
 	must(t, err)
@@ -84,7 +84,7 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 func (h *household) testLoginsWithoutAUsableDirectory(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "logins")
 	must(t, os.WriteFile(file, nil, 0o600))
-	share := h.freshShare(t, file)
+	server := h.freshShare(t, file)
 	cookie := cookieHeader(browserCookie(t, server, "anna"))
 	send(t, server, http.StatusOK, "GET /anna/?list", "", cookie)
 	send(t, server, http.StatusNoContent, "POST /.dfs/logout", "", cookie)
