@@ -21,8 +21,8 @@ func addCommands(root *cobra.Command) {
 	group("Manage space:", newDiskCommand(), newPoolCommand(), newQuotaCommand(), newDuCommand())
 	group("Back up and restore:", newSnapshotCommand(), newBackupCommand(), newRestoreCommand())
 	group("Change or upgrade nodes:", newNodeCommand(), newUpgradeCommand())
-	group("Control access:", newUserCommand(), newTokenCommand(), newCertCommand(), newEncryptionCommand(),
-		newUnlockCommand())
+	group("Control access:", newUserCommand(), newLinkCommand(), newTokenCommand(), newCertCommand(),
+		newEncryptionCommand(), newUnlockCommand())
 	group("Check and repair data:", newFsckCommand(), newScrubCommand(), newCompareCommand(), newAutoCheckCommand(),
 		newSalvageCommand())
 	group("Find the cause of a problem:",
