@@ -25,7 +25,7 @@ func (n Nginx) Start(t testing.TB) string {
 		t.Fatal(err)
 	}
 	location := strings.NewReplacer("127.0.0.1:8080", n.Upstream, "client_max_body_size 0", "client_max_body_size "+n.BodyCap).
-		Replace(string(regexp.MustCompile(`(?s)    location .*?}`).Find(manual)))
+		Replace(string(regexp.MustCompile(`(?s)    location .*?\n    }`).Find(manual)))
 	address, dir := FreeAddress(t), t.TempDir()
 	config := "daemon off; master_process off; user root; pid nginx.pid; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {

@@ -128,7 +128,7 @@ func (s *share) testBareProxy(t *testing.T) {
 
 // testManualProxy takes the share's flags and the location for nginx from the manual.
 func (s *site) testManualProxy(t *testing.T) {
-	example := regexp.MustCompile(`--listen (\S+) .*(--prefix .*) /photos\n(?s:.*?(    location .*?}))`)
+	example := regexp.MustCompile(`--listen (\S+) .*(--prefix .*) /photos\n(?s:.*?(    location .*?\n    }))`)
 	parts := example.FindStringSubmatch(read(t, "../../docs/guides/other-servers.md"))
 	if parts == nil || !strings.Contains(parts[3], parts[1]) {
 		t.Fatal("the manual has no example for nginx")
