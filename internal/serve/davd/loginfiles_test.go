@@ -64,7 +64,7 @@ func (h *household) testLoginsOutlastARestart(t *testing.T) {
 	cancel()
 	request, reply := httptest.NewRequestWithContext(noVerdict, "GET", "/lena/?list", nil), httptest.NewRecorder()
 	request.AddCookie(&http.Cookie{Name: cookieName, Value: kept})
-	share.ServeHTTP(reply, request)
+	server.ServeHTTP(reply, request)
 	if reply.Code != http.StatusServiceUnavailable {
 		t.Errorf("without the leader's verdict, the status is %d", reply.Code)
 	}
