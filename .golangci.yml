@@ -1,4 +1,4 @@
-# scripts/lint.sh runs this configuration. The import rules are in internal/tools/tidy.
+# scripts/lint.sh runs this configuration. The import rules are in tests/tools/tidy.
 version: "2"
 linters:
   default: none
@@ -20,7 +20,7 @@ linters:
         text: SA4000
   settings:
     staticcheck:
-      # ST1000: internal/tools/tidy asks for package comments. ST1003: errno names and Linux's words keep their spelling.
+      # ST1000: tests/tools/tidy asks for package comments. ST1003: errno names and Linux's words keep their spelling.
       # ST1005: error texts are sentences that say what to do next. QF: matters of taste.
       checks: ["all", "-ST1000", "-ST1003", "-ST1005", "-QF1001", "-QF1003", "-QF1008"]
     errcheck:

@@ -4,7 +4,7 @@ go 1.27.0
 
 toolchain go1.27.5
 
-tool dfs/internal/tools/testrun
+tool dfs/tests/tools/testrun
 
 require (
 	charm.land/bubbletea/v2 v2.4.2

@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/wire/sessionpb"
+	"dfs/tests/support/expect"
 )
 
 // sleepingLaptop is a leader that lacks the call Rescued, as release 0.5 does.

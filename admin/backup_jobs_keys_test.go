@@ -7,7 +7,7 @@ import (
 
 	"dfs/admin/internal/verdict"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAKeyIsOnItsBoxWhileItsFileExistsThere(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestDialTakesTheDefaultPort(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/slot"
 	"dfs/internal/wire/filepb"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"dfs/admin/internal/verdict"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/linkcheck"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestPollsReuseTheLinks(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 var wantError = expect.Error

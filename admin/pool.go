@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool"
+	poolreport "dfs/pool/report"
 )
 
 // The status of the pool and its parts. Their JSON fields are only ever added to.

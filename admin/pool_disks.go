@@ -13,8 +13,8 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
-	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/slot"
 )
 
 // diskPrefixMin is the least number of digits that may stand for a disk's id.

@@ -8,8 +8,8 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/poolpb"
+	poolreport "dfs/pool/report"
 )
 
 // RemoveNodeWithProgress is RemoveNode with reports about the node's pool disks.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/poolpb"
+	poolreport "dfs/pool/report"
 )
 
 // growingPool has room for a drain of node a from a given time on.

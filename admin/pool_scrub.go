@@ -5,8 +5,8 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/slot"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/slot"
 )
 
 // DiskScrub counts what the scrub of one pool disk has found.

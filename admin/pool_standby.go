@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool"
 )
 
 // arrangeWithStandby places the standby after the other settings are in effect, because it needs an enabled pool.

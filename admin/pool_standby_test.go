@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	poolreport "dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool"
+	poolreport "dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 // standbyLeader notes the requests that it has served.

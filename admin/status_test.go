@@ -13,9 +13,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/wire/poolpb"
 	"dfs/internal/wire/watchpb"
+	poolreport "dfs/pool/report"
 )
 
 type reports = map[string]*raftstore.Status

@@ -2,7 +2,7 @@ package admin
 
 import (
 	"dfs/admin/internal/verdict"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 )
 
 type (

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"dfs/internal/auth/account"
 	"dfs/internal/base/chans"
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 func TestAGapCountsOnlyWholeFiles(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // boxBound is what a row must reach on the layouts that match a regular expression. A zero field sets no bound.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // encryptionLayouts are those of -boxes encryption. Each has a new site for each of its turns.

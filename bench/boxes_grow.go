@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/bench/lab"
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/retry"
-	"dfs/internal/cli/workload"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/cli/workload"
 )
 
 // figures are the values that one load has measured, by the name of their row.

@@ -12,7 +12,7 @@ import (
 
 	"dfs/bench/lab"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 var forecastSize = regexp.MustCompile(`other files take ([\d.]+ \w+) .* the pool holds ([\d.]+ \w+)`)

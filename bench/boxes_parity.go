@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 func (s *site) parity() int {

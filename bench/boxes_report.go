@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 const boxesPlotFile, boxesResultsFile = "performance-boxes.svg", "performance-boxes.json"

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"dfs/bench/lab"
-	"dfs/internal/pool/report"
-	"dfs/internal/vocab/standbydir"
+	"dfs/blockstore/standbydir"
+	"dfs/pool/report"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/cli/workload"
 )
 
 const importBatchFiles = 1000

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/cli/workload"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dfs/bench/lab"
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/cli/workload"
 )
 
 // commitJobs has the number of writers in each row of synced writes.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestBoxBounds(t *testing.T) {

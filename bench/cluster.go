@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"dfs/internal/cli/devcluster"
+	"dfs/cmd/dfs/cli/devcluster"
 )
 
 // dev is a cluster that `dfs dev` runs.

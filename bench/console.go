@@ -117,7 +117,7 @@ func (d *dev) overview(sessions int) error {
 // openSessions runs the tool idlesessions, and returns when the sessions are open.
 func openSessions(c config, args ...string) (stop func(), err error) {
 	tool := filepath.Join(c.dir, "idlesessions")
-	if err := execute("go", "-C", "..", "build", "-o", tool, "./internal/tools/idlesessions"); err != nil {
+	if err := execute("go", "-C", "..", "build", "-o", tool, "./tests/tools/idlesessions"); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(tool, args...)

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"dfs/bench/lab"
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // encryptedSpeedMin is the least speed of an encrypted cluster on one machine, as a multiple of an unencrypted one's.

@@ -14,8 +14,8 @@ import (
 
 	"dfs/bench/lab"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/testing/hop"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
 )
 
 const (

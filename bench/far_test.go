@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestFarVerdicts(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"dfs/internal/fileserver/mounting"
+	"dfs/fileserver/mounting"
 )
 
 // farm is a cluster of three nodes with mounts that stand in network namespaces of their own, joined by a bridge, as

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
-	"dfs/internal/testing/hop"
+	"dfs/tests/support/hop"
 )
 
 const (

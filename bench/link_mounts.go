@@ -12,7 +12,7 @@ import (
 
 	"dfs/bench/lab"
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/testing/hop"
+	"dfs/tests/support/hop"
 )
 
 const (

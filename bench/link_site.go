@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"dfs/bench/lab"
-	"dfs/internal/testing/hop"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
 )
 
 // mountKind is a full or a thin mount.

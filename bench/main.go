@@ -5,7 +5,7 @@
 //	go -C bench run . -run stat -systems dfs,L -shrink 4    one row, quickly
 //	go -C bench run . -help                                 the rows, the systems and the flags
 //
-// There are three kinds of measurement. The rows of internal/cli/workload and rows.go run on several systems in turn, and
+// There are three kinds of measurement. The rows of cmd/dfs/cli/workload and rows.go run on several systems in turn, and
 // their figures can be saved as JSON. The scenarios each build the dfs cluster that they need. The rows of
 // far_rows.go run behind a link with a delay, beside two peers.
 //

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // mounted runs rows on a file system.

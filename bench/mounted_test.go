@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // unmountable is a system whose mount does not come back.

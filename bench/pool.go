@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // unequalDisks are the disks of five boxes. The last box is so large that three copies cannot fill it.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"dfs/bench/lab"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // parityDisks are the disks of five boxes. No single width can fill them.

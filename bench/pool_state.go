@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/node/poolleader/healing"
-	"dfs/internal/pool/slot"
-	pooltable "dfs/internal/pool/table"
+	"dfs/node/poolleader/healing"
+	"dfs/pool/slot"
+	pooltable "dfs/pool/table"
 )
 
 const (

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"dfs/internal/node/poolleader"
-	"dfs/internal/node/poolleader/healing"
-	"dfs/internal/pool/slot"
-	pooltable "dfs/internal/pool/table"
+	"dfs/node/poolleader"
+	"dfs/node/poolleader/healing"
+	"dfs/pool/slot"
+	pooltable "dfs/pool/table"
 )
 
 const (

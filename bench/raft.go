@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // raftLoads maps the rows that bare Raft can stand beside to the loads of bench/bareraft.

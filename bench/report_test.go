@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func oneRound(value float64) figure {

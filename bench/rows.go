@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // The sets of rows that -run accepts.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // databaseGroups returns the rows of programs that wait for each request.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 const (

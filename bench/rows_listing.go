@@ -3,7 +3,7 @@ package main
 import (
 	"path/filepath"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // listingGroups returns two harder cases of the row list. In that row, the inodes of each directory lie together, and

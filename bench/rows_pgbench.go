@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 func databaseDir(t *workload.Trial) string { return filepath.Join(t.Dir, "pgdata") }

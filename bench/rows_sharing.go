@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 func TestFollowNoticesAStaleMount(t *testing.T) {

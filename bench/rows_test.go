@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 func TestPlanAddsOnlyWhatARowDependsOn(t *testing.T) {

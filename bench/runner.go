@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // reporter receives the result of one round of one row.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // siteDebugAddr serves each process's profiles, on the loopback of its own host.

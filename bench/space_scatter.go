@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"dfs/bench/lab"
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 const (

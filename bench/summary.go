@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // describeCosts returns the costs for a progress line, with the most frequent requests first.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"dfs/bench/lab"
-	"dfs/internal/cli/workload"
+	"dfs/cmd/dfs/cli/workload"
 )
 
 // dfsSystem is a cluster on loopback. Nodes and mounts have their default options.

@@ -6,8 +6,8 @@ import (
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
-	"dfs/internal/pool/table"
 	"dfs/internal/vocab/quota"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

@@ -18,8 +18,8 @@ package blockstore
 import (
 	"context"
 
+	"dfs/blockstore/packed"
 	"dfs/internal/vocab/blockio"
-	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 

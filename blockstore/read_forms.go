@@ -3,8 +3,8 @@ package blockstore
 import (
 	"context"
 
+	"dfs/blockstore/packed"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/packed"
 	"dfs/wal"
 )
 

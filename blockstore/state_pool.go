@@ -3,7 +3,7 @@ package blockstore
 import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/fields"
-	"dfs/internal/pool/table"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

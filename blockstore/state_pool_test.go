@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

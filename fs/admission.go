@@ -11,9 +11,9 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/space"
 	"dfs/lockserver"
+	"dfs/pool/filemap"
 )
 
 // errAwaitRoom makes an operation release its locks, call admission.await and start again.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/fstest"
+	"dfs/pool/slot"
+	"dfs/tests/support/fstest"
 )
 
 // another creates a second file, on the given mount.

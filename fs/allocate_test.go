@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

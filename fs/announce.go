@@ -4,8 +4,8 @@ import (
 	"context"
 	"syscall"
 
+	"dfs/fs/restoring"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/restoring"
 )
 
 // announcer turns a session's committed operations into the notices from which other mounts make inotify events; see

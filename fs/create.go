@@ -7,9 +7,9 @@ import (
 
 	"dfs/fs/internal/pagecoherence"
 	"dfs/fs/layout"
+	"dfs/fs/receipt"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/receipt"
 )
 
 // making is what a creating operation wants.

@@ -5,7 +5,7 @@ import (
 
 	"dfs/fs/internal/direct"
 	"dfs/fs/internal/mover"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -15,9 +15,9 @@ import (
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/testing/fstest"
-	"dfs/internal/testing/tier"
+	"dfs/pool/filemap"
+	"dfs/tests/support/fstest"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

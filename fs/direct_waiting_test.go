@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/testing/fstest"
+	"dfs/tests/support/fstest"
 )
 
 // These tests run on a simulated clock, with a link of 200 Mbit/s.

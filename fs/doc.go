@@ -20,7 +20,7 @@
 // # Where to start
 //
 // Package fuse turns each request of the kernel into a call of Server, by way of the router, which adds the directory
-// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.Write (internal/fileserver/router/handles.go) to
+// .dfs. A write goes from conn.Write (fuse/ops_file.go) through Router.Write (fileserver/router/handles.go) to
 // Server.Write. docs/internals/thin-write.md follows the other way in, from `dfs write`. docs/reference/glossary.md
 // and docs/internals/terms.md explain the words. Read these functions, in this order:
 //
@@ -44,7 +44,7 @@
 //     the log, and swaps the copies into the caches. All that is in memory. The write leaves this package in submit.
 //  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
 //     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
-//     the local disk. At an unmount, ending.run of internal/fileserver/mounting calls SyncAll, then Close through
+//     the local disk. At an unmount, ending.run of fileserver/mounting calls SyncAll, then Close through
 //     fileserver.FileServer.Close, then SaveUnsent. If SyncAll fails, SaveUnsent comes first and Close has nothing to do.
 //     If the cluster ends the session first, SessionEnded notes the lost changes in their files' handles, and
 //     fileserver.FileServer.heal calls Attach for the next session. Handles stay open, but one that has lost a POSIX lock
@@ -58,7 +58,7 @@
 //   - The store: blockrpc's viewReader.ReadInto asks any replica that has applied inodeCache.minIndex, which covers the grant
 //     of the cluster lock and this session's records. There raftstore's ReadLocalInto reads the device.
 //   - The pool: poolrpc.Client.Get asks a node with a copy, and TryGet does so for a lone small read. There served_get.go
-//     calls Service.Read or ReadRows of internal/node/storage, which read a disk.Disk.
+//     calls Service.Read or ReadRows of node/storage, which read a disk.Disk.
 //
 // # From submit to the disks
 //

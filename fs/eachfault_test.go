@@ -16,9 +16,9 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
-	"dfs/internal/testing/tier"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

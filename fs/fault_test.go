@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
 	"dfs/lockserver"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 func TestANewSessionNeedsOneTripForTheRootFromAfar(t *testing.T) {

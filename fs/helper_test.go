@@ -14,9 +14,9 @@ import (
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

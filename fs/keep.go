@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // KeepInStore sets or clears the flag that keeps a file out of the pool, and that a directory passes on to new inodes.

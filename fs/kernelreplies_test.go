@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/fs/internal/pagecoherence"
-	"dfs/internal/vocab/receipt"
+	"dfs/fs/receipt"
 )
 
 // inStateFor returns the context of a request whose reply is in a state for d, and applied from then on.

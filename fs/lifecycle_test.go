@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
 	"dfs/lockserver"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"dfs/fs/layout"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // A model of a POSIX file system in memory, and random operations on it and on a server.

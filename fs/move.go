@@ -8,11 +8,11 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool/grants"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
 	"dfs/internal/space"
 	"dfs/internal/vocab/away"
+	"dfs/pool/grants"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

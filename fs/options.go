@@ -12,10 +12,10 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/vocab/selfcheck"
+	"dfs/pool"
 )
 
 const blockSize = layout.BlockSize

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"dfs/blockstore"
+	"dfs/fs/fsimage"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 

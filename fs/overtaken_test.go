@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/internal/base/lineage"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/fstest"
 )
 
 // app is a process that makes a kernel's requests on a laptop.

@@ -12,8 +12,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 // deafStore leaves reads without an answer while deaf is set, as if no replica had a sound copy of what they ask for.

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 // impatient is a clerk that ends the first waits for an exclusive lock as the real one does where this session has the lock pinned

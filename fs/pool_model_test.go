@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/tier"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // A store with a quarter of the file frees 4 writes with a random piece, and about 7 with the fullest.

@@ -10,10 +10,10 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/slot"
 	"dfs/internal/space"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/pool/slot"
+	"dfs/tests/support/fstest"
 )
 
 // fill appends until ENOSPC.

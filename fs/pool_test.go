@@ -12,9 +12,9 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/fstest"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/tests/support/fstest"
 )
 
 const pieceBytes = slot.PieceBytes

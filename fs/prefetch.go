@@ -5,11 +5,11 @@ import (
 	"syscall"
 
 	"dfs/blockstore"
+	"dfs/blockstore/packed"
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 const farTrip = 20 * time.Millisecond

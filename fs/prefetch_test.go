@@ -16,8 +16,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
-	"dfs/internal/testing/fstest"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 type smallFile struct {

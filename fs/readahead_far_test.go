@@ -9,7 +9,7 @@ import (
 	"dfs/fs/internal/prefetch"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
+	"dfs/pool"
 )
 
 // kernelRead is the size of the kernel's reads in a long run.

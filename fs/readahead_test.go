@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 func TestStreamedBlocksLeaveTheCache(t *testing.T) {

@@ -6,12 +6,12 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/fsck"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
 )
 

@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"context"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -13,8 +13,8 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

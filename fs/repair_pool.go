@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
+	"dfs/fs/fsimage/zeroed"
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // Refill overwrites blocks of a file without reading them, and returns the file's ctime. If that is no longer r.Ctime,

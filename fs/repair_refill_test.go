@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"dfs/fs/fsimage/zeroed"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
 )
 
 func TestRefillRefusesWhatDoesNotFit(t *testing.T) {

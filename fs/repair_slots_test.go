@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"dfs/fs/fsck"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

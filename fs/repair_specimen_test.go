@@ -14,11 +14,11 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/quota"
+	"dfs/pool"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/testing/tier"
+	"dfs/pool/filemap"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"syscall"
 
+	"dfs/fs/fsimage/zeroed"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
 )
 
 // SaveZeroed durably replaces the list of zeroed files, or removes it if it is empty. A failure or a crash leaves the

@@ -6,10 +6,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/damage"
 	"dfs/internal/vocab/feed"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 const noteName = "undone moves.txt"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/tier"
 )
 
 // savedFile is the model of a regular file.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/fstest"
 )
 
 // dirtyKernel has the dirty pages of one file. An invalidation writes them back one at a time, as fuse_launder_folio does.

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"syscall"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/vocab/damage"
 	"dfs/lockserver"
+	"dfs/pool"
 )
 
 // rescueSession implements rescue.Session. It reads below Lookup, GetAttr and Read, which assume that the kernel gets

@@ -14,7 +14,7 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 const roomy = 1 << 20 // blocks

@@ -8,9 +8,9 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
+	"dfs/fs/restoring"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/restoring"
 )
 
 // Restorer returns the operations that restore files from a snapshot. The server must have no kernel.

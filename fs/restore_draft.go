@@ -6,8 +6,8 @@ import (
 	"syscall"
 
 	"dfs/fs/layout"
+	"dfs/fs/restoring"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/restoring"
 	"dfs/wal"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"dfs/fs/layout"
+	"dfs/fs/restoring"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/restoring"
 )
 
 func entryOfName(at restoring.Name) entryAt { return entryAt{at.Dir, at.Base} }

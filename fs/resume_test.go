@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/away"
 	"dfs/lockserver"
+	"dfs/tests/support/fstest"
 )
 
 // fakeAway is the away.Clerk of all sessions of one mount. It reclaims a lock on the whole file.

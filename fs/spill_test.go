@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestSpillBesideAttributes: the content of a small file stays when it moves out of the inode, also where blocks of large attributes

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // manyFiles makes empty files in a directory, all durable.

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fs/fsimage/zeroed"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
 	"dfs/lockserver"
+	"dfs/pool"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/fstest"
+	"dfs/tests/support/tier"
 )
 
 // truncatedInSteps truncates "f" from 300 MiB to size, and returns the disk as it is before that and after each step.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
 )
 
 var (

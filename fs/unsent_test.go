@@ -11,8 +11,8 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 // laptopDisk is the state directory of a laptop, which outlasts its mounts.

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/vocab/selfcheck"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

@@ -12,7 +12,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/vocab/activity"
+	"dfs/fuse/activity"
 )
 
 // requestFormat says how a request is recorded.

@@ -5,7 +5,7 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"dfs/internal/vocab/activity"
+	"dfs/fuse/activity"
 )
 
 // BenchmarkRecord is all that the request loop adds to a request while nobody reads the access log.

@@ -10,7 +10,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // failingFS has one directory, "d", that is looked up again each time; while it fails, nothing is known.

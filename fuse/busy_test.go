@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // TestBusyForAMoment: a mount that is in use for a moment only is unmounted, and one that stays in use is not.

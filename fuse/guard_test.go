@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // guardRole, in the environment, has this test's binary be a guard, or a mount whose READs are never answered.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 const (

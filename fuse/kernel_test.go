@@ -18,7 +18,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/boottime"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // fakeFS is a file system of one directory whose files are there when asked for; the size of a file, and which

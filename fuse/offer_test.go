@@ -17,7 +17,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // kernels are offers of some Linux versions.

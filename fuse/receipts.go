@@ -6,8 +6,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
+	"dfs/fs/receipt"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/vocab/receipt"
 )
 
 // This file issues the receipts with which the file server learns that the kernel has applied a reply.

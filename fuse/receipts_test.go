@@ -7,7 +7,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/vocab/receipt"
+	"dfs/fs/receipt"
 )
 
 func TestReceipts(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
 	"dfs/fuse/internal/procfs"
-	"dfs/internal/replay"
+	"dfs/fuse/replay"
 	"dfs/internal/vocab/feed"
 )
 

@@ -8,9 +8,9 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"dfs/fs"
-	"dfs/internal/replay"
-	"dfs/internal/replay/helper"
-	"dfs/internal/vocab/activity"
+	"dfs/fuse/activity"
+	"dfs/fuse/replay"
+	"dfs/fuse/replay/helper"
 	"dfs/internal/vocab/feed"
 )
 

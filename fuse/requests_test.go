@@ -16,7 +16,7 @@ import (
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/mountinfo"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // panickingFS panics in every lookup.

@@ -16,7 +16,7 @@ import (
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // stableFS is a fakeFS whose directory last changed long ago, and whose mtime never changes. The directory lists one

@@ -9,9 +9,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/lockstate"
+	"dfs/tests/support/expect"
 )
 
 const (

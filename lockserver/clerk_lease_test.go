@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // slowHolder waits in LeaseExpired until proceed is closed.

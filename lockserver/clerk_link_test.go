@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func startOver(t *testing.T, over progress.Link, to Transport) *SessionClerk {

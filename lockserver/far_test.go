@@ -9,8 +9,8 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 func TestFencedSessionKeepsItsOrphans(t *testing.T) {

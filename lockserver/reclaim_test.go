@@ -10,8 +10,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 // The laptop has read locks on the bytes 0 to 9 and 20 to 29 of one file, and a flock on another.

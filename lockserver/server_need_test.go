@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 func TestANeedFencesOnlyTheAbsentSessionsThatItChooses(t *testing.T) {

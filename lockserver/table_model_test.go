@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // The model: a log (fences, epochs, writes), tables of several reigns of which

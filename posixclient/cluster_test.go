@@ -8,7 +8,7 @@ import (
 
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/filetest"
+	"dfs/tests/support/filetest"
 )
 
 // refusal is the error of a dial to nodes of two clusters. A node that answers a fifth of a second after the others is not waited for, and so not

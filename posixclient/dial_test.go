@@ -10,8 +10,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 func TestDialTakesTheDefaultPort(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/filetest"
+	"dfs/tests/support/filetest"
 )
 
 // TestCopyFromGoneFile: a file that is gone, as the node that had it open was cut off, costs a file that is open beside it nothing: not its lock either.

@@ -13,8 +13,8 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
 )
 
 // TestBrokenOffUpgradeKeepsTheLock: who waits for a stronger lock in vain keeps the one that it had, as by fcntl(2), through whichever descriptor it waits.

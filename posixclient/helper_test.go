@@ -19,8 +19,8 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/filetest"
-	"dfs/internal/testing/fstest"
+	"dfs/tests/support/filetest"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/fstest"
 
 	"dfs/fs/filerpc"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestFSViewHasSymbolicLinks(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
-	"dfs/internal/testing/filetest"
+	"dfs/tests/support/filetest"
 )
 
 // TestLockWaitOutlivesItsNode: who has waited for a file lock for longer than a search for a node may take waits on when the node fails.

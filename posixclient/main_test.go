@@ -13,8 +13,8 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/filetest"
-	"dfs/internal/testing/fstest"
+	"dfs/tests/support/filetest"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

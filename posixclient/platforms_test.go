@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 func TestBuildsForMacOS(t *testing.T) {

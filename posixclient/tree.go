@@ -14,7 +14,7 @@ import (
 	"dfs/internal/wire/filepb"
 )
 
-// The virtual tree /.dfs, as a mount has it (internal/fileserver/router). Paths are resolved in this package, so the tree is too.
+// The virtual tree /.dfs, as a mount has it (fileserver/router). Paths are resolved in this package, so the tree is too.
 // A Client's view says where the inode numbers of its requests belong.
 
 // The views that are not snapshots. The view of a snapshot is its log index.

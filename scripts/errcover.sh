@@ -14,4 +14,4 @@ mkdir -p "$out/counts" out
 DFS_BINARY=$out/dfs GOCOVERDIR=$out/counts "$go" test -count=1 -timeout 30m ./tests/rot ./tests/replace
 "$go" tool covdata textfmt -i "$out/counts" -o "$out/processes"
 cat "$out/own" "$out/processes" >"$out/all"
-"$go" run ./internal/tools/errcover -list "$out/all" $("$go" list ./wal/... ./blockstore/... | sed 's,^dfs/,,') | tee out/errors-unreached.txt
+"$go" run ./tests/tools/errcover -list "$out/all" $("$go" list ./wal/... ./blockstore/... | sed 's,^dfs/,,') | tee out/errors-unreached.txt

@@ -3,7 +3,7 @@
 # lint/ has the tools' versions and configurations. It needs Node.js 26 or later, and npm.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-sources=(internal/serve/davd/page/*.js internal/observe/console/page/*.js internal/observe/console/*.d.ts) # as in lint/tsconfig.json
+sources=(share/davd/page/*.js node/observe/console/page/*.js node/observe/console/*.d.ts) # as in lint/tsconfig.json
 
 # The tools stay out of the source tree, where they would belong to root after sudo.
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools/lint-js

@@ -54,7 +54,7 @@ need() { have "$1" || missing+=("$2"); } # need COMMAND PACKAGE
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/dfs-tools
 PATH=$PATH:/usr/sbin:/sbin:$tools
 
-# have_browser looks where internal/testing/chromium looks.
+# have_browser looks where tests/support/chromium looks.
 have_browser() {
 	{ have "${DFS_CHROMIUM:-chromium}" || have chromium-browser || have google-chrome; } &&
 		{ have "${DFS_CHROMEDRIVER:-chromedriver}" || have chromium.chromedriver; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what a run of the tests needs, and starts it: scripts/test.sh check|short|long|race|arm64 [PACKAGES…]
-# internal/tools/testrun describes the runs.
+# tests/tools/testrun describes the runs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 run=${1:?usage: scripts/test.sh check|short|long|race|arm64 [PACKAGES…]}

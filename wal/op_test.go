@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // disk is the model of a device: the blocks that are present.

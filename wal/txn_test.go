@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // checkIndex checks the invariant of txn: the pieces of a block are in order and disjoint, and name the newest bytes.

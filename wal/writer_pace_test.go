@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // pacedSink acknowledges records at so many bytes a second.

@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore/internal/reuse"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -8,11 +8,11 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/blockstore/damage"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/readconn"
-	"dfs/internal/vocab/damage"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/damage"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/damage"
 )
 
 func TestDamageNeedsEveryMember(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/blockstore/packed"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/packed"
 )
 
 // packedReply is a checked reply to a packed read.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/blockpb"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

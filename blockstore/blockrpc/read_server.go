@@ -6,9 +6,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/blockstore"
+	"dfs/blockstore/packed"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/readconn"
-	"dfs/internal/vocab/packed"
 	"dfs/internal/wire/blockpb"
 	"dfs/wal"
 )

@@ -20,8 +20,8 @@ import (
 	"dfs/internal/net/linger"
 	"dfs/internal/net/readconn"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/blockpb"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

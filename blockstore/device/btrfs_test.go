@@ -8,7 +8,7 @@ import (
 
 	"dfs/blockstore/device/internal/geom"
 	"dfs/internal/space/diskspace"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 func TestOverwritesTakeNoSpaceOnBtrfs(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/blockstore/device/internal/window"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // The page cache keeps the good block, and some kernels serve O_DIRECT from there; see package directio.

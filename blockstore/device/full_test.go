@@ -8,7 +8,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 	"dfs/wal"
 )
 

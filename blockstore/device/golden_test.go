@@ -13,7 +13,7 @@ import (
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // TestGoldenFiles pins the header.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // TestNoHolePunching: without holes a device would end at its first trim and never open again.

@@ -12,7 +12,7 @@ import (
 	"dfs/blockstore/device/internal/geom"
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/pagemem"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 	"dfs/wal"
 )
 

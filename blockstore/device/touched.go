@@ -1,6 +1,6 @@
 package device
 
-import "dfs/internal/vocab/touched"
+import "dfs/blockstore/touched"
 
 // Touched is touched.Tracker.Since for the chunks of this device.
 func (d *Device) Touched(since touched.Moment) (touched.Set, touched.Moment) {

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore/raftstore/internal/replsync"
-	"dfs/internal/vocab/standbyfeed"
+	"dfs/blockstore/standbyfeed"
 )
 
 // Auditor returns this replica's part in a comparison.

@@ -9,8 +9,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/badmemory"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/badmemory"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // connsOf is how many connections to and from a node are open.

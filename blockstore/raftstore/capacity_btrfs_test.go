@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 func TestSubvolumesShareFreeSpace(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/space/diskspace"
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/simdisk"
 )
 
 // A writer that never pauses sends three times the size of the disks through the log, with the default limits.

@@ -11,7 +11,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

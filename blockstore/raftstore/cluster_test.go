@@ -19,7 +19,7 @@ import (
 	"dfs/blockstore/internal/reuse"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/simdisk"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

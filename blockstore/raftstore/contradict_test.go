@@ -10,7 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/identity"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestSnapshotContradictsLog: a leader that was cut off has entries that nobody else has; the others go on without it, and keep none of the log that it

@@ -11,8 +11,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/internal/reuse"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/simdisk"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestCopyingNodeTakesMore: a node that copies votes and stores on when more is written meanwhile than the log for copies holds, and when it is sent a newer

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestElectionIsSoon: a dead leader has a successor one and a half heartbeat timeouts after its last word (rules 1 and 2 of elections). The bound has

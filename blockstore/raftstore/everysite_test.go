@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 // A follower's disk fills: while a record is applied, while the log is appended to, while a spare segment is filled with zeros,

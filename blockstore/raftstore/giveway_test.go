@@ -13,9 +13,9 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/tier"
 )
 
 // boxFault is a way in which a node's link half works. Open connections still carry small packets.

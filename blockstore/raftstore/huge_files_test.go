@@ -9,7 +9,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestASmallFileThatHasGrownIsNamedAndNotRead(t *testing.T) {

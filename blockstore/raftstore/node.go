@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/leading"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
@@ -19,7 +20,6 @@ import (
 	"dfs/blockstore/raftstore/internal/standby"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/leading"
 )
 
 // Node is one replica: it owns the Raft instance, its log and the state machine. Build it with Open, run it with Start, end it with

@@ -17,13 +17,13 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 
-// TestPowerLoss loses the power of all nodes at seeded moments (internal/testing/simdisk says what that does), while writers have several
+// TestPowerLoss loses the power of all nodes at seeded moments (tests/support/simdisk says what that does), while writers have several
 // records in flight, checkpoints are made and nodes are cut off; also while the nodes recover. After each restart: every
 // acknowledged record is there, of every writer a prefix of its records, each once; replicas are
 // byte-identical and count alike; what was torn is restored, or healed, or accepted by agreement.

@@ -7,7 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/raftnet"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // slowRate is what a slow follower's network brings it: an append is not given up at this rate, and nothing is caught up in the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // Nodes are stopped, started, cut off and checkpointed at random while records are written; in the end every replica

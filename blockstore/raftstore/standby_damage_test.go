@@ -10,7 +10,7 @@ import (
 	"dfs/blockstore/device"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // rotLog damages the entry in the standby's log that has written block 0 with a tag.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // These helpers stand in for cp and du. A child process holds the locks of all parallel tests between its fork and its

@@ -17,9 +17,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/raftlog"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/chans"
-	"dfs/internal/testing/expect"
-	"dfs/internal/vocab/standbyfeed"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

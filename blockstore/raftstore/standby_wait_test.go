@@ -10,7 +10,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // newAwaitedRig has a standby for which acknowledgements wait for a day.

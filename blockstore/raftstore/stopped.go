@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/standby"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/cutplan"
 	basemembership "dfs/internal/vocab/membership"
-	"dfs/internal/vocab/standbyfeed"
 )
 
 // Stopped returns the node in Dir, which must not run. ProbeQuorum also uses Dial, and the

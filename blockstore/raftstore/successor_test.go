@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/vocab/leading"
+	"dfs/blockstore/leading"
+	"dfs/tests/support/expect"
 )
 
 // markedCluster has the nodes a, b and c, of which some avoid leading.

@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/logcut"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/vocab/cutplan"
 )
 
 // Recovery of a cluster whose majority is lost for good, from the data directory of one node that is left:

@@ -13,14 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/vocab/cutplan"
+	"dfs/tests/support/smalldisk"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

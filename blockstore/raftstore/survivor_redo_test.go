@@ -7,11 +7,11 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/device"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/overlay"
-	"dfs/internal/vocab/cutplan"
 	"dfs/wal"
 )
 

@@ -15,7 +15,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/version"
 	"dfs/internal/net/mux"
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/simdisk"
 	"dfs/wal"
 )
 

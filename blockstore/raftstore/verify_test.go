@@ -17,8 +17,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/selfcheck"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -9,15 +9,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
+	"dfs/host/systemd"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/setup"
-	"dfs/internal/ops/systemd"
-	"dfs/internal/pool/disk"
+	"dfs/pool/disk"
 )
 
 func newAdoptCommand() *cobra.Command {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/setup"
 	"dfs/internal/client/config"
-	"dfs/internal/node/watch"
-	"dfs/internal/observe/notify"
-	"dfs/internal/ops/setup"
+	"dfs/node/observe/notify"
+	"dfs/node/watch"
 )
 
 func newAlarmCommand() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/fs/fsimage"
 	"dfs/internal/client/checkrecord"
-	"dfs/internal/fsimage"
 )
 
 func newAutoCheckCommand() *cobra.Command {

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/gcpace"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
 )
 
 // backupFlags are the flags of dfs backup.

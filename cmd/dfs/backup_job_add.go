@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/cli/wizard/dialog"
+	"dfs/backup/repo/prune"
+	"dfs/backup/target"
+	"dfs/cmd/dfs/cli/wizard/dialog"
+	"dfs/host/setup"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/ops/backup/repo/prune"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/ops/setup"
 )
 
 // jobFlags are the flags of dfs backup job add.

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup"
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
 	"dfs/wal"
 )
 

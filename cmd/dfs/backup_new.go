@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 
+	"dfs/backup"
+	"dfs/backup/backupset"
+	"dfs/backup/target"
+	"dfs/host/setup"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/ops/setup"
 )
 
 // What dfs backup does before it writes into a TARGET.

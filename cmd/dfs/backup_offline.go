@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup"
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/backup/repo/prune"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/repo/prune"
 )
 
 // The subcommands of dfs backup that verify, prune and extract, and make keys. None needs a cluster.

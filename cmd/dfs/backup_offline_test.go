@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/ops/backup/archive"
+	"dfs/backup/archive"
 )
 
 func TestIncompleteChainIsNeverCalledIntact(t *testing.T) {

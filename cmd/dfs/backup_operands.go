@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/backup/target"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/net/transport"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/target"
 )
 
 // Operands of backup and restore that are valid local paths, but were not meant as such. A remote address is never

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/backup/target"
+	"dfs/fileserver/mounting"
 	"dfs/fuse"
+	"dfs/host/setup"
 	"dfs/internal/client/config"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/ops/setup"
 )
 
 // The subcommands of dfs backup that only a repository has.

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/backup/online"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/flow"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/online"
 )
 
 // What the commands that read snapshots or backups share.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup/backupset"
+	"dfs/backup/target"
+	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/gcpace"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/backup/target"
 )
 
 // targetFlags opens the TARGET of a command.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/targettest"
+	"dfs/tests/support/targettest"
 )
 
 func TestInitNamesTheEndpointThatRefusesIt(t *testing.T) {

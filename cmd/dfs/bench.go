@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/workload"
 	"dfs/internal/base/errors"
-	"dfs/internal/cli/workload"
 )
 
 // The limits of dfs bench. Its memory grows with --size and --files.

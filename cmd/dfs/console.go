@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/backup/online"
+	"dfs/fs/fsimage/logical"
 	"dfs/internal/client/config"
-	"dfs/internal/fsimage/logical"
 	"dfs/internal/net/transport"
-	"dfs/internal/node"
-	"dfs/internal/observe/console"
-	"dfs/internal/observe/web"
-	"dfs/internal/ops/backup/online"
-	"dfs/internal/ops/diskuse"
+	"dfs/node"
+	"dfs/node/observe/console"
+	"dfs/node/observe/web"
+	"dfs/recovery/diskuse"
 )
 
 // consoleLeaderWait is short, so that the page soon says why a view is missing.

@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"dfs/admin"
+	"dfs/host/setup"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
-	"dfs/internal/node"
-	"dfs/internal/observe/console"
-	"dfs/internal/observe/metrics"
-	"dfs/internal/observe/web"
-	"dfs/internal/ops/setup"
+	"dfs/node"
+	"dfs/node/observe/console"
+	"dfs/node/observe/metrics"
+	"dfs/node/observe/web"
 )
 
 // serveLockedHTTP answers on the port of --http while a member is locked, since a wholly locked cluster has no other

@@ -14,9 +14,9 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
-	"dfs/internal/observe/console"
-	"dfs/internal/observe/web"
-	"dfs/internal/ops/diskuse"
+	"dfs/node/observe/console"
+	"dfs/node/observe/web"
+	"dfs/recovery/diskuse"
 )
 
 func newConsoleCommand() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/base/parse"
-	"dfs/internal/copytree"
 	"dfs/posixclient"
+	"dfs/share/copytree"
 )
 
 func newCpCommand() *cobra.Command {

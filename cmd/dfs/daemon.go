@@ -14,10 +14,10 @@ import (
 	"strings"
 	"syscall"
 
+	"dfs/fileserver/mounting"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/loglimit"
-	"dfs/internal/fileserver/mounting"
 )
 
 // A command that goes to the background starts itself again with

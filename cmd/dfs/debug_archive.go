@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/bugreport"
+	"dfs/cmd/dfs/cli/doctor"
+	"dfs/fileserver/mounting"
 	"dfs/internal/base/errors"
-	"dfs/internal/cli/bugreport"
-	"dfs/internal/cli/doctor"
-	"dfs/internal/fileserver/mounting"
 )
 
 func newDebugCommand() *cobra.Command {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/devcluster"
+	"dfs/fileserver/mounting"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/devcluster"
 	"dfs/internal/client/config"
-	"dfs/internal/fileserver/mounting"
 )
 
 // dfs dev: a whole cluster on this machine, to try and to develop with.

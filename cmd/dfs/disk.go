@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/setup"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 const diskOperand = "DISK is an id from dfs disk ls, its first four or more digits, or NODE:PATH."

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/setup"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/setup"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // adviceWait bounds the calls that only choose a hint.

@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/cmd/dfs/cli/doctor"
+	"dfs/host/containers"
+	"dfs/host/household"
+	"dfs/host/mountpoint"
 	"dfs/internal/base/errors"
-	"dfs/internal/cli/doctor"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/containers"
-	"dfs/internal/ops/household"
-	"dfs/internal/ops/mountpoint"
 )
 
 // examined is the machine and the cluster of dfs doctor and dfs debug. Both go on when a part of it is broken.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/backup/online"
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup/online"
-	"dfs/internal/ops/diskuse"
+	"dfs/recovery/diskuse"
 	"dfs/wal"
 )
 

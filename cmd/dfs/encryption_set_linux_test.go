@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestTerminalAsksAgainForAPassphrase(t *testing.T) {

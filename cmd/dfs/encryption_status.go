@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/setup"
 )
 
 // encryptionWarningKinds are the warnings of dfs status that dfs encryption status repeats.

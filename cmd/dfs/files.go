@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/shell/listing"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/shell/listing"
 	"dfs/posixclient"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/access"
-	"dfs/internal/ops/recovery/repair"
+	"dfs/recovery/repair"
 )
 
 func newFsckCommand() *cobra.Command {

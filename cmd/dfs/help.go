@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"dfs/cmd/dfs/cli/wizard/dialog"
 	"dfs/internal/base/manual"
-	"dfs/internal/cli/wizard/dialog"
 )
 
 // helpColumns is the width of dfs --help and of the topics of dfs help.

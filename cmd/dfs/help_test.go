@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/client/config"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // withoutCluster hides this machine's configuration from the test.

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
+	"dfs/fileserver/mounting"
 	"dfs/internal/client/config"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/observe/metrics"
-	"dfs/internal/observe/web"
+	"dfs/node/observe/metrics"
+	"dfs/node/observe/web"
 )
 
 // addHTTPFlag defines --http. A word for "off" leaves addr empty.

@@ -8,7 +8,7 @@ import (
 	"dfs/internal/auth/publiclink"
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAPrefixMustFitExactlyOneLink(t *testing.T) {

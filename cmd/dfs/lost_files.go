@@ -10,7 +10,7 @@ import (
 	"dfs/admin"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/recovery/repair"
+	"dfs/recovery/repair"
 )
 
 func (o *operator) listLost(ctx context.Context, asJSON bool) error {

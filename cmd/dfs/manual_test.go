@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/internal/client/config"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // refusalOf runs a command line that must fail with that exit code, and returns its one line of error.

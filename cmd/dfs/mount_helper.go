@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/fileserver/mounting"
+	"dfs/host/systemd"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/ops/systemd"
 )
 
 // exitUmountFailed is the exit code of umount(8) for a failed unmount. umount(8) passes its helper's code on.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/mountpoint"
+	"dfs/host/systemd"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/mountpoint"
-	"dfs/internal/ops/systemd"
 )
 
 func newProtectMountPointsCommand() *cobra.Command {

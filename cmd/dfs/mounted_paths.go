@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/mountpoint"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/ops/mountpoint"
 	"dfs/posixclient"
 )
 

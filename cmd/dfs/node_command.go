@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/setup"
 )
 
 func newNodeCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
-	"dfs/internal/observe/notify"
+	"dfs/node/observe/notify"
 )
 
 func newNotifyCommand() *cobra.Command {

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/setup"
 )
 
 // The commands that look after a cluster. Package admin does their work.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/fileserver"
 	"dfs/internal/auth/access"
-	"dfs/internal/fileserver"
 )
 
 func newPoolCommand() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/slot"
 )
 
 // poolFlags are the flags of dfs pool enable and dfs pool set.

@@ -15,7 +15,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // idlePoll is the time between two queries of dfs pool status --wait-idle.

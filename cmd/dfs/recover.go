@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"dfs/host/setup"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
-	"dfs/internal/node"
-	"dfs/internal/ops/setup"
+	"dfs/node"
 )
 
 // newRecoverCommand makes dfs node recover: it works on a data directory, not on a cluster.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"dfs/blockstore/cutplan"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
-	"dfs/internal/node"
-	"dfs/internal/vocab/cutplan"
+	"dfs/node"
 )
 
 // cutLog is dfs node recover --cut-log.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
+	"dfs/fuse/replay/helper"
 	"dfs/internal/base/escape"
-	"dfs/internal/replay/helper"
 )
 
 // replayCommand is the word after which this program is the helper of a mount with the option notify:

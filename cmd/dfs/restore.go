@@ -8,11 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/backup/backupset"
+	"dfs/cmd/dfs/cli/doctor"
+	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/doctor"
-	"dfs/internal/cli/gcpace"
-	"dfs/internal/ops/backup/backupset"
 )
 
 // restoreReport is the output of dfs restore --json.

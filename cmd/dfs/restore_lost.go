@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/backup/archive"
+	"dfs/backup/backupset"
+	"dfs/backup/lost"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/backup/archive"
-	"dfs/internal/ops/backup/backupset"
-	"dfs/internal/ops/recovery/lost"
 )
 
 // lostReport is the output of dfs restore --lost --json.

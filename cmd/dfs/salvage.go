@@ -13,8 +13,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/recovery/salvage"
-	"dfs/internal/ops/recovery/salvage/source"
+	"dfs/recovery/salvage"
+	"dfs/recovery/salvage/source"
 )
 
 func newSalvageCommand() *cobra.Command {

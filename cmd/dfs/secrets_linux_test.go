@@ -9,7 +9,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/token"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestTokenIsAskedForOrPiped(t *testing.T) {

@@ -14,15 +14,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"dfs/cmd/dfs/cli/gcpace"
+	"dfs/host/systemd"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/gcpace"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/history"
-	"dfs/internal/ops/systemd"
-	"dfs/internal/serve"
 	"dfs/posixclient"
+	"dfs/share"
 )
 
 func newServeCommand() *cobra.Command {
@@ -49,7 +49,7 @@ type shareCommand struct {
 	dir      string
 	target   *config.Target
 	files    *posixclient.Client // confined to dir; nil with accounts
-	accounts *serve.Accounts
+	accounts *share.Accounts
 	listener net.Listener
 	log      *slog.Logger
 	end      context.CancelCauseFunc // stops the protocol, after history.ErrOther
@@ -122,7 +122,7 @@ func (s *shareCommand) parse(args []string) (err error) {
 }
 
 func parseListen(flag, address string) (string, error) {
-	if strings.HasPrefix(address, serve.UnixPrefix) {
+	if strings.HasPrefix(address, share.UnixPrefix) {
 		return address, nil
 	}
 	if _, port, _ := net.SplitHostPort(address); port == "" { // the default port is the node's
@@ -133,7 +133,7 @@ func parseListen(flag, address string) (string, error) {
 
 // isLocal reports whether only this machine can connect to a listener's address.
 func isLocal(listen string) bool {
-	return strings.HasPrefix(listen, serve.UnixPrefix) || parse.IsLoopback(parse.Host(listen))
+	return strings.HasPrefix(listen, share.UnixPrefix) || parse.IsLoopback(parse.Host(listen))
 }
 
 // exposed reports whether other machines could connect, although --insecure-listen is not given.
@@ -151,7 +151,7 @@ func (s *shareCommand) open(ctx context.Context, run func(context.Context) error
 		return err
 	}
 	defer closing(&err, disconnect)
-	if s.listener, err = serve.Listen(s.listen); err != nil {
+	if s.listener, err = share.Listen(s.listen); err != nil {
 		return err
 	}
 	defer func() { _ = s.listener.Close() }()

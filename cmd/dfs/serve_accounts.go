@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"dfs/host/household"
+	"dfs/host/systemd"
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/advice"
-	"dfs/internal/ops/household"
-	"dfs/internal/ops/systemd"
-	"dfs/internal/serve"
-	"dfs/internal/serve/davd"
-	"dfs/internal/serve/sftpd"
+	"dfs/share"
+	"dfs/share/davd"
+	"dfs/share/sftpd"
 )
 
 func newServeAccountsCommand() *cobra.Command {
@@ -59,7 +59,7 @@ func serveBoth(ctx context.Context, web *webdavFlags, sftpListen string, legacyS
 	if err := s.checkAccountsAddress(sftpListen); err != nil {
 		return err
 	}
-	sftpListener, err := serve.Listen(sftpListen)
+	sftpListener, err := share.Listen(sftpListen)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *shareCommand) openAccounts(ctx context.Context) (closeAccounts func() e
 				"run dfs share enable, or log in with a token from dfs token create --role share", id)
 		}
 	}
-	if s.accounts, err = serve.OpenAccounts(ctx, s.target, s.wait, s.allow, s.log); err != nil {
+	if s.accounts, err = share.OpenAccounts(ctx, s.target, s.wait, s.allow, s.log); err != nil {
 		return nil, err
 	}
 	s.accounts.Ended = s.end

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/fileserver/mounting"
 	"dfs/fs/filerpc"
-	"dfs/internal/fileserver/mounting"
+	"dfs/host/household"
 	"dfs/internal/net/localuser"
-	"dfs/internal/ops/household"
-	"dfs/internal/serve/p9d"
-	"dfs/internal/serve/sftpd"
+	"dfs/share/p9d"
+	"dfs/share/sftpd"
 )
 
 func newServeSFTPCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dfs/internal/serve/davd"
+	"dfs/share/davd"
 )
 
 // loginsDirName is where a share's state directory has the logins of browsers.

@@ -5,7 +5,7 @@ import (
 
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
-	"dfs/internal/node"
+	"dfs/node"
 )
 
 // hostsDir returns where a node stores the addresses of host names. An encrypted node needs them while its data

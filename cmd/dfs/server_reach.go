@@ -13,13 +13,13 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/host/setup"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
-	"dfs/internal/node"
-	"dfs/internal/ops/setup"
+	"dfs/node"
 )
 
 // reachLookupWait bounds the lookups of checkReachable. A name that takes longer is not judged.

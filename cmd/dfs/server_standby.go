@@ -6,9 +6,9 @@ import (
 	"os/signal"
 	"syscall"
 
+	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/internal/base/escape"
-	"dfs/internal/cli/gcpace"
-	"dfs/internal/node/standby"
+	"dfs/node/standby"
 )
 
 // standbyCommand is the word after which this program is the standby of a node: `dfs server-standby LEVEL FORMAT DIR`.

@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/setup"
+	"dfs/host/systemd"
 	"dfs/internal/client/config"
-	"dfs/internal/node"
-	"dfs/internal/node/storage"
-	"dfs/internal/observe/web"
-	"dfs/internal/ops/setup"
-	"dfs/internal/ops/systemd"
+	"dfs/node"
+	"dfs/node/observe/web"
+	"dfs/node/storage"
 )
 
 func addDiskFlag(c *cobra.Command, dirs *[]string) {

@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"sync"
 
+	"dfs/host/setup"
+	"dfs/host/systemd"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
-	"dfs/internal/node"
-	"dfs/internal/node/issuer"
-	"dfs/internal/node/unlock"
-	"dfs/internal/observe/console"
-	"dfs/internal/observe/web"
-	"dfs/internal/ops/setup"
-	"dfs/internal/ops/systemd"
+	"dfs/node"
+	"dfs/node/issuer"
+	"dfs/node/observe/console"
+	"dfs/node/observe/web"
+	"dfs/node/unlock"
 )
 
 // openStore comes before anything looks into a member's data directory. It encrypts a new store if the cluster is

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/setup"
+	"dfs/host/systemd"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/token"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/setup"
-	"dfs/internal/ops/systemd"
 )
 
 // The commands that make a machine part of a cluster. Package setup does their work.

@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"dfs/host/setup"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/setup"
 )
 
 // warnOfCapacityDrop returns the setup.NodeOptions.CapacityDrop of dfs join.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/escape"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestTheJoinLineHasTheDataDirectoryOfInit(t *testing.T) {

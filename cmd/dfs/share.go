@@ -10,12 +10,12 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"dfs/admin"
+	"dfs/host/household"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/household"
-	"dfs/internal/serve/davd"
+	"dfs/share/davd"
 )
 
 // dfs share: the service for accounts. Package household does the work.

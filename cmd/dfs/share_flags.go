@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/ops/household"
-	"dfs/internal/serve/sftpd"
+	"dfs/host/household"
+	"dfs/share/sftpd"
 )
 
 // shareFlags are the flags of dfs share enable. Only those that are given change the settings.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"dfs/internal/cli/shell"
+	"dfs/cmd/dfs/cli/shell"
 	"dfs/internal/client/config"
 	"dfs/posixclient"
 )

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/fs/fsimage/diff"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/fsimage/diff"
-	"dfs/internal/ops/recovery/snaprestore"
+	"dfs/recovery/snaprestore"
 )
 
 func newSnapshotDiffCommand(wait *time.Duration) *cobra.Command {

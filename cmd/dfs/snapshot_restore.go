@@ -14,18 +14,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/backup/online"
 	"dfs/blockstore"
+	"dfs/fileserver"
 	"dfs/fs"
+	"dfs/fs/restoring"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/base/retry"
-	"dfs/internal/fileserver"
-	"dfs/internal/ops/backup/online"
-	"dfs/internal/ops/recovery/snaprestore"
-	poolreport "dfs/internal/pool/report"
 	"dfs/internal/space"
 	"dfs/internal/vocab/quota"
-	"dfs/internal/vocab/restoring"
+	poolreport "dfs/pool/report"
+	"dfs/recovery/snaprestore"
 )
 
 // snapshotRestore is one run of dfs snapshot restore or dfs snapshot undelete.

@@ -8,8 +8,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/recovery/snaprestore"
 	"dfs/internal/vocab/quota"
+	"dfs/recovery/snaprestore"
 )
 
 // keptShownMax is how many kept paths the text of a report names.

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/parse"
-	"dfs/internal/ops/diskuse"
+	"dfs/recovery/diskuse"
 	"dfs/wal"
 )
 

@@ -12,7 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
-	"dfs/internal/ops/recovery/snaprestore"
+	"dfs/recovery/snaprestore"
 )
 
 func newSnapshotUndeleteCommand(wait *time.Duration) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/recovery/snaprestore"
+	"dfs/recovery/snaprestore"
 )
 
 func TestUndeleteFromANamedSnapshot(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/admin/protection"
+	"dfs/host/setup"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/setup"
-	"dfs/internal/vocab/protection"
 	"dfs/wal"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/advice"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/lockstate"
+	"dfs/tests/support/expect"
 )
 
 func TestAbsentSessionsAreShown(t *testing.T) {

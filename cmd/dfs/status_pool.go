@@ -7,7 +7,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // printPoolSummary prints the pool's space, and a line for each disk that is not simply in use.

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"dfs/admin"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 )
 
 const (

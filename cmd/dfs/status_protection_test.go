@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 )
 
 func TestProtectionFitsTheScreenAndLeavesTheVerdictLast(t *testing.T) {

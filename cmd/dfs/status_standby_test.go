@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 func printedPoolStatus(p *admin.Pool) string {

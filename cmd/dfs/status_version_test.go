@@ -7,7 +7,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestStatusShowsTheVersions(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"dfs/blockstore/raftstore"
-	"dfs/internal/ops/systemd"
+	"dfs/host/systemd"
 )
 
 func healthOf(s raftstore.Status) systemd.Health {

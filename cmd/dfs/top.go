@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/top"
 	"dfs/internal/base/escape"
-	"dfs/internal/cli/top"
 )
 
 func newTopCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/fileserver/mounting"
+	"dfs/fileserver/mounting"
 )
 
 func newUmountCommand() *cobra.Command {

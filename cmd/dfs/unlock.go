@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/host/setup"
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/config"
-	"dfs/internal/ops/setup"
 )
 
 const unlockPrompt = "Passphrase or recovery key: "

@@ -8,7 +8,7 @@ import (
 	"dfs/internal/auth/roster"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/hostfile/fscrypt"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // The node's log names the inner directory, and a shell completes it.

@@ -12,8 +12,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/client/config"
-	"dfs/internal/node"
-	"dfs/internal/node/catalog"
+	"dfs/node"
+	"dfs/node/catalog"
 )
 
 // startLeader starts a cluster of one node on loopback.

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/host/household"
 	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/accountrpc"
-	"dfs/internal/ops/household"
 	"dfs/internal/vocab/quota"
 )
 

@@ -13,8 +13,8 @@ import (
 	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/accountrpc"
-	"dfs/internal/serve"
-	"dfs/internal/serve/sftpd"
+	"dfs/share"
+	"dfs/share/sftpd"
 )
 
 func newUserKeyCommand(wait *time.Duration) *cobra.Command {
@@ -78,7 +78,7 @@ func readPublicKeys(c *cobra.Command, operand string) ([]account.Key, error) {
 func parsePublicKeys(ctx context.Context, name string, content io.Reader) ([]account.Key, error) {
 	var keys []account.Key
 	err := untilStopped(ctx, func() error {
-		return serve.ParseLogins(name, content, func(line string) error {
+		return share.ParseLogins(name, content, func(line string) error {
 			key, err := sftpd.ParseKey(line)
 			keys = append(keys, key)
 			return err

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"dfs/internal/client/config"
-	"dfs/internal/testing/accounttest"
+	"dfs/tests/support/accounttest"
 )
 
 // transcriptOf returns both streams of a command that gets a password as its input, and then its error.

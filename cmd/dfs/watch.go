@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"dfs/cmd/dfs/cli/changes"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/cli/changes"
 	"dfs/internal/client/feedconn"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/feed"

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/cli/changes"
+	"dfs/cmd/dfs/cli/changes"
 	"dfs/internal/vocab/feed"
 )
 

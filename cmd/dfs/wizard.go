@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/cli/wizard"
-	"dfs/internal/pool"
+	"dfs/cmd/dfs/cli/wizard"
+	"dfs/pool"
 )
 
 func newSetupCommand() *cobra.Command {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dfs/internal/cli/wizard"
-	"dfs/internal/testing/expect"
+	"dfs/cmd/dfs/cli/wizard"
+	"dfs/tests/support/expect"
 )
 
 func TestOwnerIsWhoBecameRoot(t *testing.T) {

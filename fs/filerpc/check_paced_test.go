@@ -10,7 +10,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pace"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/net/cluster"
-	"dfs/internal/pool/slot"
 	"dfs/internal/wire/filepb"
+	"dfs/pool/slot"
 )
 
 // WithPool lets the checks of snapshots ask the pool's disks, and returns c.

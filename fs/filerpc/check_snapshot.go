@@ -8,7 +8,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/poolrpc"
+	"dfs/pool/poolrpc"
 	"dfs/wal"
 )
 

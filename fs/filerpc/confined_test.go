@@ -17,16 +17,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"dfs/fileserver/snapview"
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/auth/access"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver/snapview"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/filetest"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
+	"dfs/tests/support/fstest"
 )
 
 var (

@@ -18,9 +18,9 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/filetest"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
+	"dfs/tests/support/fstest"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 //
 //	plain                      the claimed ids if Options.Identity allows them, and nobody otherwise
 //	role node, admin or mount  the claimed ids, root included
-//	with an account's ticket   the ids of that account (package internal/node/accounts)
+//	with an account's ticket   the ids of that account (package node/accounts)
 //	with a link's ticket       the ids of its maker, read-only (publiclink.go)
 //	any other role             the ids in the certificate, whatever the request claims
 

@@ -12,8 +12,8 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
 )
 
 // attachStream is the stream of a client that is attached without a connection.

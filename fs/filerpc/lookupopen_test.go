@@ -10,8 +10,8 @@ import (
 	"dfs/fs/filerpc"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
 )
 
 // lookupAndKeep returns a nil release if the file was not opened.

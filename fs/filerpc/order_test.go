@@ -10,8 +10,8 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
 )
 
 // fullFor is a file system that has no room for the data "large".

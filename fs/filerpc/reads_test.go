@@ -9,9 +9,9 @@ import (
 	"dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/net/answers"
-	"dfs/internal/testing/filetest"
 	"dfs/internal/wire/filepb"
 	"dfs/lockserver"
+	"dfs/tests/support/filetest"
 )
 
 // countedReads is a file system that tells of each read before it does it.

@@ -23,10 +23,10 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/filetest"
-	"dfs/internal/testing/fstest"
 	"dfs/internal/vocab/feed"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/filetest"
+	"dfs/tests/support/fstest"
 	"dfs/wal"
 )
 

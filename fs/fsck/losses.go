@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/fsimage"
-	"dfs/internal/fsimage/zeroed"
+	"dfs/fs/fsimage"
+	"dfs/fs/fsimage/zeroed"
 	"dfs/wal"
 )
 

@@ -6,11 +6,11 @@ import (
 	"syscall"
 	"testing"
 
+	"dfs/fs/fsimage/zeroed"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

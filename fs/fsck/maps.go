@@ -6,8 +6,8 @@ import (
 	"dfs/fs/internal/correction"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

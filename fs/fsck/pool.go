@@ -5,11 +5,11 @@ import (
 	"hash/maphash"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/report"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/report"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 // PoolOptions say what the maps are compared with.

@@ -11,9 +11,9 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 const (

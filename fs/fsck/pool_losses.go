@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 
+	"dfs/fs/fsimage/zeroed"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage/zeroed"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

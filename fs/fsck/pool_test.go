@@ -8,10 +8,10 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 const inoPooled = 40

@@ -1,7 +1,7 @@
 package fsck
 
 import (
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // repairsMax bounds Report.Repairs.

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"syscall"
 
+	"dfs/fs/fsimage"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage"
-	"dfs/internal/pool/filemap"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"dfs/fs/internal/correction"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
 	"dfs/internal/vocab/quota"
+	"dfs/pool/filemap"
 )
 
 // The inode block, little-endian:

@@ -3,8 +3,8 @@ package layout
 import (
 	"testing"
 
-	hexfile "dfs/internal/testing/golden"
 	"dfs/internal/vocab/quota"
+	hexfile "dfs/tests/support/golden"
 )
 
 func TestLabelledInode(t *testing.T) {

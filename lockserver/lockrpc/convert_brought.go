@@ -2,8 +2,8 @@ package lockrpc
 
 import (
 	"dfs/blockstore"
+	"dfs/blockstore/packed"
 	"dfs/internal/vocab/blockio"
-	"dfs/internal/vocab/packed"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
 )

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/blockio"
 	"dfs/internal/wire/lockpb"
 	ls "dfs/lockserver"
+	"dfs/tests/support/expect"
 )
 
 // scriptedClient keeps the reply.

@@ -14,28 +14,28 @@ plant quota-label-not-flushed fs TestAWalksLabelsAreDurableBeforeTheQuotaEnds
 edit fs/quota_walk.go 'dir.touched(t.gen)' 'if !PLANTED { @ }'
 
 # A prune takes an unreadable manifest for none, trusts the listing, and deletes a pack of an unlisted backup.
-plant prune-ignores-lost-manifest internal/ops/backup/repo TestUnreadableManifestKeepsAnUnlistedBackup
-edit internal/ops/backup/repo/manifest.go 'v.Manifest.Coverage = format.Unconfirmed' \
+plant prune-ignores-lost-manifest backup/repo TestUnreadableManifestKeepsAnUnlistedBackup
+edit backup/repo/manifest.go 'v.Manifest.Coverage = format.Unconfirmed' \
 	'@; if PLANTED { v.Manifest.Coverage = format.Exhaustive }'
 
 # Healing keeps the wider of two layouts, although no node is left for its next shard. It narrows only a sole layout.
-plant healing-keeps-wide-layout internal/node/poolleader/healing TestNoSegmentKeepsSeveralLayouts
-edit internal/node/poolleader/healing/layout.go 'if m.staying < p.Spare {' 'if PLANTED { m.reach = 0 }; @'
+plant healing-keeps-wide-layout node/poolleader/healing TestNoSegmentKeepsSeveralLayouts
+edit node/poolleader/healing/layout.go 'if m.staying < p.Spare {' 'if PLANTED { m.reach = 0 }; @'
 
-plant healing-narrows-only-sole-layout internal/node/poolleader/healing TestMoreParityAtTheEndOfADrain
-edit internal/node/poolleader/healing/narrowing.go '!l.isNarrowest()' '@ || PLANTED && !l.isOnly()'
+plant healing-narrows-only-sole-layout node/poolleader/healing TestMoreParityAtTheEndOfADrain
+edit node/poolleader/healing/narrowing.go '!l.isNarrowest()' '@ || PLANTED && !l.isOnly()'
 
 # Healing does nothing, and reports that nothing is left to do. That costs little, so a test of a cost must check the work.
-plant healing-replaces-no-disk internal/node/poolleader/healing TestReplacingADiskCostsOneRebuild
-edit internal/node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
+plant healing-replaces-no-disk node/poolleader/healing TestReplacingADiskCostsOneRebuild
+edit node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
 
-plant healing-ignores-a-night internal/node/poolleader/healing TestANightsOutageConvertsNoOldData
-edit internal/node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
+plant healing-ignores-a-night node/poolleader/healing TestANightsOutageConvertsNoOldData
+edit node/poolleader/healing/plan.go 'p.narrowing = narrowing' 'if PLANTED { return Plan{} }; @'
 
 # A disk's size swings during a write: allocated bytes are neither free nor used, or a measurement miscounts them.
-plant disk-size-omits-allocation internal/pool/disk TestAWriteUnderWayLeavesTheSizeAlone
-edit internal/pool/disk/freespace.go 'switch l := d.room.limit; {' 'if PLANTED { r.FreeBytes = d.status.FreeBytes }; @'
+plant disk-size-omits-allocation pool/disk TestAWriteUnderWayLeavesTheSizeAlone
+edit pool/disk/freespace.go 'switch l := d.room.limit; {' 'if PLANTED { r.FreeBytes = d.status.FreeBytes }; @'
 
-plant disk-size-miscounts-write internal/pool/disk TestAWriteUnderWayLeavesTheSizeAlone
-edit internal/pool/disk/freespace.go 'd.status.FreeBytes = min(max(d.status.FreeBytes, least), most)' \
+plant disk-size-miscounts-write pool/disk TestAWriteUnderWayLeavesTheSizeAlone
+edit pool/disk/freespace.go 'd.status.FreeBytes = min(max(d.status.FreeBytes, least), most)' \
 	'@; if PLANTED { d.status.FreeBytes = free }'

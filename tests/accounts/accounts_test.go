@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const patience = 2 * time.Minute

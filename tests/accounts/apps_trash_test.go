@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"dfs/internal/base/parse"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestRealAppsUseTheTrash runs OpenSSH's programs and sshfs, because the share knows an upload only by their requests.

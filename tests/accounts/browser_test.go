@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/ops/household"
-	"dfs/internal/serve/davd"
-	"dfs/internal/serve/davd/page"
+	"dfs/host/household"
+	"dfs/share/davd"
+	"dfs/share/davd/page"
 	"dfs/tests/harness"
 )
 

@@ -16,11 +16,11 @@ import (
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/testing/testcluster"
 	"dfs/internal/wire/accountpb"
 	"dfs/internal/wire/filepb"
 	"dfs/posixclient"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 )
 
 const wrongRole, wrongTicket = "does not allow", "the login has ended"

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"dfs/internal/serve"
+	"dfs/share"
 	"dfs/tests/harness"
 )
 
@@ -55,7 +55,7 @@ func (s *site) exhaustSessions(t *testing.T, u harness.User) {
 	var conn *ssh.Client
 	var last *session
 	var err error
-	for i := range serve.SessionsMax {
+	for i := range share.SessionsMax {
 		if i%perConnection == 0 {
 			conn, err = dialSSH(t, s.share, u.Name, ssh.Password(u.Password))
 			must(t, err)

@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/host/household"
 	"dfs/internal/auth/account"
 	"dfs/internal/auth/publiclink"
-	"dfs/internal/ops/household"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
 )
 
 func TestSendAFileByALink(t *testing.T) {

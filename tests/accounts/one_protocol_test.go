@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 )
 
 // TestOneProtocol covers dfs serve sftp --accounts. tests/browser runs on dfs serve webdav --accounts.

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 const (

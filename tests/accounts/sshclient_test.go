@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"dfs/internal/base/parse"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 )
 
 // session is an SFTP client that records what it receives.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
 )
 
 const anyPassword = "long enough"

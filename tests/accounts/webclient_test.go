@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"dfs/internal/ops/household"
+	"dfs/host/household"
 	"dfs/tests/harness"
 )
 

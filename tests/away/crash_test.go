@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"dfs/fileserver/mounting"
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // TestSuccessorEndsACrashedSession kills the mount. Its session would stay absent for days, because nobody needs its locks.

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"dfs/fileserver/mounting"
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/logindtest"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/logindtest"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // startLaptop starts a site with one node and no desktop, which would share the laptop's state directory.

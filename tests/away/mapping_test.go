@@ -7,12 +7,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // pages returns one page for each letter.

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // A mapping without a descriptor is unmapped in a gap that outlasts --quorum-wait.

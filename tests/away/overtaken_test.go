@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const refused = "Input/output error"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // program is an interactive program that keeps its files open between commands.

@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const journalPath = "journal"

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

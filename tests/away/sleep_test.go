@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/logindtest"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/logindtest"
+	"dfs/tests/support/testcluster"
 )
 
 // TestNoCallWaitsThroughASleep announces a sleep to a full and a thin mount whose links have gone. Nothing is suspended.

@@ -4,10 +4,10 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -8,14 +8,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"dfs/fileserver/mounting"
 	"dfs/fuse"
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // These tests call syncfs(2), which sends the same request as sync(2) but does not wait for the mounts of other tests.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/lockstate"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 // TestUserGoesOnAfterAFence runs commands that rely on changes which a fence has undone.

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
 )
 
 // unfinished is in the warning of dfs status about a directory without a first backup.

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // desk runs commands in an empty directory, against a cluster that holds 2 MiB.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // The chain of a cluster without a pool restores into a pool, and the new cluster is backed up while its disks change.

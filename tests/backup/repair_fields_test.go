@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"dfs/fs/layout"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestRepairKeepsWhatIsReadable(t *testing.T) {

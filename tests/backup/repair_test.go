@@ -10,11 +10,11 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/net/cluster"
-	"dfs/internal/node/maintenance"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/lockserver"
+	"dfs/node/maintenance"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

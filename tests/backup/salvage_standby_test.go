@@ -8,12 +8,12 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/standbydir"
+	"dfs/blockstore/standbydir"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // copyAsStandby kills a node, and copies its store.

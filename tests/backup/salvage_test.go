@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/ops/recovery/salvage"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
+	"dfs/recovery/salvage"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // TestSalvage kills the README's cluster while the files' names are only in the log.

@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
 )
 
 func TestBackupsOfADamagedFileSystem(t *testing.T) {

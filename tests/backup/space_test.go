@@ -11,9 +11,9 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 type duRow struct {

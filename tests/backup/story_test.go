@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 // reportTimes makes the browser report this expression as the time of each chosen file.

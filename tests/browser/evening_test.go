@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/serve/davd"
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/tier"
+	"dfs/share/davd"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/tier"
 )
 
 // TestAFamilysEvening works on a phone, behind a proxy that caps requests at 20 MB.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 func testTypedNames(u user) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 // palettes have the colours of the sky's top, the horizon and the nearest hill.

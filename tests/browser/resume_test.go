@@ -16,9 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/serve"
-	"dfs/internal/testing/chromium"
+	"dfs/share"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
 )
 
 const (
@@ -54,7 +54,7 @@ func refuse(w http.ResponseWriter, r *http.Request, status int) {
 
 func (u user) hasNoUnfinishedUploads() {
 	u.T.Helper()
-	u.lists(u.T, fmt.Sprint("anna/", serve.Uploads, u.uids["anna"]))
+	u.lists(u.T, fmt.Sprint("anna/", share.Uploads, u.uids["anna"]))
 }
 
 // testUnreliableProxy has a proxy with nginx's default cap, which stalls once and loses each file's last reply.

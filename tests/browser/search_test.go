@@ -1,6 +1,6 @@
 package browser
 
-import "dfs/internal/testing/chromium"
+import "dfs/tests/support/chromium"
 
 // holdSearches passes a search's first line with results to the page, and each further one at a call of nextLine.
 // Each line arrives in two pieces.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 // writeNamed makes files that hold their own names.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 // checkSlips has the scenarios in which the page could lose data, or say something false.

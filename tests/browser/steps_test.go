@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 // onPhone gives the browser a phone's width and a touch screen, until the scenario ends.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"strings"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 func testTrash(u user) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"dfs/internal/serve"
-	"dfs/internal/testing/chromium"
+	"dfs/share"
+	"dfs/tests/support/chromium"
 )
 
 // testLostReply deletes two files. The reply for one is lost, and the folder cannot be listed afterwards.
@@ -107,7 +107,7 @@ func testLostReplyOfUndo(u user) {
 
 // removeFromTrash removes the files with this content from Anna's trash.
 func (u user) removeFromTrash(content string) {
-	dir := u.path(fmt.Sprint("anna/", serve.Trash, u.uids["anna"], "/files"))
+	dir := u.path(fmt.Sprint("anna/", share.Trash, u.uids["anna"], "/files"))
 	entries, err := os.ReadDir(dir)
 	must(u.T, err)
 	for _, entry := range entries {

@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"dfs/internal/testing/chromium"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
 )
 
 func testDrop(u user) {

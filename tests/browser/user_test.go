@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/expect"
 )
 
 const desktop, phone = 1000, 360

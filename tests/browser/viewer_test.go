@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/chromium"
+	"dfs/tests/support/chromium"
 )
 
 func picture(t *testing.T, width int) string {

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestMounts runs every test of live sharing. Of those with many cases or rounds it runs a quarter, unless a soak or

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // testLockAfterClose runs in a process of its own, because a fork in this one would keep closed descriptors open.

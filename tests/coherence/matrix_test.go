@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // The matrix: every change made through mount A is looked at through mount B in every way, at once, where B had

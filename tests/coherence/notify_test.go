@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/inotify"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/inotify"
+	"dfs/tests/support/tier"
 )
 
 // TestNotify runs the races and the matrices while each mount replays the changes of the others for a watcher. As in

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestOwnWritesKeepPages: a large file stays in the page cache while its mount writes to it. The mount still shows every

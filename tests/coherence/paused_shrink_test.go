@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // Another mount shortens many files while this one is stopped. When it goes on, a stat and two reads wait on each file.

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // pausedLease is the lease of a mount that a test stops.

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/tier"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/check"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // TestRaces has tasks on two mounts make, move, exchange and remove the same few names of files and directories at the same time, and looks for

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // testSendfileAfterStat serves the end of a growing file as a web server does: fstat, then sendfile up to that size.

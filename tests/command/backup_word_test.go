@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestBackupTakesAWordForAHostOnlyIfItResolves: dfs backup restore /DIR is a mistake, unless a host has that name.

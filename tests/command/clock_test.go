@@ -9,9 +9,9 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // listenAs takes the node's address until stop is called, and does only TLS handshakes there.

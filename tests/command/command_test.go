@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // result is what one run of the command gave.

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 func TestCopyContinuesInEachDirection(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/fileserver/mounting"
+	"dfs/fileserver/mounting"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 func TestMisplacedTokenIsNotShown(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // TestFstab: mount(8) and umount(8) themselves, with a line of fstab and a /sbin/mount.dfs, which only this test's mount namespace has.

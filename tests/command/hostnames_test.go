@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // newRoomWithHosts is a room whose resolver knows only boxa, the loopback address. The room has dfs and mount.dfs in

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/mountinfo"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestSyncOnBlockDevice: with the option blkdev, what was written before a syncfs(2) survives a kill of the mount.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 func TestMountOverMount(t *testing.T) {

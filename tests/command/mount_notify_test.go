@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestNotifyForUsers types the lines for fstab of the guide, and lets a user watch there and on a mount of its own.

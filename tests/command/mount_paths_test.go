@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestPathThroughAMount(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/mountinfo"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestDefaultMountSyncs kills the mount after each call that must flush. Its loop device must not stay behind.

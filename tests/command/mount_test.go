@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // want fails the test unless r ended with code and said what (a regular expression) on either output.

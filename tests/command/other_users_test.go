@@ -13,10 +13,10 @@ import (
 	"github.com/hugelgupf/p9/p9"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // The user for whom sudo has started a program, and another user of the machine.

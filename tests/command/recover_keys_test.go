@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"dfs/internal/auth/token"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // Node a is off while b and c revoke a machine. Then b and c are lost.

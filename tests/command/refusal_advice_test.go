@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 func TestMissingRoleIsNoOutage(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/internal/auth/pki"
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 var must = expect.NoError

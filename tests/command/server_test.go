@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // box runs dfs with an /etc/hosts and an /etc/resolv.conf of its own. This package's network has loopback only.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 func awaitMatch(t *testing.T, log, pattern string) {

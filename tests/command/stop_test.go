@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // The last node that runs has a thin client's change in flight, which no majority will confirm.

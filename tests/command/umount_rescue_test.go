@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestUmountNamesUnsavedFiles follows seven files through a gap, a rescue that a quota stops, and that rescue's end.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // mountRoom is a room with a cluster of one node, a mount point, and a /sbin, /var/log and /var/lib of its own.

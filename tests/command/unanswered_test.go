@@ -5,9 +5,9 @@ import (
 	"net"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // silent is the address of a program that takes connections and says nothing.

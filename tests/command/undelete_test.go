@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // undoSite is one box. Each story has a directory of its own.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // room is a mount namespace of its own, in which /dev/fuse can be made what a test wants it to be.

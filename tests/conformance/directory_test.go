@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // TestLargeDirectory makes and lists 100,000 entries of one directory, looks some of them up and removes some, and lists it while it

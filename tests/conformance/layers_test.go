@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // TestStackingCalls compares with a local file system what overlayfs and file servers need of a mount, and the

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // lockerEnv makes this test binary a locker: a process that sets locks as its arguments say and answers with an errno.

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/tier"
+	"dfs/pool/slot"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // tool runs a program in dir, which must succeed, and returns what it wrote.

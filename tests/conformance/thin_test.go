@@ -11,9 +11,9 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/posixtest"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // thinDiffers are scripts in which a thin client's mount differs from a local file system, as docs/reference/differences.md says.

@@ -6,9 +6,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/auth/pki"
-	"dfs/internal/observe/console"
-	"dfs/internal/testing/chromium"
 	"dfs/internal/vocab/lockstate"
+	"dfs/node/observe/console"
+	"dfs/tests/support/chromium"
 )
 
 // sleepingLaptop is a healthy cluster with one active mount and one absent mount.

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/expect"
 )
 
 // checkConsoleCommand opens the page of dfs console, after a backup by hand to a directory of this machine.

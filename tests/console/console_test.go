@@ -17,15 +17,15 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/admin/protection"
 	"dfs/internal/auth/pki"
-	"dfs/internal/observe/console"
-	"dfs/internal/observe/web"
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
-	"dfs/internal/vocab/protection"
+	"dfs/node/observe/console"
+	"dfs/node/observe/web"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 func TestMain(m *testing.M) { harness.MainInOwnNetwork(m) }

@@ -22,11 +22,11 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/client/config"
-	"dfs/internal/observe/notify"
-	"dfs/internal/observe/web"
-	"dfs/internal/testing/chromium"
-	"dfs/internal/testing/expect"
+	"dfs/node/observe/notify"
+	"dfs/node/observe/web"
 	"dfs/tests/harness"
+	"dfs/tests/support/chromium"
+	"dfs/tests/support/expect"
 )
 
 var expectWords = expect.Contains

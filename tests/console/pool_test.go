@@ -9,9 +9,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
-	"dfs/internal/observe/console"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/chromium"
+	"dfs/node/observe/console"
+	"dfs/pool/report"
+	"dfs/tests/support/chromium"
 )
 
 // damagedPool is a cluster that has lost data, and has disks in many states.

@@ -11,9 +11,9 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/auth/pki"
-	"dfs/internal/observe/console"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/chromium"
+	"dfs/node/observe/console"
+	"dfs/pool/report"
+	"dfs/tests/support/chromium"
 )
 
 // twoBoxes is a cluster with a pool, in a state that the test chooses.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // copier copies the files of a tree into a mount, over and over into new directories, with an

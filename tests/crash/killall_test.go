@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // killRounds is how often everything is killed, unless this is a soak.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 // A program syncs each write, so the mount's only worker waits for each commit itself. Then all nodes stand still.

@@ -3,8 +3,8 @@ package crash
 import (
 	"testing"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // The tests have a mount namespace of their own. Otherwise a namespace that another program creates would get a copy

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestOldDescriptor: the kernel goes on to answer who has a file open in a mount whose process was killed, from its caches, until the lease is over. So the

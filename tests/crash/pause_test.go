@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // The leader stands still, long enough for another to be elected, and goes on, while a tree is written.

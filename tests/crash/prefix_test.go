@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 func randomBytes(n int) []byte {

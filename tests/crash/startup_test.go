@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"dfs/internal/base/pagemem"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // Every node is killed with much log and started again: the mount that was there goes on and reads what was written. The time

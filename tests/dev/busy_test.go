@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // Ctrl-C leaves no dead mount point behind, even while a program has the mount open.

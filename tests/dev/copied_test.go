@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // TestCopiedData: a copy of a cluster's directory is a cluster of its own. To start or stop it does nothing to the original, whose

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // dfs runs the command, bounded in time, and returns what it printed.

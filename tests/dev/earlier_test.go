@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // state is what a test wants to know of dev.json.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // demoLogin is what the banner says about the share.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // holdPorts keeps starts of dfs dev from going on, where they choose their ports, until release.

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/cli/doctor"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/cmd/dfs/cli/doctor"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // dfs runs the command in the cluster's directory, with the configuration of its node.

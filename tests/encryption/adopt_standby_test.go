@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"testing"
 
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 const adopt = "dfs node adopt" + withStore

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // The tests mostly wait for elections and leases, so all of them run at once unless -parallel is given.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // writer adds numbered files through a mount until the file "writing" goes. It counts a file once that is synced.

@@ -8,7 +8,7 @@ import (
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/vault"
 	"dfs/internal/client/enrol"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 const passphrase = "five words that nobody guesses"

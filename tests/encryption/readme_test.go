@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // The README's cluster, by the commands that dfs setup stands for.

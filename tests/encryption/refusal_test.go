@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // The directories that cannot become a vault.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 // TestRepairsOfDisks follows docs/guides/recovery.md and disks.md on a cluster that is nearly full.

@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // mountAsInTheGuide leaves the image as it is. The journal's replay goes to a copy, as for a failing disk.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 const (

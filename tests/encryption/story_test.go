@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // marks has bytes that a thief must not find, by what they are.

@@ -14,16 +14,16 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device"
+	"dfs/blockstore/packed"
 	"dfs/blockstore/raftstore"
 	"dfs/fs"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
-	"dfs/internal/testing/simdisk"
 	"dfs/internal/vocab/away"
 	"dfs/internal/vocab/feed"
-	"dfs/internal/vocab/packed"
 	"dfs/internal/vocab/selfcheck"
 	"dfs/lockserver"
+	"dfs/tests/support/simdisk"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

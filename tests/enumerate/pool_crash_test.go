@@ -13,12 +13,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/pool/disk"
-	"dfs/internal/pool/poolrpc"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/tier"
+	"dfs/pool/disk"
+	"dfs/pool/poolrpc"
+	"dfs/pool/slot"
 	"dfs/tests/soak"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/tier"
 )
 
 // TestPoolCrashes cuts the power of a whole site within each operation of the story, on whichever disk.

@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/simdisk"
+	"dfs/pool"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/simdisk"
 )
 
 var errNoSpare = errors.New("no layout has a spare shard")

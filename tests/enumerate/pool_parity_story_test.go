@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	dfserrors "dfs/internal/base/errors"
-	"dfs/internal/pool/poolrpc"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/pooltest"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/poolrpc"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/pooltest"
 )
 
 // parityMasks have a short last row, absent blocks in a row, and shards that store nothing but a head.

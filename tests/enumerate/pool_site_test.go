@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/node/storage"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/pooltest"
-	"dfs/internal/testing/simdisk"
+	"dfs/node/storage"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/pooltest"
+	"dfs/tests/support/simdisk"
 	"dfs/wal"
 )
 

@@ -10,11 +10,11 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/poolrpc"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/pooltest"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/poolrpc"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/pooltest"
 )
 
 // The story has one segment. These are its slots.

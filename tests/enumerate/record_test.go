@@ -11,8 +11,8 @@ import (
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/fstest"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/fstest"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // number is that of a variable of the environment.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"dfs/fs/fsck"
-	"dfs/internal/testing/simdisk"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/simdisk"
+	"dfs/tests/support/tier"
 )
 
 var fsckDevice = fsck.FromDevice

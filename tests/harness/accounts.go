@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // User is an account of dfs user. Its gid is its uid.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // Aligned returns n bytes that begin at a page, as O_DIRECT wants them, for as long as the process lives.

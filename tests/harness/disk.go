@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/machine"
+	"dfs/pool/report"
+	"dfs/tests/support/machine"
 )
 
 // Disk is a directory for the pool.

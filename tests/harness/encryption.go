@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // encryptedDiskBytes is the size of the disks that Options.Encrypt makes. Their images are sparse.

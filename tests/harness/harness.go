@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"dfs/internal/client/config"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // startWait bounds every wait for a process to become ready.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // Image is the path of a file with an ext4, which is the disk of a Machine.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/hop"
+	"dfs/tests/support/hop"
 )
 
 // NewSwitch makes an empty network for a program that is not a test. The network ends with the process. Its hosts come

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"dfs/internal/testing/hop"
+	"dfs/tests/support/hop"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/loopdev"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/loopdev"
+	"dfs/tests/support/machine"
 )
 
 // FileSystem is a kind of local file system.

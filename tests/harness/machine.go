@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // scriptWait bounds every script of a Machine, and every wait for one.

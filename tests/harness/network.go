@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/machine"
 )
 
 // Network is a network of hosts, each a network namespace of its own with one interface, joined by a switch that is

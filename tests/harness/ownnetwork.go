@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // ownNetworkVar is set in the environment of a test process that has a network of its own.

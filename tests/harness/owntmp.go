@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // ownTmpVariable names the directory that a process of InOwnTmp mounts on /tmp.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
+	"dfs/tests/support/tier"
 )
 
 // Pool describes the pool of a cluster whose members each have one disk.

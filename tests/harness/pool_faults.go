@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // WaitPooled waits until the pool is idle, and fails unless the live files then have at least so many bytes in it.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // Process is a child process whose output goes to a log file.

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // begin leaves SQLite in a transaction, behind the statements first. commit runs those of rest and ends it, and tells what SQLite said if that failed.

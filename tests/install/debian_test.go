@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // debianFiles is what the package holds beyond an installation from source.

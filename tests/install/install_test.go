@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/fileserver/mounting"
-	"dfs/internal/ops/systemd"
-	"dfs/internal/testing/tier"
+	"dfs/fileserver/mounting"
+	"dfs/host/systemd"
+	"dfs/tests/support/tier"
 )
 
 // maker runs make with a binary of its own. It builds with GOFLAGS alone, so Go's cache has the other tests' packages.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 const checkout = "../.."

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/ops/systemd"
-	"dfs/internal/testing/expect"
+	"dfs/host/systemd"
+	"dfs/tests/support/expect"
 )
 
 const unitsDir = "/etc/systemd/system/"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // A rebase gives many commits the same second, and the clock of another machine may be behind.

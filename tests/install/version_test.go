@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 const versionProgram = `package main

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // usePrivacyAddresses leaves a machine with one stable IPv6 address, and a temporary one that the kernel derives.

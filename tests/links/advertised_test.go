@@ -9,11 +9,11 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // firstCard gives a host a further address, in a subnet that no node advertises.

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // The link lets no new connection pass, so the read succeeds only on those that the mount has kept.

@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"testing"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // The mounts make their first writes when they can open no further connection.

@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // The leader's link half works. Without an operator, a mount must write again and a new machine must mount.

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // startNameServer gives the machines a name server, which knows each as NAME.test. It returns the server's host.

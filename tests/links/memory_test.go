@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // The machine's cgroup files are an imitation, so the test itself compares the mount's peak with the limit.

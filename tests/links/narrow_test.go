@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // Keep-alives still pass such a link. With a lease, the mount would hold up the others again and again.

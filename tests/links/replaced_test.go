@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/tier"
 )
 
 // TestNameReplacedInEachRoundTrip: a thin mount can use a name whose file is gone before the reply to its lookup

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // countInNodeLogs returns how often the nodes have logged text.

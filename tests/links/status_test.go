@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // shellOn runs a shell line in a host's network namespace.

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const sshd = "/usr/sbin/sshd"

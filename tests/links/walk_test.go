@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/testcluster"
 )
 
 const walkedFiles = 400

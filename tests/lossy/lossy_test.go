@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/durable"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 func must(t *testing.T, err error) {

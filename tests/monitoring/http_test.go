@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func promtool(t *testing.T, input string, args ...string) {

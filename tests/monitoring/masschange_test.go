@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
 )
 
 // After a mishap to files in the pool and in the store, the command of the message brings them all back.

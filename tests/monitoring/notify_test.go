@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/observe/notify"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
+	"dfs/node/observe/notify"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // inbox is a webhook and a watchdog. It refuses the path /refused.

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestFullQuotaIsSeenEverywhere(t *testing.T) {

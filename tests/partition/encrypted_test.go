@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 func startEncrypted(t *testing.T, seed uint64) *world {

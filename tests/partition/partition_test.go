@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 // onTime reports whether promised times are held to: in a soak that has the machine for itself.

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"dfs/internal/pool/report"
 	"dfs/internal/vocab/away"
+	"dfs/pool/report"
 	"dfs/tests/harness"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 const poolDiskBytes = 1 << 30

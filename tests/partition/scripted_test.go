@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // A scripted round has one given fault, and a fixed amount of work. Each client gets phaseSteps further operations at

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // TestThinLocksOutlastACutLink: an idle and a busy thin mount keep their locks through a gap of almost a lease.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/hop"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/hop"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/check"
 	"dfs/tests/harness"
 	"dfs/tests/lossy"
 	"dfs/tests/soak"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 const (

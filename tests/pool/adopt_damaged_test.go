@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // damagedBox has a real standby on its first disk.

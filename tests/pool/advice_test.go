@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const adviceDiskBytes = 32 * mib

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // The second start is of a moved data directory, and without --pool.

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // TestFaultsInABulkWrite kills the mount, and later stops one of two boxes, each in the middle of a file.

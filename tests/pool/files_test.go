@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const unit = mib / 2

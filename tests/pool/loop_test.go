@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/loopdev"
-	"dfs/internal/testing/smalldisk"
 	"dfs/tests/harness"
+	"dfs/tests/support/loopdev"
+	"dfs/tests/support/smalldisk"
 )
 
 func onEachFileSystem(t *testing.T, test func(t *testing.T, kind string)) {

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func (s *site) wantPhotosNamed(want int, args ...string) (out string) {

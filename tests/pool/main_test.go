@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const unknownData = "disks hold data that this store does not know"

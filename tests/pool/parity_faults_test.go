@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // eraseAtOnce lets a test tell the layouts from the files on the disks.

@@ -8,11 +8,11 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestBadParityInput(t *testing.T) {

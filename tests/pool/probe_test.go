@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/pool/disk"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/pooltest"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
+	"dfs/pool/disk"
+	"dfs/pool/slot"
+	"dfs/tests/support/pooltest"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 func openDisk(t *testing.T, dir string) *disk.Disk {

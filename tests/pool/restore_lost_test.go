@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/ops/recovery/lost"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/backup/lost"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const lostDiskBytes = 256 * mib

@@ -3,10 +3,10 @@ package pool
 import (
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestUndoneDrainMoreCopiesAndForcedRemoval(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // fillWith saves files until one fails with ENOSPC, and returns their bytes. That must happen within bytesMax.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // saveSynced gives a file its name as its content.

@@ -11,10 +11,10 @@ import (
 
 	"dfs/internal/client/config"
 	"dfs/internal/net/transport"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestStorageNodeWithTLS(t *testing.T) {

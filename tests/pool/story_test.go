@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const storeBytes = 48 * mib

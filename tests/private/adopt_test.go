@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestAdoptAfterFalseStarts reinstalls a lone box, whose owner first makes an empty cluster, and is then interrupted.

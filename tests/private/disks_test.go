@@ -3,8 +3,8 @@ package private
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // mountDisk gives the machine a disk at /mnt/NAME, whose contents outlast an unmount.

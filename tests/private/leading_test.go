@@ -3,8 +3,8 @@ package private
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestSmallBoxAvoidsLeading follows "Keep a small box from leading" in docs/guides/cluster.md.

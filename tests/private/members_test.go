@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestChangingMembers follows a cluster until none of the addresses that its desk logged in with is left.

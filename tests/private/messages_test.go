@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // paste runs the part of a command's output that the group of pattern matches, in an interactive user's shell.

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // overview starts a bare dfs console, and prints what the page would show once the verdict is known.

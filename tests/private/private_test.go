@@ -8,8 +8,8 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/enrol"
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 // site is a cluster of three boxes, a desk that mounts it, and a machine of somebody else.

@@ -3,8 +3,8 @@ package private
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // reinstall leaves a machine only its name and its address.

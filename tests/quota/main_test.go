@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
 )
 
 const mib = 1 << 20

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 )
 
 func TestQuotas(t *testing.T) {

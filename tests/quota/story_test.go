@@ -10,11 +10,11 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/net/cluster"
-	"dfs/internal/node/maintenance"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/quota"
+	"dfs/node/maintenance"
 	"dfs/posixclient"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 	"dfs/wal"
 )
 

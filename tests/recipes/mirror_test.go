@@ -9,11 +9,11 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const fstabGenerator = "/lib/systemd/system-generators/systemd-fstab-generator"

@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const filmBytes, filmsPerDirectory = 2 << 20, 10

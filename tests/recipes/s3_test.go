@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 )
 
 const s3Access, s3Secret = "dfs", "for-the-test"

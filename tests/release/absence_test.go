@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // lapsedLease is the lease of the archive's lapsed session. A leader that missed its mark would wait that long.

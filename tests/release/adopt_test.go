@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestAdoptsReleasedStores gives one store of each archive a new configuration, at a new address.

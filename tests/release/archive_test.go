@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/testing/smalldisk"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
 )
 
 // archivedDir stands for a site's directory in an archive of openSite.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestReleasedChainAndTheWayBack lets this build continue the release's chain in a repository. After a rollback, the

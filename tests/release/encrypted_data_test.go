@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"dfs/internal/auth/vault"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 // encryptedSiteDir is where the encrypted archive was made. It cannot move, because the paths of the pool disks are

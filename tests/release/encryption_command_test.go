@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // encryptionLines run in order on an encrypted site with a pool. Their standard input is the passphrase.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 // root is the top of this source tree.

@@ -11,11 +11,11 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
 )
 
 var (

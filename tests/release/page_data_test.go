@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // The files in which the archive keeps what the release told anna's browser.

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/machine"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // storageProcess is the index of the storage node among the processes of a site with three members.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // poolLines run in order on a site with a filled pool. DISK stands for the first member's disk, HOOK for the URL of a

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // poolSiteDir is where the archive of 0.3 was made. It cannot move, because disks and jobs have absolute paths.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // storageNode names a site's storage node and its configuration directory.

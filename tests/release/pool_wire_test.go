@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 // TestMixedPool has a leader of one build manage disks and mounts of both, heal a disk, and enforce a quota.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // siteLines run in order on a filled site. MOUNT stands for a mount point, and EMPTY for an empty cluster's configuration.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
 )
 
 // longerLifetimes changes the constants for the certificates of a cluster and of a share, and for a browser's login.

@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
 )
 
 // A standby fits on a roomy disk, and not on a tight one.

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestMountTakesOver replaces a killed mount with one of the other build. The new mount must understand the session

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // restartAs restarts nodes with another binary, one at a time. The cluster's commands then use that binary too.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
 )
 
 // keepCalling calls change with 0, 1, 2 and so on, until the returned function is called. No call may fail. That

@@ -4,9 +4,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 // restartElsewhere stops all nodes and starts each at a new address.

@@ -5,10 +5,10 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // A machine gets a new disk and comes back at the same address, under a new id or its old one. Status reports the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 // operator runs commands against a cluster that holds one file.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // Two of three nodes are lost for good. The third goes on alone with everything it had, two new ones are

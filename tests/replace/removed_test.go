@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // A node that was removed says so, whether it ran then or comes back later; it cannot disturb the others, and can be added again.

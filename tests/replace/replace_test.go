@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // fileBytes times files is more than the log keeps: only a copy can bring a new node up.

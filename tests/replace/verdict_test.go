@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // The verdict and the exit codes follow the failure and the return of nodes.

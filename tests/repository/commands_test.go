@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fuse"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // desk runs commands in a directory of its own.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 func TestConsoleCountsPooledData(t *testing.T) {

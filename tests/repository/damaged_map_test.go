@@ -10,12 +10,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/report"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
+	"dfs/pool/filemap"
+	"dfs/pool/report"
+	"dfs/pool/slot"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 // rotMapPage changes one byte of an inode's first map page in a replica's block files.

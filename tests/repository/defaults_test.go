@@ -11,10 +11,10 @@ import (
 	"dfs/admin"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // As from cron, no command of these tests has a terminal.

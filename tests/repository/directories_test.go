@@ -4,7 +4,7 @@ import (
 	"os"
 	"os/exec"
 
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 func unmountedEarly(d desk) {

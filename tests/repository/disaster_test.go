@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 func (d desk) wantBackups(count int) {

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 func (d desk) job(code int, text, words string) string {

@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 func TestPooledRepository(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 // subscribe adds a webhook, and returns a function that waits for a message with a text.

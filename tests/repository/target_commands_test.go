@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 // TestCommandsOnFailingTargets follows each kind of a target's failure to what the user gets.

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"dfs/backup/target"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 var (

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"dfs/backup/target"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 // Three uploads that outlast the test must all be under way, and must not keep a lock from being renewed.

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"dfs/backup/target"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 // together runs all cases at once. It is for cases that mostly wait, which t.Parallel would limit to the CPUs.

@@ -14,13 +14,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"dfs/backup/target"
 	"dfs/internal/base/errors"
-	"dfs/internal/ops/backup/target"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/targettest"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/targettest"
+	"dfs/tests/support/tier"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -9,10 +9,10 @@ import (
 
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/advice"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 	"dfs/wal/seglog"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // damage is something that happens to one file of a node's data directory while the node is stopped.

@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/internal/wire/blockpb"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // checkpointBytes is after how many bytes of log a node writes all to its place.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // A server that must not start says why: the directory is another node's, another cluster's or in use, or the port is.

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // smallDisk mounts a file system of so many MiB at a node's data directory.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // Stores through a shared mapping into a hole take room only when they are written back. What finds none is told by msync, or with SIGBUS; the rest

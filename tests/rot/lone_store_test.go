@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // rottenBox is a lone box with a folder of films. One block of that folder has rotted, and one of the file /note.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestRepairDoesNotBelieveOneReplica(t *testing.T) {

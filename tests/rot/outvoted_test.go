@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"dfs/admin"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // forgeBlock flips a bit in a node's copies of a block, and gives them fitting checksums.

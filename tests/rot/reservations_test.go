@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestIdleWritersReturnTheirSpace fills a store of which two idle mounts have reserved 64 MiB each.

@@ -3,8 +3,8 @@ package rot
 import (
 	"testing"
 
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestStatusShowsTheLastScrubAfterARestart(t *testing.T) {

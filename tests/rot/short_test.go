@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // A write that finds no room for all of it tells how much it wrote: the file holds just that, through the page cache, past it and at the end

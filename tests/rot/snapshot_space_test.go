@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // Overwrites that fill the store while snapshots hold the old blocks fail at the write, and no replica stops. Files can

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/observe/notify"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/loopdev"
-	features "dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/node/observe/notify"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/loopdev"
+	features "dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	features "dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	features "dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // A sandbox would keep the real sendmail from its spool, and from changing its group.

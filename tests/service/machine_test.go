@@ -16,9 +16,9 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/client/config"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/testcluster"
 )
 
 const (

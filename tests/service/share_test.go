@@ -16,9 +16,9 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/client/config"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const defaultURL = "https://127.0.0.1:8443/"

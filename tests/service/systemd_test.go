@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	features "dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	features "dfs/tests/support/machine"
 )
 
 // container runs a real systemd with the units of dfs. It shares the test's network.

@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // The tests mostly wait for elections and leases, so several run at once unless -parallel is given.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // proposals prints the plan of an owner who only presses Enter, with each paragraph on one line.

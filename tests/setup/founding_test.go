@@ -3,10 +3,10 @@ package setup
 import (
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 const (

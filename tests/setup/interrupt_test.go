@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
+	"dfs/tests/support/tier"
 )
 
 // stepTitles are the beginnings of a first box's steps.

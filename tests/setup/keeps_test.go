@@ -3,7 +3,7 @@ package setup
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // each runs a case as a test of its own, on the same box.

@@ -4,9 +4,9 @@ import (
 	"regexp"
 	"testing"
 
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestAfterADeadSSD loses the system and the store, as on a box that has both on one drive.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 // wantPromiseKept compares the plan in setup's output with the table at its end.

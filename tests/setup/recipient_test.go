@@ -3,7 +3,7 @@ package setup
 import (
 	"testing"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // A script of --dry-run makes a new key each time, and repeats dfs init if the node has not started.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 func TestRefusalsChangeNothing(t *testing.T) {

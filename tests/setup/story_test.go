@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestFailoverToLaterNodes starts clients whose logins know only the first node, before and after two more join.

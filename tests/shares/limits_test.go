@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"dfs/internal/serve"
+	serve "dfs/share"
 )
 
 // watchSilentClients connects to a share of each protocol. The returned test expects that the shares have hung up.

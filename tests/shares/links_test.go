@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 func TestTheManualsNginxLogsNoPublicLink(t *testing.T) {

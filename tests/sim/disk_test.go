@@ -5,12 +5,12 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/simdisk"
 )
 
 var errDisk = errors.New("sim: term and vote, the map or a manifest could not be written")
 
-// disk is a machine's disk (internal/testing/simdisk has the fault model), and what its faults mean to the process that uses it: one whose
+// disk is a machine's disk (tests/support/simdisk has the fault model), and what its faults mean to the process that uses it: one whose
 // disk failed must end, and says nothing more.
 type disk struct {
 	*simdisk.Disk

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver"
 )
 
 // folder is a directory in which one full mount saves documents, and other mounts meddle (rival_test.go).

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/fs"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 const farRoundTrip = 20 * time.Millisecond

@@ -9,7 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/simdisk"
+	"dfs/tests/support/simdisk"
 )
 
 // schedule puts faults in, by seed, one after another; many last while the next ones come.

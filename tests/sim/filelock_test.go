@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
-	"dfs/internal/fileserver"
 	"dfs/lockserver"
 )
 

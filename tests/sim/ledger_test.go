@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
-	"dfs/internal/fileserver"
 )
 
 // ledger is a program that counts in files of its own: step n writes n into file n%3, then renames its one named file from n-1

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
-	"dfs/internal/fileserver"
 	"dfs/internal/net/cluster"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	dfsnode "dfs/internal/node"
-	"dfs/internal/testing/simdisk"
+	dfsnode "dfs/node"
+	"dfs/tests/support/simdisk"
 	"dfs/wal/seglog"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/klauspost/reedsolomon"
 
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // The fields of a head, as docs/internals/formats.md gives them.

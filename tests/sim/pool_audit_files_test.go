@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	pooldisk "dfs/internal/pool/disk"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	pooldisk "dfs/pool/disk"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 // summaryBytes precede the slots of a copy. This file has the format from docs/internals/formats.md.

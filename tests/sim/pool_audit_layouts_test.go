@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 // domains returns a copy's failure domain.

@@ -11,8 +11,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 // audit compares the disks with the newest committed table. So it finds a violation of a rule of package pool even if

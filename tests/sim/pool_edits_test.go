@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/fileserver"
 	"dfs/fs"
-	"dfs/internal/fileserver"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 const editedBytes = 4 * slot.PieceBytes

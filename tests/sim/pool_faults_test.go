@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/admin"
-	pooldisk "dfs/internal/pool/disk"
+	pooldisk "dfs/pool/disk"
 )
 
 const poolFaultsEvery = 1500 * time.Millisecond

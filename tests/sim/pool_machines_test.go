@@ -17,9 +17,9 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	dfsnode "dfs/internal/node"
-	pooldisk "dfs/internal/pool/disk"
-	"dfs/internal/testing/simdisk"
+	dfsnode "dfs/node"
+	pooldisk "dfs/pool/disk"
+	"dfs/tests/support/simdisk"
 )
 
 // poolDisk is a pool disk. No two have the same path, so the path finds the disk in the table.

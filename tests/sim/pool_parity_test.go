@@ -10,11 +10,11 @@ import (
 
 	"dfs/admin"
 	"dfs/internal/net/cluster"
-	"dfs/internal/pool"
-	"dfs/internal/pool/poolrpc"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
-	"dfs/internal/testing/tier"
+	"dfs/pool"
+	"dfs/pool/poolrpc"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/tier"
 )
 
 var parityForm = form{name: "parity simulation", test: "TestParitySimulation", outsets: parityOutsets, parity: true,

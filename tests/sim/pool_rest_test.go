@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
-	"dfs/internal/pool/table"
+	"dfs/pool/report"
+	"dfs/pool/table"
 )
 
 // checkAtRest runs after the file servers have stopped. The pool must heal, keep every stream, and free all the rest.

@@ -10,7 +10,7 @@ import (
 
 	"dfs/admin"
 	"dfs/fs"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 	"dfs/wal"
 )
 

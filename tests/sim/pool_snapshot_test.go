@@ -5,10 +5,10 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/net/cluster"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/poolrpc"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/poolrpc"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 var poolForm = form{name: "pool simulation", test: "TestPoolSimulation", outsets: copyOutsets,

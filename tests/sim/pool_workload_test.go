@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
-	"dfs/internal/fileserver"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 )
 
 const (

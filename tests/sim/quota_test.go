@@ -14,13 +14,13 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/fileserver"
 	"dfs/fs"
 	"dfs/fs/fsck"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/quota"
+	"dfs/tests/support/tier"
 )
 
 // The first directory keeps the limit quotaCap. The others get and lose quotas all the time.

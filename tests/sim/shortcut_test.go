@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/fs"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // isShortcut reports whether a write to a connection is a commit on a read connection.

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 var plainForm = form{name: "simulation", test: "TestSimulation", variable: "DFS_SIM_SEEDS", seeds: 12, furtherSeeds: 32}

@@ -10,9 +10,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/fs/fsimage"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/fsimage"
 	"dfs/wal"
 )
 

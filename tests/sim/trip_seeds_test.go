@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/away"
 	"dfs/tests/soak"
+	"dfs/tests/support/tier"
 )
 
 var tripForm = form{name: "trip simulation", test: "TestTripSimulation", trips: drawTrips,

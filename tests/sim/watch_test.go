@@ -12,8 +12,8 @@ import (
 	"dfs/blockstore/raftstore"
 	"dfs/fs"
 	"dfs/fs/fsck"
-	"dfs/internal/pool/table"
 	"dfs/lockserver"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"dfs/fileserver"
 	"dfs/fs"
 	"dfs/internal/base/errors"
-	"dfs/internal/fileserver"
 )
 
 // The name space: a few files with registers in them, files that are appended to, and two directories of three names each.

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 const clipBytes = 2_000_000

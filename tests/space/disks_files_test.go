@@ -5,12 +5,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/pool/disk"
-	"dfs/internal/pool/slot"
-	"dfs/internal/testing/pooltest"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/tier"
+	"dfs/pool/disk"
+	"dfs/pool/slot"
 	"dfs/tests/harness"
+	"dfs/tests/support/pooltest"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 const poolDiskBytes = 48 << 20

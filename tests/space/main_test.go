@@ -3,8 +3,8 @@ package space
 import (
 	"testing"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

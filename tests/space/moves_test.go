@@ -13,11 +13,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/internal/vocab/lockstate"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // fillToTheLastBlock writes files of 1 MiB, which are named by their numbers, and then empty ones.

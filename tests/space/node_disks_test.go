@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
-	"dfs/internal/pool/report"
 	"dfs/internal/space"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
+	"dfs/pool/report"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // smallBoxes is a cluster in which each member has its data directory on a small disk of its own.

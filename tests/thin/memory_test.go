@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/testcluster"
-	"dfs/internal/testing/tier"
 	"dfs/posixclient"
+	"dfs/tests/support/testcluster"
+	"dfs/tests/support/tier"
 )
 
 // TestMemoryUnderWrites: a node stays under 1 GiB while 16 clients each keep 64 writes of 1 MiB in flight, and a

@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/posixclient"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // user is a thin client: the library, or a mount through the file service.

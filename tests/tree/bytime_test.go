@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
 	"dfs/posixclient"
+	"dfs/tests/support/tier"
 )
 
 func isDirNamed(e os.DirEntry, name string) bool { return e.IsDir() && e.Name() == name }

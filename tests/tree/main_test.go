@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 var nobody = &fs.Caller{UID: 65534, GID: 65534}

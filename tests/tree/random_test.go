@@ -19,8 +19,8 @@ import (
 	dfserrors "dfs/internal/base/errors"
 	"dfs/internal/client/config"
 	"dfs/internal/client/fileconn"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 var requestCount = flag.Int("requests", 3000, "the number of calls that TestRandomRequests compares")

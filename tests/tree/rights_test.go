@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 var (

@@ -42,7 +42,7 @@ if [[ $steps =~ coherence|notify ]]; then
 	"$go" test -c -o $payload/watch.test ./tests/watch
 fi
 if [[ $steps = *encryption* ]]; then
-	"$go" test -c -o $payload/encryption/ ./internal/base/hostfile/directio ./blockstore/device ./wal/seglog ./internal/pool/disk
+	"$go" test -c -o $payload/encryption/ ./internal/base/hostfile/directio ./blockstore/device ./wal/seglog ./pool/disk
 fi
 cp tests/vm/guest.sh $payload/start
 cp tests/vm/{encryption,sleep,layouts}.sh $payload/

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // TestFaultsInABurst stops and kills the parts of the replay while it has work.

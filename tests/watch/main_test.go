@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/tests/harness"
+	"dfs/tests/support/expect"
 )
 
 func TestMain(m *testing.M) { harness.MainInOwnNetworkAndMounts(m) }

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/inotify"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/inotify"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // TestEventsAsOnExt4 runs random operations on a mount and on ext4. Another mount must have the events that ext4 has.

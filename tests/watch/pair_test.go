@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"dfs/internal/testing/inotify"
-	"dfs/internal/testing/machine"
 	"dfs/tests/harness"
+	"dfs/tests/support/inotify"
+	"dfs/tests/support/machine"
 )
 
 // pair is a mount that writes, and one with the option notify.

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/tier"
 )
 
 // syncthingConfig has no periodic scan, no peer, and nothing that reaches beyond loopback.

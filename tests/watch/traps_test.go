@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/inotify"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/inotify"
+	"dfs/tests/support/tier"
 )
 
 // TestReplayDisturbsNobody has the cases in which a naive replay harms another process, or loses events.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/testing/inotify"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/inotify"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -19,11 +19,11 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
+	"dfs/host/household"
 	"dfs/internal/auth/account"
-	"dfs/internal/ops/household"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/tier"
 )
 
 // uploadBytes is so large that the share has written some of a file when it has received half.

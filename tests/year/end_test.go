@@ -9,8 +9,8 @@ import (
 	"slices"
 	"syscall"
 
-	"dfs/internal/testing/testcluster"
 	"dfs/tests/harness"
+	"dfs/tests/support/testcluster"
 	"dfs/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"dfs/internal/testing/testcluster"
+	"dfs/tests/support/testcluster"
 )
 
 // undoMishap removes or empties the oldest photo that a snapshot has, and restores it. That photo is the next to be

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"dfs/internal/testing/testcluster"
+	"dfs/tests/support/testcluster"
 )
 
 const snapshotsKept, backupsKept = 3, 2

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/testcluster"
+	"dfs/pool/report"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/testcluster"
 )
 
 const (

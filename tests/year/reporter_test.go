@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // reporter is a test whose output, after a failure, ends with the cluster's state, the seed, the day and the cause.

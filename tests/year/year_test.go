@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
 	"dfs/tests/harness"
 	"dfs/tests/soak"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"dfs/internal/space/diskspace"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // The log overwrites its segments, and counts on their space. Here its directory inherits compression.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 )
 
 // diskModel is what a log over a fakeDisk must hold: between an acknowledged and a wanted state.

@@ -3,7 +3,7 @@ package seglog
 import (
 	"testing"
 
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // A failed write leaves clean pages in the cache that the disk lacks. If the next process took them for entries, it

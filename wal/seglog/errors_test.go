@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 func must(t *testing.T, err error) {

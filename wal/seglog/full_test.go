@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/machine"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/machine"
+	"dfs/tests/support/smalldisk"
 )
 
 // A log on a disk on which nothing is free any more is opened again, and gives space back when it is cut.

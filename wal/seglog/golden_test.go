@@ -3,7 +3,7 @@ package seglog
 import (
 	"testing"
 
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // TestGoldenSegment pins the segment's format: header, group, table, padding.

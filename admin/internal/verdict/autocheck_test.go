@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/client/checkrecord"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAutoCheckWarnings(t *testing.T) {

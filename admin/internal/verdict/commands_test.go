@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
+	"dfs/pool/report"
 )
 
 func TestLine(t *testing.T) {

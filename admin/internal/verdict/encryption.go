@@ -9,8 +9,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/auth/vault"
-	"dfs/internal/pool/report"
 	"dfs/internal/wire/encryptionpb"
+	"dfs/pool/report"
 )
 
 // The values of Encryption.Mode.

@@ -11,8 +11,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
 	"dfs/internal/wire/encryptionpb"
+	"dfs/pool/report"
 )
 
 // encryptedCluster is a pooledCluster in which everything is encrypted and unlocked.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
+	"dfs/tests/support/expect"
 )
 
 func TestFailedCheckNamesItsMachine(t *testing.T) {

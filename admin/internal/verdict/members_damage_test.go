@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/net/linkcheck"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // probed lists the links by outcome. "ac" is the link from a to c, and "c" that from this machine to c.

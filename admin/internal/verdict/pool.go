@@ -7,7 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // pool judges the safety of the pool's data. Its report is nil if there is no pool, or if the leader did not reply.

@@ -7,7 +7,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // silentNode is the fault of a node whose disks the leader does not hear of.

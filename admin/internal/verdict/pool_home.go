@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // diskTolerance says what a pool survives that lies across the disks of one node, or has yet to leave them.

@@ -7,8 +7,8 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 // oneBox has a pool across three disks of member a, whose store is mirrored.

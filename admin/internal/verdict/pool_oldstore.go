@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"dfs/internal/base/escape"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 func (p pool) isStoreOld() bool { return report.IsStoreOld(p.Pool) }

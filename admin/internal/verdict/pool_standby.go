@@ -5,7 +5,7 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
+	"dfs/pool/report"
 )
 
 // standbyLateSeconds is the lag from which a standby that is catching up gets a warning.

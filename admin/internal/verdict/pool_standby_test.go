@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 var (

@@ -8,9 +8,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/watchpb"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 // pooledCluster has the members a, b and c and the storage node s, each with one disk.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"dfs/admin/protection"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/report"
-	"dfs/internal/vocab/protection"
+	"dfs/pool/report"
 )
 
 // Protection returns a line for each risk, or nil without a leader. The facts are short, for a screen of 80 columns.

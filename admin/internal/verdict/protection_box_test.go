@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"dfs/internal/pool/report"
-	"dfs/internal/vocab/protection"
+	"dfs/admin/protection"
+	"dfs/pool/report"
 )
 
 func TestProtectionAgainstALostBox(t *testing.T) {

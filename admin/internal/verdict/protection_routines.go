@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"dfs/admin/protection"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/vocab/protection"
 )
 
 const addAnyJob = "backup job add NAME TARGET"

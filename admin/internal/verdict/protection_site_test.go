@@ -3,8 +3,8 @@ package verdict
 import (
 	"testing"
 
+	"dfs/admin/protection"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/vocab/protection"
 	"dfs/internal/wire/snapshotpb"
 )
 

@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"dfs/admin/protection"
 	"dfs/blockstore"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
-	"dfs/internal/testing/expect"
-	"dfs/internal/vocab/protection"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
+	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 var noon = time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)

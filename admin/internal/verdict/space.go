@@ -1,8 +1,8 @@
 package verdict
 
 import (
-	"dfs/internal/pool/report"
 	"dfs/internal/space"
+	"dfs/pool/report"
 	"dfs/wal"
 )
 

@@ -10,8 +10,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/client/backupjob"
-	"dfs/internal/pool/report"
 	"dfs/internal/wire/snapshotpb"
+	"dfs/pool/report"
 	"dfs/wal"
 )
 

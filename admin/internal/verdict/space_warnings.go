@@ -7,8 +7,8 @@ import (
 
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/pool/table"
 	"dfs/internal/space"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

@@ -11,13 +11,13 @@ import (
 	"dfs/internal/client/backupjob"
 	"dfs/internal/client/checkrecord"
 	"dfs/internal/net/linkcheck"
-	"dfs/internal/pool/report"
 	"dfs/internal/vocab/lockstate"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/encryptionpb"
 	"dfs/internal/wire/sessionpb"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/internal/wire/watchpb"
+	"dfs/pool/report"
 )
 
 // Verdict sums up a cluster's availability.

@@ -7,7 +7,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/pool/table"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

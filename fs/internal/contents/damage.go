@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/damage"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // Effect summarises what an operation does to the contents of one file.

@@ -15,11 +15,11 @@ import (
 	"context"
 	"sync/atomic"
 
+	"dfs/fs/fsimage"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/internal/correction"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/damage"
 	"dfs/wal"
 )
 

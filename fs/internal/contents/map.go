@@ -10,9 +10,9 @@ import (
 
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

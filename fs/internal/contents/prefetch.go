@@ -6,8 +6,8 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
+	"dfs/pool"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

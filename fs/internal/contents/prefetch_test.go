@@ -6,7 +6,7 @@ import (
 
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
-	"dfs/internal/pool"
+	"dfs/pool"
 	"dfs/wal"
 )
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"sync"
 
+	"dfs/blockstore/damage"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/vocab/damage"
+	"dfs/pool"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

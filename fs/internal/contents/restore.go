@@ -2,9 +2,9 @@ package contents
 
 import (
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/vocab/restoring"
+	"dfs/fs/restoring"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 )
 
 // Restore gives some pieces the blocks and the pointers that they have in a snapshot. The file gets at least the given

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // Edit makes one change to a regular file. An operation has at most one such change for each file.

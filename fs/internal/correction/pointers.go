@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
+	"dfs/pool/filemap"
 )
 
 // Pointers returns a copy of a map page in which each pointer with one flipped bit is right again, or nil if there is no

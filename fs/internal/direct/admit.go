@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"dfs/internal/base/chans"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // smallBytes is the size up to which an operation that is no write of a stream does not wait behind the streams.

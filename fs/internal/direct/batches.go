@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // At most batchesMax batches of batchPiecesMax pieces move at a time. That bounds the buffers of their copies.

@@ -10,7 +10,7 @@ import (
 	"dfs/fs/internal/mover"
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

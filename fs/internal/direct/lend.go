@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // Lend returns the current bytes of a piece if one waiting write has them all, and otherwise nil. That saves the mover

@@ -9,7 +9,7 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/internal/mover"
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 // fill writes a whole piece with one value.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/slot"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
+	"dfs/pool"
 )
 
 func TestQueueAllowsForTheRoundTrip(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"dfs/internal/base/chans"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 const (

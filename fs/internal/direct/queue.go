@@ -10,8 +10,8 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -3,12 +3,12 @@ package direct
 import (
 	"slices"
 
+	"dfs/fs/fsimage"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/fsimage"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

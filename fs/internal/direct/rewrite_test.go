@@ -19,8 +19,8 @@ import (
 	"dfs/fs/internal/stock"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

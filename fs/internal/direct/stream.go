@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"dfs/fs/internal/mover"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

@@ -7,8 +7,8 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

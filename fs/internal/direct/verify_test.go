@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"dfs/fs/layout"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 	"dfs/wal"
 )
 

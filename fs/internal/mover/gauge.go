@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"dfs/internal/pool"
 	"dfs/internal/space"
+	"dfs/pool"
 )
 
 // recheckAfter is how long a session believes that the cluster has no pool.

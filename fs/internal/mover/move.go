@@ -26,9 +26,9 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool/grants"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
+	"dfs/pool/grants"
+	"dfs/pool/slot"
+	"dfs/pool/table"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool"
-	"dfs/internal/pool/grants"
-	"dfs/internal/pool/slot"
 	"dfs/internal/space"
 	"dfs/internal/vocab/away"
+	"dfs/pool"
+	"dfs/pool/grants"
+	"dfs/pool/slot"
 )
 
 const (

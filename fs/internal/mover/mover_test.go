@@ -11,10 +11,10 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
-	"dfs/internal/pool/slot"
-	"dfs/internal/pool/table"
 	"dfs/internal/space"
-	"dfs/internal/testing/fstest"
+	"dfs/pool/slot"
+	"dfs/pool/table"
+	"dfs/tests/support/fstest"
 )
 
 // slowHost has an empty store, and takes perPiece to find that a piece need not move.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/pool/filemap"
-	"dfs/internal/pool/slot"
+	"dfs/pool/filemap"
+	"dfs/pool/slot"
 )
 
 const (

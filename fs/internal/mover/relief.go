@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"dfs/internal/pool/slot"
 	"dfs/internal/space"
+	"dfs/pool/slot"
 )
 
 // relieve starts to move the partly written pieces that have no room in the store. It begins before writers must wait.

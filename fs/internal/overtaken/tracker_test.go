@@ -8,7 +8,7 @@ import (
 	"dfs/fs/internal/rescue"
 	"dfs/fs/layout"
 	"dfs/internal/base/lineage"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // write has p write the first bytes of the file number n, which has that size before.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/fs/receipt"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/receipt"
 )
 
 // This file keeps a late reply from undoing a newer one. The race that it closes:

@@ -11,7 +11,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
+	"dfs/pool/filemap"
 	"dfs/wal"
 )
 

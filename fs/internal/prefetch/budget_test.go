@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/pool/slot"
+	"dfs/pool/slot"
 )
 
 func budgetBehind(roundTrip time.Duration) *Budget {

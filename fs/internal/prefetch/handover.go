@@ -9,9 +9,9 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
-	"dfs/internal/pool/filemap"
 	"dfs/lockserver"
+	"dfs/pool"
+	"dfs/pool/filemap"
 )
 
 // The functions here load one file whose lock has just arrived, in as few round trips as its Hints allow.

@@ -6,8 +6,8 @@ import (
 
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
-	"dfs/internal/pool/filemap"
 	"dfs/lockserver"
+	"dfs/pool/filemap"
 )
 
 const (

@@ -21,11 +21,11 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/packed"
 	"dfs/fs/internal/blockcache"
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/vocab/packed"
 	"dfs/lockserver"
 	"dfs/wal"
 )

@@ -10,8 +10,8 @@ import (
 	"dfs/fs/internal/contents"
 	"dfs/fs/layout"
 	"dfs/internal/base/progress"
-	"dfs/internal/pool"
-	"dfs/internal/pool/slot"
+	"dfs/pool"
+	"dfs/pool/slot"
 )
 
 const (

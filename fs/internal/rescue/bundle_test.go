@@ -15,9 +15,9 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/golden"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/golden"
 )
 
 var (

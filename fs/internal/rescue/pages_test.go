@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dfs/fs/layout"
-	"dfs/internal/testing/expect"
 	"dfs/internal/vocab/away"
+	"dfs/tests/support/expect"
 )
 
 func mappedInline(content string) *Mapped {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // TestCapable: root is capable over every owner, a user over none, and the root of a user namespace over the ids mapped there.

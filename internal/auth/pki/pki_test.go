@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 var check = expect.NoError

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func TestGoldenEncryption(t *testing.T) {

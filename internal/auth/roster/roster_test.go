@@ -15,8 +15,8 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/golden"
 )
 
 var epoch = time.Unix(1_800_000_000, 0).UTC()

@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func sample() Token {

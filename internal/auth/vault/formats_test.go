@@ -5,7 +5,7 @@ import (
 
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func TestGoldenWrap(t *testing.T) {

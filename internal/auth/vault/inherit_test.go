@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
 )
 
 func TestInheritWrap(t *testing.T) {

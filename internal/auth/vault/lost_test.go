@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/fscrypt"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // follow runs the command at the end of an error.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // offer is a call of Advance.

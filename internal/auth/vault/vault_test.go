@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"dfs/internal/base/hostfile/fscrypt"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
 )
 
 var must = expect.NoError

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // fullLog returns a log whose next line rotates it, and its text.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestPlaceIsFoundBesideTheProgram(t *testing.T) {

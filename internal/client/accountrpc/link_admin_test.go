@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestALeaderWithoutLinksIsNamed(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"dfs/internal/testing/golden"
-	"dfs/internal/testing/jsonfuzz"
+	"dfs/tests/support/golden"
+	"dfs/tests/support/jsonfuzz"
 )
 
 var (

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 
 	"dfs/internal/client/checkrecord"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/checkpb"
+	"dfs/tests/support/expect"
 )
 
 const fakeChunks = 10

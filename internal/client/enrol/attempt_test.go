@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func TestAttemptGolden(t *testing.T) {

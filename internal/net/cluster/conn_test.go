@@ -13,7 +13,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/net/link"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestBacklogFollowsTheReplies(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAMountBeginsHTTP2BeforeTheRuling(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // searchThroughGap fails all dials for the length of a gap. It returns their number, and how long after the gap a

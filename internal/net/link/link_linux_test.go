@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/progress"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAFullPeerIsNotStuck(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/base/progress"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 // kernel has the state of each open socket.

@@ -17,8 +17,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
-	"dfs/internal/testing/expect"
 	"dfs/internal/wire/linkpb"
+	"dfs/tests/support/expect"
 )
 
 func TestProbeOfARunningAndAStoppedNode(t *testing.T) {

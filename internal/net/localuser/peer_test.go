@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestPeerIsKnownOnlyWhileItsSocketIsOpen(t *testing.T) {

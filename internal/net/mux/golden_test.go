@@ -3,7 +3,7 @@ package mux
 import (
 	"testing"
 
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // TestGoldenGreetings pins what two nodes say to each other first.

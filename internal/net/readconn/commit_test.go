@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // commitMark is commitTag on the wire.

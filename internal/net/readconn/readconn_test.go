@@ -15,8 +15,8 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/answers"
 	"dfs/internal/net/link"
-	"dfs/internal/testing/golden"
 	"dfs/internal/vocab/blockio"
+	"dfs/tests/support/golden"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"dfs/internal/base/hostfile/jsonfile"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/golden"
 )
 
 // startResolver is the start of a process whose name server replies after delay, and knows only zone.

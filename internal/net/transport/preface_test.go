@@ -15,7 +15,7 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 const farTrip = 20 * time.Millisecond

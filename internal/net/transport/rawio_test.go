@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func socketPair(t *testing.T) (near, far *net.TCPConn) {

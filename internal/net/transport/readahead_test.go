@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 type countingReader struct {

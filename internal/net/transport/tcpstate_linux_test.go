@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 // dropInput makes conn lose every packet that arrives.

@@ -18,8 +18,8 @@ import (
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/golden"
 )
 
 const generousWait = 30 * time.Second

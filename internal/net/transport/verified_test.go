@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"dfs/internal/auth/pki"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 func TestAnAddressThatPassedTLSStaysUntilAnotherDoes(t *testing.T) {

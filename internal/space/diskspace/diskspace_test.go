@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/smalldisk"
 )
 
 // TestUnitIsFrsize uses the sizes that virtiofs reports.

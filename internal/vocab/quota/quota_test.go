@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/fields"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // sample has tree 2 inside tree 1, which has 40 blocks left. Writer 7 holds 20 of them.

@@ -11,7 +11,7 @@ import (
 	"dfs/blockstore/device/internal/window"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func FuzzMapEntry(f *testing.F) {

@@ -8,8 +8,8 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/status"
 	"dfs/blockstore/device/internal/window"
+	"dfs/blockstore/touched"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/touched"
 	"dfs/wal"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 	"dfs/wal"
 )
 

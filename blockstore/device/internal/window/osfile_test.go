@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/pagemem"
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // TestHostErrors: what the host says of a file comes back with the file's name.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // TestGoldenFiles pins the formats of the identity file and the card.

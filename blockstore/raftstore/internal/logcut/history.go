@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"dfs/internal/vocab/cutplan"
+	"dfs/blockstore/cutplan"
 )
 
 // terms maps the indexes of a log's entries to their terms. A hole has term 0.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"dfs/internal/vocab/cutplan"
+	"dfs/blockstore/cutplan"
 )
 
 // A log is written as one digit for each entry's term, with a dot for a hole. The checkpoint is entry 1, of term 2.

@@ -9,12 +9,12 @@ import (
 	"slices"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/cutplan"
 )
 
 // Config names what a cut works on.

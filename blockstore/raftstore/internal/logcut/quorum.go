@@ -9,10 +9,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/mux"
-	"dfs/internal/vocab/cutplan"
 )
 
 // probeWait is short, because it delays the exit of a node that has failed.

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/replsync"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/cutplan"
 )
 
 // Redo applies to cfg.Device the entries that a cut without other logs would keep, and returns the state after them. It

@@ -6,10 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/cutplan"
 )
 
 // Replay applies entries to a copy of a checkpoint's state, to find the one that would stop a node.

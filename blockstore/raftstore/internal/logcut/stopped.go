@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"dfs/blockstore"
-	"dfs/internal/vocab/cutplan"
+	"dfs/blockstore/cutplan"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/vocab/membership"
-	"dfs/internal/vocab/standbyfeed"
 )
 
 // Stopped is the data directory of a node that does not run.

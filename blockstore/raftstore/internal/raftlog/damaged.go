@@ -16,10 +16,10 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"dfs/blockstore/cutplan"
 	"dfs/blockstore/internal/boltfile"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile"
-	"dfs/internal/vocab/cutplan"
 	"dfs/wal/seglog"
 )
 

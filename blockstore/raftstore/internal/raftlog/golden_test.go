@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func TestGoldenEntryHead(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"dfs/internal/testing/machine"
+	"dfs/tests/support/machine"
 )
 
 // The test stops its own process, so it must not run in parallel with others.

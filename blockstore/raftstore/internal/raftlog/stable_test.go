@@ -8,7 +8,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 )
 
 var must = expect.NoError

@@ -18,7 +18,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/tier"
 	"dfs/wal/seglog"
 )
 

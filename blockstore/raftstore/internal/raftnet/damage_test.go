@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/pool/table"
+	"dfs/pool/table"
 	"dfs/wal"
 )
 

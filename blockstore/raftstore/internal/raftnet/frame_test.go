@@ -14,7 +14,7 @@ import (
 
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 func someBytes(rnd *rand.Rand, n int) []byte {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 // TestGoldenFiles pins the manifest and catchup.json.

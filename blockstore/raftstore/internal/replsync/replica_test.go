@@ -17,7 +17,7 @@ import (
 	"dfs/blockstore/raftstore/internal/applier"
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
-	"dfs/internal/testing/expect"
+	"dfs/tests/support/expect"
 	"dfs/wal"
 	"dfs/wal/seglog"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/jsonfuzz"
+	"dfs/tests/support/jsonfuzz"
 )
 
 func FuzzScrubFile(f *testing.F) {

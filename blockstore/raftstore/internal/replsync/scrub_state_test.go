@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 	"dfs/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"dfs/blockstore"
-	"dfs/internal/vocab/standbyfeed"
+	"dfs/blockstore/standbyfeed"
 )
 
 // begin opens and starts the standby, if the log continues it.

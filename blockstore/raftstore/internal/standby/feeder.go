@@ -13,9 +13,9 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/standbyfeed"
 )
 
 // address stands for the standby among the sources of a repair. It is no host:port.

@@ -19,9 +19,9 @@ import (
 	"dfs/blockstore/raftstore/internal/identity"
 	"dfs/blockstore/raftstore/internal/raftlog"
 	"dfs/blockstore/raftstore/internal/replsync"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/standbyfeed"
 	"dfs/wal/seglog"
 )
 

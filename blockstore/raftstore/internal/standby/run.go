@@ -11,9 +11,9 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore/internal/applier"
+	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
-	"dfs/internal/vocab/standbyfeed"
 )
 
 const (

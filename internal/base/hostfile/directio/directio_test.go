@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/pagemem"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/smalldisk"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/smalldisk"
 )
 
 var must = expect.NoError

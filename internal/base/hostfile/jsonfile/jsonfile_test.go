@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"dfs/internal/base/errors"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/golden"
 )
 
 type thing struct {

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/tier"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/tier"
 )
 
 func newDir(t *testing.T, original []byte) (d *Dir, scratchDir string) {

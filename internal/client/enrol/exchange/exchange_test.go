@@ -20,8 +20,8 @@ import (
 	"dfs/internal/auth/token"
 	"dfs/internal/base/errors"
 	"dfs/internal/net/transport"
-	"dfs/internal/testing/expect"
-	"dfs/internal/testing/golden"
+	"dfs/tests/support/expect"
+	"dfs/tests/support/golden"
 )
 
 // bench is a Server behind in-memory connections, whose Admit counts the requests and refuses the name "bad".

@@ -1,0 +1,37 @@
+package mountpoint
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"dfs/fileserver/mounting"
+	"dfs/internal/base/hostfile/fstab"
+)
+
+// Crossing is a path of this machine that leads into a dfs mount.
+type Crossing struct {
+	fstab.Line
+	Entry  string // the beginning of the path, up to the name that leads into the mount
+	Inside string // where that name leads, below the mount point; it is "" unless the name is a symbolic link
+	Rest   string // what follows Entry, from its slash on
+}
+
+// Above returns the dfs mount that an absolute path of this machine leads into. It stops at the mount point, because
+// the mount may be waiting for its cluster.
+func Above(path string) (_ Crossing, found bool) {
+	mounts := dfsLines("/proc/self/mounts")
+	if !filepath.IsAbs(path) || len(mounts) == 0 {
+		return Crossing{}, false
+	}
+	at, names := "/", strings.Split(path, "/")
+	for n, name := range names {
+		at, _ = mounting.ResolvePoint(filepath.Join(at, name)) // it fails only for a relative path
+		isAbove := func(mount fstab.Line) bool { return strings.HasPrefix(at+"/", mount.Point+"/") }
+		if i := slices.IndexFunc(mounts, isAbove); i >= 0 {
+			entry := strings.Join(names[:n+1], "/")
+			return Crossing{Line: mounts[i], Entry: entry, Inside: at[len(mounts[i].Point):], Rest: path[len(entry):]}, true
+		}
+	}
+	return Crossing{}, false
+}

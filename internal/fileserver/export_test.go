@@ -1,9 +1,0 @@
-package fileserver
-
-import "dfs/internal/testing/expect"
-
-// For the tests that start a node, which imports this package.
-
-const OrphanGrace, RetiredPoll = orphanGrace, retiredPoll
-
-var NoError, noError = expect.NoError, expect.NoError

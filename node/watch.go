@@ -1,0 +1,37 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+
+	"dfs/admin"
+	"dfs/internal/net/linkcheck"
+	"dfs/node/observe/notify"
+	"dfs/node/snapshots"
+	"dfs/node/watch"
+)
+
+// openWatcher registers the service behind dfs notify.
+func (g *group) openWatcher(opt *Options, h *host) {
+	links := new(linkcheck.Cache)
+	var plainAddress string
+	if opt.Credentials == nil {
+		plainAddress = opt.Advertise
+	}
+	g.watcher = watch.New(watch.Options{
+		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
+		Send: (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir, PlainAddress: plainAddress,
+		Drift: func() snapshots.Drift { return g.snapshots.Drift() }, // g.snapshots is set later
+		// Each reading has new connections, so it sees what dfs status would see on this machine.
+		Status: func(ctx context.Context) (*admin.Status, error) {
+			client, err := admin.Dial(ctx, []string{opt.Advertise}, admin.Options{Dial: opt.Host.Dial})
+			if err != nil {
+				return nil, err
+			}
+			defer client.Close()
+			client.SetLinkCache(links)
+			return client.Status(ctx)
+		},
+	})
+	g.watcher.Register(h)
+}
