@@ -6,9 +6,11 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"dfs/blockstore"
 	"dfs/internal/auth/account"
+	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/accountpb"
 	"dfs/tests/support/expect"
@@ -26,7 +28,14 @@ func TestGoldenEntries(t *testing.T) {
 	l := newCatalogLeader(t)
 	l.must(accountKind.Put(t.Context(), l, "anna", sampleAccount(), 0))
 	l.must(highestKind.Put(t.Context(), l, "", 70001, 0))
+	made := time.Unix(1700000000, 0).UTC()
+	l.must(linkKind.Put(t.Context(), l, "id", publiclink.Link{Maker: "anna", UID: 70001, Path: []byte("/anna/b\xff"),
+		Name: []byte("a"), IsFolder: true, Made: made, Expires: made.Add(time.Hour), Password: sampleAccount().Password,
+		EndedBy: "ben", Ino: 7, Marks: []byte("marks"), Credential: publiclink.CredentialOf(sampleAccount()),
+		History: "cluster/0", Generation: "second"}, 0))
+	l.must(linkSettingsKind.Put(t.Context(), l, "", linkSettings{IsOff: true, Generation: "second", EndedBy: "why"}, 0))
 	for key, file := range map[string]string{
+		"accounts/link/id": "public-link-v1.hex", "accounts/link-settings": "public-links-v1.hex",
 		"accounts/user/anna": "account-v1.hex", "accounts/highest-uid": "highest-uid-v1.hex",
 	} {
 		stored, _ := l.state.CatalogGet(key)

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/fs"
+	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/publiclink"
 	"dfs/internal/base/errors"
@@ -36,7 +37,7 @@ func newLinkLeader(t *testing.T) *linkLeader {
 		Files: func(context.Context) (fs.FileSystem, error) { return l.files, nil }}
 	l.links = newLinkService(l.service, func(context.Context) error { return l.errActivate }, func() clusterpb.Age { return l.age })
 	uid := expect.Value(l.add(&accountpb.AddRequest{Id: "1", Name: "anna"})).GetAccount().GetUid()
-	l.mkdir("/home/anna", "album", folder{uid: uid, gid: uid, mode: 0o700})
+	l.mkdir(account.Home("anna"), "album", folder{uid: uid, gid: uid, mode: 0o700})
 	l.ticket = expect.Value(l.logInWithKey("anna")).GetTicket()
 	return l
 }
@@ -65,7 +66,7 @@ func TestALinksTicketIsForOneShareAndOnlyReads(t *testing.T) {
 	l.must(l.make("other"))
 	ticket := expect.Value(l.open("secret")).GetTicket()
 	id := expect.Value(callerOf(l.share(), l.links.Verifier, filepb.Files_Read_FullMethodName, ticket))
-	if !id.ReadOnly || id.Item.Ino != uint64(l.lookup("/home/anna/album")) {
+	if !id.ReadOnly || id.Item.Ino != uint64(l.lookup(account.Home("anna/album"))) {
 		t.Errorf("the caller is %+v", id)
 	}
 	_, err := callerOf(l.share(), l.links.Verifier, filepb.Files_ListSnapshots_FullMethodName, ticket)
@@ -144,7 +145,7 @@ func TestNoLinkIsMadeBesideAnOlderRelease(t *testing.T) {
 	l := newLinkLeader(t)
 	l.errActivate = errors.New(errors.KindBusy, "upgrade it first")
 	l.wantError(l.make("secret"), errors.KindBusy, "upgrade")
-	if mark := expect.Value(readMark(t.Context(), l.files, l.lookup("/home/anna/album"))); mark != nil || len(linkKind.List(l)) > 0 {
+	if mark := expect.Value(readMark(t.Context(), l.files, l.lookup(account.Home("anna/album")))); mark != nil || len(linkKind.List(l)) > 0 {
 		t.Error("the refusal has left a mark or a link")
 	}
 }
@@ -165,7 +166,7 @@ func TestLinksAreLimited(t *testing.T) {
 
 	uid := expect.Value(l.add(&accountpb.AddRequest{Id: "2", Name: "ben"})).GetAccount().GetUid()
 	l.ticket = expect.Value(l.logInWithKey("ben")).GetTicket()
-	l.mkdir("/home/ben", "album", folder{uid: uid, gid: uid, mode: 0o700})
+	l.mkdir(account.Home("ben"), "album", folder{uid: uid, gid: uid, mode: 0o700})
 	copies(publiclink.LinksMax - publiclink.LinksPerAccountMax)
 	_, err := l.links.Make(l.share(),
 		&accountpb.MakeLinkRequest{Ticket: l.ticket, Id: publiclink.IDOf("third"), Path: []byte("/ben/album"), Days: 7})

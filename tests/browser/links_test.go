@@ -87,7 +87,7 @@ func TestPublicLinks(t *testing.T) {
 		if strings.HasPrefix(r.URL.Path, "/.dfs/link/") {
 			visitorRequests.Add(1)
 			key, _, _ := strings.Cut(strings.ReplaceAll(r.URL.RawQuery, "=", "&"), "&")
-			if !strings.Contains("  list download v thumbnail zip select selection unlock ", " "+key+" ") {
+			if !strings.Contains("  list download fbclid v thumbnail zip select selection unlock ", " "+key+" ") {
 				t.Errorf("a visitor's page asks for %s", r.URL)
 			}
 		}
@@ -250,11 +250,11 @@ func testLinkedHostileContent(u, visitor user) {
 		address := u.linkTo(file.name)
 		visitor.Open(address)
 		visitor.await(`document.querySelector("#file ` + file.preview)
-		for _, query := range []string{"?download", "?v=1"} {
-			downloads := visitor.SaveDownloads()
-			visitor.Open(address + query)
-			equal(u.T, string(visitor.downloaded(downloads, file.name)), file.content)
-		}
+		visitor.Open(address + "?fbclid=1") // as a chat program opens it
+		visitor.await(`document.querySelector("#file ` + file.preview)
+		downloads := visitor.SaveDownloads()
+		visitor.Open(address + "?download")
+		equal(u.T, string(visitor.downloaded(downloads, file.name)), file.content)
 		equal(u.T, visitor.stored(), "{}")
 	}
 }
@@ -290,6 +290,7 @@ func testMarksAndReasons(u, visitor user) {
 	u.sees("Recipes.txt")
 	u.press("Account: anna", "Public links")
 	u.Await(dialog+" li:last-child", "Notes.txt", "Ended: ", "deleted")
+	u.inspect("links-ended")
 	u.press("Remove the link to Notes.txt")
 	u.Await(dialog, "Removed from this list")
 	visitor.Navigate("refresh")
