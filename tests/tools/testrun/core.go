@@ -14,6 +14,8 @@ var (
 	coreTrees = []string{
 		"dfs/wal", "dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse", "dfs/posixclient", "dfs/pool",
 	}
+	// besideCore lie in those trees, but no read or write of a mount runs them.
+	besideCore = []string{"dfs/fs/fsimage", "dfs/fuse/replay"}
 	// coreStories are the core's tests with real processes.
 	coreStories = []testID{
 		{suitePrefix + "conformance", "TestPosixtest"},      // a mount
@@ -28,7 +30,7 @@ var (
 func (p testPackage) isInTree(tree string) bool { return strings.HasPrefix(p.ImportPath+"/", tree+"/") }
 
 func (p testPackage) isInCore(test string) bool {
-	if slices.ContainsFunc(coreTrees, p.isInTree) {
+	if slices.ContainsFunc(coreTrees, p.isInTree) && !slices.ContainsFunc(besideCore, p.isInTree) {
 		return !slices.Contains(p.slow, test)
 	}
 	return slices.Contains(coreStories, testID{p.ImportPath, test})

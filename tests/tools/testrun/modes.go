@@ -149,7 +149,7 @@ var concurrent = strings.Fields(`
 	./blockstore/blockrpc/... ./node/issuer/... ./fuse/... ./fs/filerpc/... ./fs/internal/... ./wal/...
 	./internal/net/... ./internal/client/enrol/... ./internal/client/fileconn ./internal/auth/roster ./internal/auth/token
 	./internal/base/fair ./fileserver/router ./backup/target
-	./internal/vocab/feed ./internal/client/feedconn ./fuse/replay`)
+	./internal/vocab/feed ./internal/client/feedconn`)
 
 func planRace([]testPackage, bool) []stage {
 	// When a member's address changes, hashicorp/raft rewrites the peer while updateLastAppended reads its unchanged id.

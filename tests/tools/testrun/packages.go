@@ -42,7 +42,9 @@ type testPackage struct {
 }
 
 // isSuite reports whether the package tests dfs as a whole.
-func (p testPackage) isSuite() bool { return strings.HasPrefix(p.ImportPath, suitePrefix) }
+func (p testPackage) isSuite() bool {
+	return strings.HasPrefix(p.ImportPath, suitePrefix) && !p.isInTree("dfs/tests/support") && !p.isInTree("dfs/tests/tools")
+}
 
 func (p testPackage) hasShort() bool { return len(p.short) > 0 }
 
