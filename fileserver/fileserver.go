@@ -1,5 +1,8 @@
-// Package fileserver connects an fs.Server to a cluster. It opens the session, replaces a lost one, and ends the session
-// of a crashed predecessor. A mount and a node's file service each run one.
+// Package fileserver runs the file system of package fs against a real cluster. It opens the session, replaces a lost one,
+// and ends the session of a crashed predecessor. A mount and a node's file service each run one.
+//
+//	mounting          dfs mount: its options, its start and its end, and a laptop's sleep
+//	router, snapview  the directory .dfs, in which users read snapshots
 package fileserver
 
 import (

@@ -1,5 +1,11 @@
-// Package node builds, starts and stops a node: its port, its replica and its services. The services that are no layer
-// of their own are the packages below this one. The dfs command and the tests use the same wiring.
+// Package node is the server process, dfs server. It builds, starts and stops a node: its port, its replica and its
+// services. The dfs command and the tests use the same wiring. The services that are no layer of their own lie below:
+//
+//	snapshots, jobs, autocheck    what runs on a schedule: snapshots, backups and checks
+//	accounts, quotas              the household's accounts and public links; the limits of directories
+//	storage, poolleader, standby  this node's pool disks; placing and healing the pool's data; the store's second copy
+//	issuer, encryption, unlock    certificates; encryption at rest; unlocking after a boot
+//	observe                       metrics, notifications and the web console
 package node
 
 import (

@@ -1,4 +1,6 @@
-// Package pool is the contract of the pool, which stores the contents of large files on any number of disks.
+// Package pool is the contract of the pool, which stores the contents of large files on any number of disks, as
+// copies or with parity. The packages below it have a disk's format, the table of what is where, and the transfers.
+// Package node/poolleader decides what to move, heal and free.
 //
 // # Contract
 //

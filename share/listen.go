@@ -1,7 +1,3 @@
-// Package share has what the protocols of dfs serve have in common: listeners, login files, and the buffers between a
-// client's small requests and the cluster's large ones. The packages below it adapt one library each.
-//
-// A share is a thin client. It replies to a read only with data that it fetched after the request arrived.
 package share
 
 import (

@@ -73,7 +73,7 @@ func TestAdviceToDeleteHasAReason(t *testing.T) {
 		texts[strings.TrimPrefix(filepath.ToSlash(path), root+"/")] = text
 	}
 	for _, s := range sources(t) {
-		if !s.test && !s.generated && !under(s.path, []string{"tests", "bench", "tests/support", "tests/tools"}) {
+		if !s.test && !s.generated && !under(s.path, []string{"tests", "bench"}) {
 			texts[s.path] = stringsOf(s.file)
 		}
 	}

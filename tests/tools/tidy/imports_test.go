@@ -1,7 +1,9 @@
 package tidy
 
 import (
+	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,21 +20,25 @@ type direction struct {
 	why    string
 }
 
-// levels lists the parts of dfs from the top down. A package imports only from its own level and from lower ones.
-// The first match counts, so the parts of vocab that use a layer's types lie on that layer's level.
-var levels = [][]string{
-	{"dfs/cmd", "dfs/tests", "dfs/bench", "dfs/tests/tools", "dfs/tests/support"},
-	internal("cli"), internal("ops"), internal("node"), internal("observe"), internal("serve"), internal("fileserver"),
-	internal("copytree"), {"dfs/admin"}, {"dfs/posixclient"}, {"dfs/fuse"}, internal("replay"),
-	{"dfs/fs", "dfs/fs/fsimage", "dfs/fs/restoring"}, {"dfs/lockserver"},
-	{"dfs/blockstore"},
-	internal("pool"), {"dfs/wal"}, internal("client"), internal("net"), internal("auth"), internal("wire"),
-	internal("space"), internal("vocab"), internal("base"),
+// levels lists the directories from the top down, as the tree in docs/internals/architecture.md does. A package imports
+// only from its own directory and from later ones.
+var levels = []string{
+	"bench", "tests", "cmd/dfs", "host", "recovery", "backup", "node", "share", "fileserver", "admin", "posixclient",
+	"fuse", "fs", "lockserver", "blockstore", "pool", "wal",
+	"internal/client", "internal/net", "internal/auth", "internal/wire", "internal/space", "internal/vocab", "internal/base",
 }
 
 // levelOf returns the index in levels, or -1.
 func levelOf(pkg string) int {
-	return slices.IndexFunc(levels, func(level []string) bool { return under(pkg, level) })
+	return slices.IndexFunc(levels, func(level string) bool { return under(pkg, []string{"dfs/" + level}) })
+}
+
+// dfs returns the import paths of these directories.
+func dfs(dirs ...string) (paths []string) {
+	for _, dir := range dirs {
+		paths = append(paths, "dfs/"+dir)
+	}
+	return paths
 }
 
 // internal returns the paths of these packages below dfs/internal.
@@ -49,37 +55,37 @@ var directions = []direction{
 	{from: []string{"dfs/admin"}, deny: []string{"dfs/fuse", "dfs/posixclient"}, why: "admin reaches nodes over the wire"},
 	{from: []string{"dfs/cmd/dfs/cli/shell", "dfs/share/copytree"}, deny: []string{"dfs/blockstore", "dfs/lockserver", "dfs/fs", "dfs/fuse"},
 		why: "these are thin clients"},
-	{from: internal("serve"), deny: []string{"dfs/admin", "dfs/blockstore", "dfs/lockserver", "dfs/fuse", "dfs/fileserver"},
-		allow: internal("fileserver/router"), why: "a share is a thin client"},
-	{from: []string{"dfs/cmd"},
-		deny:  internal("ops/backup/chain", "ops/backup/repo", "ops/backup/restore", "ops/recovery/extract"),
-		allow: internal("ops/backup/repo/prune", "ops/backup/repo/unattended"), why: "commands reach backups through backupset"},
-	{from: internal("ops/backup"), except: internal("ops/backup/backupset"), deny: internal("ops/backup/chain"),
-		why: "only backupset knows both formats"},
-	{from: internal("ops/recovery", "ops/diskuse"), except: internal("ops/recovery/lost"), deny: internal("ops/backup"),
+	{from: dfs("share"), deny: dfs("admin", "blockstore", "lockserver", "fuse", "fileserver"),
+		allow: dfs("fileserver/router"), why: "a share is a thin client"},
+	{from: dfs("cmd"), except: dfs("cmd/dfs/cli"), deny: dfs("backup/chain", "backup/repo", "backup/restore", "backup/extract"),
+		allow: dfs("backup/repo/prune", "backup/repo/unattended"), why: "commands reach backups through backupset"},
+	{from: dfs("backup"), except: dfs("backup/backupset"), deny: dfs("backup/chain"), why: "only backupset knows both formats"},
+	{from: dfs("recovery"), deny: dfs("backup"), allow: dfs("backup/destname", "backup/extract"),
 		why: "what does not read a backup's format reads files through fsimage"},
-	{from: internal("fsimage"), deny: []string{"dfs/fs", "dfs/lockserver", "dfs/blockstore/"},
-		allow: []string{"dfs/fs/layout"}, why: "fsimage needs no file server, no locks and no particular store"},
-	{from: internal("ops/recovery/salvage"), deny: internal("net", "client", "node", "pool/poolrpc"), why: "salvage needs no cluster"},
+	{from: dfs("fs/fsimage"), deny: dfs("fs", "lockserver", "blockstore/"), allow: dfs("fs/layout", "fs/fsimage", "blockstore/damage"),
+		why: "fsimage needs no file server, no locks and no particular store"},
+	{from: dfs("recovery/salvage"), deny: dfs("internal/net", "internal/client", "node", "pool/poolrpc"), why: "salvage needs no cluster"},
+	{from: dfs("node/observe"), deny: dfs("node"), allow: dfs("node/observe"), why: "what observes a node knows none of its services"},
 	{from: []string{"dfs/wal"}, deny: []string{"dfs/"}, why: "wal knows nobody",
 		allow: append(internal("vocab/blockio", "base/crc", "space/diskspace", "base/errors",
 			"base/fields", "base/hostfile/directio", "base/hostfile/lockfile", "base/pagemem", "base/progress"), "dfs/wal")},
 	{from: []string{"dfs/wal/seglog"}, deny: []string{"dfs/wal$"}, why: "the segmented log knows no records"},
 	{from: []string{"dfs/blockstore/device"}, deny: []string{"dfs/blockstore/raftstore", "dfs/blockstore/blockrpc"}, tests: true, why: "the device knows neither Raft nor the network"},
 	{from: []string{"dfs/blockstore/raftstore"}, deny: []string{"dfs/blockstore/device", "dfs/blockstore/blockrpc"}, why: "raftstore works on interfaces"},
-	{from: []string{"dfs/lockserver"}, deny: []string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, why: "lockserver imports blockstore's contract alone"},
-	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, why: "the file server works on interfaces"},
-	{from: []string{"dfs/fuse"}, deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
-		allow: append(internal("vocab/activity", "base/boottime", "base/lineage", "base/errors", "base/escape", "vocab/feed",
-			"base/hostfile/mountinfo", "vocab/receipt", "base/retry", "base/runtimer", "vocab/sleep", "replay"),
-			"dfs/fs$", "dfs/fuse/internal")},
+	{from: []string{"dfs/lockserver"}, deny: []string{"dfs/fs", "dfs/wal", "dfs/blockstore/"}, allow: dfs("blockstore/packed"), why: "lockserver imports blockstore's contract alone"},
+	{from: []string{"dfs/fs"}, deny: []string{"dfs/blockstore/", "dfs/lockserver/", "dfs/wal/seglog"}, allow: dfs("blockstore/damage", "blockstore/packed"),
+		why: "the file server works on interfaces"},
+	{from: []string{"dfs/fuse"}, except: dfs("fuse/replay", "fuse/activity"), deny: []string{"dfs/"}, why: "fuse knows the FileSystem interface alone, the clock and the replay",
+		allow: append(internal("base/boottime", "base/lineage", "base/errors", "base/escape", "vocab/feed",
+			"base/hostfile/mountinfo", "base/retry", "base/runtimer", "vocab/sleep"),
+			"dfs/fs$", "dfs/fs/receipt", "dfs/fuse/")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
 		allow: internal("net/cluster", "client/config", "base/errors", "vocab/bytime",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},
 	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
 		allow: internal("net/cluster", "vocab/away", "base/chans", "base/errors", "vocab/lockstate", "base/oflag",
 			"base/progress", "base/retry", "vocab/sleep", "base/version", "net/history", "net/link", "wire")},
-	{from: []string{"dfs"}, except: []string{"dfs/tests/support", "dfs/tests/tools/testrun", "dfs/tests", "dfs/bench"},
+	{from: []string{"dfs"}, except: dfs("tests", "bench"),
 		deny: []string{"dfs/tests/support"}, why: "test support is for tests and benchmarks"},
 	{from: []string{"dfs"}, deny: []string{"dfs/tests/support/simdisk", "dfs/tests/support/smalldisk"}, why: "simulated disks are for test files"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/raftstore", "dfs/bench"}, deny: []string{"github.com/hashicorp"}, tests: true, why: "raft belongs to raftstore"},
@@ -88,9 +94,11 @@ var directions = []direction{
 		why: "only tests of the block store open its bbolt files"},
 	{from: []string{"dfs"}, except: []string{"dfs/fuse", "dfs/bench", "dfs/tests"}, deny: []string{"github.com/hanwen/go-fuse"}, tests: true, why: "go-fuse belongs to fuse"},
 	{from: []string{"dfs"}, except: []string{"dfs/blockstore/blockrpc", "dfs/lockserver/lockrpc", "dfs/fs/filerpc", "dfs/posixclient", "dfs/admin", "dfs/internal",
+		"dfs/cmd/dfs/cli", "dfs/host", "dfs/recovery", "dfs/backup", "dfs/node", "dfs/share", "dfs/fileserver", "dfs/pool",
+		"dfs/tests/support", "dfs/tests/tools",
 		"dfs/bench$"}, // for a subscriber that never reads
 		deny: []string{"google.golang.org/grpc", "google.golang.org/protobuf", "dfs/internal/wire"}, why: "gRPC belongs to the *rpc packages"},
-	{from: []string{"dfs"}, except: []string{"dfs/cmd"}, deny: []string{"github.com/spf13/cobra"}, tests: true, why: "flags belong to cmd"},
+	{from: []string{"dfs"}, except: dfs("cmd/dfs$"), deny: []string{"github.com/spf13/cobra"}, tests: true, why: "flags belong to cmd"},
 }
 
 // under reports whether path is one of the list's, or below one ("x": x and below, "x/": below x, "x$": x).
@@ -108,7 +116,7 @@ func under(path string, list []string) bool {
 
 // wrong returns the reason why a file of from may not import pkg, "" if it may.
 func wrong(from, pkg string, testFile bool) string {
-	if levelOf(from) < 0 {
+	if levelOf(from) < 0 && from != "dfs/internal" {
 		return "the importing package lies on no level"
 	}
 	if !testFile && under(pkg, []string{"dfs"}) && levelOf(pkg) < levelOf(from) {
@@ -136,6 +144,22 @@ func TestImportsPointDown(t *testing.T) {
 				t.Errorf("%s imports %s: %s", s.path, pkg, why)
 			}
 		}
+	}
+}
+
+func TestTheArchitectureDrawsTheLevels(t *testing.T) {
+	page, err := os.ReadFile(path.Join(root, "docs/internals/architecture.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, tree, _ := strings.Cut(string(page), "## The tree\n")
+	tree, _, _ = strings.Cut(tree, "\n## ")
+	var drawn []string
+	for _, line := range regexp.MustCompile(`(?m)^    ([a-z/]+) `).FindAllStringSubmatch(tree, -1) {
+		drawn = append(drawn, line[1])
+	}
+	if !slices.Equal(drawn, levels) {
+		t.Errorf("the page has %v, and the test %v", drawn, levels)
 	}
 }
 
