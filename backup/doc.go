@@ -1,5 +1,6 @@
-// Package backup copies a cluster's files to a disk, an SFTP server or S3, and brings them back. It has what both formats
-// of backups need: the cluster as their source, and the cluster's record of runs. The packages below it do the work:
+// Package backup copies a cluster's files to a disk, an SFTP server or S3, and brings them back. A backup holds the blocks
+// of a whole snapshot. This package has what both formats of backups need: the cluster as their source, and the
+// cluster's record of runs. The packages below it do the work:
 //
 //	backupset          both formats behind one interface, for the commands
 //	repo, target       the format of repositories, and the places that store them

@@ -39,9 +39,13 @@
 //     writePortion does the waits that need the file unlocked. writeLocked waits until the dirty data is under its limit
 //     (admitWrite), and then locks and loads the inode. writeLoaded finds the offset, and the room in the store or the
 //     pool (admission). writeSteps cuts steps of 256 KiB, and commitStep puts each into a tx with contents.Edit.Write.
-//     The bytes of a tiny file go into its inode, and those of a larger one into blocks.
+//     The bytes of a tiny file go into its inode, and those of a larger one into blocks. You can skip n.kernel, pending,
+//     restoreErased and restoreTails, which keep the kernel's cached pages right. You can also skip movable and streams,
+//     which matter only if the data may go to the pool.
 //  5. tx.go: a tx holds private copies of inodes and blocks. commit encodes them, reserves space, hands the operation to
-//     the log, and swaps the copies into the caches. All that is in memory. The write leaves this package in submit.
+//     the log, and swaps the copies into the caches. All that is in memory. The write leaves this package in submit,
+//     which commit reaches through reserveAndHand and hand. Back in writeLoaded, answer checks the lease, and write(2)
+//     returns. With O_SYNC, write calls fsync first.
 //  6. lifecycle.go: sessionState has a session's five states. Server.Close flushes, returns reserved space, frees unlinked
 //     files, stops the session, and flushes what was committed meanwhile. SaveUnsent writes what could not be flushed to
 //     the local disk. At an unmount, ending.run of fileserver/mounting calls SyncAll, then Close through
@@ -65,25 +69,31 @@
 // The session's log is in memory: a direct.Queue (session.queue) in front of a wal.Writer (Backend.Log). Only the
 // replicas' Raft log is on a disk. While the queue is empty, it passes a small write on at once:
 //
-//  1. wal.Writer.Commit adds the operation to the running transaction, beside earlier ones. write(2) returns.
+//  1. wal.Writer.Commit adds the operation to the running transaction, beside earlier ones. The rest runs after write(2).
 //  2. The writer seals that transaction into one record when it is full, or when an fsync or a revoke waits for it.
 //     Otherwise Writer.ripen seals it once no operation has come for IdleFlush (50 ms), or after FlushAfter (1 s).
-//  3. Writer.step passes the record to its sink, blockrpc.Client.Submit. runWrites sends it to the leader.
-//  4. There, blockrpc's proposer.run calls raftstore's ProposeAsync, and Raft sends the record to the other replicas.
+//     For an fsync, sealWanted may wait for an acknowledgement, or a moment for further fsyncs (wal/gather.go).
+//  3. Writer.step passes the record to its sink, blockrpc.Client.Submit, as fileserver/fileserver.go has wired it. runWrites
+//     sends it to the leader.
+//  4. There, proposer.run (blockrpc/write_server.go) waits in lane.enter, which limits the bulk records in the log. It calls
+//     ProposeAsync (raftstore/propose.go), and Raft sends the record to the other replicas.
 //  5. On each replica, Raft calls raftlog.Store.StoreLogs. Its default backend, seglog.Log.Append, writes the record to
 //     the disk and syncs it. The record is durable once a majority has done so.
 //  6. On each replica, Raft calls raftstore's fsm.Apply. That leads through replsync.Copier.Deliver and
 //     applier.Applier.Apply to device.Device.Apply, which changes the blocks in place. A checkpoint syncs them.
-//  7. Once the leader has applied the record, proposer.answer replies, and the client calls Writer.acknowledge.
+//  7. Once the leader has applied the record, a lone voter waits for its standby's log (standby.Feeder.Await). Then
+//     proposer.answer replies, and the client calls Writer.acknowledge.
 //
-// A commit leaves its generation in node.lastGen. Server.Fsync waits for step 7 of that generation, through
-// session.flushNode, direct.Queue.Flush and Writer.Flush.
+// A commit leaves its generation in node.lastGen. Server.Fsync waits for step 7 of that generation, through session.flushNode
+// and session.flush. That first calls drain, which sends waiting bulk data to the pool, or to the log if that is quicker.
+// It then calls direct.Queue.Flush and Writer.Flush. Last, syncOthers takes the file's lock unless this mount holds it, so
+// that another mount flushes its changes too.
 //
 // A lone fsync, the usual case of a database, takes a shortcut in place of steps 3, 4 and 7. It does so if no other flush
-// waits, all earlier records are acknowledged, the record has at most 60 KiB, and the last commit was quick.
-// Writer.commitItself seals the record on the fsync's own goroutine, and blockrpc.Client.Shortcut sends it over a read
-// connection. On the leader, commitLone calls raftstore's Propose, and replies after steps 5 and 6. If that fails, or takes
-// more than 50 ms, the record goes on with step 3.
+// waits, all earlier records are acknowledged, the record has at most 60 KiB, and the last commit took less than 3 ms
+// (blockrpc's isQuick). Writer.commitItself seals the record on the fsync's own goroutine, and blockrpc.Client.Shortcut
+// sends it over a read connection. On the leader, commitLone calls raftstore's Propose, and replies after steps 5 and 6
+// and the standby. If that fails, or takes more than 50 ms, the record goes on with step 3.
 //
 // With a pool, the data of a bulk write skips the Raft log. Such a write is part of at least 64 KiB of consecutive new bytes
 // (direct.Queue.Streams). It waits in the queue, as do all later operations, and write(2) returns at once. The mover

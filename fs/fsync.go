@@ -8,7 +8,7 @@ import (
 )
 
 // Fsync makes the file's data and attributes durable, whichever mount has changed them. That includes its names,
-// because records are a prefix of what was done.
+// because records are a prefix of what was done. So dataOnly changes nothing.
 func (s *Server) Fsync(ctx context.Context, id Handle, dataOnly bool) error {
 	h, err := s.handles.get(id)
 	if err != nil {
@@ -30,7 +30,8 @@ func (s *Server) FsyncDir(ctx context.Context, id Handle) error { return s.Fsync
 func (s *Server) fsync(ctx context.Context, h *handle) error {
 	return s.do(ctx, func(ss *session) error {
 		n := h.hold(ss)
-		if err := s.guard.takeLostSync(ctx, h); err != nil { // looked at in the session that is to be flushed: the one before may have ended just now
+		// This check is inside do, because the previous session may have just ended and lost data.
+		if err := s.guard.takeLostSync(ctx, h); err != nil {
 			return err
 		}
 		h.noteSync(ss)

@@ -5,6 +5,7 @@
 //	accounts, quotas              the household's accounts and public links; the limits of directories
 //	storage, poolleader, standby  this node's pool disks; placing and healing the pool's data; the store's second copy
 //	issuer, encryption, unlock    certificates; encryption at rest; unlocking after a boot
+//	watch                         notices problems, and sends their notifications
 //	observe                       metrics, notifications and the web console
 package node
 

@@ -1,5 +1,5 @@
 // Package storage runs the pool disks of one node. It reports them to the leader, serves their slots, and keeps each
-// disk equal to what the committed table says.
+// disk equal to what the committed table says. pull.go rebuilds copies and shards, and pacer.go limits its speed.
 //
 // # Contract
 //

@@ -3,6 +3,8 @@
 // An address holds a random secret, of which the catalog has only the hash. A share sends the secret to the leader, and
 // gets a ticket. A node runs each file call that has this ticket with the ids of the link's maker, read-only, and in a
 // root that holds nothing but the item. Before each call it checks that the link still works.
+//
+// Package node/accounts keeps and judges the links, and share/davd serves them.
 package publiclink
 
 import (
