@@ -14,7 +14,8 @@ func TestARestoreRevivesNoPublicLinkAndEndsNoOther(t *testing.T) {
 	m.mkdir("/kept")
 	m.writePooled("/kept/removed", 1, 1)
 	m.writePooled("/kept/moved", 2, 1)
-	isMarked := map[string]bool{"/kept": true, "/kept/removed": false, "/kept/moved": false}
+	m.writePooled("/kept/returned", 3, 1)
+	isMarked := map[string]bool{"/kept": true, "/kept/returned": false, "/kept/removed": false, "/kept/moved": false}
 	for name := range isMarked {
 		expect.NoError(t, m.SetXattr(ctx, nil, m.ino(name), layout.XattrLinkMark, []byte("mark"), 0))
 	}
@@ -22,6 +23,8 @@ func TestARestoreRevivesNoPublicLinkAndEndsNoOther(t *testing.T) {
 	old := w.snapshot()
 	m.removeAll("/kept/removed")
 	m.rename("/kept/moved", "/moved")
+	m.rename("/kept/returned", "/away")
+	m.rename("/away", "/kept/returned")
 	m.set("/kept", fs.SetAttr{Mode: new(uint32(0o711))})
 	expect.NoError(t, m.SyncMount(ctx))
 	w.restore(old, Options{Path: "/"})
