@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"dfs/fs"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -31,10 +30,10 @@ func TestCopyFromGoneFile(t *testing.T) {
 	if _, err := r.CopyRange(t.Context(), nil, fds[0], 0, fds[1], 0, 1); !errors.Is(err, errors.KindStale) {
 		t.Errorf("a copy of the file that is gone: %v", err)
 	}
-	if _, err := r.Write(t.Context(), fds[1], []byte("x"), 0, fs.WriteOptions{}); err != nil {
+	if _, err := r.Write(t.Context(), fds[1], []byte("x"), 0, dfsfs.WriteOptions{}); err != nil {
 		t.Errorf("a write to the other file: %v", err)
 	}
-	if _, err := r.Write(t.Context(), fds[0], []byte("x"), 0, fs.WriteOptions{}); !errors.Is(err, errors.KindStale) {
+	if _, err := r.Write(t.Context(), fds[0], []byte("x"), 0, dfsfs.WriteOptions{}); !errors.Is(err, errors.KindStale) {
 		t.Errorf("a write to the file that is gone: %v", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"dfs/fs"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -106,7 +105,7 @@ func TestLockLetGoThroughAnotherDescriptor(t *testing.T) {
 		must(t, r.SetLock(t.Context(), fds[0], dfsfs.FileLock{Owner: program, End: 9, Type: dfsfs.LockWrite}, false))
 		must(t, letGo(r, fds[1]))
 		used.Load().kill()
-		if _, err = r.Write(t.Context(), fds[0], []byte("x"), 0, fs.WriteOptions{}); errors.Is(err, errors.KindIO) != (how == "kept") {
+		if _, err = r.Write(t.Context(), fds[0], []byte("x"), 0, dfsfs.WriteOptions{}); errors.Is(err, errors.KindIO) != (how == "kept") {
 			t.Errorf("%s through another descriptor; a write after the failure of the node: %v", how, err)
 		}
 	}

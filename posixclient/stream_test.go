@@ -12,7 +12,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"dfs/fs"
 	dfsfs "dfs/fs"
 	"dfs/fs/filerpc"
 	"dfs/internal/base/errors"
@@ -125,7 +124,7 @@ func TestOrderedWriteDoesNotOutliveItsPredecessor(t *testing.T) {
 	h, _, err := n.files.Open(t.Context(), nil, dfsfs.Ino(f.Ino()), syscall.O_WRONLY)
 	must(t, err)
 	n.store.Hold(true)
-	_, err = n.files.Write(t.Context(), h, []byte("first"), 0, fs.WriteOptions{})
+	_, err = n.files.Write(t.Context(), h, []byte("first"), 0, dfsfs.WriteOptions{})
 	must(t, err)
 	n.hook.write = sync.OnceValue(func() error {
 		n.fence()

@@ -32,18 +32,17 @@ func newLinkCommand() *cobra.Command {
 		Example: "  dfs link off"}
 	on := &cobra.Command{Use: "on [CLUSTER]", Short: "allow new public links again", Example: "  dfs link on"}
 	c.AddCommand(newLinkListCommand(wait), newLinkEndCommand(wait),
-		operateOnAccounts(off, 0, wait, changeAllLinks((*accountrpc.Client).TurnLinksOff,
-			"public links are off, and all have ended for good; dfs link on allows new ones\n")),
-		operateOnAccounts(on, 0, wait, changeAllLinks((*accountrpc.Client).TurnLinksOn,
-			"public links are on; those that have ended stay so\n")))
+		operateOnAccounts(off, 0, wait, turnLinksOff), operateOnAccounts(on, 0, wait, turnLinksOn))
 	return c
 }
 
-// changeAllLinks returns the body of a command that makes one call, and then prints done.
-func changeAllLinks(call func(*accountrpc.Client, context.Context) error, done string) accountAction {
-	return func(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
-		return o.printSuccess(call(accounts, ctx), done)
-	}
+func turnLinksOff(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+	return o.printSuccess(accounts.TurnLinksOff(ctx),
+		"public links are off, and all have ended for good; dfs link on allows new ones\n")
+}
+
+func turnLinksOn(ctx context.Context, o *operator, accounts *accountrpc.Client) error {
+	return o.printSuccess(accounts.TurnLinksOn(ctx), "public links are on; those that have ended stay so\n")
 }
 
 func linkRow(r accountrpc.Link) string {
