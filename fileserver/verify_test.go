@@ -22,7 +22,7 @@ func field(v reflect.Value, path ...string) reflect.Value {
 
 // flipRoot damages the cached root of an idle fs.Server, which has no call for that.
 func flipRoot(server reflect.Value) {
-	node := field(server, "ss", "nodes", "nodes").MapIndex(reflect.ValueOf(layout.RootIno))
+	node := field(server, "ss", "nodes", "byIno").MapIndex(reflect.ValueOf(layout.RootIno))
 	root := *(**layout.Inode)(field(node, "in", "p", "v").UnsafePointer())
 	root.Dir.Entries ^= 4
 }
