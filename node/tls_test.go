@@ -183,7 +183,8 @@ var forbidden = map[pki.Role]func(method string) bool{
 	pki.RoleMonitor: func(m string) bool { return !isStatusCall(m) },
 	pki.RoleShare: func(m string) bool {
 		return !hasAny(m, ".Cluster/Info", "/Renew", ".Accounts/LogIn", ".Accounts/ChangeOwnPassword", ".Accounts/FindEnded",
-			".History/")
+			".History/") && !slices.Contains([]string{"Make", "List", "Carry", "End", "Open", "ReportRollback"},
+			strings.TrimPrefix(m, "/dfs.account.v1.PublicLinks/"))
 	},
 	pki.RoleStorage: func(m string) bool {
 		return !isStatusCall(m) && !hasAny(m, ".Pool/Report", ".Pool/Locate", "/FetchRoster", ".DiskKeys/", "/RecordFailedCheck")

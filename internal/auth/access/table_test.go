@@ -15,7 +15,7 @@ import (
 	"dfs/internal/wire/poolpb"
 )
 
-func TestAShareMayOnlyCheckLogins(t *testing.T) {
+func TestAShareMayOnlyCheckLoginsAndUseLinks(t *testing.T) {
 	share := pki.Identity{Role: pki.RoleShare}
 	var allowed []string
 	for method := range table {
@@ -25,7 +25,8 @@ func TestAShareMayOnlyCheckLogins(t *testing.T) {
 	}
 	slices.Sort(allowed)
 	want := []string{"Accounts.ChangeOwnPassword", "Accounts.FindEnded", "Accounts.LogIn", "Cluster.Info", "Enrolment.Renew",
-		"History.Confirm"}
+		"History.Confirm", "PublicLinks.Carry", "PublicLinks.End", "PublicLinks.List", "PublicLinks.Make", "PublicLinks.Open",
+		"PublicLinks.ReportRollback"}
 	if !slices.Equal(allowed, want) {
 		t.Errorf("a share may call %q", allowed)
 	}
