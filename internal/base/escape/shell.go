@@ -16,6 +16,15 @@ func ShellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
+// ShellWords joins the ShellWord of each word with spaces.
+func ShellWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
 // dollarQuoted uses the $'…' of bash and zsh. A quote becomes \047, so that any other shell still reads one word.
 func dollarQuoted(s string) string {
 	var word strings.Builder

@@ -114,14 +114,6 @@ func (u engineUse) checkRestart(ctx context.Context, c check, dockerSocket strin
 
 func tieCommand(ctx context.Context, service, dir string) string {
 	return fmt.Sprintf(`printf '%%s\n' %s | install -Dm644 /dev/stdin %s && %s && systemctl restart %s`,
-		shellWords(systemd.TieLines(dir)), escape.ShellWord(systemd.TieFile(service, dir)),
-		shellWords(systemd.TieLoader(ctx, service)), escape.ShellWord(service))
-}
-
-func shellWords(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = escape.ShellWord(word)
-	}
-	return strings.Join(quoted, " ")
+		escape.ShellWords(systemd.TieLines(dir)), escape.ShellWord(systemd.TieFile(service, dir)),
+		escape.ShellWords(systemd.TieLoader(ctx, service)), escape.ShellWord(service))
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"dfs/backup/repo"
 	"dfs/backup/target"
@@ -354,12 +353,4 @@ func (w *wizard) checkNoEarlierNode() error {
 		used = cmp.Or(used, onVolume(v, usedStoreDir), onVolume(v, usedPoolDir))
 	}
 	return w.checkUnused(used)
-}
-
-func shellWords(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = escape.ShellWord(word)
-	}
-	return strings.Join(quoted, " ")
 }

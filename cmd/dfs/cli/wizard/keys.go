@@ -60,11 +60,11 @@ func recipientIn(keyFile string) (string, error) {
 }
 
 func (w *wizard) makeKey(ctx context.Context, r keyRequest) (recipient string, _ error) {
-	key, err := age.GenerateX25519Identity()
+	key, recipient, err := vault.NewRecoveryKey()
 	if err != nil {
 		return "", err
 	}
-	return key.Recipient().String(), w.handOverKey(ctx, r.kind, key.String(), r.path)
+	return recipient, w.handOverKey(ctx, r.kind, key, r.path)
 }
 
 // checkKeyFile makes sure that a new key will reach its owner. path may be empty.

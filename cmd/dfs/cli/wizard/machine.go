@@ -111,7 +111,7 @@ func checkStore(data string, volumes []*volume.Volume) error {
 		}
 	}
 	return errors.New(errors.KindNotExist, "this box has lost its store in %s; is that disk mounted? If it is new:\n"+
-		"beside other boxes, run: dfs join --replace\non the only box, run: %s", escape.ShellWord(data), shellWords(adopt))
+		"beside other boxes, run: dfs join --replace\non the only box, run: %s", escape.ShellWord(data), escape.ShellWords(adopt))
 }
 
 func askCluster(ctx context.Context, own *config.Config) (c *cluster, err error) {

@@ -69,7 +69,7 @@ func (c command) withSecret(variable, secret string) command {
 }
 
 func (c command) String() string {
-	line := strings.ReplaceAll(shellWords(c.words), escape.ShellWord(recipientWord), `"`+recipientWord+`"`)
+	line := strings.ReplaceAll(escape.ShellWords(c.words), escape.ShellWord(recipientWord), `"`+recipientWord+`"`)
 	switch {
 	case c.key != nil:
 		path := cmp.Or(c.key.path, c.key.kind.file)
@@ -79,7 +79,7 @@ func (c command) String() string {
 	case c.variable != "":
 		return `printf '%s\n' "$` + c.variable + `" | ` + line
 	case c.input != "":
-		return `printf '%s\n' ` + shellWords(strings.Split(strings.TrimSuffix(c.input, "\n"), "\n")) + " | " + line
+		return `printf '%s\n' ` + escape.ShellWords(strings.Split(strings.TrimSuffix(c.input, "\n"), "\n")) + " | " + line
 	}
 	return line
 }
@@ -102,7 +102,7 @@ func (w *wizard) run(ctx context.Context, c command) (err error) {
 		w.dialog.Item(indent, c.ifSlow)
 	case err != nil:
 		cause := cmp.Or(strings.TrimSpace(stdout.String()+strings.TrimPrefix(stderr.String(), "dfs: ")), err.Error())
-		return stderrors.New(shellWords(c.words) + ": " + cause)
+		return stderrors.New(escape.ShellWords(c.words) + ": " + cause)
 	case c.words[0] == "dfs" && stderr.Len() > 0:
 		w.dialog.Item(indent, strings.TrimSpace(stderr.String()))
 	}
