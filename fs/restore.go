@@ -194,8 +194,7 @@ func (t *tx) restoreAttributes(ctx context.Context, n *node, s restoring.Step) (
 func (t *tx) restoreXattrs(ctx context.Context, n *node, wanted []restoring.Xattr) (unfinished bool, err error) {
 	in, blocks := t.edit(n), t.vdisk(ctx, n)
 	for _, name := range in.XattrNames() {
-		isWanted := slices.ContainsFunc(wanted, func(x restoring.Xattr) bool { return x.Name == name })
-		if !isWanted && name != layout.XattrLinkMark {
+		if !slices.ContainsFunc(wanted, func(x restoring.Xattr) bool { return x.Name == name }) {
 			if err := in.XattrRemove(blocks, name); err != nil {
 				return false, err
 			}

@@ -200,7 +200,7 @@ func setACL(c *Caller, t *tx, n *node, in *layout.Inode, v layout.Blocks, name s
 func (s *Server) ListXattr(ctx context.Context, c *Caller, ino Ino) (names []string, err error) {
 	err = s.query(ctx, func(ss *session) error {
 		return ss.nodes.withInode(ctx, shared(uint64(ino)), func(n *node, in *layout.Inode) error {
-			names = slices.DeleteFunc(in.XattrNames(), func(n string) bool { return n == layout.XattrLinkMark })
+			names = in.XattrNames()
 			if c != nil && c.UID != 0 { // a kernel does not filter the list
 				names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, "trusted.") })
 			}

@@ -236,7 +236,7 @@ func (a *Accounts) enter(ctx context.Context, grant *accountpb.Login) (*login, e
 
 func (a *Accounts) connect(ctx context.Context, grant *accountpb.Login) (l *login, err error) {
 	l = &login{grant: grant, User: &User{Account: grant.GetName(), uid: grant.GetUid(), ticket: grant.GetTicket(),
-		mover: Mover{all: a.copies}, Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}
+		mover: &Mover{all: a.copies}, Sessions: semaphore.NewWeighted(SessionsMax), Walks: semaphore.NewWeighted(WalksMax)}}
 	l.end, err = a.attach(ctx, l.User)
 	return l, err
 }

@@ -42,14 +42,24 @@ type Mover struct {
 //
 // After any error but ErrSourceRemains, both names are as before. The end of ctx interrupts only the first three steps.
 func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to string, flags uint32) error {
+	return m.move(ctx, files, from, to, flags, nil)
+}
+
+// move calls whenCopied, unless that is nil, between steps 2 and 3. So if the move succeeds, it has copied the source as
+// that was during the call.
+func (m *Mover) move(ctx context.Context, files *posixclient.Client, from, to string, flags uint32, whenCopied func() error,
+) error {
 	if err := files.Rename2(from, to, flags); !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
-	release, err := m.awaitTurn(ctx)
-	if err != nil {
-		return err
+	m.copying.Lock()
+	defer m.copying.Unlock()
+	if m.all != nil {
+		if err := m.all.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer m.all.Release(1)
 	}
-	defer release()
 	files = files.WithContext(context.WithoutCancel(ctx))
 	source, err := pin(files, from)
 	if err != nil {
@@ -59,7 +69,7 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 	if err != nil {
 		return err
 	}
-	copied, err := copyWhole(ctx, source, destination, flags)
+	copied, err := copyWhole(ctx, source, destination, flags, whenCopied)
 	if err != nil {
 		return fmt.Errorf("moving %q across the border of a quota: %w", from, err)
 	}
@@ -68,22 +78,6 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 		return fmt.Errorf("moving %q across the border of a quota: %w: %w", from, ErrSourceRemains, err)
 	}
 	return nil
-}
-
-// awaitTurn waits until a copy may begin.
-func (m *Mover) awaitTurn(ctx context.Context) (release func(), _ error) {
-	m.copying.Lock()
-	if m.all == nil {
-		return m.copying.Unlock, nil
-	}
-	if err := m.all.Acquire(ctx, 1); err != nil {
-		m.copying.Unlock()
-		return nil, err
-	}
-	return func() {
-		m.all.Release(1)
-		m.copying.Unlock()
-	}, nil
 }
 
 // pinnedName is a name in a directory that no later rename or symbolic link can exchange for another.
@@ -103,7 +97,8 @@ func pin(files *posixclient.Client, name string) (pinnedName, error) {
 }
 
 // copyWhole makes a complete copy or none, and returns the state of what it has copied.
-func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32) (*sourceFile, error) {
+func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32, whenCopied func() error,
+) (*sourceFile, error) {
 	source.dir = source.dir.WithContext(ctx)
 	copied, err := new(sourceScanner).scan(source.dir, source.name)
 	if err != nil {
@@ -124,6 +119,11 @@ func copyWhole(ctx context.Context, source, destination pinnedName, flags uint32
 	}
 	if err := copyInto(ctx, source, into); err != nil {
 		return nil, err
+	}
+	if whenCopied != nil {
+		if err := whenCopied(); err != nil {
+			return nil, err
+		}
 	}
 	if err := copied.verify(source.dir); err != nil {
 		return nil, err

@@ -44,30 +44,26 @@ func (a *Accounts) EndLink(ctx context.Context, user *User, id string) error {
 // MoveWithLinks runs move as the user that it passes, and lets the links at and below from follow. A link that cannot
 // follow has ended, and its maker's list says so.
 //
-// The move may be a copy, which waits for other copies. The links are listed again after that wait. Otherwise one that
-// has ended meanwhile would work again, perhaps for the file that has replaced its item.
+// The move may be a copy, which takes long, so the links are listed again when that is complete. Otherwise one that has
+// ended meanwhile would work again, perhaps for the file that has replaced its item.
 func (a *Accounts) MoveWithLinks(ctx context.Context, user *User, from, to string, move func(*User) error) error {
-	list, err := a.Links(ctx, user, accountpb.ListLinksRequest_SCOPE_BELOW, from)
-	if err != nil {
+	ctx = context.WithoutCancel(ctx) // a move outlives its client
+	var list *accountpb.LinkList
+	listLinks := func() (err error) {
+		list, err = a.Links(ctx, user, accountpb.ListLinksRequest_SCOPE_BELOW, from)
 		return err
 	}
-	if len(list.GetLinks()) == 0 {
-		return move(user)
-	}
-	release, err := user.mover.awaitTurn(ctx)
-	if err != nil {
+	if err := listLinks(); err != nil {
 		return err
 	}
-	defer release()
-	if list, err = a.Links(ctx, user, accountpb.ListLinksRequest_SCOPE_BELOW, from); err != nil {
-		return err
-	}
-	if err := move(user.withOwnMover(user.Files)); err != nil {
+	mover := *user
+	mover.whenCopied = listLinks
+	if err := move(&mover); err != nil {
 		return err
 	}
 	for _, link := range list.GetLinks() {
 		moved := path.Join(to, strings.TrimPrefix(string(link.GetPath()), from))
-		_, err := accountrpc.AskLinks(context.WithoutCancel(ctx), a.leader, accountpb.PublicLinksClient.Carry,
+		_, err := accountrpc.AskLinks(ctx, a.leader, accountpb.PublicLinksClient.Carry,
 			&accountpb.CarryLinkRequest{Ticket: user.ticket, Id: link.GetId(), Path: []byte(moved)})
 		if err != nil {
 			a.log.Info("a move has ended a public link", "link", link.GetId(), "because", err)

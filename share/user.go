@@ -36,12 +36,14 @@ type User struct {
 	uid    uint32
 	ticket string
 	life   context.Context
-	mover  Mover
+	mover  *Mover
+	// whenCopied is for Mover.move, and may be nil.
+	whenCopied func() error
 }
 
 // OneIdentity returns the User of a share without accounts.
 func OneIdentity(files *posixclient.Client) *User {
-	return &User{Files: files, life: context.Background()}
+	return &User{Files: files, life: context.Background(), mover: &Mover{}}
 }
 
 // IsAccount is false for a share with one identity.
@@ -57,13 +59,10 @@ func (u *User) Owns(info os.FileInfo) bool {
 func (u *User) WhileLoggedIn() context.Context { return u.life }
 
 // ForOptionalWork returns the same user for background work that ends no mount's absence. Its calls end with ctx.
-// It must move nothing across a quota's border, because it has a Mover of its own.
 func (u *User) ForOptionalWork(ctx context.Context) *User {
-	return u.withOwnMover(u.Files.WithContext(away.Optional(ctx)))
-}
-
-func (u *User) withOwnMover(files *posixclient.Client) *User {
-	return &User{Account: u.Account, Files: files, Sessions: u.Sessions, Walks: u.Walks, uid: u.uid, life: u.life}
+	optional := *u
+	optional.Files = u.Files.WithContext(away.Optional(ctx))
+	return &optional
 }
 
 // StartDir is where relative paths begin. That is an account's home if it can enter that, and else the root.
@@ -172,7 +171,7 @@ func (u *User) ReadPages(files *posixclient.Client, dir string, n int, use func(
 
 // Move is Mover.Move. What an account moves into the shared folder becomes the household's.
 func (u *User) Move(ctx context.Context, from, to string, flags uint32) error {
-	err := u.mover.Move(ctx, u.Files, from, to, flags)
+	err := u.mover.move(ctx, u.Files, from, to, flags, u.whenCopied)
 	if err == nil || errors.Is(err, ErrSourceRemains) {
 		u.arrived(from, to)
 	}

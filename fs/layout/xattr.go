@@ -106,11 +106,13 @@ func (in *Inode) checkXattrs() error {
 // HasXattrs reports whether the inode has any extended attribute.
 func (in *Inode) HasXattrs() bool { return len(in.xattrBytes) > 0 }
 
-// XattrNames lists the names of the extended attributes.
+// XattrNames lists the names of the extended attributes, except XattrLinkMark.
 func (in *Inode) XattrNames() []string {
 	var names []string
 	in.eachXattr(func(_ int, x xattrView) bool {
-		names = append(names, string(x.name()))
+		if string(x.name()) != XattrLinkMark {
+			names = append(names, string(x.name()))
+		}
 		return true
 	})
 	return names

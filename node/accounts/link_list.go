@@ -127,6 +127,8 @@ func (s *linkService) End(ctx context.Context, in *accountpb.EndLinkRequest) (*a
 	}
 	found, err := s.find(ctx, viewer, string(e.Value.Path)) // also for a link that is only suspended
 	switch {
+	case isGone(err) && s.judgeEntry(e).ended == "": // Carry may be about to follow
+		return nil, errors.New(errors.KindInvalid, "the link's item has been moved: open the list again")
 	case isGone(err), errors.Is(err, errors.KindAccess), err == nil && uint64(found.Ino) != e.Value.Ino:
 		return &accountpb.Empty{}, nil
 	case err != nil:

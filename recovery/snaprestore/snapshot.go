@@ -68,9 +68,7 @@ func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restorin
 		if err != nil {
 			return nil, removedMeanwhile(err)
 		}
-		if x.Name != layout.XattrLinkMark {
-			list = append(list, restoring.Xattr(x))
-		}
+		list = append(list, restoring.Xattr(x))
 	}
 	return list, nil
 }
