@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,4 +49,38 @@ func TestLinksOnAClusterThatIsFullOrDown(t *testing.T) {
 	equal(t, visitor.want(t, 200, "GET "+unopened, "").body, "second")
 	visitor.want(t, 404, "GET "+ended, "")
 	lacks(t, read(t, share.Log), secretOf(opened))
+}
+
+// This store has neither a pool nor a standby, so only the share can notice that it is an old one.
+func TestARollbackRevivesNoLink(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true, Accounts: []string{"anna"}})
+	share, node := c.Share(t), c.Nodes[0]
+	anna := newWeb(t, share, harness.User{Name: "anna", Password: testcluster.Password})
+	visitor := newWeb(t, share, harness.User{})
+	anna.want(t, 201, "PUT /anna/a", "first")
+	link := anna.makeLink(t, "/anna/a")
+	image := filepath.Join(t.TempDir(), "image")
+	node.Process().Stop()
+	run(t, "cp", "-a", "--sparse=always", node.Data, image)
+	node.Start()
+	c.WaitReady()
+	anna.want(t, 200, "GET /anna/a", "")
+	c.Do(t, "link", "end", anna.url+link)
+
+	node.Process().Stop()
+	must(t, os.RemoveAll(node.Data))
+	run(t, "mv", image, node.Data)
+	node.Start()
+	c.WaitReady()
+	harness.Eventually(t, patience, "the share's end", func() bool {
+		if reply, err := anna.open(t, "HEAD /anna/a", nil); err == nil {
+			must(t, reply.Body.Close())
+		}
+		return share.Process().Exited()
+	})
+	share.Start(t)
+	visitor.want(t, 404, "GET "+link, "")
+	c.Says(t, "rolled back", "link", "ls")
 }
