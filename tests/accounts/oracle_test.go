@@ -48,7 +48,7 @@ func (s *site) readTree(t *testing.T, earlier tree) tree {
 func (tr tree) add(root, name string, earlier tree) error {
 	f := &file{}
 	if err := unix.Lstat(root+name, &f.Stat_t); err != nil {
-		return err
+		return fmt.Errorf("lstat %s: %w", name, err)
 	}
 	f.Atim = unix.Timespec{}
 	if old := cmp.Or(tr.inodes[f.Ino], earlier.inodes[f.Ino]); old != nil && old.Stat_t == f.Stat_t {
@@ -85,7 +85,7 @@ func (f *file) read(name string) (err error) {
 	for _, e := range entries {
 		var stat unix.Stat_t
 		if err := unix.Lstat(path.Join(name, e.Name()), &stat); err != nil {
-			return err
+			return fmt.Errorf("lstat %s in %s: %w", e.Name(), name, err)
 		}
 		f.entries[e.Name()] = stat.Ino
 	}
@@ -130,7 +130,7 @@ func askKernel(name string) (mask uint32, _ error) {
 		if err := unix.Access(name, bit); err == nil {
 			mask |= bit
 		} else if !os.IsPermission(err) {
-			return 0, err
+			return 0, fmt.Errorf("access %s: %w", name, err)
 		}
 	}
 	return mask, nil

@@ -95,7 +95,6 @@ func zipSelection(t *testing.T, a *actor, name, _ string) attempt {
 func (a *actor) wantNoNewReaders(t *testing.T, request string) {
 	after := a.readTree(t, a.live)
 	for _, other := range a.actors {
-		other.rights = a.rightsOf(t, other.User, a.live, other.rights)
 		for mark := range a.rightsOf(t, other.User, after, other.rights).marks {
 			if other != a && !other.rights.marks[mark] {
 				t.Errorf("after %sof %s, %s can read %s", request, a.Name, other.Name, mark)

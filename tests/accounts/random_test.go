@@ -175,7 +175,7 @@ func (r *round) run(t *testing.T, total outcomes) {
 			r.takeSnapshot(t)
 		}
 		a, v := pick(r, r.actors...), pick(r, weighted...)
-		a.rights = r.rightsOf(t, a.User, r.live, a.rights)
+		r.updateRights(t)
 		name, other := a.disguise(a.existingPath()), a.disguise(a.destination())
 		outcome := v.send(t, a, name, other)
 		if outcome.ok {
@@ -197,9 +197,16 @@ func (r *round) takeSnapshot(t *testing.T) {
 	for _, file := range r.live.knowablePaths() {
 		r.past = append(r.past, path.Join("/.dfs/snapshots", name, file))
 	}
+	r.updateRights(t)
+	for _, a := range r.actors {
+		a.pastRights = append(a.pastRights, a.rights)
+	}
+}
+
+// updateRights must precede a request, because the kernel can judge only the tree that is there.
+func (r *round) updateRights(t *testing.T) {
 	for _, a := range r.actors {
 		a.rights = r.rightsOf(t, a.User, r.live, a.rights)
-		a.pastRights = append(a.pastRights, a.rights)
 	}
 }
 
