@@ -290,6 +290,7 @@ func testMarksAndReasons(u, visitor user) {
 	u.sees("Recipes.txt")
 	u.press("Account: anna", "Public links")
 	u.Await(dialog+" li:last-child", "Notes.txt", "Ended: ", "deleted")
+	chromium.Evaluate[any](u.Browser, `document.querySelector("dialog li.ended").scrollIntoView()`)
 	u.inspect("links-ended")
 	u.press("Remove the link to Notes.txt")
 	u.Await(dialog, "Removed from this list")
