@@ -130,6 +130,21 @@ func TestTheListSaysWhyALinkHasEnded(t *testing.T) {
 	}
 }
 
+type damagedFiles struct{ fs.FileSystem }
+
+func (damagedFiles) Lookup(context.Context, *fs.Caller, fs.Ino, string) (fs.Entry, error) {
+	return fs.Entry{}, errors.Of(errors.KindCorrupt)
+}
+
+func TestADamagedItemFailsNoList(t *testing.T) {
+	l := newLinkLeader(t)
+	l.must(l.make("secret"))
+	l.links.Files = func(context.Context) (fs.FileSystem, error) { return damagedFiles{l.files}, nil }
+	list, err := l.links.ListAll(l.admin(), nil)
+	l.must(err)
+	expect.Match(t, "damaged", list.GetLinks()[0].GetEnded())
+}
+
 func TestNoLinkOpensOnAStoreThatMayBeOld(t *testing.T) {
 	l := newLinkLeader(t)
 	l.must(l.make("secret"))

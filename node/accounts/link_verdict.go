@@ -111,6 +111,8 @@ func (v *Verifier) judge(ctx context.Context, e linkEntry) (verdict, error) {
 		out.ended = "it was moved or deleted"
 	case errors.Is(err, errors.KindAccess):
 		out.ended = "it is suspended, because its maker may not read it now"
+	case errors.Is(err, errors.KindCorrupt):
+		out.ended = "it is suspended, because its path is damaged"
 	case err != nil:
 		return verdict{}, err
 	case uint64(out.item.Ino) != e.Value.Ino:
