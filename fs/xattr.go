@@ -68,7 +68,7 @@ func (ss *session) checkXattr(ctx context.Context, c *Caller, n *node, in *layou
 	return nil
 }
 
-// dropLinkMark is for an inode that gets a name.
+// dropLinkMark ends the public links through an inode that is renamed or hard-linked.
 func (t *tx) dropLinkMark(ctx context.Context, n *node) error {
 	in := t.edit(n)
 	if _, isMarked := in.XattrSize(layout.XattrLinkMark); !isMarked {

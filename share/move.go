@@ -45,8 +45,8 @@ func (m *Mover) Move(ctx context.Context, files *posixclient.Client, from, to st
 	return m.move(ctx, files, from, to, flags, nil)
 }
 
-// move calls whenCopied, unless that is nil, between steps 2 and 3. So if the move succeeds, it has copied the source as
-// that was during the call.
+// move is Move with a hook, which may be nil. whenCopied runs between steps 2 and 3, so a move that succeeds has copied
+// the files that the source had at that moment. A plain rename does not call it.
 func (m *Mover) move(ctx context.Context, files *posixclient.Client, from, to string, flags uint32, whenCopied func() error,
 ) error {
 	if err := files.Rename2(from, to, flags); !errors.Is(err, syscall.EXDEV) {

@@ -41,11 +41,11 @@ func (a *Accounts) EndLink(ctx context.Context, user *User, id string) error {
 	return err
 }
 
-// MoveWithLinks runs move as the user that it passes, and lets the links at and below from follow. A link that cannot
-// follow has ended, and its maker's list says so.
+// MoveWithLinks calls move, and then points the links at and below from to their new paths. move must act as the User that
+// it is given. A link that cannot follow has ended, and its maker's list says so.
 //
-// The move may be a copy, which takes long, so the links are listed again when that is complete. Otherwise one that has
-// ended meanwhile would work again, perhaps for the file that has replaced its item.
+// A move across a quota's border is a copy, which may take long. So the links are listed again when the copy is complete.
+// Otherwise a link that has ended meanwhile would work again, perhaps for the file that has replaced its item.
 func (a *Accounts) MoveWithLinks(ctx context.Context, user *User, from, to string, move func(*User) error) error {
 	ctx = context.WithoutCancel(ctx) // a move outlives its client
 	var list *accountpb.LinkList
@@ -56,9 +56,9 @@ func (a *Accounts) MoveWithLinks(ctx context.Context, user *User, from, to strin
 	if err := listLinks(); err != nil {
 		return err
 	}
-	mover := *user
-	mover.whenCopied = listLinks
-	if err := move(&mover); err != nil {
+	withHook := *user
+	withHook.whenCopied = listLinks
+	if err := move(&withHook); err != nil {
 		return err
 	}
 	for _, link := range list.GetLinks() {

@@ -37,7 +37,7 @@ type User struct {
 	ticket string
 	life   context.Context
 	mover  *Mover
-	// whenCopied is for Mover.move, and may be nil.
+	// whenCopied is the hook of Mover.move. Only MoveWithLinks sets it.
 	whenCopied func() error
 }
 

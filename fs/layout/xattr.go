@@ -21,9 +21,9 @@ const (
 	xattrHereMax = 1024
 )
 
-// XattrLinkMark holds a random value on each inode along the path of a public link. An inode loses it when it gets a name,
-// and no restore or copy brings it back. So a link ends for good when its item moves, even if that returns. A list of
-// attributes leaves it out, and setting it ignores the value.
+// XattrLinkMark holds a random value on each inode along the path of a public link. A rename or a new hard link removes it,
+// and no restore or copy brings it back. So a public link ends for good when its item moves, even if the item returns.
+// XattrNames leaves it out, and setting it ignores the given value.
 const XattrLinkMark = "trusted.dfs.link-mark"
 
 // xattrView is one encoded attribute.

@@ -16,8 +16,8 @@ import (
 // item is what the path of a public link leads to.
 type item struct {
 	fs.Attr
-	// marks is a digest of the inodes on the path and of their marks. An inode loses its mark when it gets a name. So if
-	// the digest is unchanged, no part of the path has been away in between, for example in the trash.
+	// marks is a digest of the inodes on the path and of their link marks, which a rename removes. So if the digest is
+	// unchanged, no part of the path has been moved away and back, for example to the trash.
 	marks []byte
 }
 

@@ -115,7 +115,7 @@ func (s *linkService) ListAll(ctx context.Context, _ *accountpb.Empty) (*account
 	return out, nil
 }
 
-// End implements accountpb.PublicLinksServer. A link that is gone or has ended is no error, because a call may be a retry.
+// End implements accountpb.PublicLinksServer. An unknown link is no error, because a call may be a retry.
 func (s *linkService) End(ctx context.Context, in *accountpb.EndLinkRequest) (*accountpb.Empty, error) {
 	viewer, err := s.beginAs(ctx, in.GetTicket())
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *linkService) End(ctx context.Context, in *accountpb.EndLinkRequest) (*a
 	}
 	found, err := s.find(ctx, viewer, string(e.Value.Path)) // also for a link that is only suspended
 	switch {
-	case isGone(err) && s.judgeEntry(e).ended == "": // Carry may be about to follow
+	case isGone(err) && s.judgeEntry(e).ended == "": // a move in the file manager may be about to revive the link
 		return nil, errors.New(errors.KindInvalid, "the link's item has been moved: open the list again")
 	case isGone(err), errors.Is(err, errors.KindAccess), err == nil && uint64(found.Ino) != e.Value.Ino:
 		return &accountpb.Empty{}, nil
