@@ -23,7 +23,7 @@ func follow(t *testing.T, err error) {
 }
 
 func TestInnerInLostAndFound(t *testing.T) {
-	disk, image := smalldisk.Encryptable(t, "32M")
+	disk, mounted := smalldisk.Encryptable(t, "32M")
 	recovery, recipient := newKey(t)
 	d, other := At(filepath.Join(disk, "my store")), At(filepath.Join(disk, "other"))
 	for _, v := range []Dir{d, other} {
@@ -31,6 +31,11 @@ func TestInnerInLostAndFound(t *testing.T) {
 		must(t, v.Create(recipient, writeLetter))
 	}
 	must(t, d.KeepSentinel(Sentinel{File: "node.json", Magic: "dfs-node", Version: 3}))
+	// A mount namespace that another test has made meanwhile keeps the file system mounted, with a journal that would undo
+	// the damage. So the test flushes it, and goes on with a copy.
+	image := filepath.Join(t.TempDir(), "image")
+	smalldisk.Run(t, "mount", "-o", "remount,ro", disk)
+	smalldisk.Run(t, "cp", mounted, image)
 	smalldisk.Run(t, "umount", disk)
 	smalldisk.Run(t, "debugfs", "-w", "-R", `unlink "/my store/encrypted"`, image)
 	smalldisk.Run(t, "debugfs", "-w", "-R", "unlink /other/encrypted", image)
