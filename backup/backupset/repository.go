@@ -102,11 +102,12 @@ func (r *Repository) Save(ctx context.Context, from online.Cluster, o SaveOption
 	defer source.Close()
 	start := time.Now()
 	run, err := save.Run(ctx, source.Cluster, r.repo, save.Options{Snapshot: o.Snapshot, Full: o.Full,
-		AllowForeign: o.AllowForeign, Reporter: r.observer.Begin("backing up")})
+		AllowForeign: o.AllowForeign, LeaveOut: o.LeaveOut, LeaveNothingOut: o.LeaveNothingOut,
+		Reporter: r.observer.Begin("backing up")})
 	if err != nil {
 		return Saved{}, err
 	}
-	saved := Saved{Refreshed: run.Refreshed, Took: time.Since(start)}
+	saved := Saved{Refreshed: run.Refreshed, LeftOut: run.LeftOut, Took: time.Since(start)}
 	saved.Result = backup.Result{Header: run.Header, Number: int(run.Root.Number), Path: r.pathOf(run.Root),
 		Resumed: run.Resumed, Read: run.Read, Written: run.Written, Incomplete: run.Incomplete}
 	if run.Incomplete {

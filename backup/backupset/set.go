@@ -19,6 +19,7 @@ import (
 	"dfs/backup/repo/prune"
 	"dfs/backup/restore"
 	"dfs/internal/base/flow"
+	"dfs/internal/vocab/leaveout"
 )
 
 // Set is the backups in one target. It is not safe for concurrent use.
@@ -56,6 +57,9 @@ type SaveOptions struct {
 	Moved        bool               // for Switch: allow another mount point than in the last run
 	Since        string             // for a pipe: write only the changes since this snapshot
 	AllowForeign bool               // for a repository: accept the backups of another file system
+	// LeaveOut and LeaveNothingOut are those of save.Options. A pipe refuses LeaveOut.
+	LeaveOut        []string
+	LeaveNothingOut bool
 }
 
 // Saved describes a new backup.
@@ -63,7 +67,8 @@ type Saved struct {
 	backup.Result
 	Refreshed uint64        // the bytes of Read that had not changed
 	Took      time.Duration // without connecting to the cluster
-	Err       error         // not nil exactly if the backup is incomplete
+	LeftOut   leaveout.Result
+	Err       error // not nil exactly if the backup is incomplete
 }
 
 // Backup describes one stored backup.
@@ -77,6 +82,7 @@ type Backup struct {
 	State   State
 	Err     error // why the backup is not Whole
 	Verdict backup.Verdict
+	LeftOut leaveout.Totals
 }
 
 // State says how much of a backup can be restored.

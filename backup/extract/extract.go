@@ -16,13 +16,15 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/vocab/leaveout"
 )
 
 // Result describes the result of Run.
 type Result struct {
-	Path  string // that was created
-	Files uint64 // names of any type
-	Bytes uint64 // of file data, without holes
+	Path    string          // that was created
+	Files   uint64          // names of any type
+	Bytes   uint64          // of file data, without holes
+	LeftOut leaveout.Totals // the names that were skipped, because the backup has left their files out
 }
 
 // extraction is one call of Run.

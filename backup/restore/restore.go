@@ -9,6 +9,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/vocab/leaveout"
 	"dfs/node/maintenance"
 	"dfs/wal"
 )
@@ -38,6 +39,7 @@ type Result struct {
 	Written uint64                // bytes of blocks
 	Lost    map[uint64][]wal.Span // by inode: the zeros that stand for lost data
 	Index   uint64                // in the cluster's log; it covers the whole restore
+	LeftOut leaveout.Totals       // the files that the backup has left out, and that the cluster therefore lacks
 }
 
 // restore is one call of Run.

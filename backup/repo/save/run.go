@@ -25,6 +25,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
+	"dfs/internal/vocab/leaveout"
 )
 
 // Options of a run.
@@ -33,6 +34,10 @@ type Options struct {
 	Full     bool   // read everything, and share no object with earlier backups
 	// AllowForeign accepts a repository whose newest backup this cluster does not descend from.
 	AllowForeign bool
+	// LeaveOut has the folders whose large files the backup leaves out, as clean paths from the root.
+	LeaveOut []string
+	// LeaveNothingOut confirms an empty LeaveOut. That is needed if the newest backup leaves something out.
+	LeaveNothingOut bool
 	// PackBytes and PartEntries are the sizes to aim for. The defaults are 16 MiB and 4096.
 	PackBytes, PartEntries int
 	flow.Reporter
@@ -50,6 +55,7 @@ type Result struct {
 	// Incomplete says that the backup lacks blocks that the cluster could not read.
 	Incomplete bool
 	Foreign    []format.Name // the backups of other series
+	LeftOut    leaveout.Result
 }
 
 type run struct {
