@@ -10,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/vocab/leaveout"
 	"dfs/internal/wire/jobpb"
 )
 
@@ -74,6 +75,7 @@ type Settings struct {
 	AllowForeign   bool      `json:"allow_foreign,omitempty"` // back up beside another file system's backups
 	NoEncryption   bool      `json:"no_encryption,omitempty"` // an encrypted cluster may get a job without recipients
 	KeyFile        string    `json:"key_file,omitempty"`      // on the job's node; the backup key was there at first
+	LeaveOut       []string  `json:"leave_out,omitempty"`     // the folders whose large files are not backed up
 }
 
 // Job is an entry of the catalog. Its times are on the clock of its node.
@@ -86,15 +88,16 @@ type Job struct {
 	// Guarded makes a run refuse the repository of another file system or job. A job of release 0.3 only warns.
 	Guarded bool `json:"guarded,omitempty"`
 
-	Due       time.Time `json:"due"` // of the next backup; only a good one advances it
-	Running   bool      `json:"running"`
-	Attempted time.Time `json:"attempted,omitzero"` // when a run last began or ended
-	Setbacks  int       `json:"setbacks,omitempty"` // consecutive runs that failed, found damage or have not ended
-	LastGood  time.Time `json:"last_good,omitzero"` // when the last run began that left a whole backup
-	Error     string    `json:"error,omitempty"`    // of the last run
-	Damage    string    `json:"damage,omitempty"`   // that the last verification found
-	Doubt     string    `json:"doubt,omitempty"`    // why the last run has kept more than Keep says, with the remedy
-	Unsettled Unsettled `json:"unsettled,omitzero"`
+	Due       time.Time       `json:"due"` // of the next backup; only a good one advances it
+	Running   bool            `json:"running"`
+	Attempted time.Time       `json:"attempted,omitzero"` // when a run last began or ended
+	Setbacks  int             `json:"setbacks,omitempty"` // consecutive runs that failed, found damage or have not ended
+	LastGood  time.Time       `json:"last_good,omitzero"` // when the last run began that left a whole backup
+	Error     string          `json:"error,omitempty"`    // of the last run
+	Damage    string          `json:"damage,omitempty"`   // that the last verification found
+	Doubt     string          `json:"doubt,omitempty"`    // why the last run has kept more than Keep says, with the remedy
+	Unsettled Unsettled       `json:"unsettled,omitzero"`
+	LeftOut   leaveout.Result `json:"left_out,omitzero"` // of the last backup
 
 	// SharesDriveWith is TheStore, or the path of a pool disk of the job's node, if the target lay on a drive of that
 	// when it was last opened. It is empty if dfs cannot tell.
