@@ -58,6 +58,10 @@ func (c Chain) Save(ctx context.Context, from online.Cluster, o SaveOptions) (Sa
 	if c.Path != Pipe {
 		return Saved{}, errors.New(errors.KindNotExist, "%s is no repository", escape.Name(c.Path))
 	}
+	if len(o.LeaveOut) > 0 {
+		return Saved{}, errors.New(errors.KindInvalid, "a backup to a pipe holds every folder; "+
+			"for --leave-out, back up to a directory or a server")
+	}
 	source, err := from.OpenSnapshots(ctx)
 	if err != nil {
 		return Saved{}, err

@@ -64,7 +64,7 @@ func (r *Repository) ForLostFiles(ctx context.Context, d *archive.Decoder) ([]lo
 			return lost.Blocks{Image: reader.ExactImage(root), Outline: reader.Outline(root), Close: func() {}}, err
 		}
 		backups = append(backups, lost.Backup{Number: int(b.Name.Number), Header: b.Header, Open: open,
-			IsFlawed: b.Err != nil || b.Incomplete})
+			IsFlawed: b.Err != nil || b.Incomplete || b.LeftOut.Files > 0})
 	}
 	if len(backups) == 0 {
 		return nil, errors.New(errors.KindCorrupt, "no backup in %s can be read", r.repo.Address)

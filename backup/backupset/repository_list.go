@@ -32,7 +32,7 @@ func (r *Repository) List(ctx context.Context) (Listing, error) {
 
 func (r *Repository) describe(root repo.Backup) Backup {
 	b := Backup{Number: int(root.Name.Number), Path: r.pathOf(root.Name), Bytes: int64(root.Added),
-		Header: root.Header, Taken: root.Name.Time(), Verdict: root.Verdict}
+		Header: root.Header, Taken: root.Name.Time(), Verdict: root.Verdict, LeftOut: root.LeftOut}
 	switch {
 	case root.Err != nil:
 		b.State, b.Err = Damaged, root.Err

@@ -48,7 +48,8 @@ type extraction struct {
 //
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
 // backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
-// once the rest is done. A name of the backup that the destination does not take is changed and reported.
+// once the rest is done. A name of the backup that the destination does not take is changed and reported. A file that
+// the backup has left out is reported, and is an error only if it is the source itself.
 func Run(ctx context.Context, im fsimage.Extents, source, dest string, report flow.Reporter) (Result, error) {
 	x := &extraction{image: im, tree: fsimage.OfExtents(im), report: report,
 		linked: map[uint64]string{}, unkept: map[string]bool{}}
@@ -87,6 +88,10 @@ func Run(ctx context.Context, im fsimage.Extents, source, dest string, report fl
 	}
 	x.result.Path = dest
 	err = x.create(ctx, top, in)
+	if stderrors.Is(err, leaveout.Err) {
+		return Result{}, errors.New(errors.KindNotExist, "%q: %w. An older backup may have it; choose one with --at",
+			source, leaveout.Err)
+	}
 	err = cmp.Or(err, x.failures())
 	if err != nil && x.result.Files > 0 {
 		err = errors.New(errors.KindOf(err), "%w; %s is incomplete", err, dest)
@@ -178,6 +183,10 @@ func (x *extraction) createDir(ctx context.Context, p place, in *layout.Inode) e
 		if err == nil {
 			err = x.create(ctx, at, child)
 		}
+		if stderrors.Is(err, leaveout.Err) {
+			x.noteLeftOut(at, child)
+			return nil
+		}
 		return x.skipFailed(at, err)
 	})
 	if err := x.skipFailed(p, err); err != nil {
@@ -206,6 +215,12 @@ func (x *extraction) skipFailed(p place, err error) error {
 		return err
 	}
 	return nil
+}
+
+func (x *extraction) noteLeftOut(p place, in *layout.Inode) {
+	x.result.LeftOut.Files++
+	x.result.LeftOut.Bytes += fsimage.DataBlocks(in) * layout.BlockSize
+	x.report.Noticef("%q is not extracted, because the backup has left it out", p.original)
 }
 
 func (x *extraction) noteDamaged(p place, err error) {

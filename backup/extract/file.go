@@ -6,6 +6,7 @@ import (
 	stderrors "errors"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -39,11 +40,13 @@ func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode
 		_, err := f.Write(in.Inline)
 		return err
 	}
-	if err := f.Truncate(int64(in.Size)); err != nil {
-		return err
-	}
+	// exFAT writes zeros up to the size, so that waits until the backup is known to have the file.
+	setSize := sync.OnceValue(func() error { return f.Truncate(int64(in.Size)) })
 	span := wal.Span{VDisk: in.Ino, Count: fsimage.BlocksFor(in.Size)}
-	return x.image(ctx, span, func(e fsimage.Extent) error {
+	err := x.image(ctx, span, func(e fsimage.Extent) error {
+		if err := setSize(); err != nil {
+			return err
+		}
 		offset := e.Block * wal.BlockSize
 		length := min(e.Count*wal.BlockSize, in.Size-offset)
 		x.result.Bytes += length
@@ -58,6 +61,10 @@ func (x *extraction) writeData(ctx context.Context, f *os.File, in *layout.Inode
 		}
 		return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
 	})
+	if err != nil {
+		return err
+	}
+	return setSize()
 }
 
 // createSpecial makes a symbolic link, device, pipe or socket.

@@ -11,6 +11,7 @@ import (
 	"dfs/backup/repo/format"
 	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/leaveout"
 )
 
 // Backup summarizes a root.
@@ -22,6 +23,7 @@ type Backup struct {
 	// Incomplete says that the backup lacks blocks that the cluster could not read.
 	Incomplete bool
 	Verdict    backup.Verdict
+	LeftOut    leaveout.Totals
 }
 
 // ErrIncomplete returns the error for a backup that lacks blocks that the cluster could not read.
@@ -54,6 +56,7 @@ func (v *Inventory) Backup(ctx context.Context, n format.Name) (Backup, *format.
 	}
 	b.Header, b.Added, b.Err = root.Header, root.Added, v.CheckWhole(n, root)
 	b.Incomplete = root.Incomplete()
+	b.LeftOut = root.LeftOut.Totals()
 	return b, root, nil
 }
 

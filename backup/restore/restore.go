@@ -23,6 +23,8 @@ type Backup struct {
 	Frames func(ctx context.Context, emit func(Frame) error) error
 	// IsLost reports whether an extent of zeros stands for lost data. Only the last backup may have it.
 	IsLost func(wal.Span) bool
+	// LeftOut has the files that the restore removes. Only a full backup that no other follows may have it.
+	LeftOut archive.LeftOut
 }
 
 func (b Backup) hasLost(e archive.Extent) bool {
@@ -51,6 +53,9 @@ type restore struct {
 	pooler *pooler // nil without a pool
 	begun  bool    // the target is marked and wiped
 	quotas bool    // some inode had a label
+
+	leftOut archive.LeftOut
+	dropped uint64 // blocks with the attributes of those files
 }
 
 // Run writes a chain into a cluster that is empty or holds an unfinished restore:
@@ -61,7 +66,8 @@ type restore struct {
 //     and drop all slots.
 //  4. Apply each backup, except for the superblock and the orphan lists. With a pool, bulk data goes straight to
 //     slots, and afterwards the inodes get the counts of their maps.
-//  5. Rebuild the ledger of quotas. Use up the inode numbers that the old cluster had given out.
+//  5. Remove the files that the backup has left out. Rebuild the ledger of quotas. Use up the inode numbers that the
+//     old cluster had given out.
 //  6. Put the orphans on this session's list, so that the leader frees them once the session has ended.
 //  7. Write the superblock.
 //
@@ -105,6 +111,8 @@ func (r *restore) findPool(ctx context.Context) error {
 }
 
 func (r *restore) apply(ctx context.Context, in Backup) (err error) {
+	r.leftOut = in.LeftOut
+	r.result.LeftOut = in.LeftOut.Totals()
 	if r.pooler == nil {
 		err = r.eachStep(ctx, in, r.target.write)
 	} else {
@@ -132,7 +140,7 @@ func (r *restore) eachStep(ctx context.Context, in Backup, write func(context.Co
 	h := in.Header
 	var total uint64
 	if h.Full() {
-		total = h.UsedBlocks * wal.BlockSize
+		total = r.leftOut.Kept(h) * wal.BlockSize
 	}
 	prepare := func(ctx context.Context, f Frame) ([]step, error) {
 		extents, err := f(ctx)
@@ -163,10 +171,14 @@ func (r *restore) begin(ctx context.Context, h archive.Header) error {
 		return nil
 	}
 	r.begun = true
-	return r.target.claim(ctx, h.UsedBlocks, r.report)
+	return r.target.claim(ctx, r.leftOut.Kept(h), r.report)
 }
 
 func (r *restore) route(ctx context.Context, h archive.Header, s step, write func(context.Context, step) error) error {
+	if r.leftOut.Has(s.VDisk) {
+		r.dropped += s.Count
+		return nil
+	}
 	if s.Kind != archive.Trim {
 		if ino, ok := layout.InodeAt(s.Last()); ok && ino >= h.NextInode {
 			return errors.New(errors.KindCorrupt, "the backup is damaged: it has inode %d, which was never given out", ino)
@@ -199,8 +211,11 @@ func (r *restore) finish(ctx context.Context) error {
 		}
 		got = r.target.used + r.kept.blocks() + beyondStore
 	}
-	if got != h.UsedBlocks {
-		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, h.UsedBlocks)
+	if got, want := got+r.dropped, r.leftOut.Kept(h); got != want {
+		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, want)
+	}
+	if err := r.removeLeftOut(ctx); err != nil {
+		return err
 	}
 	if r.target.Quotas != nil {
 		if err := r.target.rebuildQuotas(ctx, r.quotas); err != nil {
@@ -211,7 +226,7 @@ func (r *restore) finish(ctx context.Context) error {
 		return err
 	}
 	writer := uint64(r.target.Clerk.Session().Writer)
-	for page := range r.kept.orphanPages(writer, h.NextInode) {
+	for page := range r.kept.orphanPages(writer, h.NextInode, r.leftOut) {
 		if err := r.target.write(ctx, step{Extent: page}); err != nil {
 			return err
 		}

@@ -66,9 +66,9 @@ func (b *sessionBlocks) apply(e archive.Extent, report flow.Reporter) error {
 func (b *sessionBlocks) blocks() uint64 { return 1 + uint64(len(b.orphans)) }
 
 // orphanPages yields one list for writer, with each orphan once.
-func (b *sessionBlocks) orphanPages(writer, nextInode uint64) iter.Seq[archive.Extent] {
+func (b *sessionBlocks) orphanPages(writer, nextInode uint64, removed archive.LeftOut) iter.Seq[archive.Extent] {
 	all := slices.Concat(slices.Collect(maps.Values(b.orphans))...)
-	all = slices.DeleteFunc(all, func(o layout.Orphan) bool { return o.Ino >= nextInode })
+	all = slices.DeleteFunc(all, func(o layout.Orphan) bool { return o.Ino >= nextInode || removed.Has(o.Ino) })
 	slices.SortFunc(all, func(x, y layout.Orphan) int { return cmp.Or(cmp.Compare(x.Ino, y.Ino), cmp.Compare(x.Kind, y.Kind)) })
 	all = slices.Compact(all)
 	return func(yield func(archive.Extent) bool) {

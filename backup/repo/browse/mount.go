@@ -79,6 +79,9 @@ func open(ctx context.Context, r *repo.Repository, d *archive.Decoder, report fl
 			return nil, err
 		default:
 			s.names = append(s.names, n)
+			if left := root.LeftOut.Totals(); left.Files > 0 {
+				report.Noticef("backup %d was made with --leave-out: it lists %s that give an I/O error", n.Number, left)
+			}
 		}
 	}
 	if len(s.names) == 0 {

@@ -19,6 +19,7 @@ type Root struct {
 	Parts  []Part         // by ascending address
 	// Skipped has the blocks that the cluster could not read, in ascending order.
 	Skipped []wal.Span
+	LeftOut archive.LeftOut
 }
 
 // Pack describes a pack.
@@ -82,6 +83,7 @@ func DecodeRoot(n Name, b []byte) (*Root, error) {
 	return decode(n, b, func(r *fields.Reader) *Root {
 		root := readRoot(r)
 		root.Skipped = readSkipped(r)
+		root.LeftOut = readLeftOut(r)
 		return root
 	})
 }
@@ -164,6 +166,7 @@ func DecodeNote(n Name, b []byte) (*Note, error) {
 	return decode(n, b, func(r *fields.Reader) *Note {
 		note := &Note{Root: *readRoot(r), Base: ID(r.Uint()), Next: readAddr(r), Tail: readEntries(r)}
 		note.Skipped = readSkipped(r)
+		note.LeftOut = readLeftOut(r)
 		return note
 	})
 }

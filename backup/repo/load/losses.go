@@ -57,7 +57,7 @@ func (r *Restoration) ReportLosses(ctx context.Context, report flow.Reporter) er
 func (r *Restoration) checkFile(ctx context.Context, image fsimage.Image, dir *layout.Inode, e layout.Entry) error {
 	if r.lostFiles[e.Ino] {
 		return errors.Of(errors.KindCorrupt)
-	} else if e.Type == syscall.S_IFDIR || r.lostMetadata == nil {
+	} else if e.Type == syscall.S_IFDIR || r.lostMetadata == nil || r.root.LeftOut.Has(e.Ino) {
 		return nil
 	}
 	in, err := image.Child(ctx, dir, e)

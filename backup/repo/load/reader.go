@@ -1,5 +1,6 @@
 // Package load reads backups from a repository: single blocks for extracting and browsing, and everything for a
 // restore. It falls back to second copies. What has no intact copy gives KindCorrupt, and costs nothing else.
+// So do the contents of a file that is left out; that error has leaveout.Err.
 package load
 
 import (
@@ -15,6 +16,7 @@ import (
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/lru"
+	"dfs/internal/vocab/leaveout"
 	"dfs/wal"
 )
 
@@ -80,6 +82,10 @@ func (r *Reader) image(root *format.Root, lengthFor func(context.Context, format
 func (r *Reader) Entries(ctx context.Context, root *format.Root, span wal.Span) iter.Seq2[format.Entry, error] {
 	first, end := format.Entry{Span: span}.First(), format.Entry{Span: span}.End()
 	return func(yield func(format.Entry, error) bool) {
+		if span.Count > 0 && root.LeftOut.Lacks(span) {
+			yield(format.Entry{}, errors.New(errors.KindCorrupt, "%w", leaveout.Err))
+			return
+		}
 		if span.Count > 0 && root.Skips(span) {
 			yield(format.Entry{}, errors.New(errors.KindCorrupt,
 				"the backup is incomplete: the cluster could not read this data"))

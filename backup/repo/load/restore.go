@@ -45,7 +45,7 @@ func (r *Reader) Restoration(ctx context.Context, root *format.Root) (*Restorati
 
 // Source is a restore.Source.
 func (r *Restoration) Source(apply func(restore.Backup) error) error {
-	return apply(restore.Backup{Header: r.root.Header, Frames: r.frames, IsLost: r.isLost})
+	return apply(restore.Backup{Header: r.root.Header, Frames: r.frames, IsLost: r.isLost, LeftOut: r.root.LeftOut})
 }
 
 // request is the entries whose frames one range holds, by offset. Entries of zeros form requests without a range.

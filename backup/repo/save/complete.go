@@ -41,6 +41,7 @@ func (r *run) complete(ctx context.Context, start *format.Note) error {
 	r.result.Root, r.result.Header = name, root.Header
 	r.result.Header.Base = base.Header.Snapshot
 	r.result.Incomplete = root.Incomplete()
+	r.result.LeftOut.Totals = root.LeftOut.Totals()
 	r.record(ctx, "")
 	r.cluster.Logical().NameSkipped(ctx, root.Header.Snapshot.View, root.Skipped, r.Reporter)
 	if !root.Incomplete() {
@@ -64,7 +65,8 @@ func (r *run) transfer(ctx context.Context, start *format.Note, base *format.Roo
 		return nil
 	}
 	e := newEncoder(store, view, codec)
-	m := &merger{store: store, view: view, start: start.Next, parts: base.Parts, skipped: wholeChunks(base.Skipped),
+	m := &merger{store: store, view: view, start: start.Next, parts: base.Parts,
+		leftOut: start.LeftOut, stale: staleSpans(base, start.LeftOut),
 		refresh: r.chooseRefresh(base), smallPart: r.PartEntries / 4, load: r.loadPart}
 	uploads, ctx := newUploader(ctx, r.repo)
 	w := &writer{Note: *start, options: r.Options, base: base, uploads: uploads, lock: r.lock, skipped: &skipped}
@@ -73,7 +75,7 @@ func (r *run) transfer(ctx context.Context, start *format.Note, base *format.Roo
 	}
 	var total uint64
 	if start.Base == 0 && start.Next == (wal.Addr{}) {
-		total = r.result.Read + start.Header.UsedBlocks*wal.BlockSize
+		total = r.result.Read + start.LeftOut.Kept(start.Header)*wal.BlockSize
 	}
 	err = flow.Pipeline(ctx, func(ctx context.Context, emit func(*batch) error) error {
 		m.out.emit = emit

@@ -2,6 +2,7 @@ package save
 
 import (
 	"context"
+	"iter"
 	"math"
 	"slices"
 
@@ -31,23 +32,30 @@ type merger struct {
 	rewriting bool           // the last part was loaded
 	refreshed uint64         // blocks
 
-	skipped    []wal.Span // whole chunks that the base lacks, and that are not yet reached
-	lastReread blockstore.ChunkID
+	leftOut      archive.LeftOut
+	stale        []wal.Span // those of staleSpans that are not yet reached
+	nextStale    func() (blockstore.Change, error, bool)
+	ahead        *blockstore.Change // from nextStale, and not yet applied
+	lastReplaced blockstore.ChunkID
 }
 
 // run emits the new index. from is the snapshot of the base, or 0.
 func (m *merger) run(ctx context.Context, from blockstore.View) error {
+	var stop func()
+	m.nextStale, stop = iter.Pull2(m.listStale(ctx))
+	defer stop()
+	m.store.Wanted = func(s wal.Span) bool { return !m.leftOut.Lacks(s) }
 	err := m.advance(ctx, m.start, false)
 	if err == nil && from != m.view {
 		err = m.store.Changes(ctx, from, m.view, nil, func(c blockstore.Change) error {
-			if err := m.rereadSkipped(ctx, c.ChunkID); err != nil || c.Compare(m.lastReread) <= 0 {
+			if err := m.replaceStale(ctx, c.ChunkID); err != nil || c.Compare(m.lastReplaced) <= 0 {
 				return err
 			}
 			return m.apply(ctx, c)
 		})
 	}
 	if err == nil {
-		err = m.rereadSkipped(ctx, blockstore.ChunkOf(endOfStore))
+		err = m.replaceStale(ctx, blockstore.ChunkOf(endOfStore))
 	}
 	if err == nil {
 		err = m.advance(ctx, endOfStore, true)

@@ -2,9 +2,12 @@ package save
 
 import (
 	"context"
+	"slices"
 
 	"dfs/backup/repo/format"
+	"dfs/backup/repo/prune"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/parse"
 )
 
 // resume finishes the backup of the newest note, or reports why it does not.
@@ -22,6 +25,14 @@ func (r *run) resume(ctx context.Context) error {
 	}
 	if why := r.whyNotResume(note); why != "" {
 		r.Noticef("discarding an unfinished backup: %s", why)
+		return nil
+	}
+	leftOut, err := r.findLeftOut(ctx, note.Header.Snapshot.View)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(leftOut.Inodes, note.LeftOut.Inodes) {
+		r.Noticef("discarding an unfinished backup: it leaves out other files")
 		return nil
 	}
 	r.Noticef("resuming the backup of snapshot %q", note.Header.Name)
@@ -51,4 +62,19 @@ func (r *run) whyNotResume(n *format.Note) string {
 		return "some of its objects are missing or damaged"
 	}
 	return ""
+}
+
+// freeAbandoned deletes what an unfinished backup has uploaded, if this run leaves folders out instead of resuming it.
+// That backup may have filled the target with those very folders.
+func (r *run) freeAbandoned(ctx context.Context) {
+	hasUnfinished := len(r.inventory.Names(format.KindNote)) > 0 || slices.ContainsFunc(r.snapshots, r.isSpent)
+	if len(r.LeaveOut) == 0 || r.result.Resumed || !hasUnfinished {
+		return
+	}
+	freed, err := prune.Unused(ctx, r.repo, r.lock, r.inventory)
+	if err != nil {
+		r.Noticef("warning: what an unfinished backup has uploaded stays until the next prune: %v", err)
+	} else if freed > 0 {
+		r.Noticef("freed %s that an unfinished backup had uploaded", parse.SizeText(freed))
+	}
 }

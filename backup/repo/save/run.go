@@ -1,7 +1,9 @@
 // Package save adds a backup to a repository. It needs no private key.
 //
-// One pass in the order of addresses does the work, so memory does not depend on the number of files or changes:
+// One pass in the order of addresses does the work. So memory does not depend on the number of changes, or on that of
+// files outside the folders to leave out:
 //
+//	left_out.go finds the files to leave out
 //	merge.go    joins the snapshot's changes with the previous index, into batches of blocks to keep or to read
 //	encode.go   reads and encodes several batches at once
 //	writer.go   fills packs and index parts, and writes progress notes
@@ -101,10 +103,12 @@ func (r *run) roomAdvice() string {
 	if r.inventory != nil {
 		backups = len(r.inventory.Names(format.KindRoot))
 	}
+	const leaveOut = "leave out the folders that you can replace, with --leave-out PATH"
 	if backups < 2 {
-		return "free space there, or choose a larger target"
+		return "free space there, choose a larger target, or " + leaveOut
 	}
-	return "see what this would free: " + r.repo.Command(fmt.Sprint("backup prune --dry-run --keep ", backups/2))
+	return leaveOut + ", or see what this would free: " +
+		r.repo.Command(fmt.Sprint("backup prune --dry-run --keep ", backups/2))
 }
 
 func (r *run) steps(ctx context.Context) (err error) {
@@ -118,6 +122,7 @@ func (r *run) steps(ctx context.Context) (err error) {
 	if err := r.resume(ctx); err != nil {
 		return err
 	}
+	r.freeAbandoned(ctx)
 	if err := r.cleanUp(ctx); err != nil || r.result.Resumed && r.Snapshot != "" {
 		return err
 	}
@@ -148,6 +153,9 @@ func (r *run) prepare(ctx context.Context) (err error) {
 		if r.base, err = r.inventory.Root(ctx, r.newest); err != nil && !errors.Is(err, errors.KindCorrupt) {
 			return err
 		}
+	}
+	if err := r.checkListIsStated(); err != nil {
+		return err
 	}
 	r.number = r.newest.Number + 1
 	if r.inventory.Manifest.Coverage != format.Exhaustive {
@@ -240,7 +248,10 @@ func (r *run) add(ctx context.Context) error {
 		} else if r.newest.Number > 0 && !r.Full {
 			r.Noticef("%s, so this run reads and uploads everything", why)
 		}
-		if start.Header, err = r.cluster.Header(ctx, s, earlier); err != nil {
+		if start.Header, err = r.cluster.Header(ctx, s, earlier); err == nil {
+			start.LeftOut, err = r.findLeftOut(ctx, s.View)
+		}
+		if err != nil {
 			// No run can resume this snapshot, and it would keep a restore out of an empty cluster.
 			return cmp.Or(err, r.cleanUp(ctx))
 		}
@@ -256,6 +267,12 @@ func (r *run) lostBase(start *format.Note, err error) bool {
 	return errors.Is(err, errors.KindCorrupt) && start.Base != 0 && r.whyNotBase(start.Header.Snapshot.View) != ""
 }
 
+// isSpent reports whether an earlier run has taken a snapshot that neither the newest backup nor this run needs.
+func (r *run) isSpent(s blockstore.Snapshot) bool {
+	isOfNewest := r.base != nil && archive.PointOf(s) == r.base.Header.Snapshot
+	return strings.HasPrefix(s.Name, r.prefix()) && s.Name != r.Snapshot && !isOfNewest
+}
+
 // cleanUp removes all notes, and this repository's snapshots except that of the newest backup.
 func (r *run) cleanUp(ctx context.Context) error {
 	var notes []string
@@ -268,8 +285,7 @@ func (r *run) cleanUp(ctx context.Context) error {
 	}
 	var left []blockstore.Snapshot
 	for _, s := range r.snapshots {
-		if !strings.HasPrefix(s.Name, r.prefix()) || s.Name == r.Snapshot ||
-			r.base != nil && archive.PointOf(s) == r.base.Header.Snapshot {
+		if !r.isSpent(s) {
 			left = append(left, s)
 		} else if err := r.lock.Check(ctx); err != nil {
 			return err

@@ -25,11 +25,14 @@ func (s Store) Changes(ctx context.Context, from, to blockstore.View, after *blo
 			if IsMap(c.Span()) {
 				return errors.New(errors.KindAgain, "the pool was enabled while this command ran; run it again")
 			}
+			if !s.wants(c.Span()) {
+				return nil
+			}
 			return f(c)
 		})
 	}
 	m := merger{stored: cursor{reader: s.Reader, from: from, to: to, after: after}, yield: f, store: s}
-	m.stored.wanted = func(span wal.Span) bool { return !IsMap(span) }
+	m.stored.wanted = func(span wal.Span) bool { return !IsMap(span) && s.wants(span) }
 	if after != nil {
 		m.after = *after
 	}
@@ -93,7 +96,7 @@ func (m *merger) page(ctx context.Context, old, now *Page) error {
 		if err != nil {
 			return err
 		}
-		if id.Compare(m.after) > 0 {
+		if id.Compare(m.after) > 0 && m.store.wants(id.Span()) {
 			changes = append(changes, merge(c, old, now))
 		}
 	}

@@ -79,7 +79,8 @@ func (s Store) MapChanges(ctx context.Context, from, to blockstore.View, firstIn
 	f func(old, now *Page) error,
 ) error {
 	return s.ChangedPages(ctx, from, to, firstIno, func(addrs []wal.Addr) error {
-		return s.PageVersions(ctx, from, to, addrs, f)
+		unwanted := func(a wal.Addr) bool { return !s.wants(filemap.PageAddr{Addr: a}.Covered()) }
+		return s.PageVersions(ctx, from, to, slices.DeleteFunc(addrs, unwanted), f)
 	})
 }
 

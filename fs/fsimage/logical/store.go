@@ -29,7 +29,12 @@ type Store struct {
 	// Skip gets each span of a regular file with data that the cluster has lost. That data reads as zeros. Calls may
 	// be concurrent, and spans may repeat. If Skip is nil, Read and Changes fail there with KindCorrupt.
 	Skip func(wal.Span) error
+	// Wanted narrows Changes and MapChanges, which read nothing for the rest. It gets spans of whole chunks, and
+	// reports whether any of them is wanted. If it is nil, all are.
+	Wanted func(wal.Span) bool
 }
+
+func (s Store) wants(span wal.Span) bool { return s.Wanted == nil || s.Wanted(span) }
 
 // Snapshots lists the snapshots, oldest first.
 func (s Store) Snapshots(ctx context.Context) ([]blockstore.Snapshot, error) {

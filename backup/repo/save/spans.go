@@ -2,12 +2,9 @@ package save
 
 import (
 	"cmp"
-	"context"
-	stderrors "errors"
 	"slices"
 	"sync"
 
-	"dfs/backup/repo/format"
 	"dfs/blockstore"
 	"dfs/wal"
 )
@@ -70,38 +67,4 @@ func chunkBefore(id blockstore.ChunkID) *blockstore.ChunkID {
 	}
 	id.Chunk--
 	return &id
-}
-
-var errPastSpan = stderrors.New("the listing has passed the span")
-
-// rereadSkipped handles the base's skipped spans that begin in a chunk or before it.
-func (m *merger) rereadSkipped(ctx context.Context, through blockstore.ChunkID) error {
-	for ; len(m.skipped) > 0; m.skipped = m.skipped[1:] {
-		if first, _ := chunksOf(m.skipped[0]); first.Compare(through) > 0 {
-			break
-		}
-		if err := m.reread(ctx, m.skipped[0]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// reread replaces a span of the index by all that the snapshot has there, changed or not.
-func (m *merger) reread(ctx context.Context, s wal.Span) error {
-	if err := m.discard(ctx, format.Entry{Span: s}); err != nil {
-		return err
-	}
-	first, last := chunksOf(s)
-	m.lastReread = last
-	err := m.store.Changes(ctx, 0, m.view, chunkBefore(first), func(c blockstore.Change) error {
-		if c.Compare(last) > 0 {
-			return errPastSpan
-		}
-		return m.apply(ctx, c)
-	})
-	if stderrors.Is(err, errPastSpan) {
-		return nil
-	}
-	return err
 }

@@ -1,0 +1,236 @@
+package save
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+
+	"dfs/backup/archive"
+	"dfs/blockstore"
+	"dfs/fs/fsimage"
+	"dfs/fs/fsimage/logical"
+	"dfs/fs/layout"
+	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
+	"dfs/internal/vocab/leaveout"
+)
+
+// survey finds the files that a backup of a snapshot leaves out. Such a file is large, and has all its names in the
+// listed folders. A file that the previous backup has left out may also have names in a trash, or none at all.
+// Otherwise deleting a film would upload it. Whatever damage hides from the survey is backed up.
+type survey struct {
+	store  logical.Store
+	view   blockstore.View
+	report flow.Reporter
+	walked map[uint64]bool // directories
+	names  []uint64        // the inode of each name of a regular file that the walks have counted, ascending
+}
+
+// folder is a directory that is yet to be listed.
+type folder struct {
+	path        string
+	ino, parent uint64
+	counts      bool // it is a listed folder or a trash, or lies in one
+}
+
+// largeFile is a regular file that is large enough to be left out.
+type largeFile struct {
+	ino, blocks uint64
+	links       uint32
+}
+
+// findLeftOut returns what a backup of a snapshot leaves out, and notes the listed paths that are no folders.
+func (r *run) findLeftOut(ctx context.Context, view blockstore.View) (archive.LeftOut, error) {
+	if len(r.LeaveOut) == 0 {
+		return archive.LeftOut{}, nil
+	}
+	s := &survey{store: r.cluster.Logical(), view: view, report: r.Reporter, walked: map[uint64]bool{}}
+	var tops []folder
+	r.result.LeftOut.Missing = nil
+	for _, p := range r.LeaveOut {
+		top, found, err := s.resolve(ctx, p)
+		if err != nil {
+			return archive.LeftOut{}, err
+		}
+		if found {
+			tops = append(tops, top)
+		} else {
+			r.result.LeftOut.Missing = append(r.result.LeftOut.Missing, p)
+		}
+	}
+	return s.find(ctx, tops, r.leftOutBefore())
+}
+
+// leftOutBefore returns what the newest backup has left out, if that is of this cluster.
+func (r *run) leftOutBefore() archive.LeftOut {
+	if r.base == nil || r.base.Header.Cluster != r.cluster.ID {
+		return archive.LeftOut{}
+	}
+	return r.base.LeftOut
+}
+
+// checkListIsStated keeps a forgotten flag from uploading all that the newest backup has left out.
+func (r *run) checkListIsStated() error {
+	before := r.leftOutBefore().Totals()
+	if before.Files == 0 || len(r.LeaveOut) > 0 || r.LeaveNothingOut {
+		return nil
+	}
+	return errors.New(errors.KindInvalid, "backup %d leaves out %s. Name the folders again with --leave-out PATH, "+
+		"or back up everything with --leave-nothing-out", r.newest.Number, before)
+}
+
+func (s *survey) resolve(ctx context.Context, p string) (_ folder, found bool, _ error) {
+	image := s.store.Image(s.view)
+	root, err := image.Root(ctx, errors.New(errors.KindCorrupt, "there is no root directory"))
+	var way fsimage.Way
+	if err == nil {
+		way, err = image.Resolve(ctx, root, p)
+	}
+	switch {
+	case errors.Is(err, errors.KindCorrupt):
+		s.report.Noticef("warning: nothing is left out for %q, because the way to it is damaged: %v", p, err)
+	case fsimage.IsAbsent(err) || errors.Is(err, errors.KindNameTooLong):
+		s.report.Noticef("warning: nothing is left out for %q, because it does not exist; was it renamed?", p)
+	case err != nil:
+		return folder{}, false, err
+	case !way.Last().IsDir():
+		s.report.Noticef("warning: nothing is left out for %q, because it is not a folder", p)
+	default:
+		dir := way.Last().Inode
+		return folder{path: p, ino: dir.Ino, parent: dir.Parent, counts: true}, true, nil
+	}
+	return folder{}, false, nil
+}
+
+func (s *survey) find(ctx context.Context, tops []folder, before archive.LeftOut) (list archive.LeftOut, _ error) {
+	if err := s.walk(ctx, tops); err != nil {
+		return list, err
+	}
+	candidates := slices.Concat(s.names, before.Inodes)
+	slices.Sort(candidates)
+	files, err := s.largeAmong(ctx, slices.Compact(candidates))
+	if err != nil {
+		return list, err
+	}
+	files = slices.DeleteFunc(files, func(f largeFile) bool { return s.hasOtherNames(f) && !before.Has(f.ino) })
+	if mayBeInTrash := slices.ContainsFunc(files, s.hasOtherNames); mayBeInTrash {
+		if err := s.walk(ctx, []folder{{path: "/", ino: layout.RootIno}}); err != nil {
+			return list, err
+		}
+		files = slices.DeleteFunc(files, s.hasOtherNames)
+	}
+	if len(files) > archive.LeftOutMax {
+		s.report.Noticef("warning: a backup leaves out at most %d files, so %d more are backed up",
+			archive.LeftOutMax, len(files)-archive.LeftOutMax)
+		files = files[:archive.LeftOutMax]
+	}
+	for _, f := range files {
+		list.Inodes = append(list.Inodes, f.ino)
+		list.Blocks += f.blocks
+	}
+	return list, nil
+}
+
+// hasOtherNames reports whether the counted names of a file differ from its link count.
+func (s *survey) hasOtherNames(f largeFile) bool {
+	first, _ := slices.BinarySearch(s.names, f.ino)
+	end, _ := slices.BinarySearch(s.names, f.ino+1)
+	return end-first != int(f.links)
+}
+
+func (s *survey) largeAmong(ctx context.Context, inos []uint64) (all []largeFile, _ error) {
+	batches := slices.Collect(slices.Chunk(inos, logical.ReadBlocksMax))
+	read := func(ctx context.Context, inos []uint64) (files []largeFile, _ error) {
+		err := logical.EachInode(ctx, s.store.Reader.At(s.view), 0, inos, func(_ int, in *layout.Inode) error {
+			if in != nil && in.IsRegular() && in.Size >= leaveout.FileBytesMin {
+				files = append(files, largeFile{in.Ino, fsimage.DataBlocks(in), in.Nlink})
+			}
+			return nil
+		})
+		return files, err
+	}
+	err := flow.Pipeline(ctx, flow.Each(batches), read, func(_ context.Context, files []largeFile) error {
+		all = append(all, files...)
+		return nil
+	})
+	return all, err
+}
+
+// listing is what some directories hold.
+type listing struct {
+	folders []folder
+	names   []uint64
+	damaged []string
+}
+
+// walk lists some folders and all below them, one level at a time. It lists no directory twice.
+func (s *survey) walk(ctx context.Context, level []folder) error {
+	for len(level) > 0 {
+		level = slices.DeleteFunc(level, func(f folder) bool { return !s.firstVisit(f) })
+		slices.SortFunc(level, func(a, b folder) int { return cmp.Compare(a.ino, b.ino) })
+		batches := slices.Collect(slices.Chunk(level, logical.ReadBlocksMax))
+		level = nil
+		err := flow.Pipeline(ctx, flow.Each(batches), s.list, func(_ context.Context, l listing) error {
+			level = append(level, l.folders...)
+			s.names = append(s.names, l.names...)
+			for _, p := range l.damaged {
+				s.report.Noticef("warning: the folder %q is damaged, so some of its files may not be left out", p)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	slices.Sort(s.names)
+	return nil
+}
+
+func (s *survey) firstVisit(f folder) bool {
+	walked := s.walked[f.ino]
+	s.walked[f.ino] = true
+	return !walked
+}
+
+func (s *survey) list(ctx context.Context, folders []folder) (l listing, _ error) {
+	inos := make([]uint64, len(folders))
+	for i, f := range folders {
+		inos[i] = f.ino
+	}
+	err := logical.EachInode(ctx, s.store.Reader.At(s.view), 0, inos, func(i int, in *layout.Inode) error {
+		f := folders[i]
+		err := errors.Of(errors.KindCorrupt)
+		if belongsThere := in != nil && in.IsDir() && (in.Parent == f.parent || f.parent == 0); belongsThere {
+			err = s.store.Image(s.view).List(ctx, in)(func(e layout.Entry) error {
+				l.add(f, e)
+				return nil
+			})
+		}
+		if !errors.Is(err, errors.KindCorrupt) {
+			return err
+		}
+		if f.counts {
+			l.damaged = append(l.damaged, f.path)
+		}
+		return nil
+	})
+	return l, err
+}
+
+func (l *listing) add(in folder, e layout.Entry) {
+	switch {
+	case e.Type == syscall.S_IFDIR:
+		l.folders = append(l.folders, folder{path.Join(in.path, e.Name), e.Ino, in.ino, in.counts || isTrash(e.Name)})
+	case e.Type == syscall.S_IFREG && in.counts:
+		l.names = append(l.names, e.Ino)
+	}
+}
+
+// isTrash knows the names that freedesktop.org gives a trash, which desktops and the file manager use.
+func isTrash(name string) bool {
+	uid, isPersonal := strings.CutPrefix(name, ".Trash-")
+	return name == ".Trash" || isPersonal && uid != "" && strings.Trim(uid, "0123456789") == ""
+}
