@@ -46,6 +46,8 @@ func codecs(t testing.TB) []codec {
 	checks := Checks{{KindPack, true, 0, 8}: {2, true}, {KindRoot, false, 1, 9}: {1, false}}
 	incomplete := *note
 	incomplete.Skipped = []wal.Span{{VDisk: 4, Block: 8192, Count: 8192}, {VDisk: 5, Count: 1}}
+	leaving := *note
+	leaving.LeftOut = archive.LeftOut{Inodes: []uint64{3, 5, 700}, Blocks: 900}
 	manifest := Manifest{Revision: 3, Coverage: Exhaustive, Removed: []Name{{KindRoot, false, 2, 6}}, Members: []Member{
 		{Name: Name{KindRoot, false, 1, 9}, Cluster: "a", Series: "b", Snapshot: root.Header.Snapshot, BesideGap: true},
 		{Name: Name{KindRoot, false, 3, 8}, Cluster: "a", Series: "b", Incomplete: true},
@@ -57,6 +59,8 @@ func codecs(t testing.TB) []codec {
 		codecOf(t, Name{KindNote, false, 2, 9}, note, (*Note).Encode, DecodeNote),
 		codecOf(t, Name{KindRoot, false, 1, 9}, &incomplete.Root, (*Root).Encode, DecodeRoot),
 		codecOf(t, Name{KindNote, false, 2, 9}, &incomplete, (*Note).Encode, DecodeNote),
+		codecOf(t, Name{KindRoot, false, 1, 9}, &leaving.Root, (*Root).Encode, DecodeRoot),
+		codecOf(t, Name{KindNote, false, 2, 9}, &leaving, (*Note).Encode, DecodeNote),
 		codecOf(t, Name{Kind: KindChecks, ID: 9}, checks, Checks.Encode, DecodeChecks),
 		codecOf(t, Name{Kind: KindLock, ID: 9}, Owner{"prune", "host", "space", 42}, Owner.Encode, DecodeOwner),
 		codecOf(t, part.Stored().Name, entries, func(entries []Entry, n Name) []byte {
@@ -77,16 +81,14 @@ func sampleConfig(t testing.TB) []byte {
 func TestGolden(t *testing.T) {
 	golden.Check(t, "config-v1.hex", sampleConfig(t))
 	golden.Check(t, "packs-v1.hex", Seal(Name{Kind: KindPack, ID: 7}, append(Begin(nil), "payload"...)))
-	seen := map[Kind]bool{}
+	seen := map[Kind]int{}
 	for _, c := range codecs(t) {
 		kind := c.name.Kind.Dir()
 		if c.name.Kind == KindManifest {
 			kind = "manifest"
 		}
-		if seen[c.name.Kind] {
-			kind += "-incomplete"
-		}
-		seen[c.name.Kind] = true
+		kind += []string{"", "-incomplete", "-left-out"}[seen[c.name.Kind]]
+		seen[c.name.Kind]++
 		golden.Check(t, kind+"-v1.hex", c.sample)
 	}
 }
