@@ -86,7 +86,7 @@ var scenarios = []scenario{{"idle", benchIdle}, {"memory", benchMemory}, {"resta
 	{"awaygaps", benchAwayGaps}, {"awaymemory", benchAwayMemory},
 	{"linkslowest", benchLinkSlowest}, {"linkbytes", benchLinkBytes}, {"linksave", benchLinkSave},
 	{"linkloss", benchLinkLoss}, {"linkleader", benchLinkLeader}, {"linksteady", benchLinkSteady},
-	{"camera", benchCamera}, {"wakeups", benchWakeups},
+	{"camera", benchCamera}, {"wakeups", benchWakeups}, {"leaveout", benchLeaveOut},
 }
 
 func main() {
