@@ -33,7 +33,7 @@ type Cluster struct {
 	RemoveSnapshot func(ctx context.Context, name string) error
 	// Fsck describes the first damage in a snapshot that a backup copies, or returns "". If it fails or is nil, the
 	// backup stays Unchecked.
-	Fsck func(ctx context.Context, snapshot string) (damage string, _ error)
+	Fsck func(ctx context.Context, snapshot string, without archive.LeftOut) (damage string, _ error)
 	// ReportFailure makes dfs status name a machine.
 	ReportFailure func(context.Context, selfcheck.Failure) error
 	IsOnMember    bool   // the backup runs on the machine of a member

@@ -66,11 +66,13 @@ func fsckPlace() string { return fmt.Sprintf("%x", sha256.Sum256([]byte("fsck"))
 // Judge has fsck check the snapshot of a finished backup if that is due, and records the verdict for dfs status.
 // lastPassed dates the target's last checked backup, and is zero unless that one has passed.
 // The backup is stored already, so every failure gives only a notice.
-func (c Cluster) Judge(ctx context.Context, h archive.Header, lastPassed time.Time, to flow.Reporter) Verdict {
+func (c Cluster) Judge(ctx context.Context, h archive.Header, without archive.LeftOut, lastPassed time.Time,
+	to flow.Reporter,
+) Verdict {
 	if c.Fsck == nil || !c.fsckIsDue(ctx, h, lastPassed) {
 		return Unchecked
 	}
-	damage, err := c.Fsck(ctx, h.Name)
+	damage, err := c.Fsck(ctx, h.Name, without)
 	if err != nil {
 		to.Noticef("this backup is not known to be sound: %v", err)
 		return Unchecked

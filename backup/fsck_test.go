@@ -56,8 +56,8 @@ func TestWhenFsckIsDue(t *testing.T) {
 		{name: "afterwards", header: large, lastPassed: recent, want: Unchecked},
 	} {
 		c := Cluster{Reader: twoSizes{}, Runs: runs,
-			Fsck: func(context.Context, string) (string, error) { return step.damage, nil }}
-		got := c.Judge(t.Context(), step.header, step.lastPassed, flow.Reporter{})
+			Fsck: func(context.Context, string, archive.LeftOut) (string, error) { return step.damage, nil }}
+		got := c.Judge(t.Context(), step.header, archive.LeftOut{}, step.lastPassed, flow.Reporter{})
 		if warns := runs[fsckPlace()].GetFailedFsckUnixNanos() != 0; got != step.want || warns != (got == Failed) {
 			t.Errorf("%s: verdict %d, want %d; status warns: %v", step.name, got, step.want, warns)
 		}

@@ -181,7 +181,7 @@ func TestRestoreRemovesTheInodesOfADamagedDirectory(t *testing.T) {
 	damaged.LeftOut = left
 	restored := newWorld(t, roomy)
 	h.restoreInto(restored, damaged)
-	restored.wantNotice("a damaged directory may still name files")
+	restored.wantNotice(`"/films" is damaged, and may still name files`)
 	if slices.ContainsFunc(left.Inodes, func(ino uint64) bool { return restored.disk.Block(layout.InodeAddr(ino)) != nil }) {
 		t.Error("a file that was left out would read as zeros")
 	}

@@ -51,7 +51,7 @@ func ToStream(ctx context.Context, c backup.Cluster, out io.Writer, since string
 	result, err := d.run(ctx, out, o.Reporter)
 	c.ReportFailedCheck(ctx, err, o.Reporter)
 	if err == nil {
-		c.Judge(ctx, header, s.Time, o.Reporter) // a stream has no earlier verdict that could grow old
+		c.Judge(ctx, header, archive.LeftOut{}, s.Time, o.Reporter) // a stream has no earlier verdict that could grow old
 	}
 	return result, err
 }

@@ -47,7 +47,7 @@ type extraction struct {
 // times, holes, hard and symbolic links and extended attributes, and owners if it runs as root.
 //
 // It creates every file exclusively and through an os.Root, so it neither replaces a file nor follows a link that the
-// backup has. A path that is damaged, or that the destination refuses, is reported and left out. It gives an error
+// backup has. A path that is damaged, or that the destination refuses, is reported and skipped. It gives an error
 // once the rest is done. A name of the backup that the destination does not take is changed and reported. A file that
 // the backup has left out is reported, and is an error only if it is the source itself.
 func Run(ctx context.Context, im fsimage.Extents, source, dest string, report flow.Reporter) (Result, error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"dfs/admin"
+	"dfs/backup/archive"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -15,7 +16,7 @@ import (
 const fsckSilenceMax = 15 * time.Minute
 
 // fsck is backup.Cluster.Fsck.
-func (c Cluster) fsck(ctx context.Context, snapshot string) (damage string, _ error) {
+func (c Cluster) fsck(ctx context.Context, snapshot string, without archive.LeftOut) (damage string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(fsckSilenceMax, cancel)
@@ -24,17 +25,17 @@ func (c Cluster) fsck(ctx context.Context, snapshot string) (damage string, _ er
 	if err != nil {
 		return "", fmt.Errorf("fsck could not check its snapshot: %w", err)
 	}
-	return firstCopiedProblem(report)
+	return firstCopiedProblem(report, without)
 }
 
-func firstCopiedProblem(report *admin.FsckReport) (string, error) {
+func firstCopiedProblem(report *admin.FsckReport, without archive.LeftOut) (string, error) {
 	for _, p := range report.Problems {
 		if kind := fsck.Kind(p.Kind); isCopied(kind) {
 			return escape.Line(fsck.Problem{Kind: kind, Ino: p.Ino, Text: p.Text}.String()), nil
 		}
 	}
 	for _, l := range report.Losses { // only earlier backups have the data of a zeroed file
-		if l.Kind == fsck.ZeroedData || l.Kind == fsck.BadList {
+		if l.Kind == fsck.ZeroedData && !without.Has(l.Ino) || l.Kind == fsck.BadList {
 			return "a file has zeros in place of lost data", nil
 		}
 	}

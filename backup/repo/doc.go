@@ -7,8 +7,9 @@
 // rewritten. So a crash leaves at most objects that no root names, and objects that lack their second copy.
 //
 // A root joins the manifest before its run reports success, and leaves it before a prune deletes it. Package prune
-// states the proof that deleting needs. Other code deletes only what no backup needs: notes, temporary objects, locks,
-// the filler, findings and marks that it has disproved or replaced, and its own unreported objects.
+// states the proof that deleting needs, also for a run that calls prune.Unused. Other code deletes only what no backup
+// needs: notes, temporary objects, locks, the filler, findings and marks that it has disproved or replaced, and its own
+// unreported objects.
 //
 // Only the holder of the lock adds or removes roots, index parts, packs and notes. The holder may lose the lock while
 // it is suspended. These rules keep every reported backup whole even then:

@@ -7,8 +7,7 @@ import (
 	"dfs/internal/base/errors"
 )
 
-// The filler is an object that is deleted when the target is full, to make room for a prune's lock, the manifest and
-// findings.
+// The filler is an object that is deleted when the target is full, to make room for a lock, the manifest and findings.
 const (
 	fillerName  = "ballast"
 	fillerBytes = 2 << 20

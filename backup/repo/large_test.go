@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"dfs/backup/archive"
 	"dfs/backup/repo/format"
 	"dfs/backup/repo/save"
 	"dfs/backup/repo/unattended"
@@ -145,7 +146,7 @@ func benchmarkMonth(b *testing.B, files uint64) {
 	n := newNightly(b)
 	n.options = save.Options{}
 	n.task.Keep = backupjob.Retention{Daily: 7, Monthly: 12}
-	n.fsck = func(context.Context, string) (string, error) {
+	n.fsck = func(context.Context, string, archive.LeftOut) (string, error) {
 		if n.taken.Weekday() != time.Sunday {
 			return "", errors.Of(errors.KindUnavailable)
 		}

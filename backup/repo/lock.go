@@ -27,10 +27,11 @@ const (
 // Purpose says what a lock is for.
 type Purpose string
 
-// The purposes. Only a prune may use up the filler.
+// The purposes. Those that can make room may use up the filler.
 const (
-	ForBackup Purpose = "backup"
-	ForPrune  Purpose = "prune"
+	ForBackup        Purpose = "backup"
+	ForPrune         Purpose = "prune"
+	ForSmallerBackup Purpose = "backup with --leave-out"
 )
 
 // Lock is the right to change a repository.
@@ -95,7 +96,7 @@ func (r *Repository) tryLock(ctx context.Context, p Purpose) (*Lock, error) {
 }
 
 func (l *Lock) put(ctx context.Context, path string, data []byte) error {
-	if Purpose(l.owner.Purpose) == ForPrune {
+	if Purpose(l.owner.Purpose) != ForBackup {
 		return l.repo.putUrgently(ctx, path, data)
 	}
 	return l.repo.putCopy(ctx, path, data)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"dfs/backup/archive"
 	"dfs/backup/repo/format"
 	"dfs/backup/repo/prune"
 	"dfs/internal/base/errors"
@@ -13,7 +14,7 @@ import (
 // backUpAs makes a backup for each letter: its fsck passes, fails or is unavailable.
 func (w *world) backUpAs(verdicts string) {
 	for _, verdict := range verdicts {
-		w.fsck = func(context.Context, string) (string, error) {
+		w.fsck = func(context.Context, string, archive.LeftOut) (string, error) {
 			switch verdict {
 			case 'p':
 				return "", nil

@@ -77,7 +77,7 @@ type cluster struct {
 	runs  map[string]*snapshotpb.BackupRun // by place
 	taken time.Time                        // of new snapshots; zero: now
 
-	fsck     func(context.Context, string) (string, error)
+	fsck     func(context.Context, string, archive.LeftOut) (string, error)
 	failures []selfcheck.Failure
 }
 

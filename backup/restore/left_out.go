@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
 
 	"dfs/backup/archive"
@@ -22,23 +23,23 @@ func (r *restore) removeLeftOut(ctx context.Context) error {
 		return err
 	}
 	image := fsimage.OfCluster(r.target.Store, r.target.Store.LastIndex())
-	names := map[*layout.Inode][]string{}
-	err := image.Walk(ctx, func(path string, dir *layout.Inode, e layout.Entry) error {
+	paths := map[*layout.Inode][]string{}
+	err := image.Walk(ctx, func(p string, dir *layout.Inode, e layout.Entry) error {
 		if r.leftOut.Has(e.Ino) {
-			names[dir] = append(names[dir], e.Name)
-			r.report.Noticef("%q is not restored, because the backup has left it out", path)
+			paths[dir] = append(paths[dir], p)
+			r.report.Noticef("%q is not restored, because the backup has left it out", p)
 		}
 		return nil
-	}, func(_ string, err error) { r.noteDamagedDir(err) })
+	}, r.noteDamagedDir)
 	if errors.Is(err, errors.KindCorrupt) {
-		r.noteDamagedDir(err)
+		r.noteDamagedDir("/", err)
 	} else if err != nil {
 		return err
 	}
-	for dir, names := range names {
-		err := r.target.removeNames(ctx, dir, image.Blocks(ctx, dir), names)
+	for dir, paths := range paths {
+		err := r.target.removeNames(ctx, dir, image.Blocks(ctx, dir), paths)
 		if errors.Is(err, errors.KindCorrupt) {
-			r.noteDamagedDir(err)
+			r.noteDamagedDir(path.Dir(paths[0]), err)
 		} else if err != nil {
 			return err
 		}
@@ -53,15 +54,16 @@ func (r *restore) removeLeftOut(ctx context.Context) error {
 	return r.target.flush(ctx)
 }
 
-func (r *restore) noteDamagedDir(err error) {
-	r.report.Noticef("a damaged directory may still name files that were left out (%v); run dfs fsck --repair", err)
+func (r *restore) noteDamagedDir(dir string, err error) {
+	r.report.Noticef("%q is damaged, and may still name files that were left out (%v); run dfs fsck --repair", dir, err)
 }
 
 // removeNames writes nothing if the directory is damaged.
-func (l *loader) removeNames(ctx context.Context, dir *layout.Inode, stored layout.Blocks, names []string) error {
+func (l *loader) removeNames(ctx context.Context, dir *layout.Inode, stored layout.Blocks, paths []string) error {
 	edit := &editedBlocks{stored: stored, read: map[uint64][]byte{}, changed: map[uint64][]byte{}}
 	entries := layout.OpenDir(dir, edit)
-	for _, name := range names {
+	for _, p := range paths {
+		name := path.Base(p)
 		if err := entries.Remove(name); errors.Is(err, errors.KindNotExist) {
 			return errors.New(errors.KindCorrupt, "directory %d lists %q in the wrong place", dir.Ino, name)
 		} else if err != nil {

@@ -74,7 +74,7 @@ func open(ctx context.Context, r *repo.Repository, d *archive.Decoder, report fl
 		}
 		switch {
 		case errors.Is(err, errors.KindCorrupt):
-			report.Noticef("backup %d is left out: %v", n.Number, err)
+			report.Noticef("backup %d is not shown: %v", n.Number, err)
 		case err != nil:
 			return nil, err
 		default:

@@ -57,7 +57,7 @@ func putChecked(ctx context.Context, r *repo.Repository, s format.Stored, b []by
 
 // judge marks the newest backup with fsck's verdict, if one is due.
 func (r *run) judge(ctx context.Context) {
-	verdict := r.cluster.Judge(ctx, r.result.Header, r.lastPassed(), r.Reporter)
+	verdict := r.cluster.Judge(ctx, r.result.Header, r.base.LeftOut, r.lastPassed(), r.Reporter)
 	if verdict == backup.Unchecked {
 		return
 	}

@@ -17,6 +17,9 @@ func (r *run) complete(ctx context.Context, start *format.Note) error {
 	if err := r.inventory.SaveManifest(ctx, r.lock); err != nil {
 		return err
 	}
+	if err := r.repo.KeepFiller(ctx); err != nil {
+		return err
+	}
 	base := &format.Root{}
 	if start.Base != 0 {
 		base = r.base

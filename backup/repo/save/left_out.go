@@ -16,15 +16,18 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/flow"
 	"dfs/internal/vocab/leaveout"
+	"dfs/wal"
 )
 
 // survey finds the files that a backup of a snapshot leaves out. Such a file is large, and has all its names in the
 // listed folders. A file that the previous backup has left out may also have names in a trash, or none at all.
-// Otherwise deleting a film would upload it. Whatever damage hides from the survey is backed up.
+// Otherwise deleting a film would upload it. Such a file also stays left out while its inode is damaged. Whatever else
+// damage hides from the survey is backed up.
 type survey struct {
 	store  logical.Store
 	view   blockstore.View
 	report flow.Reporter
+	before archive.LeftOut // of the previous backup
 	walked map[uint64]bool // directories
 	names  []uint64        // the inode of each name of a regular file that the walks have counted, ascending
 }
@@ -39,7 +42,8 @@ type folder struct {
 // largeFile is a regular file that is large enough to be left out.
 type largeFile struct {
 	ino, blocks uint64
-	links       uint32
+	links       int
+	isDamaged   bool // its inode is, so it has only its number
 }
 
 // findLeftOut returns what a backup of a snapshot leaves out, and notes the listed paths that are no folders.
@@ -48,6 +52,9 @@ func (r *run) findLeftOut(ctx context.Context, view blockstore.View) (archive.Le
 		return archive.LeftOut{}, nil
 	}
 	s := &survey{store: r.cluster.Logical(), view: view, report: r.Reporter, walked: map[uint64]bool{}}
+	if r.base != nil && r.base.Header.Cluster == r.cluster.ID {
+		s.before = r.base.LeftOut
+	}
 	var tops []folder
 	r.result.LeftOut.Missing = nil
 	for _, p := range r.LeaveOut {
@@ -61,25 +68,16 @@ func (r *run) findLeftOut(ctx context.Context, view blockstore.View) (archive.Le
 			r.result.LeftOut.Missing = append(r.result.LeftOut.Missing, p)
 		}
 	}
-	return s.find(ctx, tops, r.leftOutBefore())
-}
-
-// leftOutBefore returns what the newest backup has left out, if that is of this cluster.
-func (r *run) leftOutBefore() archive.LeftOut {
-	if r.base == nil || r.base.Header.Cluster != r.cluster.ID {
-		return archive.LeftOut{}
-	}
-	return r.base.LeftOut
+	return s.find(ctx, tops)
 }
 
 // checkListIsStated keeps a forgotten flag from uploading all that the newest backup has left out.
 func (r *run) checkListIsStated() error {
-	before := r.leftOutBefore().Totals()
-	if before.Files == 0 || len(r.LeaveOut) > 0 || r.LeaveNothingOut {
+	if r.base == nil || len(r.base.LeftOut.Inodes) == 0 || len(r.LeaveOut) > 0 || r.LeaveNothingOut {
 		return nil
 	}
 	return errors.New(errors.KindInvalid, "backup %d leaves out %s. Name the folders again with --leave-out PATH, "+
-		"or back up everything with --leave-nothing-out", r.newest.Number, before)
+		"or back up everything with --leave-nothing-out", r.newest.Number, r.base.LeftOut.Totals())
 }
 
 func (s *survey) resolve(ctx context.Context, p string) (_ folder, found bool, _ error) {
@@ -105,17 +103,17 @@ func (s *survey) resolve(ctx context.Context, p string) (_ folder, found bool, _
 	return folder{}, false, nil
 }
 
-func (s *survey) find(ctx context.Context, tops []folder, before archive.LeftOut) (list archive.LeftOut, _ error) {
+func (s *survey) find(ctx context.Context, tops []folder) (list archive.LeftOut, _ error) {
 	if err := s.walk(ctx, tops); err != nil {
 		return list, err
 	}
-	candidates := slices.Concat(s.names, before.Inodes)
+	candidates := slices.Concat(s.names, s.before.Inodes)
 	slices.Sort(candidates)
 	files, err := s.largeAmong(ctx, slices.Compact(candidates))
 	if err != nil {
 		return list, err
 	}
-	files = slices.DeleteFunc(files, func(f largeFile) bool { return s.hasOtherNames(f) && !before.Has(f.ino) })
+	files = slices.DeleteFunc(files, func(f largeFile) bool { return s.hasOtherNames(f) && !s.before.Has(f.ino) })
 	if mayBeInTrash := slices.ContainsFunc(files, s.hasOtherNames); mayBeInTrash {
 		if err := s.walk(ctx, []folder{{path: "/", ino: layout.RootIno}}); err != nil {
 			return list, err
@@ -127,29 +125,56 @@ func (s *survey) find(ctx context.Context, tops []folder, before archive.LeftOut
 			archive.LeftOutMax, len(files)-archive.LeftOutMax)
 		files = files[:archive.LeftOutMax]
 	}
+	var damaged archive.LeftOut
 	for _, f := range files {
 		list.Inodes = append(list.Inodes, f.ino)
 		list.Blocks += f.blocks
+		if f.isDamaged {
+			damaged.Inodes = append(damaged.Inodes, f.ino)
+		}
 	}
-	return list, nil
+	uncounted, err := s.countBlocks(ctx, damaged)
+	list.Blocks += uncounted
+	return list, err
+}
+
+// countBlocks does without the files' inodes.
+func (s *survey) countBlocks(ctx context.Context, files archive.LeftOut) (blocks uint64, _ error) {
+	if len(files.Inodes) == 0 {
+		return 0, nil
+	}
+	store := s.store
+	store.Wanted = files.Lacks
+	store.Skip = func(wal.Span) error { return nil }
+	err := store.Changes(ctx, 0, s.view, nil, func(c blockstore.Change) error {
+		blocks += logical.CountBits(c.Written, 0, c.Span().Count)
+		return nil
+	})
+	return blocks, err
 }
 
 // hasOtherNames reports whether the counted names of a file differ from its link count.
 func (s *survey) hasOtherNames(f largeFile) bool {
-	first, _ := slices.BinarySearch(s.names, f.ino)
-	end, _ := slices.BinarySearch(s.names, f.ino+1)
-	return end-first != int(f.links)
+	return !f.isDamaged && s.countNames(f.ino) != f.links
+}
+
+func (s *survey) countNames(ino uint64) int {
+	first, _ := slices.BinarySearch(s.names, ino)
+	end, _ := slices.BinarySearch(s.names, ino+1)
+	return end - first
 }
 
 func (s *survey) largeAmong(ctx context.Context, inos []uint64) (all []largeFile, _ error) {
 	batches := slices.Collect(slices.Chunk(inos, logical.ReadBlocksMax))
 	read := func(ctx context.Context, inos []uint64) (files []largeFile, _ error) {
-		err := logical.EachInode(ctx, s.store.Reader.At(s.view), 0, inos, func(_ int, in *layout.Inode) error {
+		inodes, damaged, err := s.store.InodesPastDamage(ctx, s.view, inos)
+		for i, in := range inodes {
 			if in != nil && in.IsRegular() && in.Size >= leaveout.FileBytesMin {
-				files = append(files, largeFile{in.Ino, fsimage.DataBlocks(in), in.Nlink})
+				files = append(files, largeFile{ino: in.Ino, blocks: fsimage.DataBlocks(in), links: int(in.Nlink)})
+			} else if damaged[inos[i]] && s.before.Has(inos[i]) {
+				files = append(files, largeFile{ino: inos[i], isDamaged: true})
 			}
-			return nil
-		})
+		}
 		return files, err
 	}
 	err := flow.Pipeline(ctx, flow.Each(batches), read, func(_ context.Context, files []largeFile) error {
@@ -200,7 +225,11 @@ func (s *survey) list(ctx context.Context, folders []folder) (l listing, _ error
 	for i, f := range folders {
 		inos[i] = f.ino
 	}
-	err := logical.EachInode(ctx, s.store.Reader.At(s.view), 0, inos, func(i int, in *layout.Inode) error {
+	inodes, _, err := s.store.InodesPastDamage(ctx, s.view, inos)
+	if err != nil {
+		return l, err
+	}
+	for i, in := range inodes {
 		f := folders[i]
 		err := errors.Of(errors.KindCorrupt)
 		if belongsThere := in != nil && in.IsDir() && (in.Parent == f.parent || f.parent == 0); belongsThere {
@@ -209,15 +238,14 @@ func (s *survey) list(ctx context.Context, folders []folder) (l listing, _ error
 				return nil
 			})
 		}
-		if !errors.Is(err, errors.KindCorrupt) {
-			return err
+		if err != nil && !errors.Is(err, errors.KindCorrupt) {
+			return l, err
 		}
-		if f.counts {
+		if err != nil && f.counts {
 			l.damaged = append(l.damaged, f.path)
 		}
-		return nil
-	})
-	return l, err
+	}
+	return l, nil
 }
 
 func (l *listing) add(in folder, e layout.Entry) {

@@ -1,7 +1,7 @@
 // Package save adds a backup to a repository. It needs no private key.
 //
-// One pass in the order of addresses does the work. So memory does not depend on the number of changes, or on that of
-// files outside the folders to leave out:
+// One pass in the order of addresses does the work. So memory does not depend on the number of files or changes,
+// unless the run leaves folders out:
 //
 //	left_out.go finds the files to leave out
 //	merge.go    joins the snapshot's changes with the previous index, into batches of blocks to keep or to read
@@ -112,7 +112,11 @@ func (r *run) roomAdvice() string {
 }
 
 func (r *run) steps(ctx context.Context) (err error) {
-	if r.lock, err = r.repo.Lock(ctx, repo.ForBackup); err != nil {
+	purpose := repo.ForBackup
+	if len(r.LeaveOut) > 0 {
+		purpose = repo.ForSmallerBackup
+	}
+	if r.lock, err = r.repo.Lock(ctx, purpose); err != nil {
 		return err
 	}
 	defer r.lock.Unlock()
@@ -162,9 +166,6 @@ func (r *run) prepare(ctx context.Context) (err error) {
 		r.number = max(r.number, r.lastFinished()+1)
 	}
 	if err := r.lock.Delete(ctx, r.inventory.Temporary); err != nil {
-		return err
-	}
-	if err := r.repo.KeepFiller(ctx); err != nil {
 		return err
 	}
 	return r.repairCopies(ctx)

@@ -29,11 +29,17 @@ func staleSpans(base *format.Root, now archive.LeftOut) []wal.Span {
 
 var errEnough = stderrors.New("no more changes are needed")
 
-// listStale yields all that the snapshot has in the stale spans, changed or not. One listing serves them all.
+// listStale yields all that the snapshot has in the stale spans, changed or not, and goes on behind them. One
+// listing serves them all.
 func (m *merger) listStale(ctx context.Context) iter.Seq2[blockstore.Change, error] {
 	return func(yield func(blockstore.Change, error) bool) {
 		store, stale := m.store, m.stale
-		store.Wanted = func(s wal.Span) bool { return format.Overlaps(stale, s) && !m.leftOut.Lacks(s) }
+		_, last := chunksOf(stale[len(stale)-1])
+		store.Wanted = func(s wal.Span) bool {
+			first, _ := chunksOf(s)
+			endsListing := first.Compare(last) > 0
+			return (endsListing || format.Overlaps(stale, s)) && !m.leftOut.Lacks(s)
+		}
 		first, _ := chunksOf(stale[0])
 		err := store.Changes(ctx, 0, m.view, chunkBefore(first), func(c blockstore.Change) error {
 			if !yield(c, nil) {

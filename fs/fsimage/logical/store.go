@@ -62,16 +62,35 @@ func (s Store) Regular(ctx context.Context, v blockstore.View, inos []uint64) ([
 	})
 }
 
+// InodesPastDamage returns some inodes of a view, with nil for one that is free or damaged, and the damaged ones' numbers.
+func (s Store) InodesPastDamage(ctx context.Context, v blockstore.View, inos []uint64,
+) (inodes []*layout.Inode, damaged map[uint64]bool, _ error) {
+	inodes, damaged = make([]*layout.Inode, len(inos)), map[uint64]bool{}
+	return inodes, damaged, eachPage(ctx, s.Reader.At(v), inodeAddrs(inos), func(i int, block []byte) error {
+		in, err := layout.DecodeInode(inos[i], block) // it refuses a nil block
+		if err == nil {
+			inodes[i] = in
+		} else if !errors.Is(err, errors.KindNotExist) {
+			damaged[inos[i]] = true
+		}
+		return nil
+	})
+}
+
+func inodeAddrs(inos []uint64) []wal.Addr {
+	addrs := make([]wal.Addr, len(inos))
+	for i, ino := range inos {
+		addrs[i] = layout.InodeAddr(ino)
+	}
+	return addrs
+}
+
 // EachInode is ReadEach for inodes. It passes nil for one that is free or cannot be decoded, because a backup and its
 // restore copy such a block as it is, for fsck to see.
 func EachInode(ctx context.Context, r blockstore.Reader, minIndex uint64, inos []uint64,
 	f func(i int, in *layout.Inode) error,
 ) error {
-	addrs := make([]wal.Addr, len(inos))
-	for i, ino := range inos {
-		addrs[i] = layout.InodeAddr(ino)
-	}
-	return ReadEach(ctx, r, minIndex, addrs, func(i int, block []byte) error {
+	return ReadEach(ctx, r, minIndex, inodeAddrs(inos), func(i int, block []byte) error {
 		in, err := layout.DecodeInode(inos[i], block)
 		if err != nil {
 			return f(i, nil)
