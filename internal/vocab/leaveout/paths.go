@@ -1,6 +1,7 @@
 package leaveout
 
 import (
+	"encoding/json"
 	"path"
 	"slices"
 	"strings"
@@ -12,7 +13,7 @@ import (
 // The limits of a list. A job stores its list twice if all paths are missing, and must still fit into the catalog.
 const (
 	PathsMax     = 64
-	ListBytesMax = 4096 // of all paths together
+	ListBytesMax = 4096 // of all paths together, as JSON writes them: & takes 6 bytes
 )
 
 // Clean returns paths as a job stores them: from the root, sorted, and without a path that another one covers.
@@ -32,7 +33,8 @@ func Clean(paths []string) ([]string, error) {
 			continue
 		}
 		clean = append(clean, p)
-		listBytes += len(p)
+		quoted, _ := json.Marshal(p) // a string has no errors
+		listBytes += len(quoted) - len(`""`)
 		if len(clean) > PathsMax || listBytes > ListBytesMax {
 			return nil, errors.New(errors.KindInvalid, "--leave-out takes at most %d folders, whose paths have at most "+
 				"%d bytes together; name a folder above them", PathsMax, ListBytesMax)

@@ -47,6 +47,7 @@ func TestCleanRefuses(t *testing.T) {
 		{[]string{"/a\x00b"}, "not UTF-8 text"},
 		{numbered(leaveout.PathsMax + 1), "at most 64 folders"},
 		{[]string{strings.Repeat("x", leaveout.ListBytesMax)}, "4096 bytes together"},
+		{[]string{strings.Repeat("&", leaveout.ListBytesMax/2)}, "4096 bytes together"},
 	} {
 		if _, err := leaveout.Clean(c.given); !errors.Is(err, errors.KindInvalid) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.20q: got %v, want %q", c.given, err, c.want)
