@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -85,7 +86,7 @@ func jobKeepsItsFlags(d desk) {
 	change := func(flags string) {
 		d.Helper()
 		d.job(0, "", "add j r "+flags)
-		if got := d.onlyJob().Settings; got != want {
+		if got := d.onlyJob().Settings; !reflect.DeepEqual(got, want) {
 			d.Fatalf("after %q the job has %+v, want %+v", flags, got, want)
 		}
 	}

@@ -4,6 +4,7 @@ package backupjob
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -98,6 +99,10 @@ type Job struct {
 	Doubt     string          `json:"doubt,omitempty"`    // why the last run has kept more than Keep says, with the remedy
 	Unsettled Unsettled       `json:"unsettled,omitzero"`
 	LeftOut   leaveout.Result `json:"left_out,omitzero"` // of the last backup
+	// LeaveOutChanged says that the last backup was made with another LeaveOut, which LeftOut still counts.
+	LeaveOutChanged bool `json:"leave_out_changed,omitempty"`
+	// TargetFull says that Error is a lack of room.
+	TargetFull bool `json:"target_full,omitempty"`
 
 	// SharesDriveWith is TheStore, or the path of a pool disk of the job's node, if the target lay on a drive of that
 	// when it was last opened. It is empty if dfs cannot tell.
@@ -146,10 +151,17 @@ func (s Settings) Validate() error {
 		why = "no --keep flag may be negative"
 	case s.ReadBack != ReadBackAll && s.ReadBack != ReadBackNew && s.ReadBack != ReadBackNone:
 		why = "--read-back must be all, new or none"
+	case !isClean(s.LeaveOut): // monitors may get this error, so it names no path
+		why = "the folders of --leave-out must be sorted paths from the root, none below another, and within the limits"
 	default:
 		return nil
 	}
 	return errors.New(errors.KindInvalid, "%s", why)
+}
+
+func isClean(paths []string) bool {
+	clean, err := leaveout.Clean(paths)
+	return err == nil && slices.Equal(clean, paths)
 }
 
 // IsUnencrypted reports whether the job's repository has no recipients. Their digest is all zeros then.
