@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/internal/auth/access"
+	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/wire/jobpb"
@@ -96,6 +98,7 @@ func (s service) localEntries() (_ []catalog.Entry[backupjob.Job], err error) {
 }
 
 // List implements jobpb.BackupJobsServer. A job is passed on as it is stored, with fields that this version lacks.
+// Only admins and nodes get the folders that it leaves out.
 func (s service) List(ctx context.Context, in *jobpb.ListRequest) (*jobpb.ListResponse, error) {
 	entries, err := s.localEntries()
 	if !in.GetLocal() {
@@ -104,13 +107,21 @@ func (s service) List(ctx context.Context, in *jobpb.ListRequest) (*jobpb.ListRe
 	if err != nil {
 		return nil, err
 	}
+	caller, known := access.Caller(ctx)
+	seesPaths := !known || caller.Role == pki.RoleAdmin || caller.Role == pki.RoleNode
 	out := &jobpb.ListResponse{}
 	for _, e := range entries {
 		job := &jobpb.Job{Document: e.Stored}
-		if e.Err != nil {
-			if job, err = placeholder(e).Encode(); err != nil {
-				return nil, err
-			}
+		switch {
+		case e.Err != nil:
+			job, err = placeholder(e).Encode()
+		case !seesPaths && len(e.Value.LeaveOut)+len(e.Value.LeftOut.Missing) > 0:
+			e.Value.LeaveOut = nil
+			e.Value.LeftOut.Missing = nil
+			job, err = e.Value.Encode()
+		}
+		if err != nil {
+			return nil, err
 		}
 		out.Jobs = append(out.Jobs, job)
 	}

@@ -17,6 +17,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/vocab/leaveout"
 	"dfs/internal/wire/jobpb"
 )
 
@@ -37,10 +38,11 @@ type Outcome struct {
 	Verified               bool // the next two fields are known
 	Whole                  bool // the new backup can be restored
 	Damage                 string
-	Added                  bool   // the run has stored a backup
-	Number                 uint32 // of that backup
-	Doubt                  string // as in the job
-	Empty                  bool   // the run's error says only that the cluster has no file system
+	Added                  bool            // the run has stored a backup
+	Number                 uint32          // of that backup
+	LeftOut                leaveout.Result // by that backup
+	Doubt                  string          // as in the job
+	Empty                  bool            // the run's error says only that the cluster has no file system
 }
 
 // Task is a job as a Worker gets it.

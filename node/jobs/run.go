@@ -63,6 +63,7 @@ func (r *Runner) execute(ctx context.Context, t Task, j *backupjob.Job) error {
 		return errors.New(errors.KindIO, "the run was interrupted: the job was changed or removed, or its node stops")
 	}
 	j.Running, j.Attempted, j.Error = false, time.Now(), ""
+	j.TargetFull = errors.Is(err, errors.KindNoSpace)
 	outcome.apply(j, began, err != nil)
 	r.noteDrive(j, outcome)
 	switch {
@@ -106,6 +107,8 @@ func (o Outcome) apply(j *backupjob.Job, began time.Time, failed bool) {
 	o.identify(j)
 	if o.Added {
 		j.Unsettled = backupjob.Unsettled{Began: began, Number: o.Number}
+		j.LeftOut = o.LeftOut
+		j.LeaveOutChanged = false
 	}
 	if o.Added || o.Doubt != "" {
 		j.Doubt = o.Doubt

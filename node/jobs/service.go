@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"path"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -88,6 +89,12 @@ func (r *Runner) successor(jobs []backupjob.Job, s backupjob.Settings) (j backup
 		j.Error = ""
 		j.Setbacks = 0
 		j.Due = time.Now()
+	}
+	if !slices.Equal(j.LeaveOut, s.LeaveOut) {
+		// The totals stay, because those files have no backup before the next run.
+		j.LeaveOutChanged = j.LeftOut.Files > 0 || !j.LastGood.IsZero()
+		isUnlisted := func(p string) bool { return !slices.Contains(s.LeaveOut, p) }
+		j.LeftOut.Missing = slices.DeleteFunc(slices.Clone(j.LeftOut.Missing), isUnlisted)
 	}
 	replaces = j.ID
 	j.Settings, j.ID, j.Node, j.Running, j.Attempted = s, rand.Text(), r.Node, false, time.Time{}

@@ -81,7 +81,8 @@ func (r *Run) steps(ctx context.Context) error {
 }
 
 func (r *Run) save(ctx context.Context) error {
-	options := save.Options{AllowForeign: r.Task.AllowForeign || !r.Task.Guarded, Reporter: r.Reporter}
+	options := save.Options{AllowForeign: r.Task.AllowForeign || !r.Task.Guarded, Reporter: r.Reporter,
+		LeaveOut: r.Task.LeaveOut, LeaveNothingOut: len(r.Task.LeaveOut) == 0}
 	saved, err := save.Run(ctx, r.Cluster, r.Repo, options)
 	if repo.MayBeFull(err) {
 		r.audit = audit{}
@@ -104,6 +105,7 @@ func (r *Run) save(ctx context.Context) error {
 	}
 	r.Outcome.Added = true
 	r.Outcome.Number = saved.Root.Number
+	r.Outcome.LeftOut = saved.LeftOut
 	r.Outcome.Verified, r.Outcome.Whole = false, false
 	if len(saved.Foreign) > 0 && !r.Task.AllowForeign {
 		r.Outcome.Doubt = fmt.Sprintf("the backups of another file system stay (%d in all). If that is intended, repeat "+
