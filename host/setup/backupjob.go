@@ -11,6 +11,7 @@ import (
 	"dfs/host/systemd"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/version"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 )
@@ -26,7 +27,7 @@ func AddBackupJob(ctx context.Context, client *admin.Client, c *config.Config, j
 	if own {
 		j.Node = c.ServerValue("id")
 	}
-	if j.Node, err = jobNode(ctx, client, j.Node); err != nil {
+	if j.Node, err = jobNode(ctx, client, j); err != nil {
 		return added, err
 	}
 	if !own || !nodeOf(c).Service || a.Remote() || !repo.At(a) { // only a repository changes its owner
@@ -59,8 +60,9 @@ func addAfterRestart(ctx context.Context, c *config.Config, j admin.BackupJob, c
 	return client.AddBackupJob(ctx, j, credentials)
 }
 
-// jobNode checks that the cluster takes jobs, and that id is a member. For an empty id it finds one on this machine.
-func jobNode(ctx context.Context, client *admin.Client, id string) (string, error) {
+// jobNode checks that the cluster takes the job, and that j.Node is a member. If that is empty, it finds one on this
+// machine.
+func jobNode(ctx context.Context, client *admin.Client, j admin.BackupJob) (string, error) {
 	if _, err := client.BackupJobs(ctx); err != nil {
 		return "", err
 	}
@@ -68,13 +70,33 @@ func jobNode(ctx context.Context, client *admin.Client, id string) (string, erro
 	if err != nil {
 		return "", err
 	}
+	if err := checkLeaveOut(j, status.Nodes); err != nil {
+		return "", err
+	}
 	var ids []string
 	for _, n := range status.Nodes {
-		if n.ID == id || id == "" && n.Details != nil && cluster.SameHost(n.Address) {
+		if n.ID == j.Node || j.Node == "" && n.Details != nil && cluster.SameHost(n.Address) {
 			return n.ID, nil
 		}
 		ids = append(ids, n.ID)
 	}
 	return "", errors.New(errors.KindInvalid, "a job runs on a member: name one of %s with --node",
 		strings.Join(ids, ", "))
+}
+
+// checkLeaveOut refuses a list of folders while a member is too old for it. As the job's node, that member would drop
+// the list. As any other, it would show the paths to monitors.
+func checkLeaveOut(j admin.BackupJob, members []admin.Node) error {
+	const firstRelease = "0.9"
+	var old []string
+	for _, n := range members {
+		if n.Details != nil && version.Precedes(n.Details.Version, firstRelease) {
+			old = append(old, "node "+n.ID+" (dfs "+version.OfPeer(n.Details.Version)+")")
+		}
+	}
+	if len(j.LeaveOut) == 0 || len(old) == 0 {
+		return nil
+	}
+	return errors.New(errors.KindNotSupported, "nothing was changed: a job with --leave-out needs dfs %s or newer on "+
+		"every member; first upgrade %s", firstRelease, strings.Join(old, ", "))
 }

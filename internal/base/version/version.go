@@ -77,6 +77,11 @@ func CheckThin(client, node Program) error {
 	return Check(client, node)
 }
 
+// Precedes reports whether an announced version belongs to an earlier release than first, such as "0.9".
+func Precedes(announced, first string) bool {
+	return releaseOf(announced).compare(releaseOf(first)) < 0
+}
+
 // release is the start of a version: 0.8 in 0.8.1+abc1234.
 type release struct{ major, minor int }
 
