@@ -48,13 +48,14 @@ func TestOnlyAdminsAndNodesGetThePaths(t *testing.T) {
 
 func TestTotalsDescribeTheLastBackup(t *testing.T) {
 	old, r := jobWithList(), New(Options{})
+	old.TargetFull = true
 	if j, _, err := r.successor([]backupjob.Job{old}, old.Settings); err != nil || j.LeaveOutChanged || len(j.LeftOut.Missing) != 1 {
 		t.Errorf("with the same list: %+v, %v", j, err)
 	}
 	j, _, err := r.successor([]backupjob.Job{old}, nightly)
 	expect.NoError(t, err)
 	Outcome{}.apply(&j, time.Now(), true)
-	if !j.LeaveOutChanged || j.LeftOut.Totals != old.LeftOut.Totals || len(j.LeftOut.Missing) > 0 {
+	if !j.LeaveOutChanged || j.LeftOut.Totals != old.LeftOut.Totals || len(j.LeftOut.Missing) > 0 || j.TargetFull {
 		t.Errorf("with an empty list, after a run without a backup: %+v", j)
 	}
 	Outcome{Added: true}.apply(&j, time.Now(), false)

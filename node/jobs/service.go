@@ -95,6 +95,7 @@ func (r *Runner) successor(jobs []backupjob.Job, s backupjob.Settings) (j backup
 		j.LeaveOutChanged = j.LeftOut.Files > 0 || !j.LastGood.IsZero()
 		isUnlisted := func(p string) bool { return !slices.Contains(s.LeaveOut, p) }
 		j.LeftOut.Missing = slices.DeleteFunc(slices.Clone(j.LeftOut.Missing), isUnlisted)
+		j.TargetFull = false // the new list may fit, so no further folder is suggested
 	}
 	replaces = j.ID
 	j.Settings, j.ID, j.Node, j.Running, j.Attempted = s, rand.Text(), r.Node, false, time.Time{}
