@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,8 +12,10 @@ import (
 	"dfs/backup/archive"
 	"dfs/backup/backupset"
 	"dfs/cmd/dfs/cli/gcpace"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/vocab/leaveout"
 )
 
 // backupFlags are the flags of dfs backup.
@@ -20,6 +23,7 @@ type backupFlags struct {
 	options    backupset.SaveOptions
 	recipients []string
 	json       bool
+	leaveOut   *leaveOutFlags
 }
 
 const allowForeignUsage = "accept a repository with the backups of another file system; they all stay"
@@ -36,6 +40,8 @@ type backupReport struct {
 	BytesWritten uint64    `json:"bytes_written"`
 	Refreshed    uint64    `json:"bytes_refreshed,omitempty"`
 	Seconds      float64   `json:"seconds"`
+
+	LeftOut leaveout.Result `json:"left_out,omitzero"`
 }
 
 func newBackupCommand() *cobra.Command {
@@ -46,13 +52,17 @@ becomes one, a server needs dfs backup init first, and - is standard output.
 
 The first run reads everything, and later runs only what has changed. For that, dfs keeps one
 snapshot named backup-… for each target. After an interruption, the same command continues where it
-stopped.`,
+stopped.
+
+` + leaveOutHelp + `
+If the newest backup leaves something out, a run needs --leave-out or --leave-nothing-out.`,
 		Example: `  dfs backup /backup/dfs
   dfs backup --limit-rate 2M sftp://me@vault/srv/dfs
+  dfs backup --leave-out /films --leave-out /cameras /backup/dfs
   dfs backup - | ssh vault 'cat > dfs.dfsb'`,
 		SuggestionsMinimumDistance: 2,
 	}
-	var f backupFlags
+	f := backupFlags{leaveOut: addLeaveOutFlags(c)}
 	flags := c.Flags()
 	flags.StringVar(&f.options.Snapshot, "snapshot", "", "back up this snapshot (default: take one)")
 	flags.BoolVar(&f.options.Full, "full", false, "read and write everything, not only the changes")
@@ -107,7 +117,10 @@ func (f *backupFlags) run(ctx context.Context, o *operator, to backups) error {
 	}
 	gcpace.ForBuffers()
 	saved, err := to.Save(ctx, o.cluster(), f.options)
-	if err != nil {
+	if errors.Is(err, errors.KindNoSpace) && to.inRepository {
+		const repeat = "repeat the command with"
+		return fmt.Errorf("%w%s", err, leaveOutAdvice(o.measureFolders(ctx), f.options.LeaveOut, repeat))
+	} else if err != nil {
 		return err
 	}
 	if err := f.print(o, saved); err != nil {
@@ -121,7 +134,7 @@ func (f *backupFlags) print(o *operator, saved backupset.Saved) error {
 	if f.json {
 		return o.printJSON(backupReport{Number: saved.Number, File: saved.Path, Snapshot: h.Name, Time: h.Snapshot.Time(),
 			Full: h.Full(), Resumed: saved.Resumed, BytesRead: saved.Read, BytesWritten: saved.Written,
-			Refreshed: saved.Refreshed, Seconds: saved.Took.Seconds()})
+			Refreshed: saved.Refreshed, Seconds: saved.Took.Seconds(), LeftOut: saved.LeftOut})
 	}
 	if saved.Path != "" {
 		o.printf("%s: ", saved.Path)
@@ -129,6 +142,9 @@ func (f *backupFlags) print(o *operator, saved backupset.Saved) error {
 	o.printf("%s backup of snapshot %s; %s read, %s written in %v\n",
 		backupKind(h), h.Name, parse.SizeText(saved.Read), parse.SizeText(saved.Written),
 		saved.Took.Round(100*time.Millisecond))
+	if len(f.options.LeaveOut) > 0 {
+		o.printf("left out: %s; %s\n", saved.LeftOut.Totals, leaveout.Rule)
+	}
 	return nil
 }
 

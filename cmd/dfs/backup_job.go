@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
+	"dfs/recovery/diskuse"
 )
 
 func newBackupJobCommand() *cobra.Command {
@@ -27,8 +29,13 @@ func newBackupJobCommand() *cobra.Command {
 		Example: "  dfs backup job run nightly"}
 	remove := &cobra.Command{Use: "rm [CLUSTER] NAME", Short: "remove a job and its credentials; the backups stay",
 		Example: "  dfs backup job rm nightly"}
+	asJSON := list.Flags().Bool("json", false, "print JSON")
+	listJobs := func(ctx context.Context, o *operator) error {
+		show := func(o *operator, jobs []admin.BackupJob) { showJobs(ctx, o, jobs) }
+		return query(asJSON, (*admin.Client).BackupJobs, show)(ctx, o)
+	}
 	c.AddCommand(newJobAddCommand(), operate(run, 1, nil, runJob), operate(remove, 1, nil, removeJob),
-		operate(list, 0, nil, query(list.Flags().Bool("json", false, "print JSON"), (*admin.Client).BackupJobs, showJobs)))
+		operate(list, 0, nil, listJobs))
 	return c
 }
 
@@ -40,6 +47,9 @@ func runJob(ctx context.Context, o *operator) error {
 	switch {
 	case err != nil:
 		return err
+	case j.TargetFull:
+		return errors.New(errors.KindIO, "job %s has failed on node %s: %s%s", j.Name, j.Node, j.Error,
+			jobLeaveOutAdvice(o.measureFolders(ctx), j))
 	case j.Error != "":
 		return errors.New(errors.KindIO, "job %s has failed on node %s: %s", j.Name, j.Node, j.Error)
 	case j.Damage != "":
@@ -50,6 +60,7 @@ func runJob(ctx context.Context, o *operator) error {
 	default:
 		o.printf("job %s has made a good backup; the next is due at %s\n", j.Name, jobTime(j.Due))
 	}
+	o.printJobLeftOut(j)
 	return nil
 }
 
@@ -58,7 +69,7 @@ func removeJob(ctx context.Context, o *operator) error {
 		"(see dfs snapshot ls)")(nil, o.client.RemoveBackupJob(ctx, o.operands[0]))
 }
 
-func showJobs(o *operator, jobs []admin.BackupJob) {
+func showJobs(ctx context.Context, o *operator, jobs []admin.BackupJob) {
 	table("NAME\tNODE\tSTATE\tLAST GOOD\tDUE\tSCHEDULE\tTARGET", func(j admin.BackupJob) string {
 		last := jobTime(j.LastGood)
 		if j.ReadBack == backupjob.ReadBackNone && !j.LastGood.IsZero() {
@@ -67,9 +78,17 @@ func showJobs(o *operator, jobs []admin.BackupJob) {
 		return strings.Join([]string{j.Name, j.Node, j.State(time.Now()), last, jobTime(j.Due),
 			jobSchedule(j), escape.Name(j.Target)}, "\t")
 	})(o, jobs)
+	folders := sync.OnceValue(func() []*diskuse.Dir { return o.measureFolders(ctx) })
 	for _, j := range jobs {
+		o.printJobLeftOut(j)
 		if problem := cmp.Or(j.Error, j.Damage, j.Doubt); problem != "" {
 			o.printf("job %s: %s\n", j.Name, problem)
+		}
+		if !j.TargetFull || j.Error == "" {
+			continue
+		}
+		if advice := jobLeaveOutAdvice(folders(), j); advice != "" {
+			o.printLines(o.plain.Complete(strings.TrimPrefix(advice, "\n")) + "\n")
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,7 @@ type jobFlags struct {
 	times    *timeFlags
 	given    admin.BackupJob
 	keep     *prune.Retention
+	leaveOut *leaveOutFlags
 	readBack string
 	yes      bool
 }
@@ -37,9 +39,12 @@ The node tries TARGET first, and keeps a copy of your credentials for it. A dire
 service, which may restart once.
 
 Repeat the command with the same NAME and TARGET to change the settings or the credentials. A flag that is left
-out keeps its value. 0 drops a --keep flag, and none drops --at or --limit-rate.`,
+out keeps its value. 0 drops a --keep flag, and none drops --at or --limit-rate.
+
+` + leaveOutHelp + `
+--leave-out replaces the job's list, and --leave-nothing-out empties it. A new path needs a yes.`,
 		Example: "  dfs backup job add nightly sftp://me@vault/srv/dfs --every 1d --at 03:00 --keep-daily 7"}
-	f := &jobFlags{targetFlags: addTargetFlags(c), keep: addRetentionFlags(c),
+	f := &jobFlags{targetFlags: addTargetFlags(c), keep: addRetentionFlags(c), leaveOut: addLeaveOutFlags(c),
 		times: addTimeFlags(c, 24*time.Hour, "the time between two backups, such as 6h or 1d")}
 	flags := c.Flags()
 	flags.StringVar(&f.readBack, "read-back", "all", "the `PACKS` to download and verify: all (in turn), new or none")
@@ -47,7 +52,7 @@ out keeps its value. 0 drops a --keep flag, and none drops --at or --limit-rate.
 	flags.BoolVar(&f.given.NoEncryption, "no-encryption", false, "on an encrypted cluster, accept a repository without a key")
 	flags.StringVar(&f.given.KeyFile, "key-file", "", "have status check that the backup key in `FILE` leaves the box")
 	flags.StringVar(&f.given.Node, "node", "", "the member that runs the job (at first the one on this machine)")
-	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask before a change that may remove backups")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask before a change that may remove backups, or that leaves a folder out")
 	return refuseNonPaths(operate(c, 2, nil, f.add))
 }
 
@@ -93,6 +98,9 @@ func (f *jobFlags) wanted(ctx context.Context, o *operator, a target.Address) (j
 	old, _ = backupjob.Find(jobs, o.operands[0])
 	j = admin.BackupJob{Settings: old.Settings, Node: old.Node}
 	j.Name = o.operands[0]
+	if j.LeaveOut, err = f.leaveOut.list(o, old.LeaveOut); err != nil {
+		return j, old, err
+	}
 	j.Target = a.String()
 	if !a.Remote() {
 		j.Target, err = filepath.Abs(a.Path)
@@ -105,17 +113,33 @@ func (f *jobFlags) wanted(ctx context.Context, o *operator, a target.Address) (j
 	return j, old, usage(f.command, err)
 }
 
-// confirmExpiry asks before a job gets rules that may remove backups which it has kept so far.
-func (f *jobFlags) confirmExpiry(ctx context.Context, o *operator, old, next backupjob.Retention) error {
-	if f.yes || !next.KeepsLessThan(old) {
+// confirmRisks asks before a job leaves out a further folder, or gets rules that may remove backups which it has kept
+// so far.
+func (f *jobFlags) confirmRisks(ctx context.Context, o *operator, old, j admin.BackupJob) error {
+	var risks []string
+	if old.ID != "" && j.Keep.KeepsLessThan(old.Keep) && !f.yes {
+		risks = append(risks, "the job would keep fewer backups than now, so its next run may delete some")
+	}
+	if added := uncovered(j.LeaveOut, old.LeaveOut); len(added) > 0 {
+		risks = append(risks, leaveOutRisk(added, old, j.Settings, time.Now()))
+	}
+	if len(risks) == 0 {
 		return nil
 	}
-	const risk = "the job would keep fewer backups than now, so its next run may delete some"
+	risk := strings.Join(risks, "; and ")
+	if f.yes {
+		o.notice(risk)
+		return nil
+	}
 	if _, isTerminal := terminalOf(f.command); !isTerminal {
 		return usageError{fmt.Errorf("nothing was changed: %s; to go on, add --yes", risk)}
 	}
 	o.notice(risk)
-	isYes, err := dialog.New(f.command.InOrStdin(), o.out).Confirm(ctx, "Change the job?", "no")
+	question := "Change the job?"
+	if old.ID == "" {
+		question = "Add the job?"
+	}
+	isYes, err := dialog.New(f.command.InOrStdin(), o.out).Confirm(ctx, question, "no")
 	if err == nil && !isYes {
 		err = stderrors.New("nothing was changed")
 	}
@@ -136,10 +160,9 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 		return err
 	}
 	update(f.command, "limit-rate", &j.BytesPerSecond, options.BytesPerSecond)
-	if old.ID != "" {
-		if err := f.confirmExpiry(ctx, o, old.Keep, j.Keep); err != nil {
-			return err
-		}
+	f.leaveOut.warnOfMissing(ctx, o, j.LeaveOut)
+	if err := f.confirmRisks(ctx, o, old, j); err != nil {
+		return err
 	}
 	o.printEndpoint(options.Credentials)
 	credentials, err := json.Marshal(options.Credentials)
@@ -149,6 +172,7 @@ func (f *jobFlags) add(ctx context.Context, o *operator) error {
 	if j, err = setup.AddBackupJob(ctx, o.client, o.target.Config, j, credentials); err != nil {
 		return explainChain(o.operands[1], err)
 	}
+	o.printListChange(old.LeaveOut, j.LeaveOut)
 	o.printf("node %s runs job %s %s, next at %s; to try it now: dfs backup job run %[2]s%[5]s\n",
 		j.Node, j.Name, jobSchedule(j), jobTime(j.Due), configArgument(f.command))
 	if j.Keep == (backupjob.Retention{}) {

@@ -12,6 +12,7 @@ import (
 	"dfs/backup/backupset"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/vocab/leaveout"
 	"dfs/wal"
 )
 
@@ -30,6 +31,8 @@ type backupRow struct {
 	Encrypted bool      `json:"encrypted"`
 	Fsck      string    `json:"fsck,omitempty"`
 	Error     string    `json:"error,omitempty"`
+
+	LeftOut leaveout.Totals `json:"left_out,omitzero"`
 }
 
 var verdictWords = map[backup.Verdict]string{backup.Passed: "passed", backup.Failed: "failed"}
@@ -62,7 +65,8 @@ is the space that a restore needs. No data is read; dfs backup verify reads ever
 func backupRows(list []backupset.Backup) []backupRow {
 	rows := []backupRow{}
 	for _, b := range list {
-		row := backupRow{Number: b.Number, File: b.Path, Bytes: b.Bytes, Base: b.Base, Fsck: verdictWords[b.Verdict]}
+		row := backupRow{Number: b.Number, File: b.Path, Bytes: b.Bytes, Base: b.Base, Fsck: verdictWords[b.Verdict],
+			LeftOut: b.LeftOut}
 		if h := b.Header; h != (archive.Header{}) {
 			row.Cluster = h.Cluster
 			row.Volume = h.Volume
@@ -109,10 +113,14 @@ func backupLine(b backupset.Backup, state string) string {
 	if b.Header.Encrypted() {
 		state += ", encrypted"
 	}
+	if b.LeftOut.Files > 0 {
+		state += ", leaves out " + b.LeftOut.String()
+	}
+	used := b.Header.UsedBlocks * wal.BlockSize
 	taken := "-"
 	if !b.Taken.IsZero() {
 		taken = b.Taken.Local().Format(timeLayout)
 	}
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s", b.Number, taken, state, parse.SizeText(uint64(b.Bytes)),
-		parse.SizeText(b.Header.UsedBlocks*wal.BlockSize), escape.Name(b.Header.Name))
+		parse.SizeText(used-min(used, b.LeftOut.Bytes)), escape.Name(b.Header.Name))
 }

@@ -47,6 +47,10 @@ func (f *backupFlags) checkEncryption(ctx context.Context, o *operator) error {
 // start makes a repository of a directory that is none, and then backs up.
 func (f *backupFlags) start(t *targetFlags) action {
 	return func(ctx context.Context, o *operator) (err error) {
+		f.options.LeaveNothingOut = f.leaveOut.nothing
+		if f.options.LeaveOut, err = f.leaveOut.list(o, nil); err != nil {
+			return err
+		}
 		switch path := o.operands[0]; {
 		case path == backupset.Pipe || backupset.IsRepository(path):
 		case backupset.HoldsChain(path):

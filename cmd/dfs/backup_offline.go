@@ -14,6 +14,7 @@ import (
 	"dfs/backup/repo/prune"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/vocab/leaveout"
 )
 
 // The subcommands of dfs backup that verify, prune and extract, and make keys. None needs a cluster.
@@ -136,6 +137,14 @@ func (o *operator) printFreed(pruned backupset.Pruned, dryRun bool) {
 	o.printf("%s %s; backups kept: %d\n", verb, parse.SizeText(pruned.Freed), pruned.Kept)
 }
 
+// extractReport is the output of dfs backup extract --json.
+type extractReport struct {
+	Path    string          `json:"path"`
+	Files   uint64          `json:"files"`
+	Bytes   uint64          `json:"bytes"`
+	LeftOut leaveout.Totals `json:"left_out,omitzero"`
+}
+
 func newBackupExtractCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "extract TARGET PATH DEST", Short: "copy a file or tree out of a backup, without a cluster",
@@ -147,6 +156,7 @@ A name that DEST does not take, such as why?.txt on exFAT, is changed and listed
 			"  dfs backup extract --at 3 /backup/dfs /photos /tmp/photos",
 	}
 	newDecoder, at := addIdentityFlag(c), addAtFlag(c)
+	asJSON := c.Flags().Bool("json", false, "print the result as JSON")
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if args[0] == backupset.Pipe || args[2] == backupset.Pipe || slices.Contains(args, "") {
 			return usage(c, stderrors.New("TARGET, PATH and DEST must be paths; extract reads no pipe and writes none"))
@@ -160,7 +170,15 @@ A name that DEST does not take, such as why?.txt on exFAT, is changed and listed
 		}
 		source := pathWithoutCluster(o.operands[1])
 		result, err := from.Extract(ctx, backupset.Choice{At: *at, Decoder: decoder}, source, o.operands[2])
-		return o.printSuccess(err, "%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return o.printJSON(extractReport{result.Path, result.Files, result.Bytes, result.LeftOut})
+		}
+		o.printf("%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
+		o.printLeftOut("extracted", result.LeftOut)
+		return nil
 	}))
 }
 

@@ -13,6 +13,7 @@ import (
 	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
+	"dfs/internal/vocab/leaveout"
 )
 
 // restoreReport is the output of dfs restore --json.
@@ -22,6 +23,8 @@ type restoreReport struct {
 	Backups      int       `json:"backups"`
 	BytesWritten uint64    `json:"bytes_written"`
 	Seconds      float64   `json:"seconds"`
+
+	LeftOut leaveout.Totals `json:"left_out,omitzero"`
 }
 
 func newRestoreCommand() *cobra.Command {
@@ -63,6 +66,9 @@ unless all files are whole.`,
 		}
 		printErr := o.printRestored(restored, *asJSON)
 		o.listRoutines(ctx, c)
+		if !*asJSON {
+			o.printLeftOut("restored", restored.LeftOut)
+		}
 		if printErr != nil {
 			return printErr
 		}
@@ -74,7 +80,7 @@ unless all files are whole.`,
 func (o *operator) printRestored(r backupset.Restored, asJSON bool) error {
 	h := r.Header
 	if asJSON {
-		return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), r.Backups, r.Written, r.Took.Seconds()})
+		return o.printJSON(restoreReport{h.Name, h.Snapshot.Time(), r.Backups, r.Written, r.Took.Seconds(), r.LeftOut})
 	}
 	o.printf("restored snapshot %s of %s; %s written in %v\n", escape.Name(h.Name),
 		h.Snapshot.Time().Local().Format(timeLayout), parse.SizeText(r.Written), r.Took.Round(100*time.Millisecond))
