@@ -10,7 +10,7 @@ import (
 
 const (
 	largestCount = 5
-	largestDepth = 3 // reaches /home/anna/films
+	largestDepth = 3 // reaches a folder in a home
 )
 
 // Largest returns the folders to suggest for --leave-out: the five largest down to depth 3, the largest first. One may

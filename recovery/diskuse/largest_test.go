@@ -20,17 +20,17 @@ func TestLargest(t *testing.T) {
 	add("/caf\xe9", 5000)
 	add("/films", 2000)
 	add("/films/old", 1500)
-	add("/home", 1000)
-	add("/home/anna", 900)
-	add("/home/anna/video", 800)
-	add("/home/anna/video/raw", 790)
+	add("/team", 1000)
+	add("/team/anna", 900)
+	add("/team/anna/video", 800)
+	add("/team/anna/video/raw", 790)
 	for _, c := range []struct {
 		leftOut []string
 		want    string
 	}{
-		{[]string{"/films", "/home/anna/video/raw"}, "[/photos=300 /home=210 /home/anna=110]"},
-		{nil, "[/films=2000 /films/old=1500 /home=1000 /home/anna=900 /home/anna/video=800]"},
-		{[]string{"/films", "/gone"}, "[/home=1000 /home/anna=900 /home/anna/video=800 /photos=300]"},
+		{[]string{"/films", "/team/anna/video/raw"}, "[/photos=300 /team=210 /team/anna=110]"},
+		{nil, "[/films=2000 /films/old=1500 /team=1000 /team/anna=900 /team/anna/video=800]"},
+		{[]string{"/films", "/gone"}, "[/team=1000 /team/anna=900 /team/anna/video=800 /photos=300]"},
 	} {
 		var got []string
 		for _, d := range diskuse.Largest(dirs, c.leftOut) {
