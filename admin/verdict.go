@@ -18,6 +18,8 @@ type (
 	// Protection says for one Risk whether the files are protected. It has a State, and a Fact or a Command.
 	// docs/reference/status.md describes the fields.
 	Protection = protection.Line
+	// LeftOut has the Files, the Bytes and the Paths that a Protection does not cover, because backup jobs leave them out.
+	LeftOut = protection.LeftOut
 	// Risk names what a Protection is against.
 	Risk = protection.Risk
 	// ProtectionState is yes, no, unknown or unused.
@@ -112,6 +114,7 @@ const (
 	WarnJobOverdue   = verdict.WarnJobOverdue   // likewise
 	WarnJobDamage    = verdict.WarnJobDamage    // likewise
 	WarnJobDrive     = verdict.WarnJobDrive     // likewise
+	WarnJobFolder    = verdict.WarnJobFolder    // likewise
 	WarnBackupFsck   = verdict.WarnBackupFsck
 	WarnJobDoubt     = verdict.WarnJobDoubt    // likewise
 	WarnUnencrypted  = verdict.WarnUnencrypted // its Subject is "store" or "pool"

@@ -2,6 +2,13 @@
 // warnings: they change no verdict and no exit code, and cause no notification.
 package protection
 
+import (
+	"strings"
+
+	"dfs/internal/base/escape"
+	"dfs/internal/vocab/leaveout"
+)
+
 // Risk names a line for programs.
 type Risk string
 
@@ -44,6 +51,36 @@ type Line struct {
 	Fact  string `json:"fact,omitempty"`
 	// Command is a shell line that closes the gap. In the state Yes, it undoes the damage instead.
 	Command string `json:"command,omitempty"`
+	// LeftOut is the exception to a Yes that rests on backup jobs.
+	LeftOut *LeftOut `json:"left_out,omitempty"`
 	// HasRoutine is set if the schedule, job or target for this risk is known to exist, even if it fails.
 	HasRoutine bool `json:"-"`
+}
+
+// LeftOut describes the files that every job against a risk leaves out of its backups.
+type LeftOut struct {
+	leaveout.Totals
+	// AtMost says that the totals are those of one job, and that other jobs may back up some of these files.
+	AtMost bool `json:"at_most,omitempty"`
+	// Paths are the folders with these files. A monitor gets none.
+	Paths []string `json:"paths,omitempty"`
+}
+
+// String returns a printable text such as "3 files (1.2 GiB) in /cameras, /films".
+func (l LeftOut) String() string {
+	amount := l.Totals.String()
+	switch {
+	case l.Files == 0: // the folders or the list are newer than the last backup
+		amount = "new large files"
+	case l.AtMost:
+		amount = "up to " + amount
+	}
+	if len(l.Paths) == 0 {
+		return amount
+	}
+	var words []string
+	for _, path := range l.Paths {
+		words = append(words, escape.ShellWord(path))
+	}
+	return amount + " in " + strings.Join(words, ", ")
 }

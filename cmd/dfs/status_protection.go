@@ -7,6 +7,8 @@ import (
 
 	"dfs/admin"
 	"dfs/admin/protection"
+	"dfs/cmd/dfs/cli/wizard/dialog"
+	"dfs/internal/vocab/leaveout"
 )
 
 const (
@@ -21,6 +23,10 @@ func (o *operator) printProtection(s *admin.Status) {
 	}
 	for _, l := range s.Protection {
 		o.printProtectionLine(l)
+		if l.LeftOut != nil {
+			indent := strings.Repeat(" ", protectionIndent)
+			o.printLines(dialog.Fill(protectionColumns, indent, indent, "not protected: "+l.LeftOut.String()+"\n("+leaveout.Rule+")") + "\n")
+		}
 	}
 }
 

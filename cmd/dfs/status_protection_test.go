@@ -16,6 +16,8 @@ func TestProtectionFitsTheScreenAndLeavesTheVerdictLast(t *testing.T) {
 		{Title: "deleted files", State: protection.No, Command: "dfs " + protection.Schedule},
 		{Title: "fire or theft", State: protection.No, Fact: "job nightly: failed, last backup 9 hours ago",
 			Command: "dfs backup job run nightly"},
+		{Title: "fire or theft", State: protection.Yes, Fact: "job offsite sent a backup 9 hours ago",
+			LeftOut: &protection.LeftOut{Files: 3, Bytes: 1 << 30, Paths: []string{"/a\n\x1b[2J", "/films", "/recordings"}}},
 	}}
 	const want = `
 PROTECTED AGAINST
@@ -24,6 +26,11 @@ deleted files     yes: snapshot 59 minutes ago; undo: dfs snapshot undelete PATH
 deleted files     no: run dfs snapshot schedule --hourly 24 --daily 7 --weekly 4
 fire or theft     no: job nightly: failed, last backup 9 hours ago;
                   run dfs backup job run nightly
+fire or theft     yes: job offsite sent a backup 9 hours ago
+                  not protected: 3 files (1.0 GiB) in $'/a\n\033[2J', /films,
+                  /recordings
+                  (only large files are left out; names and files below 64 KiB
+                  are backed up)
 
 healthy: all is well
 `

@@ -92,6 +92,11 @@ func jobWarnings(f *Figures, now time.Time) (warnings []Warning) {
 				"add a job with a target on another drive or machine, and run: "+
 					f.Commands.Line("backup job rm "+escape.ShellWord(j.Name)))
 		}
+		if missing := len(j.LeaveOut) - len(leftOutFolders(j)); missing > 0 { // no paths: warnings go to third parties
+			warn(WarnJobFolder, "did not find "+counted(missing, "folder")+" that it should leave out, so a renamed one is backed up in full",
+				"see the list with "+f.Commands.Line("backup job ls")+", and correct it by repeating dfs backup job add "+
+					"with --leave-out for each folder, or with --leave-nothing-out")
+		}
 		if j.Damage != "" {
 			warn(WarnJobDamage, "has found damage: "+j.Damage,
 				"check the target's disk; the next run repairs the current data, so wait or "+next)

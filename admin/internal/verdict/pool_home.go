@@ -44,8 +44,13 @@ func storeExposure(f *Figures) string {
 	case last.IsZero():
 		return "the store has no second copy"
 	default:
-		return "if the store's disk dies, the changes since the backup of " + last.UTC().Format("2006-01-02 15:04 UTC") +
+		text := "if the store's disk dies, the changes since the backup of " + last.UTC().Format("2006-01-02 15:04 UTC") +
 			" are lost"
+		isThatBackupPartial := func(j backupjob.Job) bool { return j.LastGood.Equal(last) && j.LeftOut.Files > 0 }
+		if slices.ContainsFunc(protectingJobs(f), isThatBackupPartial) {
+			text += ", and that backup leaves some files out"
+		}
+		return text
 	}
 }
 

@@ -115,7 +115,9 @@ func againstLoneStoreDisk(f *Figures, now time.Time) protection.Line {
 	case standby.IsWhole():
 		return unprotected("standby "+report.StandbyText(p.Pool), "")
 	case hasJob && isCurrent(job, now):
-		return protected("only by the backup of " + ago(job.LastGood, now))
+		l := protected("only by the backup of " + ago(job.LastGood, now))
+		l.LeftOut = leftOutByAll(protectingJobs(f), now)
+		return l
 	case standby == report.StandbyBuilding:
 		return unprotected("standby "+report.StandbyText(p.Pool), "")
 	case standby == report.StandbyOff:

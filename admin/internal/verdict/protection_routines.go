@@ -48,6 +48,7 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 		l = unreported()
 	case hasRemote && isCurrent(job, now):
 		l = protected("job " + job.Name + " sent a backup " + ago(job.LastGood, now))
+		l.LeftOut = leftOutByAll(usable, now)
 	case hasRemote:
 		l = jobGap(f, job, now)
 	case len(remote) > 0:

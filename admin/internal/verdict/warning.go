@@ -82,6 +82,7 @@ const (
 	WarnSwitch       WarningKind = "switch_waits"
 	WarnLoneStore    WarningKind = "store_unprotected"
 	WarnNoMirror     WarningKind = "store_not_mirrored"
+	WarnJobFolder    WarningKind = "backup_job_missing_folder"
 	WarnJobDrive     WarningKind = "backup_job_shared_drive"
 
 	WarnStandbyMissing WarningKind = "standby_missing"

@@ -6,6 +6,7 @@ import (
 
 	"dfs/admin"
 	"dfs/admin/protection"
+	"dfs/internal/vocab/leaveout"
 )
 
 // checksView says when all data was last verified. A scrub's time is that of the store or disk that has waited longest,
@@ -24,6 +25,14 @@ type fsckView struct {
 func (v viewer) protection(s *admin.Status) (shown []protection.Line) {
 	for _, l := range s.Protection {
 		l.Fact, l.Command = v.diskText(l.Fact, s.Pool), v.text(l.Command)
+		if l.LeftOut != nil {
+			leftOut := *l.LeftOut
+			if !v.admin {
+				leftOut.Paths = nil
+			}
+			l.Fact += ". Not protected: " + leftOut.String() + " (" + leaveout.Rule + ")"
+			l.LeftOut = nil // Fact has it
+		}
 		shown = append(shown, l)
 	}
 	return shown

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"dfs/admin/protection"
 	"dfs/blockstore/raftstore"
 	"dfs/pool/report"
+	"dfs/tests/support/expect"
 )
 
 func TestMonitorSeesNoPathInTheProtection(t *testing.T) {
@@ -18,6 +20,18 @@ func TestMonitorSeesNoPathInTheProtection(t *testing.T) {
 	for _, v := range []viewer{{admin: false}, {admin: true}} {
 		view := fmt.Sprint(v.status(s).Protection)
 		if strings.Contains(view, "secret") != v.admin || !strings.Contains(view, "up to date") {
+			t.Errorf("%+v sees %s", v, view)
+		}
+	}
+}
+
+func TestMonitorSeesOnlyTheTotalsOfWhatIsLeftOut(t *testing.T) {
+	leftOut := &protection.LeftOut{Files: 3, Bytes: 1 << 30, Paths: []string{"/secret"}}
+	s := &admin.Status{Protection: []protection.Line{{Fact: "job j sent a backup", LeftOut: leftOut}}}
+	for _, v := range []viewer{{admin: false}, {admin: true}} {
+		view := string(expect.Value(json.Marshal(v.status(s))))
+		expect.Contains(t, view, "backup. Not protected: 3 files (1.0 GiB)", "only large files")
+		if strings.Contains(view, "secret") != v.admin {
 			t.Errorf("%+v sees %s", v, view)
 		}
 	}
