@@ -8,18 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"dfs/admin"
 	"dfs/backup/target"
 	"dfs/cmd/dfs/cli/wizard/dialog"
 	"dfs/host/setup"
 	"dfs/host/systemd"
 	"dfs/internal/base/escape"
-	"dfs/internal/base/hostfile/fstab"
-	"dfs/internal/base/parse"
 	"dfs/internal/client/backupjob"
-	"dfs/wal"
+	"dfs/internal/vocab/leaveout"
 )
 
 // firstBackupWait is how long setup waits for the first backup. That suffices for a new file system.
@@ -122,6 +118,7 @@ func (w *wizard) newJob() (job backupjob.Job, isPlanned bool) {
 	job = backupjob.Job{Settings: nightly, Place: w.repository.place}
 	job.Target = w.Backup
 	job.KeyFile = w.BackupKeyFile
+	job.LeaveOut = w.leaveOut
 	if w.repository.hasBackups {
 		job.Keep = backupjob.Retention{}
 	}
@@ -164,36 +161,24 @@ func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {
 	default:
 		creation = []command{dfs("backup", "init", job.Target)}
 	}
-	s.details, s.commands = []string{detail}, append(creation, s.commands...)
+	s.details = []string{detail}
+	if len(job.LeaveOut) > 0 {
+		s.details = append(s.details, "Leave out "+escape.Line(listOf(job.LeaveOut))+" ("+leaveout.Rule+").")
+		s.commands[0] = s.commands[0].leavingOut(job.LeaveOut)
+	}
+	s.commands = append(creation, s.commands...)
 	p.add(s)
 	own, _ := recipientIn(w.BackupKeyFile) // "" without a key
 	if len(r.recipients) > 0 && !slices.Contains(r.recipients, own) {
 		p.chores = append(p.chores, "The repository for the backups is there already, so setup makes no key. "+
 			"Make sure that you have the private key of:\n  "+r.recipients[0])
 	}
-	if text := w.backupRoomText(); text != "" {
+	if text := w.backupRoomText(job); text != "" {
 		p.chores = append(p.chores, text)
 	}
 }
 
-// backupRoomText returns "" if the files fit, or if setup cannot tell: a server does not say how much room it has.
-func (w *wizard) backupRoomText() string {
-	var free unix.Statfs_t
-	if r := w.repository; r.hasBackups || r.address.Remote() || unix.Statfs(fstab.MountPointOf(w.Backup), &free) != nil {
-		return ""
-	}
-	_, fileBytes := w.otherFiles()
-	if w.cluster != nil {
-		fileBytes += w.cluster.pool.UsedBytes + w.cluster.Leader.Space.UsedBlocks*wal.BlockSize
-	}
-	freeBytes := free.Bavail * uint64(free.Frsize)
-	if fileBytes <= freeBytes {
-		return ""
-	}
-	return "Your " + parse.SizeText(fileBytes) + " of files do NOT fit into the backups: " + escape.ShellWord(w.Backup) + " has " +
-		parse.SizeText(freeBytes) + " free. Unless they compress well, each backup will fail. Choose a larger place for backups."
-}
-
+// jobStep has no --leave-out, so a job that exists keeps its list.
 func jobStep(title string, j backupjob.Settings) step {
 	every := time.Duration(j.EverySeconds) * time.Second
 	args := []string{"backup", "job", "add", j.Name, j.Target, "--every", strings.TrimSuffix(every.String(), "0m0s")}

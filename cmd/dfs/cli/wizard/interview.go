@@ -20,7 +20,7 @@ func (w *wizard) interview(ctx context.Context) error {
 	topics := []func(context.Context) error{w.chooseMount, w.chooseTies}
 	if w.isBox() {
 		topics = append([]func(context.Context) error{w.chooseAddress, w.chooseStore, w.chooseDisks, w.chooseEncryption}, topics...)
-		topics = append(topics, w.chooseBackup, w.chooseNotify, w.chooseSpread)
+		topics = append(topics, w.chooseBackup, w.chooseLeaveOut, w.chooseNotify, w.chooseSpread)
 	}
 	for _, choose := range topics {
 		if err := choose(ctx); err != nil {

@@ -21,6 +21,7 @@ import (
 	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/pool/report"
+	"dfs/recovery/diskuse"
 )
 
 // standbyWait is how long the last status waits for the first standby. That of a new store takes a second or two.
@@ -40,6 +41,9 @@ type machine struct {
 	cluster   *cluster       // nil unless the machine's node runs
 
 	hasShownVolumes bool
+
+	folders  []*diskuse.Dir // all of dfs, the root first; nil unless the files are too large for a new backup job
+	leaveOut []string       // the paths of those folders that the new job leaves out
 }
 
 // cluster is what the leader says.

@@ -134,6 +134,8 @@ func (w *wizard) siteLossText() string {
 		return "Fire or theft takes all your files, because no backup leaves the box."
 	case jobs[i].KeyFile != "":
 		return "After fire or theft, the last backup remains, if you have moved its key away from the box."
+	case len(jobs[i].LeaveOut) > 0:
+		return "After fire or theft, the last backup remains. It lacks the large files that its job leaves out."
 	}
 	return "After fire or theft, the last backup remains."
 }
