@@ -53,4 +53,15 @@ func TestThePlanIsWhatHappens(t *testing.T) {
 		t.Error("a first setup warns of a way back that the owner has never had")
 	}
 	b.run("dfs unlock --check <"+keys+"/recovery", "")
+	wantOfferToLeaveOut(b)
+}
+
+// wantOfferToLeaveOut plans a second job on /mnt/spare, which has room for the photos but not for the films.
+func wantOfferToLeaveOut(b *box) {
+	b.run("rm /mnt/disk1/film && fallocate -l $(($(df --output=avail -B1 /mnt/spare | tail -1) - 8000000)) /mnt/spare/filler", "")
+	b.run("cd /mnt/dfs && mkdir films photos && head -c 16M /dev/urandom >films/a && head -c 1M /dev/urandom >photos/a && sync */a", "")
+	s := b.onTerminal(sudo + "dfs setup --backup /mnt/spare/second --backup-key-file " + keys + "/backup")
+	s.answers(`1 16.0 MiB /films 2 1.0 MiB /photos(?s:.*)leave out \(numbers or paths\)`, "/mnt/dfs/films/")
+	s.answers("Leave out /films(?s:.*)Carry out", "no")
+	s.shows("the plan was not carried out")
 }
