@@ -164,7 +164,7 @@ func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {
 	s.details = []string{detail}
 	if len(job.LeaveOut) > 0 {
 		s.details = append(s.details, "Leave out "+escape.Line(listOf(job.LeaveOut))+" ("+leaveout.Rule+").")
-		s.commands[0] = s.commands[0].leavingOut(job.LeaveOut)
+		s.commands[0].words = append(s.commands[0].leavingOut(job.LeaveOut).words, "--yes") // the plan gets that yes
 	}
 	s.commands = append(creation, s.commands...)
 	p.add(s)

@@ -75,7 +75,7 @@ func TestTheAnswerBecomesTheListOfTheJob(t *testing.T) {
 	}
 	expect.Match(t, `(?s)do NOT fit.*\n  1 +3.0 PiB  /films\n  2 +2.0 PiB  /TV, old\\x1b\n.*64 KiB.*\[none\]`, screen.String())
 	plan := planOfNewJob(w)
-	expect.Contains(t, plan, `Leave out /TV, old\x1b and /films (only large`, `--leave-out $'/TV, old\033' --leave-out /films dfs backup job run`)
+	expect.Contains(t, plan, `Leave out /TV, old\x1b and /films (only large`, `--leave-out $'/TV, old\033' --leave-out /films --yes dfs`)
 	if strings.Contains(plan, "NOT fit") {
 		t.Errorf("the rest fits, but the plan is: %s", plan)
 	}
