@@ -62,7 +62,7 @@ type LeftOut struct {
 	leaveout.Totals
 	// AtMost says that the totals are those of one job, and that other jobs may back up some of these files.
 	AtMost bool `json:"at_most,omitempty"`
-	// Paths are the folders with these files. A monitor gets none.
+	// Paths are the folders with these files. There are none for a monitor, or if a list has changed since its last backup.
 	Paths []string `json:"paths,omitempty"`
 }
 

@@ -22,7 +22,8 @@ func leftOutByAll(jobs []backupjob.Job, now time.Time) *protection.LeftOut {
 	var candidates []string
 	for _, j := range jobs {
 		folders := leftOutFolders(j)
-		if len(folders) == 0 { // a monitor gets no paths
+		countsEarlierList := j.LeaveOutChanged && j.LeftOut.Files > 0
+		if len(folders) == 0 || countsEarlierList { // a monitor gets no paths
 			gap.AtMost = len(jobs) > 1
 			return gap
 		}

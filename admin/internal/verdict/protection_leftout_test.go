@@ -36,6 +36,8 @@ func TestOnlyWhatEveryJobLeavesOutIsUnprotected(t *testing.T) {
 	local.Target = "/media/usb"
 	failed.Error = "no route"
 	renamed.LeftOut.Missing = []string{"/old"}
+	shortened := jobWithout(3, "/cameras")
+	shortened.LeaveOutChanged = true
 	const allFilms = "yes but 3 files (3.0 GiB) in /films"
 	type jobs = []backupjob.Job
 	for name, c := range map[string]struct {
@@ -52,6 +54,7 @@ func TestOnlyWhatEveryJobLeavesOutIsUnprotected(t *testing.T) {
 		"nested lists":       {jobs{films, jobWithout(1, "/films/old")}, "yes but 1 file (1.0 GiB) in /films/old"},
 		"overlapping lists":  {jobs{jobWithout(5, "/a", "/b"), jobWithout(4, "/b", "/c")}, "yes but up to 4 files (4.0 GiB) in /b"},
 		"a new list":         {jobs{jobWithout(0, "/my films")}, "yes but new large files in '/my films'"},
+		"a changed list":     {jobs{shortened, films}, "yes but up to 3 files (3.0 GiB)"},
 		"a monitor":          {jobs{jobWithout(3)}, "yes but 3 files (3.0 GiB)"},
 		"a monitor of two":   {jobs{jobWithout(3), jobWithout(2)}, "yes but up to 2 files (2.0 GiB)"},
 	} {
