@@ -47,11 +47,11 @@ type largeFile struct {
 }
 
 // findLeftOut returns what a backup of a snapshot leaves out, and notes the listed paths that are no folders.
-func (r *run) findLeftOut(ctx context.Context, view blockstore.View) (archive.LeftOut, error) {
+func (r *run) findLeftOut(ctx context.Context, view blockstore.View, to flow.Reporter) (archive.LeftOut, error) {
 	if len(r.LeaveOut) == 0 {
 		return archive.LeftOut{}, nil
 	}
-	s := &survey{store: r.cluster.Logical(), view: view, report: r.Reporter, walked: map[uint64]bool{}}
+	s := &survey{store: r.cluster.Logical(), view: view, report: to, walked: map[uint64]bool{}}
 	if r.base != nil && r.base.Header.Cluster == r.cluster.ID {
 		s.before = r.base.LeftOut
 	}

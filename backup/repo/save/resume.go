@@ -7,6 +7,7 @@ import (
 	"dfs/backup/repo/format"
 	"dfs/backup/repo/prune"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/flow"
 	"dfs/internal/base/parse"
 )
 
@@ -27,7 +28,7 @@ func (r *run) resume(ctx context.Context) error {
 		r.Noticef("discarding an unfinished backup: %s", why)
 		return nil
 	}
-	leftOut, err := r.findLeftOut(ctx, note.Header.Snapshot.View)
+	leftOut, err := r.findLeftOut(ctx, note.Header.Snapshot.View, flow.Reporter{}) // its first run has warned
 	if err != nil {
 		return err
 	}

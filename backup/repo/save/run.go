@@ -250,7 +250,7 @@ func (r *run) add(ctx context.Context) error {
 			r.Noticef("%s, so this run reads and uploads everything", why)
 		}
 		if start.Header, err = r.cluster.Header(ctx, s, earlier); err == nil {
-			start.LeftOut, err = r.findLeftOut(ctx, s.View)
+			start.LeftOut, err = r.findLeftOut(ctx, s.View, r.Reporter)
 		}
 		if err != nil {
 			// No run can resume this snapshot, and it would keep a restore out of an empty cluster.
