@@ -159,6 +159,7 @@ func (s *site) forkSegment(disks map[string]*simdisk.Disk) (right image) {
 	}
 	s.files = s.mount()
 	s.awaitDisk("c", report.Offline)
+	s.awaitMark(false) // a write that begins while the leader waits for reports may use up the first segments
 	s.writeFilms("later", 1)
 	s.awaitMark(false)
 	return right
