@@ -16,6 +16,9 @@ import (
 // sweepWait bounds the wait for killed processes to end, and for their mounts and loop devices to go.
 const sweepWait = 30 * time.Second
 
+// execTries bounds the wait for a process whose environment is empty, as it is in the middle of an exec.
+const execTries = 500
+
 // sweep ends the processes, mounts and loop devices of a run's temporary directory. Each can hold the others: a process
 // cannot die while it writes to a frozen disk, and a loop device stays while it is mounted. So sweep repeats its steps.
 func sweep(dir string) error {
@@ -91,9 +94,19 @@ func parentOf(process string) (parent int, alive bool) {
 }
 
 func belongsTo(process, dir string) bool {
-	if program, _ := os.Readlink(filepath.Join(process, "exe")); strings.HasPrefix(program, dir+"/") {
+	program, err := os.Readlink(filepath.Join(process, "exe"))
+	if strings.HasPrefix(program, dir+"/") {
 		return true
 	}
-	environment, _ := os.ReadFile(filepath.Join(process, "environ"))
+	var environment []byte
+	for range execTries {
+		stat, _ := os.ReadFile(filepath.Join(process, "stat"))
+		mayBeInExec := err == nil && (bytes.Contains(stat, []byte(") R ")) || bytes.Contains(stat, []byte(") D ")))
+		environment, _ = os.ReadFile(filepath.Join(process, "environ"))
+		if len(environment) > 0 || !mayBeInExec {
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
 	return slices.Contains(strings.Split(string(environment), "\x00"), "TMPDIR="+dir)
 }
