@@ -16,7 +16,7 @@ import (
 // sweepWait bounds the wait for killed processes to end, and for their mounts and loop devices to go.
 const sweepWait = 30 * time.Second
 
-// execTries bounds the wait for a process whose environment is empty, as it is in the middle of an exec.
+// execTries bounds the reads of a process's environment, which is empty during an exec.
 const execTries = 500
 
 // sweep ends the processes, mounts and loop devices of a run's temporary directory. Each can hold the others: a process
@@ -80,12 +80,17 @@ func isGuard(pid int) bool {
 	return strings.HasSuffix(file, "/abort")
 }
 
-// parentOf takes a process's directory in /proc. A zombie is alive only while it has other threads.
-func parentOf(process string) (parent int, alive bool) {
+// statOf takes a process's directory in /proc. The state is a letter, such as R for running.
+func statOf(process string) (state string, parent int, err error) {
 	stat, _ := os.ReadFile(filepath.Join(process, "stat"))
 	afterName := stat[bytes.LastIndexByte(stat, ')')+1:]
-	var state string
-	_, err := fmt.Sscan(string(afterName), &state, &parent)
+	_, err = fmt.Sscan(string(afterName), &state, &parent)
+	return state, parent, err
+}
+
+// parentOf counts a zombie as alive only while it has other threads.
+func parentOf(process string) (parent int, alive bool) {
+	state, parent, err := statOf(process)
 	if state == "Z" {
 		threads, _ := os.ReadDir(filepath.Join(process, "task"))
 		return parent, len(threads) > 1
@@ -98,10 +103,11 @@ func belongsTo(process, dir string) bool {
 	if strings.HasPrefix(program, dir+"/") {
 		return true
 	}
+	hasProgram := err == nil // a kernel thread has none
 	var environment []byte
 	for range execTries {
-		stat, _ := os.ReadFile(filepath.Join(process, "stat"))
-		mayBeInExec := err == nil && (bytes.Contains(stat, []byte(") R ")) || bytes.Contains(stat, []byte(") D ")))
+		state, _, _ := statOf(process)
+		mayBeInExec := hasProgram && (state == "R" || state == "D")
 		environment, _ = os.ReadFile(filepath.Join(process, "environ"))
 		if len(environment) > 0 || !mayBeInExec {
 			break
