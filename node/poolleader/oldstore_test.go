@@ -159,7 +159,8 @@ func (s *site) forkSegment(disks map[string]*simdisk.Disk) (right image) {
 	}
 	s.files = s.mount()
 	s.awaitDisk("c", report.Offline)
-	s.awaitMark(false) // a write that begins while the leader waits for reports may use up the first segments
+	// A write that begins before the leader has settled may skip the segment IDs that both stores must share.
+	s.awaitMark(false)
 	s.writeFilms("later", 1)
 	s.awaitMark(false)
 	return right

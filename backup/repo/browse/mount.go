@@ -80,7 +80,7 @@ func open(ctx context.Context, r *repo.Repository, d *archive.Decoder, report fl
 		default:
 			s.names = append(s.names, n)
 			if left := root.LeftOut.Totals(); left.Files > 0 {
-				report.Noticef("backup %d lists %s that --leave-out has left out; reading one gives an I/O error", n.Number, left)
+				report.Noticef("backup %d leaves out %s; such a file is listed, but reading it gives an I/O error", n.Number, left)
 			}
 		}
 	}

@@ -28,7 +28,8 @@ func (r *run) resume(ctx context.Context) error {
 		r.Noticef("discarding an unfinished backup: %s", why)
 		return nil
 	}
-	leftOut, err := r.findLeftOut(ctx, note.Header.Snapshot.View, flow.Reporter{}) // its first run has warned
+	var silent flow.Reporter // the interrupted run has given the warnings for this snapshot
+	leftOut, err := r.findLeftOut(ctx, note.Header.Snapshot.View, silent)
 	if err != nil {
 		return err
 	}
