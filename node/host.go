@@ -71,6 +71,9 @@ func openHost(opt *Options) (*host, error) {
 		if opt.Unlocker != nil {
 			handlers.Unlock = opt.Unlocker.Serve
 		}
+		if opt.Host.Listen == nil {
+			handlers.Local = transport.LocalAddresses(listener.Addr(), opt.Listen, opt.Advertise)
+		}
 		listener = h.guard.Listen(listener, handlers)
 		opt.Host.Dial = h.guard.Dialer(opt.Host.Dial)
 		creds = passThrough{}

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -140,11 +141,11 @@ func (ps *peers) receiveQuick(q *quickRequest, receive receiveFunc) {
 
 // pollInput reports whether input arrives within quickReplyMax.
 func pollInput(socket net.Conn) (arrived bool) {
-	tcp, ok := transport.SocketOf(socket).(*net.TCPConn)
+	pollable, ok := transport.SocketOf(socket).(syscall.Conn)
 	if !ok {
 		return true // there is nothing to poll, so the caller's read waits
 	}
-	raw, err := tcp.SyscallConn()
+	raw, err := pollable.SyscallConn()
 	if err != nil {
 		return false
 	}

@@ -66,7 +66,7 @@ type conn struct {
 
 // buffered saves a plain connection a system call for each block. TLS has a buffer of its own.
 func buffered(socket net.Conn) *bufio.Reader {
-	if _, secure := transport.PeerOf(socket); secure {
+	if _, hasCipher := transport.Unwrap(socket).(*transport.Conn); hasCipher {
 		return bufio.NewReaderSize(transport.Reader(socket), 512)
 	}
 	return bufio.NewReaderSize(transport.Reader(socket), 32<<10)

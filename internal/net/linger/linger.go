@@ -39,7 +39,7 @@ type Waiter struct {
 
 // On returns a Waiter for conn. With one processor it never waits, because no other goroutine could run meanwhile.
 func On(conn net.Conn) (w Waiter) {
-	if socket, ok := transport.SocketOf(conn).(*net.TCPConn); ok && runtime.GOMAXPROCS(0) > 1 {
+	if socket, ok := transport.SocketOf(conn).(syscall.Conn); ok && runtime.GOMAXPROCS(0) > 1 {
 		w.socket, _ = socket.SyscallConn() // fails only for a nil connection
 	}
 	return w

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/progress"
 	"dfs/internal/net/linger"
 	"dfs/internal/net/link"
+	"dfs/internal/net/transport"
 )
 
 // conn is a client's connection. One goroutine uses it at a time.
@@ -43,8 +44,8 @@ func greet(ctx context.Context, raw net.Conn, instance uint64) (*conn, error) {
 		return nil, errors.New(errors.KindUnavailable, "the node has not accepted a read connection")
 	}
 	c := &conn{Conn: raw, linger: linger.On(raw)}
-	if tcp, ok := raw.(*net.TCPConn); ok {
-		c.socket, _ = tcp.SyscallConn() // fails only for a nil connection
+	if socket, ok := transport.Unwrap(raw).(syscall.Conn); ok {
+		c.socket, _ = socket.SyscallConn() // fails only for a nil connection
 	}
 	return c, nil
 }

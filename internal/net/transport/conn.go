@@ -23,12 +23,13 @@ var errHandshakeTooLong = stderrors.New("the peer sent too much before it was ad
 
 var gatherBuffers = sync.Pool{New: func() any { return new([gatherBytes]byte) }}
 
-// Conn is a TLS connection whose peer is verified. After a failed or timed-out write, every write fails.
+// Conn is a connection whose peer TLS has verified. The caller closes it after a failed or timed-out write.
 type Conn struct {
 	net.Conn // the socket, for addresses and deadlines
 
 	tls     *tls.Conn
 	socket  *socket
+	plain   io.ReadWriter // replaces tls on a local socket
 	peer    pki.Peer
 	writing sync.Mutex
 	onClose func() // may be nil
@@ -67,11 +68,28 @@ func SocketOf(conn net.Conn) net.Conn {
 
 func (c *Conn) presented() []*x509.Certificate { return c.tls.ConnectionState().PeerCertificates }
 
-// Read decrypts the next bytes.
-func (c *Conn) Read(p []byte) (int, error) { return c.tls.Read(p) }
+// Unwrap returns the socket of a connection that has dropped its cipher, and any other connection as it is. The caller
+// may read and write the result, but closes conn.
+func Unwrap(conn net.Conn) net.Conn {
+	if c, ok := conn.(*Conn); ok && c.plain != nil {
+		return c.Conn
+	}
+	return conn
+}
 
-// Write encrypts and sends p.
+// Read returns the next bytes.
+func (c *Conn) Read(p []byte) (int, error) {
+	if c.plain != nil {
+		return c.plain.Read(p)
+	}
+	return c.tls.Read(p)
+}
+
+// Write sends p.
 func (c *Conn) Write(p []byte) (int, error) {
+	if c.plain != nil {
+		return c.plain.Write(p)
+	}
 	n, err := c.writeBuffers(p)
 	return int(n), err
 }
@@ -104,6 +122,7 @@ func (c *Conn) Close() error {
 // WriteBuffers sends the buffers in few system calls, on a plain or a TLS connection. It sets the elements to nil.
 func WriteBuffers(conn net.Conn, buffers net.Buffers) (int64, error) {
 	defer clear(buffers)
+	conn = Unwrap(conn)
 	switch c := conn.(type) {
 	case *Conn:
 		return c.writeBuffers(buffers...)

@@ -53,11 +53,8 @@ func (g *Guard) Close() {
 }
 
 // Dialer is like the function Dialer, but connects through dial and also requires the peer to be admitted.
-// A nil dial is Dial.
+// With a nil dial, it connects as that function does.
 func (g *Guard) Dialer(dial DialFunc) DialFunc {
-	if dial == nil {
-		dial = Dial
-	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dialTLS(ctx, dial, g.creds, addr)
 		if err != nil {

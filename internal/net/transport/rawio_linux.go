@@ -15,17 +15,17 @@ import (
 // A socket never blocks, but a large transfer takes long enough for the scheduler to hand the processor to another
 // thread. An announced call also wakes the monitor thread (runtime.sysmon), which then polls every 20 µs.
 func rawIO(conn net.Conn) io.ReadWriter {
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		if fd, err := tcp.SyscallConn(); err == nil {
-			return rawSocket{tcp, fd}
+	if socket, ok := conn.(syscall.Conn); ok {
+		if fd, err := socket.SyscallConn(); err == nil {
+			return rawSocket{conn, fd}
 		}
 	}
 	return conn
 }
 
-// rawSocket returns the same errors as its net.TCPConn.
+// rawSocket returns the same errors as its conn.
 type rawSocket struct {
-	conn *net.TCPConn
+	conn net.Conn
 	fd   syscall.RawConn
 }
 
@@ -79,6 +79,6 @@ func (s rawSocket) failure(op string, waitErr error, errno syscall.Errno) error 
 	if waitErr != nil || errno == 0 {
 		return waitErr
 	}
-	return &net.OpError{Op: op, Net: "tcp", Source: s.conn.LocalAddr(), Addr: s.conn.RemoteAddr(),
+	return &net.OpError{Op: op, Net: s.conn.LocalAddr().Network(), Source: s.conn.LocalAddr(), Addr: s.conn.RemoteAddr(),
 		Err: os.NewSyscallError(op, errno)}
 }

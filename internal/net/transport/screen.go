@@ -1,25 +1,27 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
 )
 
-// BeginCheck is called for each new connection, in order, and must not block. Its check runs on a goroutine of its own,
-// and returns the connection to yield, or nil. ctx ends when the listener is closed.
+// BeginCheck is called for each new connection of a listener, in order, and must not block. Its check runs on a
+// goroutine of its own, and returns the connection to yield, or nil. ctx ends when the listener is closed.
 type BeginCheck func(ctx context.Context, raw net.Conn) (check func() net.Conn)
 
 // Screen returns a listener that yields connections once they pass a check, so that a slow peer delays no other.
-// Closing it closes inner and the connections that it has not yielded.
-func Screen(inner net.Listener, begin BeginCheck) net.Listener {
-	l := &screen{Listener: inner, begin: begin, results: make(chan accepted)}
+// It also accepts from the further listeners. Closing it closes them all, and the connections that it has not yielded.
+func Screen(inner net.Listener, begin BeginCheck, further ...net.Listener) net.Listener {
+	l := &screen{Listener: inner, all: append(further, inner), begin: begin, results: make(chan accepted)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
 type screen struct {
 	net.Listener
+	all     []net.Listener
 	begin   BeginCheck
 	start   sync.Once // nothing is accepted before the first Accept
 	results chan accepted
@@ -34,7 +36,11 @@ type accepted struct {
 }
 
 func (l *screen) Accept() (net.Conn, error) {
-	l.start.Do(func() { l.wg.Go(l.acceptAll) })
+	l.start.Do(func() {
+		for _, from := range l.all {
+			l.wg.Go(func() { l.acceptAll(from) })
+		}
+	})
 	select {
 	case r := <-l.results:
 		return r.conn, r.err
@@ -46,15 +52,18 @@ func (l *screen) Accept() (net.Conn, error) {
 func (l *screen) Close() error {
 	l.start.Do(func() {})
 	l.cancel()
-	err := l.Listener.Close()
+	var err error
+	for _, each := range l.all {
+		err = cmp.Or(each.Close(), err)
+	}
 	l.wg.Wait()
 	return err
 }
 
 // acceptAll passes errors on to Accept, whose caller decides how long to pause.
-func (l *screen) acceptAll() {
+func (l *screen) acceptAll(from net.Listener) {
 	for l.ctx.Err() == nil {
-		raw, err := l.Listener.Accept()
+		raw, err := from.Accept()
 		if err != nil {
 			l.yield(accepted{err: err})
 			continue

@@ -41,6 +41,10 @@ type echoNode struct {
 }
 
 func startEchoNode(t *testing.T, ca *pki.CA, id pki.Identity) *echoNode {
+	return startEchoNodeAt(t, ca, id, expect.Value(Listen("127.0.0.1:0")))
+}
+
+func startEchoNodeAt(t *testing.T, ca *pki.CA, id pki.Identity, port net.Listener, local ...string) *echoNode {
 	n := &echoNode{ca: ca}
 	n.guard = NewGuard(expect.Value(ca.NewCredentials(id)), func(ctx context.Context, p pki.Peer) (pki.Identity, error) {
 		n.asked.Add(1)
@@ -49,7 +53,7 @@ func startEchoNode(t *testing.T, ca *pki.CA, id pki.Identity) *echoNode {
 		}
 		return p.Identity, nil
 	}, slog.New(slog.DiscardHandler))
-	l := n.guard.Listen(expect.Value(Listen("127.0.0.1:0")), ListenOptions{Enrol: func(c *tls.Conn) {
+	l := n.guard.Listen(port, ListenOptions{Local: local, Enrol: func(c *tls.Conn) {
 		read, _ := io.Copy(io.Discard, c)
 		_, _ = fmt.Fprint(c, read)
 	}})

@@ -39,7 +39,7 @@ func Dialer(creds *pki.Credentials) DialFunc {
 		return Dial
 	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := dialTLS(ctx, Dial, creds, addr)
+		conn, err := dialTLS(ctx, nil, creds, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -63,17 +63,24 @@ func verifyPeer(chain []*x509.Certificate, creds *pki.Credentials) (pki.Peer, er
 	return peer, peer.CheckDates(time.Now())
 }
 
+// dialTLS connects through dial. If that is nil, it prefers the local socket, and otherwise uses Dial.
 func dialTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
+	if dial == nil {
+		handshake := func(ctx context.Context, raw net.Conn) (*Conn, error) { return secure(ctx, raw, creds, addr) }
+		overTCP := func(ctx context.Context) (*Conn, error) { return dialTLS(ctx, Dial, creds, addr) }
+		return preferLocal(ctx, addr, handshake, overTCP)
+	}
 	return names.dialVerified(ctx, addr, func(ctx context.Context, addr string) (*Conn, error) {
-		return connectTLS(ctx, dial, creds, addr)
+		raw, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		return secure(ctx, raw, creds, addr)
 	})
 }
 
-func connectTLS(ctx context.Context, dial DialFunc, creds *pki.Credentials, addr string) (*Conn, error) {
-	raw, err := dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
+// secure closes raw if the handshake fails.
+func secure(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
 	conn, err := clientHandshake(ctx, raw, creds, addr)
 	if err != nil {
 		raw.Close()
@@ -110,9 +117,13 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 	err := conn.tls.Handshake()
 	if err != nil {
 		err = explainHandshake(err, addr)
+	} else if socket, isLocal := raw.(*localConn); isLocal {
+		err = conn.dropCipherAsClient(socket)
 	} else {
 		conn.sendPreface(ctx)
-		err = readRuling(conn.tls, addr)
+	}
+	if err == nil {
+		err = readRuling(conn, addr)
 	}
 	if !stop() {
 		return nil, errors.New(errors.KindUnavailable, "the TLS handshake with %s did not finish: %w", addr, ctx.Err())

@@ -25,6 +25,9 @@ type ListenOptions struct {
 	Enrol  func(*tls.Conn) // for EnrolProtocol; the peer is not verified
 	Unlock func(*tls.Conn) // for UnlockProtocol; the peer is not verified
 	Plain  func(net.Conn)  // tells a peer without TLS what is wrong
+
+	// Local has the addresses that get a local socket; see LocalAddresses.
+	Local []string
 }
 
 // Listen returns a listener that yields only connections of type *Conn, whose peers are admitted. Closing it closes
@@ -40,7 +43,7 @@ func (g *Guard) Listen(inner net.Listener, opt ListenOptions) net.Listener {
 			defer leave()
 			return l.handshake(ctx, raw)
 		}
-	})
+	}, listenLocally(opt.Local, g.log)...)
 }
 
 type listener struct {
@@ -85,11 +88,14 @@ func (l *listener) handshake(ctx context.Context, raw net.Conn) net.Conn {
 		}
 		return nil
 	}
+	if socket, isLocal := raw.(*localConn); isLocal && conn.dropCipherAsNode(socket) != nil {
+		return nil // as in a container, whose client then uses TCP
+	}
 	cause := l.admit(ctx, conn)
 	if cause != nil {
 		l.logRefusal(raw, cause)
 	}
-	if _, err := conn.tls.Write(encodeRuling(cause)); stderrors.Join(cause, err, raw.SetDeadline(time.Time{})) != nil {
+	if _, err := conn.Write(encodeRuling(cause)); stderrors.Join(cause, err, raw.SetDeadline(time.Time{})) != nil {
 		_ = conn.Close()
 		return nil
 	}

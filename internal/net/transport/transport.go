@@ -1,4 +1,4 @@
-// Package transport opens the TCP connections between dfs processes: Listen for a node's port, and Dial for Raft and
+// Package transport opens the connections between dfs processes: Listen for a node's port, and Dial for Raft and
 // for every gRPC client. It lies below package mux.
 //
 // # TLS
@@ -11,6 +11,12 @@
 //  3. The node sends a ruling, which names the cause of a refusal.
 //  4. The node checks the certificate's end and the enrolment again every second, and closes the connection if
 //     either fails.
+//
+// # The local socket
+//
+// With TLS, a client in a node's network namespace connects through a Unix socket, which is named after the node's
+// address. After step 1, each side states its process inside TLS, and the other compares that with what the kernel says
+// of the socket. If both agree, the connection goes on without the cipher. After any failure, the client uses TCP.
 //
 // # Host names
 //
