@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"dfs/fileserver/mounting"
+	"dfs/internal/net/transport"
 )
 
 // farm is a cluster of three nodes with mounts that stand in network namespaces of their own, joined by a bridge, as
@@ -174,6 +175,9 @@ func (f *farm) spawn(log, path string, args ...string) (*exec.Cmd, error) {
 		path, args = "nsenter", append([]string{"--net=" + namespace, path}, args...)
 	}
 	cmd := exec.Command(path, args...)
+	if standsForSeveralBoxes := len(f.addrs) > 1 && f.namespaceOf[log] == ""; standsForSeveralBoxes {
+		cmd.Env = append(os.Environ(), transport.LocalVariable+"=off")
+	}
 	cmd.Stdout, cmd.Stderr = out, out
 	return cmd, startChild(cmd)
 }

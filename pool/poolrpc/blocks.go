@@ -62,16 +62,6 @@ func rowsAt(rows slot.Mask, place func(row int) []byte) [][]byte {
 	return list
 }
 
-// fill reads into each block in turn.
-func fill(in io.Reader, blocks [][]byte) error {
-	for _, b := range join(nil, blocks) {
-		if _, err := io.ReadFull(in, b); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // encodeData computes the checksums, and returns the frame and the blocks.
 func encodeData(d slot.Data) net.Buffers {
 	var s Slot

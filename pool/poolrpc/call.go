@@ -110,7 +110,7 @@ func (c *call) start(ctx context.Context, q request) error {
 			if err != nil {
 				return err
 			}
-			c.conn, greeting = &conn{socket: socket, in: buffered(socket)}, hello()
+			c.conn, greeting = &conn{socket: socket, in: newReplies(socket)}, hello()
 		}
 		c.use(ctx, c.conn)
 		rested := c.hasRested()
@@ -182,7 +182,12 @@ func (c *call) waitsForLink() bool {
 
 // Read reads the reply, and counts it as progress.
 func (c *call) Read(p []byte) (int, error) {
-	n, err := c.in.Read(p)
+	return c.count(c.in.Read(p))
+}
+
+func (c *call) readVector(buffers [][]byte) (int, error) { return c.count(c.in.readVector(buffers)) }
+
+func (c *call) count(n int, err error) (int, error) {
 	c.received.Add(uint64(n))
 	c.peer.received.Add(uint64(n))
 	return n, err

@@ -1,7 +1,6 @@
 package poolrpc
 
 import (
-	"bufio"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -58,18 +57,10 @@ type peer struct {
 // conn is the caller's end of a pool connection.
 type conn struct {
 	socket net.Conn
-	in     *bufio.Reader
+	in     *replies
 	window receiveWindow
 	expiry *time.Timer // runs while the connection is idle
 	usedAt time.Time   // on the wall clock, which also counts a sleep of the machine
-}
-
-// buffered saves a plain connection a system call for each block. TLS has a buffer of its own.
-func buffered(socket net.Conn) *bufio.Reader {
-	if _, hasCipher := transport.Unwrap(socket).(*transport.Conn); hasCipher {
-		return bufio.NewReaderSize(transport.Reader(socket), 512)
-	}
-	return bufio.NewReaderSize(transport.Reader(socket), 32<<10)
 }
 
 // newPeers takes a dialer that adds its connections to the link.

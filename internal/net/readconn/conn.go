@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -19,8 +18,8 @@ import (
 // conn is a client's connection. One goroutine uses it at a time.
 type conn struct {
 	net.Conn
-	socket syscall.RawConn // nil unless the connection is a bare socket
-	expiry *time.Timer     // closes the connection when it has been idle for idleMax
+	in     transport.VectorReader
+	expiry *time.Timer // closes the connection when it has been idle for idleMax
 	linger linger.Waiter
 	link   *link.Link
 
@@ -28,7 +27,6 @@ type conn struct {
 	request []byte
 	head    [replyHeadBytes]byte
 	buffers [][]byte
-	vector  ioVector
 }
 
 // greet sends the hello and waits for the node to accept it, at most until ctx ends.
@@ -43,11 +41,7 @@ func greet(ctx context.Context, raw net.Conn, instance uint64) (*conn, error) {
 		_ = raw.Close()
 		return nil, errors.New(errors.KindUnavailable, "the node has not accepted a read connection")
 	}
-	c := &conn{Conn: raw, linger: linger.On(raw)}
-	if socket, ok := transport.Unwrap(raw).(syscall.Conn); ok {
-		c.socket, _ = socket.SyscallConn() // fails only for a nil connection
-	}
-	return c, nil
+	return &conn{Conn: raw, in: transport.NewVectorReader(raw), linger: linger.On(raw)}, nil
 }
 
 // exchange sends r and receives its reply. It fails if the node is silent for patience. After an error the connection
@@ -67,11 +61,11 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 	defer c.linger.Arrived()
 	transfer, reported := c.link.Begin(), time.Now()
 	for rest, received := c.buffers, 0; ; {
-		n, err := c.readVector(rest)
+		n, err := c.in.Read(rest)
 		if isSlow := os.IsTimeout(err) && transfer.Moving(c.Conn); err != nil && !isSlow {
 			return Reply{}, 0, err
 		}
-		rest, received = advance(rest, n), received+n
+		rest, received = transport.Advance(rest, n), received+n
 		if len(rest) == 0 || received == replyHeadBytes && c.head[0] != statusOK {
 			reply.Index = binary.LittleEndian.Uint64(c.head[1:])
 			return reply, c.head[0], nil
@@ -88,15 +82,4 @@ func (c *conn) exchange(ctx context.Context, r Request, data [][]byte, patience 
 			return Reply{}, 0, err
 		}
 	}
-}
-
-// advance removes n bytes from the front of buffers.
-func advance(buffers [][]byte, n int) [][]byte {
-	for len(buffers) > 0 && n >= len(buffers[0]) {
-		n, buffers = n-len(buffers[0]), buffers[1:]
-	}
-	if n > 0 {
-		buffers[0] = buffers[0][n:]
-	}
-	return buffers
 }

@@ -12,6 +12,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/net/transport"
 	"dfs/internal/vocab/blockio"
 )
 
@@ -77,7 +78,8 @@ func FuzzReply(f *testing.F) {
 			wantBytes = replyHeadBytes
 		}
 		in := bytes.NewReader(input)
-		c := &conn{Conn: scriptedNode{reply: in, pieceBytes: 1 + int(piece)}}
+		node := scriptedNode{reply: in, pieceBytes: 1 + int(piece)}
+		c := &conn{Conn: node, in: transport.NewVectorReader(node)}
 		blocks := [][]byte{make([]byte, blockio.BlockSize), make([]byte, blockio.BlockSize)}
 		reply, status, err := c.exchange(t.Context(), r, blocks, patience)
 		if truncated := len(input) < wantBytes; truncated != (err != nil) {

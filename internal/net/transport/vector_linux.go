@@ -1,4 +1,4 @@
-package readconn
+package transport
 
 import (
 	"io"
@@ -14,23 +14,23 @@ const vectorMax = 1024
 
 type ioVector []unix.Iovec
 
-// readVector is Read into several buffers, none of them empty.
-func (c *conn) readVector(buffers [][]byte) (int, error) {
-	if c.socket == nil {
-		return c.Read(buffers[0])
+// Read is io.Reader.Read for several buffers, none of them empty.
+func (r *VectorReader) Read(buffers [][]byte) (int, error) {
+	if r.socket == nil {
+		return r.conn.Read(buffers[0])
 	}
 	buffers = buffers[:min(len(buffers), vectorMax)]
-	c.vector = slices.Grow(c.vector[:0], len(buffers))[:len(buffers)]
-	defer clear(c.vector)
+	r.vector = slices.Grow(r.vector[:0], len(buffers))[:len(buffers)]
+	defer clear(r.vector)
 	for i, b := range buffers {
-		c.vector[i].Base = &b[0]
-		c.vector[i].SetLen(len(b))
+		r.vector[i].Base = &b[0]
+		r.vector[i].SetLen(len(b))
 	}
 	var n uintptr
 	var errno syscall.Errno
-	err := c.socket.Read(func(fd uintptr) bool {
+	err := r.socket.Read(func(fd uintptr) bool {
 		// The socket never blocks, so the scheduler need not know of the call, and no signal interrupts it.
-		n, _, errno = unix.RawSyscall(unix.SYS_READV, fd, uintptr(unsafe.Pointer(&c.vector[0])), uintptr(len(c.vector)))
+		n, _, errno = unix.RawSyscall(unix.SYS_READV, fd, uintptr(unsafe.Pointer(&r.vector[0])), uintptr(len(r.vector)))
 		return errno != unix.EAGAIN
 	})
 	switch {
