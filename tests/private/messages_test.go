@@ -100,3 +100,12 @@ func testOddName(t *testing.T, m *machine) {
 	}
 	m.paste(t, "dfs status", "or run (dfs quota set .*)", `forged.* 1 +2 `)
 }
+
+func TestOwnMountOutlastsTheAddress(t *testing.T) {
+	t.Parallel()
+	a := newMachine(t, harness.NewNetwork(t, 1), "a")
+	a.Must(t, "dfs init && dfs status --wait-healthy && dfs mount /mnt/dfs", "")
+	a.Must(t, "ip address flush dev dfs0 && ip address add 192.0.2.1/24 dev dfs0", "")
+	a.Must(t, "echo "+secret+" >/mnt/dfs/diary && timeout 20 sync /mnt/dfs/diary && cat /mnt/dfs/diary", secret)
+	a.fails(t, "dfs status", "no longer has the address")
+}

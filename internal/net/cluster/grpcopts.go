@@ -91,7 +91,7 @@ func DialOptions(creds credentials.TransportCredentials, dial Dialer) []grpc.Dia
 	}
 }
 
-// dialOver opens a TCP connection for gRPC. By itself, gRPC would set a user time-out only on one without TLS.
+// dialOver opens a connection for gRPC. By itself, gRPC would set a user time-out only on one without TLS.
 func dialOver(ctx context.Context, over *link.Link, dial Dialer, addr string) (net.Conn, error) {
 	ctx, cancel := progress.WithTimeout(ctx, connectWait+over.Slack())
 	defer cancel()

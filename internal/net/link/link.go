@@ -9,6 +9,7 @@ import (
 	"context"
 	"math"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,7 @@ type Link struct {
 
 	mu      sync.Mutex
 	sockets map[*net.TCPConn]*socket
+	local   []net.Conn // through local sockets, which have no TCPState
 	reading reading
 }
 
@@ -83,6 +85,10 @@ func (l *Link) add(conn net.Conn) {
 	if l.stateOf == nil {
 		l.stateOf = transport.TCPStateOf
 	}
+	if transport.IsOpenLocal(conn) {
+		l.local = append(l.local, conn)
+		l.noteDistanceLocked()
+	}
 	state, ok := l.stateOf(conn)
 	if !ok {
 		return
@@ -98,6 +104,10 @@ func (l *Link) add(conn net.Conn) {
 
 // noteDistanceLocked goes by the quickest socket, because one that was opened behind a queue only seems far.
 func (l *Link) noteDistanceLocked() {
+	if l.local = slices.DeleteFunc(l.local, func(c net.Conn) bool { return !transport.IsOpenLocal(c) }); len(l.local) > 0 {
+		l.roundTrip.Store(0)
+		return
+	}
 	least := time.Duration(math.MaxInt64)
 	for _, s := range l.sockets {
 		least = min(least, s.LeastRoundTrip)

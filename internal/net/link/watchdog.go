@@ -25,6 +25,7 @@ func Inbound(s transport.TCPState) uint64 { return s.Received }
 func Outbound(s transport.TCPState) uint64 { return s.Acked }
 
 // Watchdog replaces a socket's deadline for one message after another. It is safe for concurrent use.
+// It sees no progress on a local socket, so Patience bounds the whole message there.
 type Watchdog struct {
 	Conn      net.Conn
 	Direction Direction

@@ -161,7 +161,12 @@ type socket struct {
 }
 
 // admit lifts the limit on reads.
-func (s *socket) admit() { s.readAhead = &readAhead{source: s.raw} }
+func (s *socket) admit() {
+	s.readAhead = &readAhead{source: s.raw}
+	if local, ok := s.Conn.(*localConn); ok {
+		local.settle()
+	}
+}
 
 func (s *socket) Read(p []byte) (int, error) {
 	if s.readAhead != nil {

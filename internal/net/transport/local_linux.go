@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,4 +20,9 @@ func peerProcess(socket *net.UnixConn) (p process) {
 		}
 	})
 	return p
+}
+
+// refuseDescriptors has no effect before Linux 6.16.
+func refuseDescriptors(_, _ string, raw syscall.RawConn) error {
+	return raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) })
 }

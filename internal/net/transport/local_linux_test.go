@@ -11,7 +11,11 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"syscall"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
@@ -24,16 +28,11 @@ func startLocalNode(t *testing.T, ca *pki.CA) *echoNode {
 	return startEchoNodeAt(t, ca, nodeID, port, port.Addr().String())
 }
 
-func isLocal(conn net.Conn) bool {
-	_, ok := Unwrap(conn).(*localConn)
-	return ok
-}
-
 func wantWay(t *testing.T, n *echoNode, local bool) net.Conn {
 	t.Helper()
 	conn, err := n.dial(t)
 	expect.NoError(t, err)
-	if isLocal(conn) != local {
+	if IsOpenLocal(conn) != local {
 		t.Fatalf("the connection leads through %s %s", conn.RemoteAddr().Network(), conn.RemoteAddr())
 	}
 	wantEcho(t, conn)
@@ -93,7 +92,7 @@ func TestLocalSocketAdmitsNoOtherCluster(t *testing.T) {
 	config.NextProtos, config.InsecureSkipVerify = []string{Protocol}, true
 	config.Certificates = []tls.Certificate{*expect.Value(expect.Value(pki.NewCA()).NewCredentials(mountID)).TLSCertificate()}
 	conn := newConn(raw, tls.Client, config)
-	expect.NoError(t, conn.dropCipherAsClient(newLocalConn(raw)))
+	expect.NoError(t, conn.dropCipherAsClient(newLocalConn(raw, nil)))
 	wantRefusal(t, readRuling(conn, n.addr), "refuses this certificate")
 }
 
@@ -169,9 +168,9 @@ func TestRelayInAnotherProcessIsPassedBy(t *testing.T) {
 func TestNodeRefusesAnotherProcessesStatement(t *testing.T) {
 	n := startLocalNode(t, expect.Value(pki.NewCA()))
 	own := process{uint32(os.Getpid()), uint32(os.Geteuid())}
-	otherBoot := bytes.Repeat([]byte("0"), len(bootID()))
+	otherBoot := bytes.Repeat([]byte("0"), len(numbering()))
 	for _, statement := range [][]byte{
-		process{own.pid + 1, own.uid}.statement(bootID()), process{own.pid, own.uid + 1}.statement(bootID()),
+		process{own.pid + 1, own.uid}.statement(numbering()), process{own.pid, own.uid + 1}.statement(numbering()),
 		own.statement(otherBoot),
 	} {
 		raw := expect.Value(net.Dial("unix", localName(n.addr)))
@@ -179,7 +178,7 @@ func TestNodeRefusesAnotherProcessesStatement(t *testing.T) {
 		config.NextProtos, config.InsecureSkipVerify = []string{Protocol}, true
 		config.Certificates = []tls.Certificate{*expect.Value(n.ca.NewCredentials(mountID)).TLSCertificate()}
 		conn := newConn(raw, tls.Client, config)
-		expect.NoError(t, conn.checkStatement(newLocalConn(raw)))
+		expect.NoError(t, conn.checkStatement(newLocalConn(raw, nil)))
 		expect.Value(conn.tls.Write(statement))
 		if count, err := raw.Read(make([]byte, 1)); err == nil {
 			t.Errorf("the node has sent %d bytes after the statement %q", count, statement)
@@ -193,7 +192,7 @@ func TestChosenSocketsStayTCP(t *testing.T) {
 	ctx := WithSockets(t.Context(), func(context.Context, netip.Addr, string) (net.Conn, error) { return net.Dial("tcp", n.addr) })
 	conn := expect.Value(Dialer(expect.Value(n.ca.NewCredentials(mountID)))(ctx, n.addr))
 	defer conn.Close()
-	if isLocal(conn) {
+	if IsOpenLocal(conn) {
 		t.Error("a check of the link has used the local socket")
 	}
 }
@@ -216,5 +215,54 @@ func TestLocalAddresses(t *testing.T) {
 	t.Setenv(LocalVariable, "off")
 	if got := LocalAddresses(one, "10.0.0.1:7470", ""); got != nil {
 		t.Errorf("switched off: %q", got)
+	}
+}
+
+func TestOnlyOwnAddressesAreTriedLocally(t *testing.T) {
+	const foreign = "192.0.2.1:7470"
+	if !mayBeLocal(t.Context(), "127.0.0.9:7470") || mayBeLocal(t.Context(), foreign) {
+		t.Error("the machine's own addresses are not told from others")
+	}
+	nextLocalTry.Store(foreign, time.Time{})
+	defer nextLocalTry.Delete(foreign)
+	if !mayBeLocal(t.Context(), foreign) {
+		t.Error("an address that the machine has lost is not tried")
+	}
+}
+
+func TestOverTCP(t *testing.T) {
+	n := startLocalNode(t, expect.Value(pki.NewCA()))
+	conn := expect.Value(OverTCP(Dialer(expect.Value(n.ca.NewCredentials(mountID))))(t.Context(), n.addr))
+	defer conn.Close()
+	if IsOpenLocal(conn) {
+		t.Error("the dial has used the local socket")
+	}
+}
+
+func TestIdleStrangersLeaveTCPOpen(t *testing.T) {
+	n := startLocalNode(t, expect.Value(pki.NewCA()))
+	for range 2 * localStrangersMax {
+		stranger := expect.Value(net.Dial("unix", localName(n.addr)))
+		t.Cleanup(func() { stranger.Close() })
+	}
+	wantWay(t, n, false)
+	if mayBeLocal(t.Context(), n.addr) {
+		t.Error("the next dial would wait for the local socket again")
+	}
+}
+
+func TestLocalSocketTakesNoDescriptors(t *testing.T) {
+	n := startLocalNode(t, expect.Value(pki.NewCA()))
+	stranger := expect.Value(net.Dial("unix", localName(n.addr))).(*net.UnixConn)
+	defer stranger.Close()
+	var tooOld error
+	expect.NoError(t, expect.Value(stranger.SyscallConn()).Control(func(fd uintptr) {
+		_, tooOld = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS)
+	}))
+	if tooOld != nil {
+		t.Skip("this kernel cannot refuse descriptors")
+	}
+	if _, _, err := stranger.WriteMsgUnix([]byte{1}, syscall.UnixRights(0), nil); !os.IsPermission(err) {
+		t.Errorf("sending a descriptor gives %v", err)
 	}
 }

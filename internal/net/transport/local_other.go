@@ -2,6 +2,11 @@
 
 package transport
 
-import "net"
+import (
+	"net"
+	"syscall"
+)
 
 func peerProcess(*net.UnixConn) process { return process{} }
+
+func refuseDescriptors(_, _ string, _ syscall.RawConn) error { return nil }

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// BeginCheck is called for each new connection of a listener, in order, and must not block. Its check runs on a
+// BeginCheck is called for each new connection and must not block. Calls may be concurrent. Its check runs on a
 // goroutine of its own, and returns the connection to yield, or nil. ctx ends when the listener is closed.
 type BeginCheck func(ctx context.Context, raw net.Conn) (check func() net.Conn)
 
