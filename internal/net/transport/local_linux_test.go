@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	stderrors "errors"
 	"io"
 	"net"
 	"net/netip"
@@ -262,7 +263,7 @@ func TestLocalSocketTakesNoDescriptors(t *testing.T) {
 	if tooOld != nil {
 		t.Skip("this kernel cannot refuse descriptors")
 	}
-	if _, _, err := stranger.WriteMsgUnix([]byte{1}, syscall.UnixRights(0), nil); !os.IsPermission(err) {
+	if _, _, err := stranger.WriteMsgUnix([]byte{1}, syscall.UnixRights(0), nil); !stderrors.Is(err, syscall.EPERM) {
 		t.Errorf("sending a descriptor gives %v", err)
 	}
 }
