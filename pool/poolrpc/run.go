@@ -2,9 +2,12 @@ package poolrpc
 
 import (
 	"context"
+	"net"
+	"runtime"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/pagemem"
+	"dfs/internal/net/transport"
 	"dfs/pool/slot"
 )
 
@@ -13,8 +16,8 @@ const servedRunsMax = 16
 
 // Run is a few slots of one part that a disk can read or write in one request.
 //
-// One request owns a Run. It does not give the memory back after an error of RunDisks, because a system call may still
-// be using that memory.
+// One request owns a Run. It does not give the memory back after an error of RunDisks or of transport.Lend, because the
+// kernel may still be using that memory.
 type Run struct {
 	Slots  []*Slot          // at most slot.PerRun
 	Memory *pagemem.Mapping // begins with the buffers of Slots, in order
@@ -78,14 +81,35 @@ func (c *served) getRun(ctx context.Context, q request) (served bool, err error)
 	if err != nil {
 		return false, nil // the caller expects a reply for each slot
 	}
+	if served && transport.CanLend(c.socket) {
+		return true, c.lendRun(q, run)
+	}
 	defer c.server.runs.Put(run.Memory)
 	if !served {
 		return false, nil
 	}
 	for _, s := range run.Slots {
-		if err := c.reply(q.replyWith(s, Supply{Rows: s.Rows(), HasHead: true})...); err != nil {
+		if err := c.reply(q.replyWithAll(s)...); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+// lendRun replies without a copy. Each reply lies in the run's memory, with its frame.
+func (c *served) lendRun(q request, run *Run) error {
+	defer runtime.KeepAlive(run.Memory)
+	var replies net.Buffers
+	for _, s := range run.Slots {
+		replies = append(replies, q.replyWithAll(s)...)
+	}
+	err := c.replyBy(transport.Lend, len(run.Slots), replies)
+	if err == nil {
+		c.server.runs.Put(run.Memory)
+	}
+	return err
+}
+
+func (q request) replyWithAll(s *Slot) net.Buffers {
+	return q.replyWith(s, Supply{Rows: s.Rows(), HasHead: true})
 }

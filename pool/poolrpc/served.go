@@ -190,23 +190,28 @@ func (c *served) heartbeat() error {
 	if c.owed.Load() <= 0 || c.failed.Load() {
 		return nil
 	}
-	return c.write(net.Buffers{frame{typ: frameHeartbeat}.encode()})
+	return c.write(transport.WriteBuffers, net.Buffers{frame{typ: frameHeartbeat}.encode()})
 }
 
-func (c *served) reply(buffers ...[]byte) error {
+// writeFunc is transport.WriteBuffers or transport.Lend.
+type writeFunc func(net.Conn, net.Buffers) (int64, error)
+
+func (c *served) reply(buffers ...[]byte) error { return c.replyBy(transport.WriteBuffers, 1, buffers) }
+
+func (c *served) replyBy(write writeFunc, replies int, buffers net.Buffers) error {
 	c.writing <- struct{}{}
 	defer c.writing.release()
 	if c.failed.Load() {
 		return net.ErrClosed
 	}
-	c.owed.Add(-1)
-	return c.write(buffers)
+	c.owed.Add(-int32(replies))
+	return c.write(write, buffers)
 }
 
-func (c *served) write(buffers net.Buffers) error {
+func (c *served) write(write writeFunc, buffers net.Buffers) error {
 	c.sending.Arm()
 	defer c.sending.Disarm()
-	_, err := transport.WriteBuffers(c.socket, buffers)
+	_, err := write(c.socket, buffers)
 	if err != nil {
 		_ = c.socket.Close() // nothing may follow a partial write
 	}
@@ -220,7 +225,7 @@ func (c *served) fail(disk slot.DiskID, err error) {
 	if c.failed.Swap(true) || c.server.ctx.Err() != nil {
 		return
 	}
-	_ = c.write(net.Buffers{blame(disk, err).encode()}) // a failed write closes the socket
+	_ = c.write(transport.WriteBuffers, net.Buffers{blame(disk, err).encode()}) // a failed write closes the socket
 	_ = c.socket.SetReadDeadline(time.Now().Add(patienceMax))
 }
 

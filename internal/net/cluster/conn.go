@@ -23,7 +23,7 @@ import (
 // neverPing keeps gRPC from pinging.
 const neverPing = 100 * 365 * 24 * time.Hour
 
-// Conn is a client's gRPC connection to one node. It has two TCP connections, so that keep-alives, lock messages and
+// Conn is a client's gRPC connection to one node. It has two sockets, so that keep-alives, lock messages and
 // other small calls never wait behind file data. Callers use the control connection, which diverts their bulk calls.
 //
 // The bulk connection has no pings, because they would wait behind the data too. Its unary calls report their progress
