@@ -68,9 +68,12 @@ func SocketOf(conn net.Conn) net.Conn {
 
 func (c *Conn) presented() []*x509.Certificate { return c.tls.ConnectionState().PeerCertificates }
 
-// Unwrap returns the socket of a connection that has dropped its cipher, and any other connection as it is. The caller
-// may read and write the result, but closes conn.
+// Unwrap returns conn without the layers that only pass bytes on: a dropped cipher, and an Unread whose bytes have been
+// read. The caller may read and write the result, but closes conn.
 func Unwrap(conn net.Conn) net.Conn {
+	if c, ok := conn.(*prefixed); ok && len(c.prefix) == 0 {
+		return Unwrap(c.Conn)
+	}
 	if c, ok := conn.(*Conn); ok && c.plain != nil {
 		return c.Conn
 	}
@@ -137,12 +140,7 @@ func WriteBuffers(conn net.Conn, buffers net.Buffers) (int64, error) {
 }
 
 // Reader returns the cheapest way to read conn. The caller reads conn in no other way afterwards.
-func Reader(conn net.Conn) io.Reader {
-	if c, ok := conn.(*prefixed); ok && len(c.prefix) == 0 {
-		return Reader(c.Conn)
-	}
-	return rawIO(conn)
-}
+func Reader(conn net.Conn) io.Reader { return rawIO(Unwrap(conn)) }
 
 // socket is the connection below a tls.Conn. It batches the records in both directions.
 type socket struct {

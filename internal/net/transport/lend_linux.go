@@ -40,7 +40,7 @@ func Lend(conn net.Conn, buffers net.Buffers) (int64, error) {
 	}
 	var pipe [2]int
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC|unix.O_NONBLOCK); err != nil {
-		return 0, os.NewSyscallError("pipe2", err)
+		return WriteBuffers(conn, buffers) // the process is out of descriptors
 	}
 	defer unix.Close(pipe[0])
 	defer unix.Close(pipe[1])

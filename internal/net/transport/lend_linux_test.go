@@ -85,6 +85,12 @@ func TestOnlyRootAndTheOwnUserAreLentTo(t *testing.T) {
 			t.Errorf("user %d: want %v", uid, want)
 		}
 	}
+	lender.peer.uid = own
+	routed := Unread(lender, []byte("magic"))
+	expect.Value(routed.Read(make([]byte, 5)))
+	if !CanLend(routed) {
+		t.Error("nothing is lent once the mux has routed a connection")
+	}
 	ca := expect.Value(pki.NewCA())
 	overTCP := startEchoNodeAt(t, ca, nodeID, expect.Value(Listen("127.0.0.1:0")))
 	if !CanLend(wantWay(t, startLocalNode(t, ca), true)) || CanLend(wantWay(t, overTCP, false)) {

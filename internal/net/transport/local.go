@@ -100,6 +100,7 @@ type localConn struct {
 	peer     process // as the kernel has recorded it; zero if unknown
 	remote   *net.UnixAddr
 	settle   func() // gives up the place among the strangers
+	isProven bool   // a client has verified the node and its statement
 	isClosed atomic.Bool
 }
 
@@ -115,6 +116,7 @@ func (c *localConn) RemoteAddr() net.Addr { return c.remote }
 // Close does not wait, because a stranger can make that block.
 func (c *localConn) Close() error {
 	if !c.isClosed.Swap(true) {
+		_ = c.CloseWrite() // so that no write follows
 		go func() {
 			_ = c.UnixConn.Close() // it has nothing to flush
 			c.settle()

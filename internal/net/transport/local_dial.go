@@ -31,13 +31,18 @@ func OverTCP(dial DialFunc) DialFunc {
 	}
 }
 
-// mayBeLocal refuses the addresses of other machines, whose names are free for any local user to take.
-func mayBeLocal(ctx context.Context, addr string) bool {
+func mayTryLocally(ctx context.Context, addr string) bool {
 	if ctx.Value(overTCPKey{}) != nil || ctx.Value(openSocketKey{}) != nil || numbering() == nil {
 		return false
 	}
-	if next, wasOwn := nextLocalTry.Load(addr); wasOwn {
-		return time.Now().After(next.(time.Time))
+	next, wasOwn := nextLocalTry.Load(addr)
+	return !wasOwn || time.Now().After(next.(time.Time))
+}
+
+// isOwnAddress refuses the addresses of other machines, whose names are free for any local user to take.
+func isOwnAddress(ctx context.Context, addr string) bool {
+	if _, wasOwn := nextLocalTry.Load(addr); wasOwn {
+		return true
 	}
 	host, _, _ := net.SplitHostPort(addr) // here and below, the dial over TCP reports the error
 	ips, _ := Resolve(ctx, host)
@@ -52,7 +57,7 @@ func mayBeLocal(ctx context.Context, addr string) bool {
 
 // connectLocally returns nil if there is no local socket to try.
 func connectLocally(ctx context.Context, addr string) *localConn {
-	if !mayBeLocal(ctx, addr) {
+	if !mayTryLocally(ctx, addr) {
 		return nil
 	}
 	select {
@@ -67,12 +72,38 @@ func connectLocally(ctx context.Context, addr string) *localConn {
 	}
 	socket := newLocalConn(raw, localDials)
 	socket.remote.Name = addr
+	if !isOwnAddress(ctx, addr) { // checked last, because it may ask a name server
+		_ = socket.Close()
+		return nil
+	}
 	return socket
 }
 
+type handshakeFunc func(context.Context, net.Conn) (*Conn, error)
+
+// runBounded returns in time even if a stranger blocks the handshake's thread.
+func (handshake handshakeFunc) runBounded(ctx context.Context, socket *localConn) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	var conn *Conn
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		conn, err = handshake(ctx, socket)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return conn, err
+	case <-ctx.Done():
+		_ = socket.Close()
+		return nil, ctx.Err()
+	}
+}
+
 // preferLocal connects through the local socket of addr if that works, and otherwise by overTCP. Anybody can take the
-// socket's name, so its failures are not reported.
-func preferLocal(ctx context.Context, addr string, handshake func(context.Context, net.Conn) (*Conn, error),
+// socket's name, so of its failures only a verified node's refusal is reported.
+func preferLocal(ctx context.Context, addr string, handshake handshakeFunc,
 	overTCP func(context.Context) (*Conn, error),
 ) (*Conn, error) {
 	socket := connectLocally(ctx, addr)
@@ -82,7 +113,7 @@ func preferLocal(ctx context.Context, addr string, handshake func(context.Contex
 	localFailed := make(chan struct{})
 	var tcpErr error
 	tryLocal := func(ctx context.Context) (*Conn, error) {
-		conn, err := handshake(ctx, socket)
+		conn, err := handshake.runBounded(ctx, socket)
 		if err != nil {
 			close(localFailed)
 		}
@@ -106,6 +137,9 @@ func preferLocal(ctx context.Context, addr string, handshake func(context.Contex
 		try:      func(ctx context.Context, i int) (*Conn, error) { return attempts[i](ctx) },
 		discard:  func(c *Conn) { _ = c.Close() },
 	}.run(ctx)
+	if IsRefusal(err) && socket.isProven {
+		return nil, err
+	}
 	if err != nil {
 		return nil, tcpErr
 	}

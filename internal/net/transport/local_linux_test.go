@@ -14,9 +14,11 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/test/bufconn"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
@@ -74,6 +76,9 @@ func TestLocalSocketOutlastsThePort(t *testing.T) {
 	n.addr = gone.Addr().String()
 	expect.NoError(t, gone.Close())
 	wantWay(t, n, true)
+	n.failAdmit(errors.KindPermission)
+	_, err := n.dial(t)
+	wantRefusal(t, err, "the registry's reason")
 }
 
 func TestRevocationEndsAndRefusesLocalConnections(t *testing.T) {
@@ -221,12 +226,17 @@ func TestLocalAddresses(t *testing.T) {
 
 func TestOnlyOwnAddressesAreTriedLocally(t *testing.T) {
 	const foreign = "192.0.2.1:7470"
-	if !mayBeLocal(t.Context(), "127.0.0.9:7470") || mayBeLocal(t.Context(), foreign) {
+	if !isOwnAddress(t.Context(), "127.0.0.9:7470") || isOwnAddress(t.Context(), foreign) {
 		t.Error("the machine's own addresses are not told from others")
+	}
+	squatter := expect.Value(net.Listen("unix", localName(foreign)))
+	defer squatter.Close()
+	if connectLocally(t.Context(), foreign) != nil {
+		t.Error("the name of another machine's address is tried")
 	}
 	nextLocalTry.Store(foreign, time.Time{})
 	defer nextLocalTry.Delete(foreign)
-	if !mayBeLocal(t.Context(), foreign) {
+	if !isOwnAddress(t.Context(), foreign) {
 		t.Error("an address that the machine has lost is not tried")
 	}
 }
@@ -247,7 +257,7 @@ func TestIdleStrangersLeaveTCPOpen(t *testing.T) {
 		t.Cleanup(func() { stranger.Close() })
 	}
 	wantWay(t, n, false)
-	if mayBeLocal(t.Context(), n.addr) {
+	if mayTryLocally(t.Context(), n.addr) {
 		t.Error("the next dial would wait for the local socket again")
 	}
 }
@@ -265,5 +275,49 @@ func TestLocalSocketTakesNoDescriptors(t *testing.T) {
 	}
 	if _, _, err := stranger.WriteMsgUnix([]byte{1}, syscall.UnixRights(0), nil); !stderrors.Is(err, syscall.EPERM) {
 		t.Errorf("sending a descriptor gives %v", err)
+	}
+}
+
+func TestBlockedHandshakeDoesNotHoldUpADial(t *testing.T) {
+	n := startLocalNode(t, expect.Value(pki.NewCA()))
+	ctx, cancel := context.WithCancel(t.Context())
+	blocked := func(context.Context, net.Conn) (*Conn, error) {
+		<-t.Context().Done()
+		return nil, io.EOF
+	}
+	failing := func(context.Context) (*Conn, error) {
+		cancel()
+		return nil, syscall.ECONNREFUSED
+	}
+	if _, err := preferLocal(ctx, n.addr, blocked, failing); !stderrors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("the dial ends with %v", err)
+	}
+}
+
+type blockedListener struct {
+	net.Listener
+	until <-chan struct{}
+}
+
+func (l blockedListener) Close() error {
+	<-l.until
+	return nil
+}
+
+func TestBlockedLocalListenerDoesNotHoldUpTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		port := bufconn.Listen(1)
+		expect.NoError(t, Screen(port, nil, blockedListener{until: t.Context().Done()}).Close())
+		if _, err := port.Accept(); err == nil {
+			t.Error("the port is open")
+		}
+	})
+}
+
+func TestNoWriteFollowsALocalClose(t *testing.T) {
+	conn := wantWay(t, startLocalNode(t, expect.Value(pki.NewCA())), true)
+	expect.NoError(t, conn.Close())
+	if _, err := conn.Write([]byte{1}); err == nil {
+		t.Error("a write has succeeded")
 	}
 }

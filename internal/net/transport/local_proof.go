@@ -84,6 +84,7 @@ func (c *Conn) dropCipherAsClient(socket *localConn) error {
 	if err := c.stateOwnProcess(); err != nil {
 		return err
 	}
+	socket.isProven = true
 	c.plain = rawIO(socket)
 	return nil
 }

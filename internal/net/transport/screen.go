@@ -1,11 +1,14 @@
 package transport
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"sync"
+	"time"
 )
+
+// furtherCloseWait bounds the closing of further listeners. A stranger on a local socket can block that.
+const furtherCloseWait = 2 * time.Second
 
 // BeginCheck is called for each new connection and must not block. Calls may be concurrent. Its check runs on a
 // goroutine of its own, and returns the connection to yield, or nil. ctx ends when the listener is closed.
@@ -14,14 +17,14 @@ type BeginCheck func(ctx context.Context, raw net.Conn) (check func() net.Conn)
 // Screen returns a listener that yields connections once they pass a check, so that a slow peer delays no other.
 // It also accepts from the further listeners. Closing it closes them all, and the connections that it has not yielded.
 func Screen(inner net.Listener, begin BeginCheck, further ...net.Listener) net.Listener {
-	l := &screen{Listener: inner, all: append(further, inner), begin: begin, results: make(chan accepted)}
+	l := &screen{Listener: inner, further: further, begin: begin, results: make(chan accepted)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
 type screen struct {
 	net.Listener
-	all     []net.Listener
+	further []net.Listener
 	begin   BeginCheck
 	start   sync.Once // nothing is accepted before the first Accept
 	results chan accepted
@@ -37,7 +40,7 @@ type accepted struct {
 
 func (l *screen) Accept() (net.Conn, error) {
 	l.start.Do(func() {
-		for _, from := range l.all {
+		for _, from := range append([]net.Listener{l.Listener}, l.further...) {
 			l.wg.Go(func() { l.acceptAll(from) })
 		}
 	})
@@ -52,11 +55,23 @@ func (l *screen) Accept() (net.Conn, error) {
 func (l *screen) Close() error {
 	l.start.Do(func() {})
 	l.cancel()
-	var err error
-	for _, each := range l.all {
-		err = cmp.Or(each.Close(), err)
+	err := l.Listener.Close()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for _, each := range l.further {
+			_ = each.Close() // it has nothing to flush
+		}
+		l.wg.Wait()
+	}()
+	var limit <-chan time.Time
+	if len(l.further) > 0 {
+		limit = time.After(furtherCloseWait)
 	}
-	l.wg.Wait()
+	select {
+	case <-ended:
+	case <-limit:
+	}
 	return err
 }
 
