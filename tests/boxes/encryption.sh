@@ -140,8 +140,8 @@ reinstall_lone_box() {
 	power_on box4
 	on box4 'useradd --system early && useradd --system second && apt install ./dfs_*.deb'
 	mount_pool_disk box4 /srv/dfs
-	type_as_root docs/internals/rare-repairs.md 'box1# dfs unlock /srv/dfs' box4 "$recovery_key"
-	type_as_root docs/internals/rare-repairs.md 'box1# dfs node adopt --data /srv/dfs' box4
+	type_as_root docs/guides/rare-repairs.md 'box1# dfs unlock /srv/dfs' box4 "$recovery_key"
+	type_as_root docs/guides/rare-repairs.md 'box1# dfs node adopt --data /srv/dfs' box4
 	enter box4 'dfs read /notes | grep kept'
 	eventually enter box4 'dfs unlock --check' "$recovery_key"
 }
