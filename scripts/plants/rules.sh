@@ -1,4 +1,4 @@
-# Violations of the main rules in docs/internals/suites.md. scripts/plant.sh reads this file.
+# Violations of the main rules of dfs, each of which is stated above its plants. scripts/plant.sh reads this file.
 
 # Every reply checks the lease.
 plant reply-without-lease fs TestLeaseAtAnswer
@@ -40,6 +40,7 @@ edit fs/revoke.go 'n.data.Invalidate()' 'if !PLANTED { @ }'
 plant revoke-keeps-kernel-pages fs TestRevokeDropsWrittenPages
 edit fs/internal/pagecoherence/revoke.go 'if f.pages.Load() && f.losesPages(to)' '@ && !PLANTED'
 
+# The kernel's size of a file is raised before a reply reaches beyond it.
 plant size-not-raised fs TestRepliesRaiseTheSizeFirst
 edit fs/internal/pagecoherence/size.go 'if matters && r.Kind != Needed' '@ && !PLANTED'
 

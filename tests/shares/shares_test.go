@@ -1,4 +1,6 @@
 // Package shares tests dfs serve with real clients, on a TLS cluster and with a certificate of the role client.
+//
+// Each node dies in turn while SFTP, WebDAV and 9P clients upload.
 package shares
 
 import (

@@ -82,7 +82,7 @@ func (s *site) testOtherWebDAVClients(t *testing.T) {
 	})
 }
 
-// testLitmus expects the failures that docs/internals/suites.md lists.
+// testLitmus expects the failures that docs/internals/testing.md lists.
 func (s *share) testLitmus(t *testing.T) {
 	for suite, want := range map[string]string{"basic": "", "copymove": "", "http": "", "props": "", "locks": "lock_shared"} {
 		out, _ := try(t, "", "env", "TESTS="+suite, "litmus", "http://"+s.addr+"/", "user", password)

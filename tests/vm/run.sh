@@ -10,6 +10,16 @@
 #   MIRROR      the Debian mirror of the base image
 #   HOLD=1      after a failure the guest stays up, with a root shell at the socket out/vm/shell
 #
+# The steps check:
+#
+#   coherence   tests/coherence with -short, on the guest's kernel
+#   notify      the events and the traps of tests/watch, and TestNotify with -short
+#   9p          the kernel's 9P client: fresh reads, a snapshot, and uploads while each node dies
+#   encryption  that a scrub finds rot below the page cache of an encrypted store and pool disk
+#   sleep       that 9 of 10 suspends succeed under writers whose link has gone, on each kind of mount
+#   service     dfs init, an upgrade under an open file, a reboot right after a write, the watchdog, and a purge
+#   layouts     dfs setup on a box with LVM, LUKS, btrfs subvolumes, an automount, mergerfs, a tunnel and Docker
+#
 # The step "layouts" has a guest of its own, which runs last. The base image is kept in out/vm/base. The last guest's output
 # is in out/vm/test.log, and its console in out/vm/console.log.
 set -euo pipefail

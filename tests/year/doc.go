@@ -8,4 +8,13 @@
 //
 // The pool begins with two copies, and is converted to parity on day 13, or on DFS_PARITY_DAY, which may be "never".
 // Every month with parity has the same faults, so that months compare. A model has the hash of each file.
+//
+// The test checks that:
+//
+//   - df shows at least 85% each evening, and space runs out at times;
+//   - after each ENOSPC, df shows at most 2% of the size beyond the call's demand, and status reports the shortage;
+//   - no call fails in another way, and no write into a torrent's allocated space fails unless a disk was lost;
+//   - no process exits by itself;
+//   - at the end, every file, snapshot and kept backup has its hash, fsck and compare find nothing, and removing
+//     everything empties the disks.
 package year
