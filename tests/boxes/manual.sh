@@ -118,6 +118,7 @@ step_coverage() {
 	local disks=docs/guides/disks.md heading
 	{
 		command_lines README.md dfs                                # needs a checkout and Go; tests/dev runs the demo
+		command_lines README.md 'Try the demo'                     # the same
 		find_line docs/guides/other-servers.md 'sudo mount -t 9p ' # needs a kernel module; make test-vm has it
 		command_lines $disks 'While you wait for the new disk'     # needs a disk that stays away; tests/pool has them
 		command_lines docs/guides/encryption.md 'Move a store'     # needs a further device; tests/encryption copies one
