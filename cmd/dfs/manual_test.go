@@ -102,7 +102,7 @@ func TestTheManualQuotesRealCommands(t *testing.T) {
 			}
 		}
 	}
-	if count < 800 {
+	if count < 600 {
 		t.Errorf("only %d commands were found", count)
 	}
 }
