@@ -135,8 +135,13 @@ func (s *situation) hasCaughtUp(sb *standby) bool {
 	return s.follows(sb) && (sb.progress.Lacks.IsZero() || s.now.Sub(sb.progress.Lacks) < caughtUpLag)
 }
 
-// provesOld also holds after a recovery, which may have begun from an older standby or from a cut log. It ends with the
-// resume of the pool: a mark's timeline is its time in seconds, and is later than the standby's last entry.
+// provesOld reports whether a standby shows that the store has lost changes, so that the store must be marked as old.
+// That needs an entry which the node's log lacks. It also counts after dfs node recover, which may have begun from an
+// older standby or from a cut log.
+//
+// Once the owner has accepted the loss with dfs pool resume, the same standby must not mark the store again. Each mark
+// and each recovery begins a timeline, whose number is the Unix time in seconds. So after a resume, a standby counts only
+// if its last entry was not written before the present timeline began.
 func (s *situation) provesOld(sb *standby) bool {
 	return sb.state == ahead && !s.isOld && (s.isRecovered || sb.written.Unix() >= int64(s.timeline))
 }
