@@ -105,7 +105,7 @@ start_line() {
 # text_to_cover prints the parts of the manual whose commands a run of all steps must type.
 text_to_cover() {
 	local heading
-	cat README.md docs/guides/{disks,backup,household,encryption}.md
+	cat README.md docs/guides/{disks,moving,backup,household,encryption}.md
 	chapter docs/guides/other-servers.md 'Share one directory over SFTP, WebDAV or 9P'
 	for heading in 'Undelete files' 'Roll back a file or a folder' 'Get a file from a backup' 'Recover from a dead SSD' \
 		'Restore after a fire' 'Restore files with lost data'; do
@@ -123,7 +123,7 @@ step_coverage() {
 		command_lines $disks 'While you wait for the new disk'     # needs a disk that stays away; tests/pool has them
 		command_lines docs/guides/encryption.md 'Move a store'     # needs a further device; tests/encryption copies one
 		# These need disks that are half full. tests/recipes types them.
-		for heading in 'On disks that hold files' Move Verify; do command_lines $disks "$heading"; done
+		for heading in 'On disks that hold files' Move Verify; do command_lines docs/guides/moving.md "$heading"; done
 	} >>"$out/run/covered"
 	text_to_cover >"$out/run/to-cover"
 	if command_lines "$out/run/to-cover" | grep -vxF -f "$out/run/covered"; then

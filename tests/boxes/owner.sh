@@ -151,15 +151,15 @@ leave_dfs() {
 	say "three trees are merged, the files move out, and dfs is removed"
 	on box4 'cd /mnt/dfs && for i in 1 2 3; do mkdir -p disk$i/media && cp photos/{$i,index} disk$i/media; done
 		rm disk[23]/media/index'
-	follow $guides/disks.md 'Merge the directories'
+	follow $guides/moving.md 'Merge the directories'
 	on box4 'cd /mnt/dfs && mkdir films && mv media films/1990'
 	pool_disk box4 /srv/new
-	follow $guides/disks.md 'Copy the files out'
+	follow $guides/moving.md 'Copy the files out'
 	[ ! -s "$out/run/output" ]
-	follow $guides/disks.md 'Move the files out without a spare disk'
+	follow $guides/moving.md 'Move the files out without a spare disk'
 	stands_for['apt purge']='apt purge --yes'
 	on box4 'test -s /etc/systemd/system/smbd.service.d/with-dfs-mnt-dfs.conf' # setup has proposed it
-	follow $guides/disks.md 'Remove the service, the mount and the package'
+	follow $guides/moving.md 'Remove the service, the mount and the package'
 	on box4 'test ! -e /etc/systemd/system/smbd.service.d && systemctl start smbd'
 	check_photos /srv/new/files/photos
 	check_photos /srv/disk1/out/films/1990

@@ -110,7 +110,7 @@ func (o *owner) startAndMoveIn() {
 	o.a.run(`for d in /mnt/disk?; do mkdir $d/media && echo $d >$d/media/note &&
 		for film in 1 2 3 4; do head -c 5M /dev/urandom >$d/media/$film; done; done`, "")
 	o.key = keyIn(o.t, o.enter(oneBox))
-	o.follow("docs/guides/disks.md", "Move")
+	o.follow("docs/guides/moving.md", "Move")
 	o.a.run("dfs umount /mnt/move && find /mnt/disk?/media -type f | wc -l", `(?m)^0$`)
 	o.a.run("wc -l "+o.sums(), "^15 ")
 	o.awaitHealthy()

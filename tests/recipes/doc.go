@@ -1,3 +1,3 @@
-// Package recipes runs the recipes of docs/guides/other-servers.md and disks.md with real servers and clients. The
-// files in packaging/examples run unchanged, in network and mount namespaces that belong to the tests.
+// Package recipes runs the recipes of docs/guides/other-servers.md, disks.md and moving.md with real servers and clients.
+// The files in packaging/examples run unchanged, in network and mount namespaces that belong to the tests.
 package recipes

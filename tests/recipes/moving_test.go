@@ -60,7 +60,7 @@ func freeBytes(t *testing.T, dir string) int64 {
 
 // commands returns the commands below a heading of the guide.
 func (m moving) commands(heading string) (commands []string) {
-	_, section, _ := strings.Cut(read(m.t, "../../docs/guides/disks.md"), "\n### "+heading+"\n")
+	_, section, _ := strings.Cut(read(m.t, "../../docs/guides/moving.md"), "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	for _, match := range regexp.MustCompile(`box1# ((?:.*\\\n)*.*)`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, match[1])

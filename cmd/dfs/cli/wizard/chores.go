@@ -165,5 +165,5 @@ func (w *wizard) movingInText() string {
 		text += "They fit: the pool grows as they move, to about " + parse.SizeText(size) + ". "
 	}
 	return text + "Copy them to the mount, and run sync on the mount before you delete the originals. " +
-		"Without room for both, follow " + manual.Place{Guide: "disks.md", Section: "Move files in"}.String() + "."
+		"Without room for both, follow " + manual.Place{Guide: "moving.md", Section: "Move files in"}.String() + "."
 }
