@@ -102,7 +102,7 @@ join_plain_storage_node() {
 	local node=${address[box1]}:7470
 	on box1 "systemd-run --unit plain dfs server --id a --listen $node --bootstrap a=$node --data /plain --insecure-listen"
 	pool_disk tiny /srv/disk1
-	start_line docs/reference/compatibility.md 'dfs server --storage' tiny plain
+	start_line docs/guides/security.md 'dfs server --storage' tiny plain
 	eventually on box1 "dfs disk ls $node | grep ' e  *ok '"
 	on tiny 'systemctl stop plain'
 	on box1 'systemctl stop plain'

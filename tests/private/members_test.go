@@ -59,7 +59,7 @@ func TestChangingMembers(t *testing.T) {
 	desk.Must(t, "dfs fsck && dfs compare", "identical")
 }
 
-// TestPlainToTLS follows the procedure in docs/reference/compatibility.md, on a cluster that the release has founded.
+// TestPlainToTLS follows the procedure in docs/guides/security.md, on a cluster that the release has founded.
 func TestPlainToTLS(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
