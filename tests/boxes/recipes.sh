@@ -14,7 +14,7 @@ step_recipes() {
 	on box4 "apt install ./dfs_*.deb && dfs login $(on box1 'dfs token create --role mount')"
 	on box4 'cat >>/etc/fstab && systemctl daemon-reload && systemctl start /mnt/dfs' <"$out/run/fstab-line"
 	on box4 'mkdir -m 777 /mnt/dfs/shared && echo hello >/mnt/dfs/shared/note && systemctl enable --now rpcbind'
-	follow docs/guides/other-servers.md Samba box4 smbclient
+	follow docs/guides/other-servers.md Samba box4
 	follow docs/guides/other-servers.md 'Start the NFS server' box4
 	eventually servers_reply
 

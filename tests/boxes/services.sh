@@ -116,7 +116,7 @@ start_container() {
 	say "PostgreSQL by the section $2"
 	awk '/^```/ { if (found) exit } found; /^```yaml/ { found = 1 }' $services >"$out/run/compose.yaml"
 	fill_in "$(<"$out/run/compose.yaml")" | on "$1" 'cat >compose.yaml'
-	follow $services "$2" "$1" 'docker logs'
+	follow $services "$2" "$1"
 	eventually create_table "$1"
 	start_client "$1"
 	await_commits "$1"
