@@ -168,7 +168,7 @@ func (b *batch) ask(ctx context.Context, from source) error {
 	for _, r := range b.reads {
 		wants = append(wants, want{r.Slot, r.Mask})
 	}
-	return b.request(ctx, from, frameGet, wants, func(in io.Reader, i int) (outcome, error) {
+	return b.request(ctx, from, frameGet, wants, func(in vectorReader, i int) (outcome, error) {
 		r := b.reads[i]
 		refusal, err := r.receive(in)
 		r.refused = r.refused || errors.Is(refusal, errors.KindCorrupt)
@@ -188,7 +188,7 @@ type outcome struct {
 
 // request gets slots from one copy, and reports damage to its node. receive reads the reply for wants[i].
 func (b *batch) request(ctx context.Context, from source, typ frameType, wants []want,
-	receive func(in io.Reader, i int) (outcome, error)) error {
+	receive func(in vectorReader, i int) (outcome, error)) error {
 	q := request{typ: typ, disk: from.Disk, segment: b.segment, shard: from.Shard, patience: b.patience,
 		background: b.background, wants: wants}
 	var blocks int64
@@ -235,7 +235,7 @@ func (b *batch) request(ctx context.Context, from source, typ frameType, wants [
 }
 
 // receive reads the reply for one slot, and removes the good blocks from r. After err the connection is unusable.
-func (r *read) receive(in io.Reader) (refusal, err error) {
+func (r *read) receive(in vectorReader) (refusal, err error) {
 	f, err := readFrame(in, bodyBytesMax)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package poolrpc
 
 import (
-	"io"
 	"math/bits"
 	"net"
 	"slices"
@@ -70,7 +69,7 @@ func encodeData(d slot.Data) net.Buffers {
 }
 
 // readBlocks fills the blocks of d, and returns those that do not fit their checksums.
-func readBlocks(in io.Reader, d slot.Data, sums *[slot.PieceBlocks]uint32) (bad slot.Data, err error) {
+func readBlocks(in vectorReader, d slot.Data, sums *[slot.PieceBlocks]uint32) (bad slot.Data, err error) {
 	if err := fill(in, d.Blocks); err != nil {
 		return d, err
 	}

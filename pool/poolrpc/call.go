@@ -110,7 +110,7 @@ func (c *call) start(ctx context.Context, q request) error {
 			if err != nil {
 				return err
 			}
-			c.conn, greeting = &conn{socket: socket, in: newReplies(socket)}, hello()
+			c.conn, greeting = &conn{socket: socket, in: newInput(socket)}, hello()
 		}
 		c.use(ctx, c.conn)
 		rested := c.hasRested()

@@ -2,6 +2,7 @@ package poolrpc
 
 import (
 	"bytes"
+	"net"
 	"reflect"
 	"slices"
 	"testing"
@@ -83,8 +84,18 @@ func FuzzFrames(f *testing.F) {
 		}
 		r := read{whole: whole}
 		r.Slot, r.Mask = 3, slot.Full
-		if _, _ = r.receive(bytes.NewReader(append(in.encode(), rest...))); r.Mask == 0 && len(rest) < slot.BlockSize {
+		if _, _ = r.receive(arriving(append(in.encode(), rest...))); r.Mask == 0 && len(rest) < slot.BlockSize {
 			t.Fatal("a slot was read without its blocks")
 		}
 	})
 }
+
+// arriving returns the input of a connection on which these bytes arrive.
+func arriving(b []byte) *input { return newInput(recorded{from: bytes.NewReader(b)}) }
+
+type recorded struct {
+	net.Conn
+	from *bytes.Reader
+}
+
+func (r recorded) Read(p []byte) (int, error) { return r.from.Read(p) }

@@ -3,7 +3,6 @@ package poolrpc
 import (
 	"cmp"
 	"context"
-	"io"
 	"slices"
 	"sync"
 
@@ -131,13 +130,13 @@ func (b *batch) askRows(ctx context.Context, from source, asks []*rowsAsk) error
 		wants[i] = a.want
 	}
 	part := slot.Part{Segment: b.segment, Shard: from.Shard}
-	return b.request(ctx, from, frameGetRows, wants, func(in io.Reader, i int) (outcome, error) {
+	return b.request(ctx, from, frameGetRows, wants, func(in vectorReader, i int) (outcome, error) {
 		return asks[i].receive(in, part)
 	})
 }
 
 // receive reads the reply. After an error the connection is unusable.
-func (a *rowsAsk) receive(in io.Reader, part slot.Part) (outcome, error) {
+func (a *rowsAsk) receive(in vectorReader, part slot.Part) (outcome, error) {
 	f, err := readFrame(in, bodyBytesMax)
 	if err != nil {
 		return outcome{}, err

@@ -1,7 +1,6 @@
 package poolrpc
 
 import (
-	"io"
 	"net"
 	"slices"
 	"syscall"
@@ -68,7 +67,7 @@ func (c *Client) tryShards(d slot.Data, l layout) bool {
 		}
 	}
 	for i, a := range asks {
-		receive := func(in io.Reader) (refusal, err error) {
+		receive := func(in vectorReader) (refusal, err error) {
 			got, err := a.receive(in, slot.Part{Segment: d.Segment, Shard: l.sources[i].Shard})
 			return got.refusal, err
 		}
@@ -112,7 +111,7 @@ func (c *Client) sendQuick(from source, typ frameType, segment slot.SegmentID, w
 }
 
 // receiveFunc reads the reply for one slot. After a refusal or an error the connection is closed.
-type receiveFunc func(in io.Reader) (refusal, err error)
+type receiveFunc func(in vectorReader) (refusal, err error)
 
 // awaitQuick receives a reply that begins within quickReplyMax, and reports whether one did. A later reply is received in
 // the background, after detach has taken the caller's buffers from receive. Closing the connection instead would cost a

@@ -123,7 +123,7 @@ func (ps *peers) openIdle(ctx context.Context, p *peer) error {
 		return err
 	}
 	_, err = socket.Write(slices.Concat(hello(), request{typ: frameDamaged}.encode()))
-	if err != nil || !ps.keep(p, &conn{socket: socket, in: newReplies(socket)}) {
+	if err != nil || !ps.keep(p, &conn{socket: socket, in: newInput(socket)}) {
 		_ = socket.Close()
 	}
 	return err

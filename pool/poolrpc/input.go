@@ -9,36 +9,29 @@ import (
 	"dfs/pool/slot"
 )
 
-// buffered saves a plain connection a system call for each block. TLS has a buffer of its own.
-func buffered(socket net.Conn) *bufio.Reader {
-	if _, hasCipher := transport.Unwrap(socket).(*transport.Conn); hasCipher {
-		return bufio.NewReaderSize(transport.Reader(socket), 512)
-	}
-	return bufio.NewReaderSize(transport.Reader(socket), 32<<10)
+// vectorReader can receive blocks straight into their places in a cache.
+type vectorReader interface {
+	io.Reader
+	// readVector is Read for several buffers, none of them empty.
+	readVector(buffers [][]byte) (int, error)
 }
 
-// replies is what a caller reads. Where it can, it receives blocks straight into their places in a cache.
-type replies struct {
+// input is what arrives on a pool connection.
+type input struct {
 	*bufio.Reader
 	vector transport.VectorReader
 }
 
-func newReplies(socket net.Conn) *replies {
-	const headAndBlock = 2 * slot.BlockSize
-	r := &replies{vector: transport.NewVectorReader(socket)}
-	if r.vector.IsDirect() {
-		r.Reader = bufio.NewReaderSize(transport.Reader(socket), headAndBlock)
-	} else {
-		r.Reader = buffered(socket)
+func newInput(socket net.Conn) *input {
+	const frameAndBlock, frameAlone = 2 * slot.BlockSize, 512
+	vector, bufferBytes := transport.NewVectorReader(socket), frameAndBlock
+	if !vector.IsDirect() { // TLS has a buffer of its own
+		bufferBytes = frameAlone
 	}
-	return r
+	return &input{bufio.NewReaderSize(transport.Reader(socket), bufferBytes), vector}
 }
 
-type vectorReader interface {
-	readVector(buffers [][]byte) (int, error)
-}
-
-func (r *replies) readVector(buffers [][]byte) (int, error) {
+func (r *input) readVector(buffers [][]byte) (int, error) {
 	if r.Buffered() > 0 || !r.vector.IsDirect() {
 		return r.Read(buffers[0])
 	}
@@ -46,13 +39,9 @@ func (r *replies) readVector(buffers [][]byte) (int, error) {
 }
 
 // fill reads into each block in turn.
-func fill(in io.Reader, blocks [][]byte) error {
-	read := func(buffers [][]byte) (int, error) { return io.ReadFull(in, buffers[0]) }
-	if v, ok := in.(vectorReader); ok {
-		read = v.readVector
-	}
+func fill(in vectorReader, blocks [][]byte) error {
 	for rest := join(nil, blocks); len(rest) > 0; {
-		n, err := read(rest)
+		n, err := in.readVector(rest)
 		if rest = transport.Advance(rest, n); err != nil && len(rest) > 0 {
 			return err
 		}

@@ -57,7 +57,7 @@ type peer struct {
 // conn is the caller's end of a pool connection.
 type conn struct {
 	socket net.Conn
-	in     *replies
+	in     *input
 	window receiveWindow
 	expiry *time.Timer // runs while the connection is idle
 	usedAt time.Time   // on the wall clock, which also counts a sleep of the machine

@@ -1,7 +1,6 @@
 package poolrpc
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"net"
@@ -29,7 +28,7 @@ const (
 type served struct {
 	server  *Server
 	socket  net.Conn
-	in      *bufio.Reader
+	in      *input
 	writing permits
 	owed    atomic.Int32 // replies that the caller still expects; no heartbeat may follow the last one
 	failed  atomic.Bool  // the last frame has been sent; changes under writing
@@ -53,7 +52,7 @@ type served struct {
 }
 
 func newServed(s *Server, socket net.Conn) *served {
-	c := &served{server: s, socket: socket, in: buffered(socket), writing: make(permits, 1),
+	c := &served{server: s, socket: socket, in: newInput(socket), writing: make(permits, 1),
 		unanswered: make(permits, unansweredMax), answered: make(chan struct{})}
 	close(c.answered)
 	c.sending = link.Watchdog{Conn: socket, Direction: link.Outbound, Patience: stallMax,

@@ -2,7 +2,6 @@ package poolrpc
 
 import (
 	"context"
-	"io"
 	"slices"
 	"time"
 
@@ -182,7 +181,7 @@ func (c *served) receive(segment slot.SegmentID, s *Slot) error {
 	return nil
 }
 
-func (s *Slot) receive(in io.Reader, segment slot.SegmentID) error {
+func (s *Slot) receive(in vectorReader, segment slot.SegmentID) error {
 	f, err := readFrame(in, bodyBytesMax)
 	if err != nil {
 		return err
