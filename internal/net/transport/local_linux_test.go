@@ -265,7 +265,7 @@ func TestIdleStrangersLeaveTCPOpen(t *testing.T) {
 func TestLocalSocketTakesNoDescriptors(t *testing.T) {
 	n := startLocalNode(t, expect.Value(pki.NewCA()))
 	stranger := expect.Value(net.Dial("unix", localName(n.addr))).(*net.UnixConn)
-	defer stranger.Close()
+	defer func() { _ = stranger.Close() }()
 	var tooOld error
 	expect.NoError(t, expect.Value(stranger.SyscallConn()).Control(func(fd uintptr) {
 		_, tooOld = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS)
