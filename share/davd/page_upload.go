@@ -226,10 +226,9 @@ func (p pageUpload) finish() error {
 	if err := p.adoptAttributes(f, mtime); err != nil {
 		return err
 	}
-	if err := p.nameUnfinished(u, old != nil && p.mayReplace()); err != nil {
+	if err := withoutDescription(f, func() error { return p.nameUnfinished(u, old != nil && p.mayReplace()) }); err != nil {
 		return err
 	}
-	_ = f.Removexattr(uploadAttr) // it means nothing outside the hidden directory
 	if stat, err := f.Stat(); err == nil {
 		p.out.Header().Set("ETag", etag(stat))
 	}

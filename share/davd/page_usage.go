@@ -85,3 +85,15 @@ func (p pageUpload) describe(u unfinished, size int64) error {
 	text := fmt.Appendf(nil, "%s %d %s", p.http.URL.Query().Get("begin"), size, hrefBelow("", p.path, false))
 	return unlessHidden(p.withRoom(u.path(), func() error { return u.dir.Files.Setxattr(u.name, uploadAttr, text, 0) }))
 }
+
+// withoutDescription removes uploadAttr before the file gets its name, so that watchers see no change after that. If
+// naming fails, the upload is listed again.
+func withoutDescription(f *posixclient.File, name func() error) error {
+	text, readErr := f.Getxattr(uploadAttr)
+	_ = f.Removexattr(uploadAttr) // it means nothing outside the hidden directory
+	err := name()
+	if err != nil && readErr == nil {
+		_ = f.Setxattr(uploadAttr, text, 0) // an unlisted upload expires too
+	}
+	return err
+}

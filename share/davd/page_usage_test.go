@@ -3,6 +3,7 @@ package davd
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"testing"
 )
 
@@ -35,6 +36,17 @@ func (h *household) testOnlyOwnUploadsAreListed(t *testing.T) {
 	second.wantStored("begin&size=6&from="+first.id, 3)
 	uma.wantUnfinished("/shared", "[02 /shared/renamed 3/6]")
 	second.post(http.StatusNoContent, "part&at=3", "def")
+	f, err := uma.Files.Open("/shared/.dfs-uploads-70000/"+unfinishedNameOf(uma.User, second.id), os.O_RDONLY, 0)
+	must(t, err)
+	err = withoutDescription(f, func() error {
+		uma.wantUnfinished("/shared", "[]")
+		return os.ErrExist
+	})
+	if err != os.ErrExist {
+		t.Errorf("a failure to name the file gives %v", err)
+	}
+	must(t, f.Close())
+	uma.wantUnfinished("/shared", "[02 /shared/renamed 6/6]")
 	second.post(http.StatusCreated, "finish&size=6", "")
 	uma.wantUnfinished("/shared", "[]")
 	if _, err := uma.Files.Getxattr("/shared/renamed", uploadAttr); err == nil {
