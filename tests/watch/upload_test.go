@@ -29,6 +29,9 @@ import (
 // uploadBytes is so large that the share has written some of a file when it has received half.
 const uploadBytes = 12 << 20
 
+// trashedFiles is what a replaced file leaves in the trash: itself, and its description.
+const trashedFiles = 2
+
 // uploadSite is a household whose programs watch one user's folder, on a mount with the option notify.
 type uploadSite struct {
 	user        harness.User
@@ -57,8 +60,8 @@ func TestUploads(t *testing.T) {
 	s.inotifywait = startLineSource(t, "Watches established", "inotifywait", "--monitor", "--recursive",
 		"--event", "create,modify,attrib,close_write,move,delete", "--format", "%e %f", s.home)
 
-	t.Run("new", s.testPut)
-	t.Run("replacing", s.testPut)
+	t.Run("new", func(t *testing.T) { s.testPut(t, 0) })
+	t.Run("replacing", func(t *testing.T) { s.testPut(t, trashedFiles) })
 	t.Run("aborted", s.testAbortedPut)
 	t.Run("in parts", s.testParts)
 	t.Run("SFTP", s.testSFTP)
@@ -128,16 +131,26 @@ func (s *uploadSite) expectContent(t *testing.T, name string, want []byte) {
 }
 
 // expectArrival checks that both programs notice a file once, and that it is whole at its first event.
-func (s *uploadSite) expectArrival(t *testing.T, name string, content []byte) {
+// Besides, they notice that many files in the trash.
+func (s *uploadSite) expectArrival(t *testing.T, name string, content []byte, trashed int) {
 	t.Helper()
+	isInTrash := func(report string) bool { return trashed > 0 && strings.Contains(report, "dfs-app-") }
 	events := s.fileEventsUntil(t, name)
 	s.expectContent(t, name, content)
-	events = append(events, s.fileEventsUntil(t, "CLOSE_WRITE")...)
+	events = slices.DeleteFunc(append(events, s.fileEventsUntil(t, "CLOSE_WRITE")...), isInTrash)
 	if want := []string{"CREATE " + name, "CLOSE_WRITE,CLOSE " + name}; !slices.Equal(events, want) {
 		t.Errorf("inotifywait reports %q, want %q", events, want)
 	}
-	if indexed := s.syncthing.filesUntil(t, name); len(indexed) != 1 {
-		t.Errorf("Syncthing reports %q, want only %s", indexed, name)
+	indexed := s.syncthing.filesUntil(t, name)
+	harness.Eventually(t, patience, "Syncthing to notice the trash", func() bool {
+		if len(indexed) < 1+trashed {
+			_, later := s.settle(t)
+			indexed = append(indexed, later...)
+		}
+		return len(indexed) >= 1+trashed
+	})
+	if len(indexed) != 1+trashed || len(slices.DeleteFunc(slices.Clone(indexed), isInTrash)) != 1 {
+		t.Errorf("Syncthing reports %q, want only %s and %d files in the trash", indexed, name, trashed)
 	}
 	if !s.syncthing.hasIndexed(t, name, content) {
 		t.Errorf("Syncthing has another size or hash for %s", name)
@@ -157,12 +170,12 @@ func (s *uploadSite) beginPut(t *testing.T, name string, start []byte) (*io.Pipe
 	return rest, result
 }
 
-func (s *uploadSite) testPut(t *testing.T) {
+func (s *uploadSite) testPut(t *testing.T, trashed int) {
 	content := uploadContent()
 	rest, result := s.beginPut(t, "scan.pdf", content[:uploadBytes/2])
 	_, err := rest.Write(content[uploadBytes/2:])
 	must(t, errors.Join(err, rest.Close(), <-result))
-	s.expectArrival(t, "scan.pdf", content)
+	s.expectArrival(t, "scan.pdf", content, trashed)
 }
 
 func (s *uploadSite) testAbortedPut(t *testing.T) {
@@ -187,7 +200,7 @@ func (s *uploadSite) testParts(t *testing.T) {
 	s.expectSilence(t)
 	post("part", "at", half, content[half:])
 	post("finish", "size", uploadBytes, nil)
-	s.expectArrival(t, "film.mp4", content)
+	s.expectArrival(t, "film.mp4", content, 0)
 	s.expectSilence(t)
 }
 
