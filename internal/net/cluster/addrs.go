@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/net/transport"
 )
 
 func checkAddrs(addrs []string) error {
@@ -58,17 +59,5 @@ func SameHost(addr string) bool {
 		name, err := os.Hostname()
 		return err == nil && name == host
 	}
-	if ip.IsLoopback() {
-		return true
-	}
-	local, err := net.InterfaceAddrs()
-	if err != nil {
-		return false
-	}
-	for _, a := range local {
-		if n, ok := a.(*net.IPNet); ok && n.IP.Equal(ip) {
-			return true
-		}
-	}
-	return false
+	return transport.IsOwnIP(ip)
 }

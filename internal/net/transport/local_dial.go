@@ -46,12 +46,18 @@ func isOwnAddress(ctx context.Context, addr string) bool {
 	}
 	host, _, _ := net.SplitHostPort(addr) // here and below, the dial over TCP reports the error
 	ips, _ := Resolve(ctx, host)
-	own, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(ips, func(ip netip.Addr) bool {
-		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
-			subnet, isIP := a.(*net.IPNet)
-			return isIP && subnet.IP.Equal(ip.AsSlice())
-		})
+	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return IsOwnIP(ip.AsSlice()) })
+}
+
+// IsOwnIP reports whether ip is a loopback address, or belongs to one of this machine's interfaces.
+func IsOwnIP(ip net.IP) bool {
+	if ip.IsLoopback() {
+		return true
+	}
+	own, _ := net.InterfaceAddrs() // after an error, no address counts as this machine's
+	return slices.ContainsFunc(own, func(a net.Addr) bool {
+		subnet, isIP := a.(*net.IPNet)
+		return isIP && subnet.IP.Equal(ip)
 	})
 }
 
