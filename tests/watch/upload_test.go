@@ -131,7 +131,7 @@ func (s *uploadSite) expectContent(t *testing.T, name string, want []byte) {
 }
 
 // expectArrival checks that both programs notice a file once, and that it is whole at its first event.
-// Besides, they notice that many files in the trash.
+// trashed is the number of new files that Syncthing must also notice in the trash.
 func (s *uploadSite) expectArrival(t *testing.T, name string, content []byte, trashed int) {
 	t.Helper()
 	isInTrash := func(report string) bool { return trashed > 0 && strings.Contains(report, "dfs-app-") }

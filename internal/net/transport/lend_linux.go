@@ -13,8 +13,8 @@ import (
 
 const (
 	lendingPipeBytes = 1 << 20
-	// packetBytesMin is less than the kernel charges to a socket for any packet. A socket that wakes its writer is still
-	// charged one byte.
+	// packetBytesMin tells an empty send queue from one with a packet. SIOCOUTQ reports more than this for any packet,
+	// and may still report 1 just after the last one was read.
 	packetBytesMin = 256
 )
 

@@ -16,8 +16,9 @@ import (
 const LocalVariable = "DFS_LOCAL_SOCKET"
 
 const (
-	// localStrangersMax bounds a listener's, or a process's dialled, local connections whose peer is not admitted. Before
-	// Linux 6.16, such a peer can send a descriptor whose closing blocks the thread that reads or closes the connection.
+	// A stranger is a local peer that has not been admitted yet. Before Linux 6.16, it can send a file descriptor whose
+	// closing blocks the thread that reads or closes the connection. localStrangersMax bounds the connections to strangers,
+	// for each listener and for all dials of a process.
 	localStrangersMax = 64
 	// localBufferBytes holds a large reply whole. The kernel lowers it to net.core.wmem_max.
 	localBufferBytes = 2 << 20
@@ -27,8 +28,8 @@ const (
 // ends with its listener.
 func localName(addr string) string { return "@dfs/" + strings.ToLower(addr) }
 
-// LocalAddresses returns the addresses at which clients on its own machine reach a node. An advertised address with
-// another port may be that of a proxy, which the clients are to pass.
+// LocalAddresses returns the addresses at which clients on its own machine reach a node. It leaves out an advertised
+// address with another port, because that may be a proxy which the clients must go through.
 func LocalAddresses(bound net.Addr, listen, advertise string) (addrs []string) {
 	tcp, isTCP := bound.(*net.TCPAddr)
 	if !isTCP || os.Getenv(LocalVariable) == "off" || numbering() == nil {
@@ -47,7 +48,7 @@ func LocalAddresses(bound net.Addr, listen, advertise string) (addrs []string) {
 	return addrs
 }
 
-// listenLocally leaves out a name that it cannot have. Its clients then use TCP.
+// listenLocally skips a socket name that it cannot bind. The clients of that address then use TCP.
 func listenLocally(addrs []string, log *slog.Logger) (listeners []net.Listener) {
 	for _, addr := range addrs {
 		l, err := (&net.ListenConfig{Control: refuseDescriptors}).Listen(context.Background(), "unix", localName(addr))

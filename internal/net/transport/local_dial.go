@@ -17,7 +17,8 @@ const (
 )
 
 var (
-	// nextLocalTry has a time.Time for each address that has been this machine's. So a mount outlasts the address.
+	// nextLocalTry maps an address to the earliest time.Time of its next local dial. An address in here counts as this
+	// machine's, so a running mount still reaches its node after the machine has lost that address.
 	nextLocalTry sync.Map
 	localDials   = make(chan struct{}, localStrangersMax)
 )
