@@ -112,6 +112,9 @@ type cachedChunk struct {
 }
 
 func (d *Device) cached() map[blockstore.ChunkID]cachedChunk {
+	mu := fieldOf[sync.Mutex](d.chunks, "cache.mu") // a write in the background unpins its chunk after its waiters go on
+	mu.Lock()
+	defer mu.Unlock()
 	all := map[blockstore.ChunkID]cachedChunk{}
 	for _, v := range field(d.chunks, "cache.m").Seq2() {
 		c := v.Interface()
