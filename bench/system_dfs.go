@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 
 	"dfs/bench/lab"
 	"dfs/cmd/dfs/cli/workload"
+	"dfs/pool/report"
 )
 
 // dfsSystem is a cluster on loopback. Nodes and mounts have their default options.
@@ -51,7 +53,26 @@ func (s *dfsSystem) startPool() error {
 			return err
 		}
 	}
-	return s.administer(0, append([]string{"pool", "enable"}, s.poolFlags...)...)
+	if err := s.administer(0, append([]string{"pool", "enable"}, s.poolFlags...)...); err != nil {
+		return err
+	}
+	if hasStandby := len(s.farm.nodes) == 1; hasStandby {
+		return await(s.checkStandby)
+	}
+	return nil
+}
+
+// checkStandby fails until the standby follows the store. From then on, commits wait for it.
+func (s *dfsSystem) checkStandby() error {
+	text, _ := s.farm.command("n0", "pool", "status", "--json") // a warning fails it too
+	var status report.Pool
+	if err := json.Unmarshal(text, &status); err != nil {
+		return fmt.Errorf("dfs pool status: %w", err)
+	}
+	if status.Standby == nil || status.Standby.State != report.StandbyFollowing {
+		return fmt.Errorf("the standby does not follow: %+v", status.Standby)
+	}
+	return nil
 }
 
 // newDisk returns a directory. A node takes only one disk on each file system, so a lone node gets loop devices.
