@@ -56,6 +56,7 @@ func TestFileManager(t *testing.T) {
 	u.scenario("reload", testReload)
 	u.scenario("reload halfway", testReloadHalfway)
 	u.scenario("edit while waiting", testEditWhileWaiting)
+	u.scenario("edit between parts", testEditBetweenParts)
 	u.scenario("added uploads", testAddedUploads)
 	u.scenario("vanished file", testVanishedFile)
 	u.scenario("folder and undo", testFolderAndUndo)

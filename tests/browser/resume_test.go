@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"dfs/share"
@@ -195,7 +196,36 @@ func testReloadHalfway(u user) {
 	equal(t, proxy.hasStartedOver.Load(), false)
 }
 
-// testEditWhileWaiting keeps the file's size and time. Chromium then reads the new bytes, as Firefox always does.
+// twoVersions returns files of one size and time. If the second replaces the first, Chromium reads the new bytes, as
+// Firefox always does.
+func twoVersions(t *testing.T, old, edited string) (oldPath, editedPath string) {
+	oldPath, editedPath = local(t, "film.bin", old), local(t, "film.bin", edited)
+	for _, version := range []string{oldPath, editedPath} {
+		must(t, os.Chtimes(version, time.Unix(1e9, 0), time.Unix(1e9, 0)))
+	}
+	return oldPath, editedPath
+}
+
+// testEditBetweenParts edits a file during an upload in which no request fails.
+func testEditBetweenParts(u user) {
+	t := u.T
+	u.write(t, "anna/smooth/", "")
+	film, editedFilm := twoVersions(t, large, strings.ToUpper(large))
+	edit := sync.OnceValue(func() error { return os.Rename(editedFilm, film) })
+	u = u.behind(func(w http.ResponseWriter, r *http.Request, share http.Handler) {
+		share.ServeHTTP(w, r)
+		if r.URL.Query().Has("part") {
+			_ = edit() // checked below
+		}
+	})
+	u.visit("/anna/smooth")
+	u.Choose(film)
+	u.uploaded("Uploaded 0 of 1 file", "changed or removed on your device")
+	must(t, edit())
+	u.lists(t, "anna/smooth")
+	u.hasNoUnfinishedUploads()
+}
+
 func testEditWhileWaiting(u user) {
 	t := u.T
 	u.write(t, "anna/edited/", "")
@@ -203,10 +233,7 @@ func testEditWhileWaiting(u user) {
 	u = u.behind(proxy.handle)
 	u.visit("/anna/edited")
 	edited := strings.ToUpper(large)
-	film, editedFilm := local(t, "film.bin", large), local(t, "film.bin", edited)
-	for _, version := range []string{film, editedFilm} {
-		must(t, os.Chtimes(version, time.Unix(1e9, 0), time.Unix(1e9, 0)))
-	}
+	film, editedFilm := twoVersions(t, large, edited)
 	u.Choose(film)
 	u.Until("the second part is refused", proxy.hasRefused.Load)
 	must(t, os.Rename(editedFilm, film))

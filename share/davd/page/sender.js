@@ -3,8 +3,8 @@
 // The browser's storage has the id of each unfinished upload, so that the page can continue it after a reload. The key
 // is a digest of the user, the path and the size. Those prove nothing, so the stored bytes are compared first.
 //
-// Firefox goes on reading a file that was edited after it was chosen. So an upload that has continued after a failure is
-// compared once more before it gets its name.
+// Firefox goes on reading a file that was edited after it was chosen. So an upload in parts is compared with the
+// local file before it gets its name.
 import { fileURL } from "./names.js";
 import { awaitIdle, Failure, getJSON, request, stateOf, statusOf } from "./server.js";
 import { dateOf } from "./dates.js";
@@ -56,7 +56,7 @@ const forgetUploadID = ({ idKey }) => withIDStorage((storage) => storage.removeI
 async function newUnfinished(identity, chosenID) {
   const idKey = idKeyPrefix + (await sha256Of(new TextEncoder().encode(identity)));
   const earlierID = chosenID || (withIDStorage((storage) => storage.getItem(idKey))?.split(" ")[0] ?? "");
-  return { id: newUploadID(), idKey, earlierID, storedBytes: 0, matchingBytes: 0, needsRecheck: false };
+  return { id: newUploadID(), idKey, earlierID, storedBytes: 0, matchingBytes: 0 };
 }
 
 const changedLocally = () => new Error("This file was changed or removed on your device, or cannot be read. Choose it again.");
@@ -119,7 +119,6 @@ export class Unconfirmed extends Error {}
  * @property {string} earlierID of the upload before a reload, until its bytes have been compared
  * @property {number} storedBytes
  * @property {number} matchingBytes compared since the last part
- * @property {boolean} needsRecheck because it has continued after a failure
  */
 export class Sender {
   /** For the progress bar. */
@@ -246,10 +245,10 @@ export class Sender {
   }
 
   /** @param {Unfinished} unfinished @returns {SenderState} */
-  #onward({ earlierID, storedBytes, matchingBytes, needsRecheck }) {
+  #onward({ earlierID, storedBytes, matchingBytes }) {
     if (earlierID) return "comparing";
     if (storedBytes < this.#file.size) return "sending";
-    return needsRecheck && matchingBytes < this.#file.size ? "rechecking" : "publishing";
+    return matchingBytes < this.#file.size ? "rechecking" : "publishing";
   }
 
   /** @returns {Promise<SenderState>} */
@@ -264,8 +263,6 @@ export class Sender {
     withIDStorage((storage) => storage.setItem(unfinished.idKey, `${unfinished.id} ${Date.now()}`));
     if (stored > size && !unfinished.earlierID) throw new Failure(409, "Another program has changed this upload.");
     unfinished.storedBytes = stored;
-    const isHalfway = stored > 0 && stored < size;
-    unfinished.needsRecheck ||= isHalfway && !isFirst;
     return this.#onward(unfinished);
   }
 
