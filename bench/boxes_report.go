@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +10,7 @@ import (
 	"dfs/cmd/dfs/cli/workload"
 )
 
-const boxesPlotFile, boxesResultsFile = "performance-boxes.svg", "performance-boxes.json"
+const boxesResultsFile = "performance-boxes.json"
 
 // boxRow is a figure on boxes.
 type boxRow struct {
@@ -56,7 +54,7 @@ var boxRowSpecs = []boxRow{
 	{"powercut", "from the start of the second box after a power cut to the first read", workload.Seconds},
 	{"localwrite", "a local mount writes, against one disk", unitTimes},
 	{"localread", "a local mount reads, cold, against one disk", unitTimes},
-	{"poolsize", "what fits after moving in, against the best layouts", unitTimes},
+	{"poolsize", "the pool's size after moving in, against all disks but the largest", unitTimes},
 	{"forecast", "the forecast before moving in, against what fits", unitTimes},
 	{"steadyfiles", "a file was written through a dead disk, growth to three boxes and back", unitTimes},
 	{"failedcalls", "such a write failed", unitTimes},
@@ -138,23 +136,14 @@ var boxParts = []struct {
 		[]string{"importlost", "adopt", "importadopt", "buildrate", "adoptrate", "buildmemory", "importmemory"}},
 	{"three boxes", table, []string{"parity1-3", "pool-3", "store-3", "moosefs-3"},
 		[]string{"link", "write1", "read1", "write3", "read3", "syncbeside", "syncworst"}},
-	{"waiting", table, []string{"parity1-3", "pool-3", "moosefs-3"}, []string{"lsbeside", "savebeside"}},
-	{"seeks", table, []string{"parity1-3-hdd", "pool-3-hdd", "moosefs-3-hdd"},
-		[]string{"write1", "read1", "write3", "read3", "small", "smallread", "syncbeside"}},
-	{"six boxes", table, []string{"parity2-6", "pool-6", "moosefs-6"}, []string{"write1", "read1", "write3", "read3"}},
-	{"failures", figureList, []string{"parity1-3", "pool-3", "parity2-6", "pool-6"},
-		[]string{"pausedisk", "pausebox", "pauseleader", "heal", "healread", "readdown", "rebuild", "convertread"}},
 	{"encryption", table, []string{"encrypted-3", "unencrypted-3"}, []string{"write1", "read1", "powercut"}},
 }
 
-// reportBoxes rewrites the page's parts about boxes, and their plot, if dir has such results.
+// reportBoxes rewrites the page's parts about boxes, if dir has such results.
 func reportBoxes(page, dir string) (string, error) {
 	r, err := readResults(filepath.Join(dir, boxesResultsFile))
 	if err != nil || len(r.Rows) == 0 {
 		return page, err
-	}
-	if err := os.WriteFile(filepath.Join(dir, boxesPlotFile), r.boxesPlot(), 0o644); err != nil {
-		return "", err
 	}
 	for _, part := range boxParts {
 		text := part.format(r.boxRows(part.rows, part.layouts), part.layouts...)
@@ -182,40 +171,4 @@ func layoutTitle(layout string) string {
 		boxes = "1 box"
 	}
 	return fmt.Sprintf("%s, %s%s", software[parts[1]], boxes, variant.Replace(parts[3]+parts[4]))
-}
-
-// boxesPlot draws the speed of three clients against the number of boxes.
-func (r results) boxesPlot() []byte {
-	const left, bottom, fewest, most, top = 60, 290, 3, 6, 80
-	var out bytes.Buffer
-	line := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
-	x, y := func(boxes int) int { return left + 20 + (boxes-fewest)*130 }, func(rate float64) float64 { return bottom - 3*rate }
-	line(`<svg xmlns="http://www.w3.org/2000/svg" width="680" height="330" viewBox="0 0 680 330" font-family="sans-serif" font-size="12">`)
-	line(`<rect width="100%%" height="100%%" fill="#fff"/>`)
-	line(`<text x="%d" y="24" font-size="15" font-weight="bold">MB/s of three clients together, on links of 200 Mbit/s</text>`, left)
-	for rate := 0.0; rate <= top; rate += 20 {
-		line(`<path d="M%d %.0fH%d" stroke="#ddd"/>`, left, y(rate), x(most)+20)
-		line(`<text x="%d" y="%.0f" text-anchor="end">%.0f</text>`, left-8, y(rate)+4, rate)
-	}
-	for boxes := fewest; boxes <= most; boxes++ {
-		line(`<text x="%d" y="%d" text-anchor="middle">%d boxes</text>`, x(boxes), bottom+20, boxes)
-	}
-	const ours, theirs, dashed = `stroke="#0072b2"`, `stroke="#e69f00"`, ` stroke-dasharray="5 4"`
-	for i, s := range []struct{ name, row, software, shape, stroke string }{
-		{"MooseFS reads", "read3", "moosefs", orangeDiamond, theirs + dashed}, {"dfs reads", "read3", "pool", blueDot, ours + dashed},
-		{"MooseFS writes", "write3", "moosefs", orangeDiamond, theirs}, {"dfs writes", "write3", "pool", blueDot, ours},
-	} {
-		var points []string
-		for boxes := fewest; boxes <= most; boxes++ {
-			if rate := r.figure(s.row, fmt.Sprint(s.software, "-", boxes)).Median; rate > 0 {
-				points = append(points, fmt.Sprintf("%d,%.1f", x(boxes), y(rate)))
-				line(`<g transform="translate(%s)">%s</g>`, points[len(points)-1], s.shape)
-			}
-		}
-		line(`<polyline points="%s" fill="none" stroke-width="2" %s/>`, strings.Join(points, " "), s.stroke)
-		line(`<g transform="translate(535 %d)"><path d="M-24 0H24" stroke-width="2" %s/>%s<text x="32" y="4">%s</text></g>`,
-			80+24*i, s.stroke, s.shape, s.name)
-	}
-	line(`</svg>`)
-	return out.Bytes()
 }

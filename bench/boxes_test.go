@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"dfs/tests/support/expect"
@@ -17,9 +16,6 @@ func TestBoxBounds(t *testing.T) {
 		"writefair on pool-6: 0.700 times misses 0.800 times\npausedisk on pool-6: 4.00 s misses 3.00 s"
 	if err := r.missedBoxBounds(); err == nil || err.Error() != want {
 		t.Errorf("missed: %v", err)
-	}
-	if plot := string(r.boxesPlot()); !strings.Contains(plot, `points="470,176.0"`) {
-		t.Errorf("the plot lacks 38 MB/s on six boxes:\n%s", plot)
 	}
 }
 

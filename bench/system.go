@@ -55,7 +55,7 @@ var dfsSystems = map[string]dfsSystem{
 	systemPool:      {tls: true, pool: true},
 	systemPlainPool: {pool: true},
 	systemParity:    {tls: true, pool: true, poolFlags: strings.Fields("--parity 1")},
-	systemBox: {tls: true, pool: true, nodes: 1, poolFlags: strings.Fields("--parity 1 --across disks")},
+	systemBox:       {tls: true, pool: true, nodes: 1, poolFlags: strings.Fields("--parity 1 --across disks")},
 }
 
 // cutBefore returns X for the name "before-X", and dfs for "before". It returns other names unchanged.
