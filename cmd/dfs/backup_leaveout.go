@@ -142,6 +142,9 @@ func leaveOutRisk(added []string, old admin.BackupJob, s backupjob.Settings, now
 	if s.Keep != (backupjob.Retention{Last: s.Keep.Last}) {
 		risk += " (an older one may stay longer, as the last of its period)"
 	}
+	if soonest, _ := s.Expiry(old.LastGood, now); soonest.Equal(now) {
+		risk += ". If you run the job now, the new backup replaces that one at once"
+	}
 	return risk
 }
 

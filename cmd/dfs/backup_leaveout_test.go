@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +54,26 @@ func TestLeaveOutRiskDatesTheLastBackup(t *testing.T) {
 	} {
 		old := admin.BackupJob{EverySeconds: 24 * 3600, Keep: c.keep, LastGood: c.lastGood, Due: night.AddDate(0, 0, 1)}
 		expect.Contains(t, leaveOutRisk([]string{"/films"}, old, old.Settings, night.AddDate(0, 0, c.daysLate)), want)
+	}
+}
+
+// A day keeps only its last backup, so a trial of the new list can replace the one that has the folder.
+func TestLeaveOutRiskWarnsOfARunByHand(t *testing.T) {
+	night := time.Date(2026, 3, 1, 3, 0, 0, 0, time.Local)
+	for name, c := range map[string]struct {
+		keep      backupjob.Retention
+		hoursLate time.Duration
+		isWarned  bool
+	}{
+		"the same day":       {keep: backupjob.Retention{Daily: 7}, hoursLate: 12, isWarned: true},
+		"the next day":       {keep: backupjob.Retention{Daily: 7}, hoursLate: 22},
+		"the last three too": {keep: backupjob.Retention{Daily: 7, Last: 3}, hoursLate: 12},
+	} {
+		old := admin.BackupJob{EverySeconds: 24 * 3600, Keep: c.keep, LastGood: night, Due: night.AddDate(0, 0, 1)}
+		risk := leaveOutRisk([]string{"/films"}, old, old.Settings, night.Add(c.hoursLate*time.Hour))
+		if strings.Contains(risk, "run the job now") != c.isWarned {
+			t.Errorf("%s: %s", name, risk)
+		}
 	}
 }
 
