@@ -26,6 +26,7 @@ var (
 
 func newLinkCommand() *cobra.Command {
 	c := &cobra.Command{Use: "link", Short: "list and end the public links that accounts have made",
+		Long:    "An account makes its links in the file manager (see: dfs share enable). These commands list and end them.",
 		Example: "  dfs link ls\n  dfs link end 3f9c"}
 	wait := leaderGroup(c)
 	off := &cobra.Command{Use: "off [CLUSTER]", Short: "end all public links for good, and allow no new ones",

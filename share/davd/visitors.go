@@ -193,5 +193,5 @@ func (v *linkRequest) askForPassword() {
 	if v.http.Header.Get("Sec-Fetch-Dest") == "" {
 		v.out.Header().Set("WWW-Authenticate", `Basic realm="dfs link", charset="UTF-8"`)
 	}
-	http.Error(v.out, "this link needs its password, as in: curl -LO -u :PASSWORD ADDRESS", http.StatusUnauthorized)
+	http.Error(v.out, "this link needs its password, as in: curl -fLO -u :PASSWORD ADDRESS", http.StatusUnauthorized)
 }

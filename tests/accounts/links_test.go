@@ -83,7 +83,7 @@ func downloadAndResume(t *testing.T, share *harness.Share, link, want string) {
 	dir := t.TempDir()
 	saved := filepath.Join(dir, path.Base(link))
 	curl := func(flags ...string) string {
-		return run(t, "curl", append(flags, "-LO", "--silent", "--show-error", "--write-out", "%{http_code}", "--output-dir", dir,
+		return run(t, "curl", append(flags, "-fLO", "--silent", "--show-error", "--write-out", "%{http_code}", "--output-dir", dir,
 			"--cacert", filepath.Join(share.State, household.SelfSignedCertificate), "https://"+share.WebDAV+link)...)
 	}
 	equal(t, curl(), "200")
