@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"strings"
 	"testing"
 
 	"dfs/tests/harness"
@@ -22,5 +23,8 @@ func TestNoLinkIsMadeDuringAnUpgrade(t *testing.T) {
 		n.Restart()
 		c.WaitReady()
 	}
+	harness.Eventually(t, patience, "the end of the old nodes' sessions, which last until their leases expire", func() bool {
+		return !strings.Contains(anna.do(t, "POST /anna/b?link", "").body, "runs dfs 0.8")
+	})
 	equal(t, anna.want(t, 200, "GET "+anna.makeLink(t, "/anna/b"), "").body, "first")
 }
