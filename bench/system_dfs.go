@@ -64,7 +64,7 @@ func (s *dfsSystem) startPool() error {
 
 // checkStandby fails until the standby follows the store. From then on, commits wait for it.
 func (s *dfsSystem) checkStandby() error {
-	text, _ := s.farm.command("n0", "pool", "status", "--json") // a warning fails it too
+	text, _ := s.farm.command("n0", "pool", "status", "--json") // it may exit with an error and still print the status
 	var status report.Pool
 	if err := json.Unmarshal(text, &status); err != nil {
 		return fmt.Errorf("dfs pool status: %w", err)

@@ -112,7 +112,7 @@ type cachedChunk struct {
 }
 
 func (d *Device) cached() map[blockstore.ChunkID]cachedChunk {
-	mu := fieldOf[sync.Mutex](d.chunks, "cache.mu") // a write in the background unpins its chunk after its waiters go on
+	mu := fieldOf[sync.Mutex](d.chunks, "cache.mu") // a background write may still be unpinning its chunk
 	mu.Lock()
 	defer mu.Unlock()
 	all := map[blockstore.ChunkID]cachedChunk{}

@@ -28,14 +28,14 @@ func (f poolFlags) setsLayout() bool {
 // addPoolSettings defines the poolFlags.
 func addPoolSettings(c *cobra.Command) *poolFlags {
 	s := new(poolFlags)
-	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of boxes or disks that store each piece (pool enable takes 3)")
+	c.Flags().Uint32Var(&s.Copies, "copies", 0, "the number `N` of boxes or disks that store each piece (pool enable defaults to 3)")
 	c.Flags().Uint32Var(&s.Parity, "parity", 0,
 		"instead of copies: survive the loss of `M` boxes or disks, 1 or 2, on less space")
 	durationVar(c.Flags(), &s.HealAfter, "heal-after", 0,
 		"how long a node may be silent before its data is copied again (at first 10m)")
 	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing; show the space afterwards, and how much data would move")
 	c.Flags().StringVar((*string)(&s.Across), "across", "",
-		"`WHAT` may fail: boxes, or the disks of one box (pool enable takes boxes)")
+		"`WHAT` may fail: boxes, or the disks of one box (pool enable defaults to boxes)")
 	c.Flags().StringVar(&s.On, "on", "", "with --across disks: the `NODE` that keeps the data, if several have disks")
 	c.Flags().StringVar(&s.Standby, "standby", "",
 		"on one box: the pool disk `DIR` that keeps a standby of the store, or auto, or off (at first auto)")
