@@ -118,15 +118,20 @@ func TestOldPagesStayOut(t *testing.T) {
 	want(t, "writing new pages back", writeBack(), 0)
 }
 
-// slowDrop is an Invalidator that runs a function in DropData.
+// slowDrop is an Invalidator that runs a function when all pages of a file are dropped. It ignores the drop of a range,
+// which follows each failed write-back at any time.
 type slowDrop struct {
 	usualKernel
 	run func(Ino)
 }
 
-func (f slowDrop) DropData(ino Ino, _, _ uint64) { f.run(ino) }
-func (slowDrop) DropAttr(Ino)                    {}
-func (slowDrop) DropNames(Ino)                   {}
+func (f slowDrop) DropData(ino Ino, _, length uint64) {
+	if length == 0 {
+		f.run(ino)
+	}
+}
+func (slowDrop) DropAttr(Ino)  {}
+func (slowDrop) DropNames(Ino) {}
 
 // TestNewPagesGoIn: pages of a file are written back again as soon as its old ones are dropped, however long that takes for other files. If any were refused
 // meanwhile the kernel's are dropped once more: it takes those for written.
