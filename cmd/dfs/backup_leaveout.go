@@ -143,7 +143,7 @@ func leaveOutRisk(added []string, old admin.BackupJob, s backupjob.Settings, now
 		risk += " (an older one may stay longer, as the last of its period)"
 	}
 	if soonest, _ := s.Expiry(old.LastGood, now); soonest.Equal(now) {
-		risk += ". If you run the job now, the new backup replaces that one at once"
+		risk += ". If you run the job now, that last backup expires at once"
 	}
 	return risk
 }
@@ -167,7 +167,7 @@ func (o *operator) printJobLeftOut(j admin.BackupJob) {
 	}
 	switch {
 	case j.LeaveOutChanged:
-		o.printf("job %s: its last backup has left out %s, by an earlier list\n", j.Name, j.LeftOut.Totals)
+		o.printf("job %s: its last backup has left out %s, before the list was changed\n", j.Name, j.LeftOut.Totals)
 	case j.LeftOut.Files > 0 || len(j.LeaveOut) > 0 && !j.LastGood.IsZero():
 		o.printf("job %s: its last backup has left out %s\n", j.Name, j.LeftOut.Totals)
 	}

@@ -100,7 +100,7 @@ func TestWhatIsPrintedOfAList(t *testing.T) {
 	check("job j: its last backup has left out 2 files (1.0 GiB)\n")
 	j.LeaveOut, j.LeftOut.Missing, j.LeaveOutChanged = []string{"/a b", "/c"}, []string{"/c"}, true
 	o.printJobLeftOut(j)
-	expect.Contains(t, out.String(), "leaves out '/a b' /c (only large", "GiB), by an earlier list", "found no folder /c ")
+	expect.Contains(t, out.String(), "leaves out '/a b' /c (only large", "GiB), before the list was changed", "found no folder /c ")
 }
 
 func TestRestoresDoesNotCountWhatIsLeftOut(t *testing.T) {

@@ -176,7 +176,7 @@ A name that DEST does not take, such as why?.txt on exFAT, is changed and listed
 		if *asJSON {
 			return o.printJSON(extractReport{result.Path, result.Files, result.Bytes, result.LeftOut})
 		}
-		o.printf("%s: %d files, %s\n", result.Path, result.Files, parse.SizeText(result.Bytes))
+		o.printf("%s: %s; files and directories: %d\n", result.Path, parse.SizeText(result.Bytes), result.Files)
 		o.printLeftOut("extracted", result.LeftOut)
 		return nil
 	}))

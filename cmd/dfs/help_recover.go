@@ -8,7 +8,7 @@ func recoverHelp() string {
 	return recoverSteps + "\nAll steps, and rarer cases such as a damaged log or an old store:\n    " + guide + "\n"
 }
 
-const recoverSteps = `Start with dfs status: its last line names the next step. Run these as root on a
+const recoverSteps = `Start with dfs status: its verdict names the next step. Run these as root on a
 box. PATH starts at the root of dfs, and TARGET is where your backups are. To
 read an encrypted backup, add --identity KEYFILE.
 If a disk may have the last copy of your files, do not write to it.

@@ -31,7 +31,7 @@ func TestPathThroughAMount(t *testing.T) {
 		{"read /photos/z/a", "summer"}, {"du PATH", " /photos\n"}, {"quota set PATH --size 1G", ""}, {"quota ls", "/photos"},
 		{"quota rm PATH", ""}, {"rm -r PATH", ""}, {"snapshot diff night PATH", "- /photos/a"},
 		{"snapshot undelete PATH/", "brought back: 2"}, {"rm PATH/a", ""}, {"snapshot restore night PATH/a", "brought back: 1"},
-		{"backup extract LOCAL/backups PATH/a LOCAL/extracted", "1 files"},
+		{"backup extract LOCAL/backups PATH/a LOCAL/extracted", "files and directories: 1"},
 	} {
 		c.Says(t, step[1], words(step[0])...)
 	}

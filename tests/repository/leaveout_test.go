@@ -72,7 +72,7 @@ func jobLeavesFilmsOut(d desk, r string) {
 	}
 	expect.Contains(d.T, d.job(0, "good backup", "run j"), "has left out "+filmTotals, "found no folder /gone")
 	d.job(0, "backed up again from the next run: /films", add+" --leave-nothing-out")
-	d.job(0, filmTotals+", by an earlier list", "ls")
+	d.job(0, filmTotals+", before the list was changed", "ls")
 	d.job(0, "", "rm j")
 }
 
