@@ -86,6 +86,21 @@ func (d *Disk) Resize(bytes int64) (device string) {
 	return device
 }
 
+// Fill takes every free block of the disk, as another program would, and returns the file that has them. A node may
+// write to the disk meanwhile.
+func (d *Disk) Fill() (path string) {
+	d.t.Helper()
+	f, err := os.CreateTemp(d.Dir, "other")
+	d.check(err)
+	for at, size := int64(0), int64(64<<20); size >= 4096; size /= 2 {
+		for unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
+			at += size
+		}
+	}
+	d.check(f.Close())
+	return f.Name()
+}
+
 // Usage has the three columns of df, in bytes.
 type Usage struct{ Size, Used, Avail int64 }
 

@@ -183,8 +183,7 @@ func TestAnotherProgramFillsTheStandbysDisk(t *testing.T) {
 	tier.Long(t)
 	b := newStandbyBox(t, 700, 200, 200) // it cannot move
 	b.writeSmall("diary")
-	filler := filepath.Join(b.a.Disks[0].Dir, "filler")
-	testcluster.RunProgram(t, "sh", "-c", `fallocate -l $(($(stat -f -c '%a*%S' "$(dirname "$0")") - 4096)) "$0"`, filler)
+	filler := b.a.Disks[0].Fill()
 	b.overwriteUntilStopped("diary") // new data may get ENOSPC while the standby works
 	for n := range 1000 {
 		b.write(fmt.Sprint("note", n), 30_000)

@@ -132,20 +132,6 @@ func (b *smallBoxes) checkAlive() {
 	}
 }
 
-// fillAsAnotherProgram takes every free block of a disk, and returns the file that has them.
-func fillAsAnotherProgram(t *testing.T, d *harness.Disk) string {
-	t.Helper()
-	f, err := os.CreateTemp(d.Dir, "other")
-	must(t, err)
-	defer f.Close()
-	for at, size := int64(0), int64(64<<20); size >= 4096; size /= 2 {
-		for unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
-			at += size
-		}
-	}
-	return f.Name()
-}
-
 func TestOwnWritesStopNoNode(t *testing.T) {
 	machine.Need(t, machine.FUSE, machine.XFS, machine.Btrfs)
 	t.Parallel()
@@ -184,7 +170,7 @@ func TestAnotherProgramFillsEveryDisk(t *testing.T) {
 			b.awaitBallast(6)
 			var others []string
 			for _, d := range b.disks {
-				others = append(others, fillAsAnotherProgram(t, d))
+				others = append(others, d.Fill())
 			}
 			b.awaitRefusal()
 			must(t, os.Remove(b.m.Path("first")))
@@ -267,7 +253,7 @@ func TestDiskIsFilledUnderAWriter(t *testing.T) {
 	t.Parallel()
 	b := startSmallBoxes(t, smallBoxOptions{kinds: []harness.FileSystem{harness.XFS}, bytes: 9 << 30})
 	b.awaitBallast(16)
-	fillAsAnotherProgram(t, b.disks[0])
+	b.disks[0].Fill()
 	b.writeUntilFull("dd")
 	must(t, os.Remove(b.m.Path("dd")))
 	data, err := os.ReadFile(b.m.Path("kept"))
@@ -325,7 +311,7 @@ func TestStorageNodeStartsOnAFullDisk(t *testing.T) {
 		moved := filepath.Join(d.Dir, "data")
 		smalldisk.Run(t, "mv", n.Data, moved)
 		smalldisk.Run(t, "ln", "-s", moved, n.Data)
-		fillAsAnotherProgram(t, d)
+		d.Fill()
 	}
 	for _, n := range c.Storage {
 		c.WaitPool("the node to count as down", func(p report.Pool) bool {
