@@ -11,8 +11,10 @@ step_owner() {
 	start_and_test_restore
 	get_files_back
 	add_person
+	send_link
 	recover_from_dead_ssd
 	change_disks
+	leave_films_out
 	back_up_elsewhere
 	restore_after_fire
 	leave_dfs
@@ -114,6 +116,31 @@ add_person() {
 	annas_home=$(advice 'https://\S+/anna/')
 	curl_as anna --upload-file large "$annas_home"
 	on box4 'cat /mnt/dfs/home/anna/large' | on desk 'cmp - large'
+}
+
+# send_link makes the link with the requests of the file manager. tests/browser has its screens.
+send_link() {
+	say "a visitor downloads that file by a link"
+	local share=${annas_home%/anna/} curl='curl --fail --silent --show-error --insecure' href
+	on desk "$curl --cookie-jar cookies --data name=anna --data password=$password $share/.dfs/login"
+	href=$(on desk "$curl --cookie cookies --data days=7 '${annas_home}large?link'" | grep -o '/\.dfs/link/[^"]*')
+	stands_for[ADDRESS]="--insecure --output-dir visitor --create-dirs $share$href"
+	follow $guides/household.md 'Send a file by a link' desk
+	unset 'stands_for[ADDRESS]'
+	on desk 'cmp large visitor/large'
+}
+
+leave_films_out() {
+	say "the films are left out of the backup, and taken in again"
+	local extract='dfs backup job run nightly && dfs backup extract /srv/backup/dfs-backup /'
+	stands_for[TARGET]='/srv/backup/dfs-backup --yes'
+	on box4 'cd /mnt/dfs && mkdir films cameras && cp photos/1 films && sync .'
+	type_line $guides/backup.md '--leave-out /films' box4
+	on box4 "$extract without && test -d without/films && test ! -e without/films/1"
+	check_photos without/photos
+	type_line $guides/backup.md '--leave-nothing-out' box4
+	on box4 "$extract with && cmp with/films/1 /mnt/dfs/photos/1 && rm -r with without /mnt/dfs/{films,cameras}"
+	unset 'stands_for[TARGET]'
 }
 
 back_up_elsewhere() {
