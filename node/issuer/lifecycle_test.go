@@ -1,9 +1,13 @@
 package issuer_test
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -167,6 +171,34 @@ func TestRotation(t *testing.T) {
 	_, err := login(t, unused, "late")
 	wantError(t, err, errors.KindNotExist, "the CA was rotated")
 	s.join("d", newToken(t, operator, pki.RoleNode))
+}
+
+// After a power cut, the first node to answer may be the one that was off during a rotation.
+func TestClientWaitsForANodeThatMissedARotation(t *testing.T) {
+	s := startSite(t, "a", "b", "c")
+	operator := s.admin("a")
+	s.stop("c")
+	var rotation sync.WaitGroup
+	waitForC, giveUp := context.WithCancel(t.Context())
+	rotation.Go(func() { _, _ = operator.RotateCA(waitForC) })
+	eventually(t, "a's admin switches", func() bool {
+		return certificate(t, operator, "c").OldCA && !certificate(t, operator, "admin@a").OldCA
+	})
+	giveUp()
+	rotation.Wait()
+	s.stop("a", "b")
+	s.start("c")
+
+	operator = s.admin("a")
+	status := expect.Value(operator.Status(t.Context()))
+	isNamed := func(n admin.Node) bool { return n.Details == nil && strings.Contains(n.Error, "a replaced CA") }
+	if !slices.ContainsFunc(status.Nodes, isNamed) {
+		t.Errorf("the status does not say why c is not trusted: %+v", status.Nodes)
+	}
+	s.start("a", "b")
+	if status, isHealthy, err := operator.WaitHealthy(t.Context(), patience, nil); !isHealthy {
+		t.Fatalf("the cluster has not returned: %+v, %v", status, err)
+	}
 }
 
 func TestClusterComesBackAfterItsCertificatesEnded(t *testing.T) {

@@ -28,6 +28,13 @@ type Material struct {
 	CAs         []*x509.Certificate // the trusted CAs' own certificates
 }
 
+// IsOfReplacedCA reports whether cert names an issuer that the holder knows from its chain, and no longer trusts.
+// It compares names only, so it must not admit anybody.
+func (m Material) IsOfReplacedCA(cert *x509.Certificate) bool {
+	hasSameIssuer := func(other *x509.Certificate) bool { return bytes.Equal(other.RawIssuer, cert.RawIssuer) }
+	return slices.ContainsFunc(m.Chain, hasSameIssuer) && !slices.ContainsFunc(m.CAs, hasSameIssuer)
+}
+
 // version is a Material that was found consistent. Its certificate may have expired.
 type version struct {
 	Material

@@ -90,6 +90,9 @@ func secure(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr stri
 
 const plainCure = "to reach a plain cluster, give its addresses and --config none"
 
+// errReplacedCA is no refusal, because a node that has missed a rotation renews its certificate by itself.
+var errReplacedCA = stderrors.New("its certificate is of a replaced CA; a member renews it once it reaches the others")
+
 func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
 	slack := slackOf(raw)
 	progress.Excuse(ctx, slack)
@@ -107,6 +110,9 @@ func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, 
 	config.InsecureSkipVerify = true // VerifyConnection checks the CA, the cluster and the role instead of a host name
 	config.VerifyConnection = func(state tls.ConnectionState) (err error) {
 		if conn.peer, err = verifyPeer(state.PeerCertificates, creds); err != nil {
+			if creds.Material().IsOfReplacedCA(state.PeerCertificates[0]) {
+				return errReplacedCA
+			}
 			return refused("cannot trust the node at %s: %w", addr, err)
 		}
 		if !mayServe(ctx, conn.peer.Role) {
