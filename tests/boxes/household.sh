@@ -49,7 +49,12 @@ check_fingerprints() {
 		ssh-keyscan -p 2022 -t ed25519 box1 2>/dev/null | ssh-keygen -l -f - | cut -d " " -f 2' | xargs)" ]
 }
 
-curl_as() { on desk "curl --fail --silent --show-error --insecure --user $1:$password ${*:2}"; }
+curl_on_desk() { on desk "curl --fail --silent --show-error --insecure $*"; }
+
+curl_as() { curl_on_desk --user "$1:$password" "${@:2}"; }
+
+# log_in NAME URL logs in at the share with that address, and leaves the cookie in desk's file "jar".
+log_in() { curl_on_desk --cookie-jar jar --data "name=$1" --data "password=$password" "$2.dfs/login"; }
 
 refuse_to_enable() {
 	say "dfs share enable refuses, and leaves nothing behind"
@@ -135,9 +140,9 @@ change_household() {
 	read_description
 
 	say "a bug report has the share's log, and none of its secrets"
-	on desk "curl --fail --silent --insecure --cookie-jar jar --data name=anna --data password=$password ${url}.dfs/login
-		curl --fail --silent --insecure --cookie jar --output /dev/null ${url}anna/by-https
-		awk 'NF == 7 { print \$7 }' jar | grep ." | on box1 'cat >secrets'
+	log_in anna "$url"
+	curl_on_desk --cookie jar --output /dev/null "${url}anna/by-https"
+	on desk "awk 'NF == 7 { print \$7 }' jar | grep ." | on box1 'cat >secrets'
 	on box1 "echo $password >>secrets && grep -rh -A 1 'BEGIN.*PRIVATE' /var/lib/dfs-share/household | grep -v -e -- >>secrets
 		dfs debug --output report.tar.gz && tar -xOf report.tar.gz >report && rm report.tar.gz
 		grep -m 1 'serving.*protocol=sftp' report && ! grep -F -f secrets report"

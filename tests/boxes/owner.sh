@@ -121,9 +121,9 @@ add_person() {
 # send_link makes the link with the requests of the file manager. tests/browser has its screens.
 send_link() {
 	say "a visitor downloads that file by a link"
-	local share=${annas_home%/anna/} curl='curl --fail --silent --show-error --insecure' href
-	on desk "$curl --cookie-jar cookies --data name=anna --data password=$password $share/.dfs/login"
-	href=$(on desk "$curl --cookie cookies --data days=7 '${annas_home}large?link'" | grep -o '/\.dfs/link/[^"]*')
+	local share=${annas_home%/anna/} href
+	log_in anna "$share/"
+	href=$(curl_on_desk --cookie jar --data days=7 "'${annas_home}large?link'" | grep -o '/\.dfs/link/[^"]*')
 	stands_for[ADDRESS]="--insecure --output-dir visitor --create-dirs $share$href"
 	follow $guides/household.md 'Send a file by a link' desk
 	unset 'stands_for[ADDRESS]'

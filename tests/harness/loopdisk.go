@@ -92,13 +92,18 @@ func (d *Disk) Fill() (path string) {
 	d.t.Helper()
 	f, err := os.CreateTemp(d.Dir, "other")
 	d.check(err)
+	AllocateAll(f, 0)
+	d.check(f.Close())
+	return f.Name()
+}
+
+// AllocateAll gives f all free space of its file system. mode has the flags of fallocate.
+func AllocateAll(f *os.File, mode uint32) {
 	for at, size := int64(0), int64(64<<20); size >= 4096; size /= 2 {
-		for unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
+		for unix.Fallocate(int(f.Fd()), mode, at, size) == nil {
 			at += size
 		}
 	}
-	d.check(f.Close())
-	return f.Name()
 }
 
 // Usage has the three columns of df, in bytes.

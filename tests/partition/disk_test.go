@@ -192,11 +192,7 @@ func (w *world) fill(first, count int) (heal func(), what string) {
 		n := w.c.Nodes[(first+i)%len(w.c.Nodes)]
 		f, err := os.Create(filler(n))
 		must(w.t, err)
-		for at, size := int64(0), int64(diskBytes); size >= 4096; size /= 2 {
-			for unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, at, size) == nil {
-				at += size
-			}
-		}
+		harness.AllocateAll(f, unix.FALLOC_FL_KEEP_SIZE)
 		_ = f.Close()
 		list = append(list, n)
 	}
