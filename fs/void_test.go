@@ -119,7 +119,7 @@ func TestOldPagesStayOut(t *testing.T) {
 }
 
 // slowDrop is an Invalidator that runs a function when all pages of a file are dropped. It ignores the drop of a range,
-// which follows each failed write-back at any time.
+// which runs in the background after each failed write-back.
 type slowDrop struct {
 	usualKernel
 	run func(Ino)
