@@ -91,7 +91,8 @@ func secure(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr stri
 const plainCure = "to reach a plain cluster, give its addresses and --config none"
 
 // errReplacedCA is no refusal, because a node that has missed a rotation renews its certificate by itself.
-var errReplacedCA = stderrors.New("its certificate is of a replaced CA; a member renews it once it reaches the others")
+var errReplacedCA = stderrors.New("its certificate is of a replaced CA; start the other members, so that it renews it, " +
+	"or after dfs node recover, enrol again with a new token")
 
 func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
 	slack := slackOf(raw)
