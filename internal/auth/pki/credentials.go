@@ -28,8 +28,8 @@ type Material struct {
 	CAs         []*x509.Certificate // the trusted CAs' own certificates
 }
 
-// IsOfReplacedCA reports whether cert names an issuer that the holder knows from its chain, and no longer trusts.
-// It compares names only, so it must not admit anybody.
+// IsOfReplacedCA reports whether cert's issuer is an earlier CA of the cluster that is no longer trusted.
+// It checks no signature, so never use it to accept a peer.
 func (m Material) IsOfReplacedCA(cert *x509.Certificate) bool {
 	hasSameIssuer := func(other *x509.Certificate) bool { return bytes.Equal(other.RawIssuer, cert.RawIssuer) }
 	return slices.ContainsFunc(m.Chain, hasSameIssuer) && !slices.ContainsFunc(m.CAs, hasSameIssuer)

@@ -90,9 +90,9 @@ func secure(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr stri
 
 const plainCure = "to reach a plain cluster, give its addresses and --config none"
 
-// errReplacedCA is no refusal, because a node that has missed a rotation renews its certificate by itself.
-var errReplacedCA = stderrors.New("its certificate is of a replaced CA; start the other members, so that it renews it, " +
-	"or after dfs node recover, enrol again with a new token")
+// errReplacedCA is temporary, because a node that has missed a rotation of the CA renews its certificate by itself.
+var errReplacedCA = stderrors.New("its certificate is signed by a replaced CA; start the other members, so that the node " +
+	"can renew; if the cluster was recovered from that node, enrol again with a new token")
 
 func clientHandshake(ctx context.Context, raw net.Conn, creds *pki.Credentials, addr string) (*Conn, error) {
 	slack := slackOf(raw)
