@@ -5,12 +5,10 @@ import (
 	"context"
 	"net"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"dfs/admin"
 	"dfs/blockstore/cutplan"
 	"dfs/blockstore/raftstore"
 	"dfs/host/systemd"
@@ -21,7 +19,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/parse"
-	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/internal/client/enrol"
 	"dfs/internal/net/transport"
@@ -244,54 +241,3 @@ func (a *Adoption) takeDisks(ctx context.Context, store string) error {
 
 // isReadOnly reports whether a directory is on a read-only mount, as after an error of its disk.
 func isReadOnly(dir string) bool { return unix.Access(dir, unix.W_OK) == unix.EROFS }
-
-// Await returns when the node, which must be running, leads at its present address, and has reported its disks.
-func (a *Adoption) Await(ctx context.Context, progress func(admin.Event)) error {
-	client, err := dialAdmin(ctx, a.Config)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	status, err := client.StatusWithLeader(ctx)
-	if err != nil {
-		return err
-	}
-	if isOnlyVoterMoved(status) {
-		if _, err := client.MoveNodes(ctx, progress); err != nil {
-			return err
-		}
-	}
-	if len(a.Disks) == 0 {
-		return nil
-	}
-	if err := a.AwaitDisks(ctx); err != nil || a.Standby == "" {
-		return err
-	}
-	return a.awaitOpenDisks(ctx, client)
-}
-
-// awaitOpenDisks precedes fsck, which would call the data on a disk that is still opening unreachable. After a while, it
-// leaves a disk to fsck's report.
-func (a *Adoption) awaitOpenDisks(ctx context.Context, client *admin.Client) error {
-	isOpening := func(d admin.PoolDisk) bool {
-		isFound := slices.ContainsFunc(a.Disks, func(l storage.Location) bool { return l.Found && l.ID.String() == d.ID })
-		return isFound && !d.State.Readable()
-	}
-	hasOpeningDisk := func(n admin.PoolNode) bool { return slices.ContainsFunc(n.Disks, isOpening) }
-	for began := time.Now(); time.Since(began) < 2*disk.HangAfter; {
-		pool, err := client.PoolStatus(ctx)
-		if err != nil || !slices.ContainsFunc(pool.Nodes, hasOpeningDisk) {
-			return err
-		}
-		if err := retry.Sleep(ctx, membersPoll); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// isOnlyVoterMoved is false beside other voters, where a node at a new address may be a clone of the member.
-func isOnlyVoterMoved(s *admin.Status) bool {
-	voters := slices.DeleteFunc(slices.Clone(s.Nodes), func(n admin.Node) bool { return !n.Voter })
-	return len(voters) == 1 && voters[0].State == admin.StateMoved
-}
