@@ -211,6 +211,22 @@ func TestDeposedLeaderAloneIsNotTaken(t *testing.T) {
 	})
 }
 
+func TestNoLeaderNamesAnElectedNodeThatIsNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, n := three(t)
+		defer f.close()
+		n["b"].set(func(n *fakeNode) { n.info.Leadership.Self = false })
+		c := dialFake(t, f, Options{}, "b:1")
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _, err := c.Leader(ctx)
+		if err == nil || !strings.Contains(err.Error(), "b:1 (node b): it was elected") {
+			t.Fatal(err)
+		}
+	})
+}
+
 func TestNoLeaderTellsWhatEachSaid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, n := three(t)

@@ -331,6 +331,8 @@ func (c *Cluster) note(ans answer) bool {
 		n.last = fmt.Sprintf("it leads, in term %d", l.Term)
 	case l.Leader == "":
 		n.last = fmt.Sprintf("it knows no leader (term %d)", l.Term)
+	case l.Leader == info.Node:
+		n.last = fmt.Sprintf("it was elected in term %d, but has not applied its log yet", l.Term)
 	default:
 		n.last = fmt.Sprintf("it follows %s at %s (term %d)", l.Leader, l.Address, l.Term)
 	}
