@@ -42,24 +42,25 @@ type statusSource interface {
 	StatusWithLeader(context.Context) (*admin.Status, error)
 }
 
-// awaitReplay waits for a leader as long as the node applies entries. A standby's log can take minutes.
+// awaitReplay waits for a leader as long as the node's applied index grows. The node leads only after it has replayed
+// the standby's log, which can take longer than the client's timeout.
 func awaitReplay(ctx context.Context, client statusSource) (*admin.Status, error) {
 	var before uint64
 	for {
-		status, noLeader := client.StatusWithLeader(ctx)
-		if noLeader == nil {
+		status, waitErr := client.StatusWithLeader(ctx)
+		if waitErr == nil {
 			return status, nil
 		}
 		status, err := client.Status(ctx)
 		if err != nil {
-			return nil, noLeader
+			return nil, waitErr
 		}
 		var applied uint64
 		for _, n := range slices.Concat(status.Nodes, status.Others) {
 			applied = max(applied, n.Applied)
 		}
 		if applied <= before {
-			return nil, noLeader
+			return nil, waitErr
 		}
 		before = applied
 	}

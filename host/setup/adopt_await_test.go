@@ -11,7 +11,7 @@ import (
 
 var errNoLeader = errors.New(errors.KindUnavailable, "no leader found")
 
-// replayingNode has applied the next of its indexes after each wait for a leader. After the last one, it leads.
+// replayingNode lets one wait for a leader fail for each index in applied, and then reports that index. Later waits succeed.
 type replayingNode struct {
 	applied []uint64
 	waits   int

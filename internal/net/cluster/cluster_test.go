@@ -20,6 +20,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/net/rpcerr"
 	"dfs/internal/vocab/membership"
+	"dfs/tests/support/expect"
 )
 
 // fakeNet is a set of nodes reached by name.
@@ -221,9 +222,7 @@ func TestNoLeaderNamesAnElectedNodeThatIsNotReady(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _, err := c.Leader(ctx)
-		if err == nil || !strings.Contains(err.Error(), "b:1 (node b): it was elected") {
-			t.Fatal(err)
-		}
+		expect.Error(t, err, errors.KindUnavailable, "b:1 (node b): it was elected")
 	})
 }
 
