@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"dfs/admin/internal/verdict"
-	"dfs/internal/client/backupjob"
 	"dfs/tests/support/expect"
 )
 
@@ -15,7 +14,7 @@ func TestAKeyIsOnItsBoxWhileItsFileExistsThere(t *testing.T) {
 	expect.WriteFile(t, key, "key")
 	f := &verdict.Figures{Members: verdict.Nodes{{ID: "this", Address: "127.0.0.1:7470"}, {ID: "other", Address: "other.invalid:7470"}}}
 	for _, node := range []string{"this", "other", "removed"} {
-		f.BackupJobs = append(f.BackupJobs, BackupJob{Settings: backupjob.Settings{Name: node, KeyFile: key}, Node: node})
+		f.BackupJobs = append(f.BackupJobs, BackupJob{Name: node, KeyFile: key, Node: node})
 	}
 	if found := keysOnBox(f); !found["this"] || found["other"] || found["removed"] {
 		t.Errorf("with the file: %v", found)

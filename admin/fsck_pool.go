@@ -40,7 +40,7 @@ func (c *Client) LostFiles(ctx context.Context, progress func(FsckProgress)) (fi
 
 func appendLosses(losses []fsck.Loss, sent []*filepb.FsckLoss) []fsck.Loss {
 	for _, l := range sent {
-		loss := fsck.Loss{Problem: fsck.Problem{Kind: fsck.Kind(l.GetKind()), Ino: l.GetIno(), Path: l.GetPath(), Text: l.GetText()}}
+		loss := fsck.Loss{Kind: fsck.Kind(l.GetKind()), Ino: l.GetIno(), Path: l.GetPath(), Text: l.GetText()}
 		for _, run := range l.GetRuns() {
 			loss.Blocks = append(loss.Blocks, wal.Span{VDisk: l.GetIno(), Block: run.GetBlock(), Count: run.GetCount()})
 		}
@@ -64,6 +64,6 @@ func slotOfRepair(r *filepb.FsckRepair) slot.Info {
 	if s == nil {
 		return slot.Info{}
 	}
-	return slot.Info{Ref: slot.Ref{Segment: slot.SegmentID(s.GetSegment()), Slot: int(s.GetSlot())},
-		Owner: slot.Owner{Ino: r.GetIno(), Piece: s.GetPiece()}, Mask: slot.Mask(s.GetMask())}
+	return slot.Info{Segment: slot.SegmentID(s.GetSegment()), Slot: int(s.GetSlot()),
+		Ino: r.GetIno(), Piece: s.GetPiece(), Mask: slot.Mask(s.GetMask())}
 }

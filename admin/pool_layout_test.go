@@ -33,7 +33,7 @@ func TestSetPoolLayoutReturnsTheLeadersForecast(t *testing.T) {
 			Settings: &poolpb.ConfigureRequest{Enable: true, HealAfterSeconds: 60}}}
 		p.services = func(s *grpc.Server) { poolpb.RegisterPoolAdminServer(s, p) }
 		got, err := p.dial(t).SetPoolLayout(t.Context(),
-			PoolLayout{PoolSettings: PoolSettings{HealAfter: time.Minute}, Enable: true, Parity: 2, DryRun: true})
+			PoolLayout{HealAfter: time.Minute, Enable: true, Parity: 2, DryRun: true})
 		want := PoolForecast{SizeBytes: 3, UsedBytes: 2, ConvertBytes: 1, Notes: []string{"note"}}
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v", got, err)

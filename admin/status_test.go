@@ -30,8 +30,8 @@ type pooledCluster struct {
 }
 
 func newPooledCluster() *pooledCluster {
-	p := &pooledCluster{Pool: poolreport.Pool{Enabled: true, Writable: true, Copies: 3, UsedBytes: 10 << 30,
-		AvailableBytes: 140 << 30, Safety: poolreport.Safety{Survives: 2}}}
+	p := &pooledCluster{Enabled: true, Writable: true, Copies: 3, UsedBytes: 10 << 30,
+		AvailableBytes: 140 << 30, Safety: poolreport.Safety{Survives: 2}}
 	for _, id := range []string{"a", "b", "c", "s"} {
 		p.Nodes = append(p.Nodes, poolreport.Node{ID: id, Up: true, Storage: id == "s",
 			Disks: []poolreport.Disk{{ID: "d" + id, Path: "/my disk", State: poolreport.OK}}})

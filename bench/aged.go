@@ -56,7 +56,7 @@ func benchAged(c config) (rows []result, _ error) {
 }
 
 func runAged(c config, files int) (jobs []agedJob, costs []jobCost, err error) {
-	a := &agedCluster{dfsSystem: dfsSystem{c: c, tls: true, pool: true, poolFlags: []string{"--parity", "1"}},
+	a := &agedCluster{c: c, tls: true, pool: true, poolFlags: []string{"--parity", "1"},
 		files: files, random: rand.New(rand.NewPCG(1, 1))}
 	defer func() { err = cmp.Or(err, a.stop()) }()
 	for _, step := range []func() error{a.start, a.fill} {

@@ -25,7 +25,7 @@ type siteOneBox struct {
 }
 
 func startOneBox(ctx context.Context, c config, variant string, limits lab.Limits) (*site, error) {
-	software := siteOneBox{siteDFS: siteDFS{pool: true, storeSize: "256M"}}
+	software := siteOneBox{pool: true, storeSize: "256M"}
 	disks := slices.Repeat([]int64{8 * gibi}, 4)
 	switch variant {
 	case "-ssd", "-hdd":

@@ -14,10 +14,8 @@ func TestFarVerdicts(t *testing.T) {
 	const ms = time.Millisecond
 	judged := farCell{"row", systemDFS, 20 * ms}
 	report := farReport{
-		farConfig: farConfig{
-			systems:    []string{systemDFS, systemBefore, systemSSHFS},
-			roundTrips: []time.Duration{5 * ms, 20 * ms},
-		},
+		systems:    []string{systemDFS, systemBefore, systemSSHFS},
+		roundTrips: []time.Duration{5 * ms, 20 * ms},
 		samples: map[farCell]farSample{
 			{"row", systemDFS, 5 * ms}:     {took: 150 * ms}, // 10 trips and 100 ms of work
 			judged:                         {took: 300 * ms, linkBytes: 1000, fileBytes: 6e6},
@@ -72,7 +70,7 @@ func TestStoppedProgramsAreMarked(t *testing.T) {
 }
 
 func TestThePageKeepsNoFarFigureOfAnotherRun(t *testing.T) {
-	report := farReport{farConfig: farConfig{page: filepath.Join(t.TempDir(), "page.md")}}
+	report := farReport{page: filepath.Join(t.TempDir(), "page.md")}
 	page := expect.Value(os.ReadFile("../docs/reference/performance.md"))
 	expect.NoError(t, os.WriteFile(report.page, page, 0o644))
 	if report.writePage() == nil {

@@ -136,18 +136,20 @@ func (r results) failures() (text string) {
 // table returns a Markdown table with one column for each system.
 func table(rows []rowResult, systems ...string) string {
 	line := func(label string, cell func(system string) string) string {
-		text := "| " + label + " |"
+		var text strings.Builder
+		text.WriteString("| " + label + " |")
 		for _, system := range systems {
-			text += " " + cell(system) + " |"
+			text.WriteString(" " + cell(system) + " |")
 		}
-		return text + "\n"
+		return text.String() + "\n"
 	}
-	text := line("workload", systemTitle)
-	text += line("---", func(string) string { return "---:" })
+	var text strings.Builder
+	text.WriteString(line("workload", systemTitle))
+	text.WriteString(line("---", func(string) string { return "---:" }))
 	for _, row := range rows {
-		text += line("`"+row.Name+"`: "+row.Title, row.figureCell)
+		text.WriteString(line("`"+row.Name+"`: "+row.Title, row.figureCell))
 	}
-	return text + mixedRunsNote(rows, systems)
+	return text.String() + mixedRunsNote(rows, systems)
 }
 
 // mixedRunsNote returns a warning if a table's figures come from more than one run, and else "".
@@ -169,15 +171,16 @@ func mixedRunsNote(rows []rowResult, systems []string) string {
 // figureList returns a Markdown table with one line for each figure. It suits rows that were measured on different
 // systems, where a table with a column for each system would be mostly empty.
 func figureList(rows []rowResult, systems ...string) string {
-	text := "| workload | cluster | result |\n| --- | --- | ---: |\n"
+	var text strings.Builder
+	text.WriteString("| workload | cluster | result |\n| --- | --- | ---: |\n")
 	for _, row := range rows {
 		for _, system := range systems {
 			if _, measured := row.Systems[system]; measured {
-				text += fmt.Sprintf("| `%s`: %s | %s | %s |\n", row.Name, row.Title, systemTitle(system), row.figureCell(system))
+				fmt.Fprintf(&text, "| `%s`: %s | %s | %s |\n", row.Name, row.Title, systemTitle(system), row.figureCell(system))
 			}
 		}
 	}
-	return text + mixedRunsNote(rows, systems)
+	return text.String() + mixedRunsNote(rows, systems)
 }
 
 func systemTitle(system string) string { return cmp.Or(systemTitles[system], layoutTitle(system)) }

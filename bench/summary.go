@@ -14,24 +14,25 @@ import (
 
 // describeCosts returns the costs for a progress line, with the most frequent requests first.
 func describeCosts(c costs) string {
-	text := fmt.Sprintf(" in %.2f s", c.seconds)
+	var text strings.Builder
+	fmt.Fprintf(&text, " in %.2f s", c.seconds)
 	if each := c.perOperation(); each != (operationCost{}) {
-		text += fmt.Sprintf("; each: %.3f ms CPU, %.1f switches", each.CPUMillis, each.ContextSwitches)
+		fmt.Fprintf(&text, "; each: %.3f ms CPU, %.1f switches", each.CPUMillis, each.ContextSwitches)
 	}
 	if len(c.cpu) > 0 {
-		text += "; CPU s:"
+		text.WriteString("; CPU s:")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.cpu)) {
-		text += fmt.Sprintf(" %s %.2f", name, c.cpu[name])
+		fmt.Fprintf(&text, " %s %.2f", name, c.cpu[name])
 	}
 	if len(c.requests) > 0 {
-		text += "; requests:"
+		text.WriteString("; requests:")
 	}
 	byCount := func(a, b string) int { return cmp.Or(cmp.Compare(c.requests[b], c.requests[a]), cmp.Compare(a, b)) }
 	for _, op := range slices.SortedFunc(maps.Keys(c.requests), byCount) {
-		text += fmt.Sprintf(" %s %d", op, c.requests[op])
+		fmt.Fprintf(&text, " %s %d", op, c.requests[op])
 	}
-	return text
+	return text.String()
 }
 
 // print writes the medians of this run as a table. It returns an error if dfs failed a row or missed a target.

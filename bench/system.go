@@ -82,9 +82,9 @@ func newSystem(c config, name string) (system, error) {
 	}
 	switch name {
 	case systemEncrypted, systemUnencrypted:
-		return &ext4System{dfsSystem: dfsSystem{c: c, tls: true, pool: true}, encrypt: name == systemEncrypted}, nil
+		return &ext4System{c: c, tls: true, pool: true, encrypt: name == systemEncrypted}, nil
 	case systemDistant:
-		return &distantSystem{dfsSystem: dfsSystem{c: c}}, nil
+		return &distantSystem{c: c}, nil
 	case systemMooseFS:
 		return &peerSystem{peer: mooseFS}, nil
 	case systemGlusterFS:

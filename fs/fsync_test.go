@@ -35,7 +35,7 @@ func commitLikeSQLite(s *awayScene) Handle {
 	_, db, _, err := s.Create(ctx, kernelCaller, RootIno, "db", 0o644, syscall.O_RDWR)
 	s.must(err)
 	s.must(s.setLock(db, awayLock))
-	s.away.held = append(s.away.held, away.FileLock{FileOwner: away.FileOwner{Ino: uint64(s.lookup(RootIno, "db").Attr.Ino), Owner: awayLock.Owner}})
+	s.away.held = append(s.away.held, away.FileLock{Ino: uint64(s.lookup(RootIno, "db").Attr.Ino), Owner: awayLock.Owner})
 	s.saveAs(root, RootIno, "db-journal", "old")
 	s.write(db, "new", 0)
 	s.must(s.Fsync(ctx, db, false))

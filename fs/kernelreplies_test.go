@@ -2,6 +2,7 @@ package fs
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"syscall"
@@ -143,9 +144,7 @@ func TestRepliesRaiseTheSizeFirst(t *testing.T) {
 		},
 		"getattr": func(ctx context.Context, f *openFile) error { return errorOf(f.GetAttr(ctx, byKernel, f.ino)) },
 	}
-	for name, call := range forcedCalls {
-		calls[name] = call
-	}
+	maps.Copy(calls, forcedCalls)
 	for name, call := range calls {
 		for size, want := range map[uint64][]uint64{10: nil, 20: {20}} {
 			t.Run(name, func(t *testing.T) {
@@ -304,9 +303,7 @@ func TestRevokeWaitsForAForcedReply(t *testing.T) {
 			return err
 		},
 	}
-	for name, call := range forcedCalls {
-		calls[name] = call
-	}
+	maps.Copy(calls, forcedCalls)
 	const starved = 500 * time.Millisecond
 	for name, call := range calls {
 		t.Run(name, func(t *testing.T) {

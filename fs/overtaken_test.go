@@ -52,7 +52,7 @@ func playTakeover(t *testing.T, script func(*testing.T, *takeover)) {
 // start returns a new program. All have the test's pid, as if it were reused.
 func (s *takeover) start(parent *app) *app {
 	s.apps++
-	p := &lineage.Process{ID: lineage.ID{PID: uint32(os.Getpid()), Start: s.apps}, Name: "app"}
+	p := &lineage.Process{PID: uint32(os.Getpid()), Start: s.apps, Name: "app"}
 	p.Program = p
 	if parent != nil {
 		p.Parent = parent.process

@@ -85,7 +85,7 @@ func TestDamagedMapIsOverwritten(t *testing.T) {
 func TestDamagedMapIsRepaired(t *testing.T) {
 	withDamagedMap(t, 2, func(f *pooledFile, lostPieces int) {
 		f.repairOnce()
-		f.wantRepair(fsck.ClearPointers, slot.Info{Owner: slot.Owner{Ino: uint64(f.ino)}}, false)
+		f.wantRepair(fsck.ClearPointers, slot.Info{Ino: uint64(f.ino)}, false)
 		clear(f.data[:lostPieces*pieceBytes])
 		f.verify()
 		f.remove()

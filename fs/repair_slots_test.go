@@ -19,7 +19,7 @@ func (f *pooledFile) wantRepair(action fsck.Action, s slot.Info, want bool) {
 }
 
 func (f *pooledFile) blocksOf(piece uint64, mask slot.Mask) slot.Info {
-	return slot.Info{Ref: f.slotOf(piece), Owner: slot.Owner{Ino: uint64(f.ino), Piece: piece}, Mask: mask}
+	return slot.Info{Ref: f.slotOf(piece), Ino: uint64(f.ino), Piece: piece, Mask: mask}
 }
 
 func TestRepairPunchesOnlyLostBlocks(t *testing.T) {

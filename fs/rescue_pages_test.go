@@ -69,7 +69,7 @@ func playMapping(t *testing.T, content string, script func(t *testing.T, s *mapp
 	withLaptopDisk(t, func(t *testing.T, d laptopDisk) {
 		s := &mappingScene{laptop: &laptop{w: d.w, logs: &lockedBuffer{}}, disk: d, results: make(chan error, 100)}
 		s.kernel = &dirtyKernel{dirty: make(chan func(), 100), busy: make(chan struct{}, 1)}
-		s.away = &cuttableAway{fakeAway: fakeAway{onReclaim: func() {}}}
+		s.away = &cuttableAway{onReclaim: func() {}}
 		saving := &away.UnsentOptions{SaveTo: d.dir, LoadFrom: []string{d.dir}, Cluster: func() string { return "home" }}
 		server := expect.Value(New(Options{Logger: slog.New(slog.NewTextHandler(s.logs, nil)), Pool: d.w.disk.PoolClient,
 			PageBytes: blockSize, ReserveBatch: 64, Invalidator: s.kernel, Rescue: &away.RescueOptions{Host: "laptop", Unsent: saving}}))
@@ -236,7 +236,7 @@ func TestLatePagesAreRescued(t *testing.T) {
 // deferPages cuts the link, and defers write-backs of the third page.
 func (s *mappingScene) deferPages(letters ...string) {
 	s.away.isCut.Store(true)
-	how := writing{kind: IOWriteBack, guardedWrite: guardedWrite{sentUnder: s.cur.Load()}}
+	how := writing{kind: IOWriteBack, sentUnder: s.cur.Load()}
 	for _, letter := range letters {
 		s.guard.tryDefer(writeBack{h: expect.Value(s.handles.get(s.h)), data: []byte(blocks(letter)), off: 2 * blockSize, how: how,
 			number: s.guard.deferred.arrivals.Add(1)})

@@ -95,7 +95,7 @@ func playAway(t *testing.T, script func(t *testing.T, s *awayScene)) {
 		s.locked = h0(t, s.mount, "db-shm")
 		s.write(s.locked, "old", 0)
 		s.must(s.setLock(s.locked, awayLock))
-		s.away.held = []away.FileLock{{FileOwner: away.FileOwner{Ino: uint64(s.ino), Owner: awayLock.Owner}}}
+		s.away.held = []away.FileLock{{Ino: uint64(s.ino), Owner: awayLock.Owner}}
 		s.must(s.SyncAll(ctx))
 		defer time.Sleep(time.Second) // the old sessions are buried
 		defer close(launder)

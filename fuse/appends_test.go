@@ -64,7 +64,7 @@ func TestOnlyDirectAppendsAreOrdered(t *testing.T) {
 		{opcodeWrite, unix.O_APPEND | unix.O_DIRECT, gofuse.WRITE_CACHE, false},
 		{opcodeRead, unix.O_APPEND | unix.O_DIRECT, 0, false},
 	} {
-		in := gofuse.WriteIn{InHeader: gofuse.InHeader{Opcode: c.opcode}, Flags: c.flags, WriteFlags: c.writeFlags}
+		in := gofuse.WriteIn{Opcode: c.opcode, Flags: c.flags, WriteFlags: c.writeFlags}
 		if got := mayBeAppendPart(bytesOf(&in)); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}

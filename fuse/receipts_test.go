@@ -30,9 +30,9 @@ func TestReceipts(t *testing.T) {
 	table.replied(12)
 	expect("a hidden task after the reply", unseen, receipt.Applied)
 
-	table.requested(&gofuse.InHeader{Unique: 8, Caller: gofuse.Caller{Pid: running}})
+	table.requested(&gofuse.InHeader{Unique: 8, Pid: running})
 	expect("a runnable task, after an older request", r, receipt.Pending)
-	table.requested(&gofuse.InHeader{Unique: 14, Caller: gofuse.Caller{Pid: running}})
+	table.requested(&gofuse.InHeader{Unique: 14, Pid: running})
 	expect("after the task's next request", r, receipt.Applied)
 	if len(table.unwritten)+len(table.latest) != 0 {
 		t.Errorf("the table keeps %v and %v", table.unwritten, table.latest)

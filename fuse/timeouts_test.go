@@ -64,7 +64,7 @@ func replyTimeouts(t *testing.T, f fs.KernelFS) map[string]time.Duration {
 	if status := c.Lookup(nil, &root, "missing", &missing); !status.Ok() {
 		t.Fatalf("a lookup of a missing name: %v", status)
 	}
-	if status := c.GetAttr(nil, &gofuse.GetAttrIn{InHeader: gofuse.InHeader{NodeId: found.NodeId}}, &attr); !status.Ok() {
+	if status := c.GetAttr(nil, &gofuse.GetAttrIn{NodeId: found.NodeId}, &attr); !status.Ok() {
 		t.Fatalf("a getattr: %v", status)
 	}
 	return map[string]time.Duration{

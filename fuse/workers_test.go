@@ -129,7 +129,7 @@ func TestQueuedRequestEndsARunOfWaits(t *testing.T) {
 	} {
 		withPool(t, 2, func(r *poolRig) {
 			r.sendMany(1, 4096)
-			read := gofuse.ReadIn{InHeader: gofuse.InHeader{Opcode: c.opcode}}
+			read := gofuse.ReadIn{Opcode: c.opcode}
 			r.send(1, 4096, func() { r.beforeReply(bytesOf(&read), r.taken.Load(), c.took, func() bool { return c.queued }) })
 			if workers := r.alive.Load(); (workers == 1) != c.solo {
 				t.Errorf("%+v: %d workers", c, workers)

@@ -24,10 +24,10 @@ var sampleHeader = Header{Cluster: "0123456789abcdef", Name: "monday", Snapshot:
 func sampleFrames() [][]Extent {
 	return [][]Extent{
 		{
-			{Kind: Data, Span: wal.Span{VDisk: 16, Block: 3, Count: 2}, Data: bytes.Repeat([]byte("dfs!"), 2048)},
-			{Kind: Zero, Span: wal.Span{VDisk: 16, Block: 5, Count: 1000}},
+			{Kind: Data, VDisk: 16, Block: 3, Count: 2, Data: bytes.Repeat([]byte("dfs!"), 2048)},
+			{Kind: Zero, VDisk: 16, Block: 5, Count: 1000},
 		},
-		{{Kind: Trim, Span: wal.Span{VDisk: 1 << 63, Block: 17, Count: ExtentBlocksMax}}},
+		{{Kind: Trim, VDisk: 1 << 63, Block: 17, Count: ExtentBlocksMax}},
 	}
 }
 
@@ -180,7 +180,7 @@ func TestFindWithMoreFramesThanIndexEntries(t *testing.T) {
 	const n = 2*indexEntriesMax + 5
 	frames := make([][]Extent, n)
 	for i := range frames {
-		frames[i] = []Extent{{Kind: Zero, Span: wal.Span{VDisk: 20, Block: 10 + 4*uint64(i), Count: 2}}}
+		frames[i] = []Extent{{Kind: Zero, VDisk: 20, Block: 10 + 4*uint64(i), Count: 2}}
 	}
 	b := encode(t, Recipients{}, frames)
 	f, err := OpenFile(bytes.NewReader(b), int64(len(b)))

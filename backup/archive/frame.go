@@ -73,7 +73,7 @@ func (fr framing) readHead(r io.Reader, offset int64) (head, error) {
 		return head{}, damagedAt(offset, "the checksum of a frame's head is wrong")
 	}
 	h := head{
-		Frame:   Frame{First: decodeAddr(b[8:]), Last: decodeAddr(b[24:]), sum: le.Uint32(b[40:]), offset: offset},
+		First: decodeAddr(b[8:]), Last: decodeAddr(b[24:]), sum: le.Uint32(b[40:]), offset: offset,
 		isIndex: string(b[:4]) == indexMagic, payloadLen: int64(le.Uint32(b[4:])),
 	}
 	if !h.isIndex && string(b[:4]) != frameMagic || h.payloadLen > payloadLenMax || Compare(h.First, h.Last) > 0 {

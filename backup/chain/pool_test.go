@@ -244,7 +244,7 @@ func TestRestoreLargerThanTheStore(t *testing.T) {
 		h := chainAt(t, dir, "1")[0].Header
 		frames := func(_ context.Context, emit func(restore.Frame) error) (err error) {
 			for a, block := range blocksOf(plain.disk) {
-				e := archive.Extent{Kind: archive.Data, Span: wal.Span{VDisk: a.VDisk, Block: a.Block, Count: 1}, Data: block}
+				e := archive.Extent{Kind: archive.Data, VDisk: a.VDisk, Block: a.Block, Count: 1, Data: block}
 				err = cmp.Or(err, emit(func(context.Context) ([]archive.Extent, error) { return []archive.Extent{e}, nil }))
 			}
 			return err

@@ -49,7 +49,7 @@ func refusals() []refusal {
 		{"a ", replace(` $`, "_")},
 		{"nul.txt", replace(`(?i)^(con|prn|aux|nul|com\d|lpt\d)(\.|$)`, "${1}_$2")}, // the devices of Windows
 	}
-	for _, c := range strings.Split(`"*:<>?\|`, "") {
+	for c := range strings.SplitSeq(`"*:<>?\|`, "") {
 		all = append(all, refusal{"a" + c + "a", func(name string) string { return strings.ReplaceAll(name, c, "_") }})
 	}
 	return all

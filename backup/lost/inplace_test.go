@@ -318,7 +318,7 @@ func TestLossesThatNeedAnotherCommand(t *testing.T) {
 	w.lose("/film", 0)
 	for kind, advice := range map[fsck.Kind]string{fsck.UnreachableData: "disk forget", fsck.BadMap: "fsck --repair"} {
 		into := w.target()
-		into.Losses = append(into.Losses, fsck.Loss{Problem: fsck.Problem{Kind: kind, Ino: into.Losses[0].Ino}})
+		into.Losses = append(into.Losses, fsck.Loss{Kind: kind, Ino: into.Losses[0].Ino})
 		files, err := w.run(into, false)
 		expect.Match(t, advice, w.wantOne(files, err, lost.Lost, 0).Reason)
 	}
@@ -330,7 +330,7 @@ func TestReadableRemainsGetANewSlot(t *testing.T) {
 	w.backUp()
 	data := w.create("/film", piece+1)
 	before, into, ino := w.pooled("/film", 1), w.target(), uint64(w.stat("/film").Ino)
-	into.Losses = []fsck.Loss{{Problem: fsck.Problem{Kind: fsck.LastShards, Ino: ino},
+	into.Losses = []fsck.Loss{{Kind: fsck.LastShards, Ino: ino,
 		Blocks: []wal.Span{{VDisk: ino, Block: 64, Count: 1}}}}
 	files, err := w.run(into, false)
 	w.wantOne(files, err, lost.Rewritten, 0)

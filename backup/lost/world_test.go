@@ -433,7 +433,7 @@ func (w *world) overwrite(a wal.Addr, block []byte) {
 	store := w.disk.Open()
 	defer store.Close()
 	log := expect.Value(wal.NewWriter(store, wal.Options{}))
-	_, err := log.Commit(&wal.Op{Record: wal.Record{Ranges: []wal.Range{{Addr: a, Data: block}}}})
+	_, err := log.Commit(&wal.Op{Ranges: []wal.Range{{Addr: a, Data: block}}})
 	must(w, err)
 	must(w, log.Flush(ctx, 0))
 	must(w, log.Close())

@@ -24,7 +24,7 @@ func TestOnlyCopiedProblemsCount(t *testing.T) {
 }
 
 func TestABackupOfZeroedFilesDoesNotPass(t *testing.T) {
-	report := &admin.FsckReport{Losses: []fsck.Loss{{Problem: fsck.Problem{Kind: fsck.ZeroedData}}}}
+	report := &admin.FsckReport{Losses: []fsck.Loss{{Kind: fsck.ZeroedData}}}
 	if damage, _ := firstCopiedProblem(report, archive.LeftOut{}); damage == "" {
 		t.Error("a prune would remove the last backup that has their data")
 	}

@@ -34,7 +34,7 @@ func (w *world) job(t jobs.Task) jobs.Outcome {
 // keepOne returns a daily job that keeps one backup.
 func (w *world) keepOne() jobs.Task {
 	settings := backupjob.Settings{EverySeconds: 24 * 3600, Keep: backupjob.Retention{Last: 1}}
-	return jobs.Task{Job: backupjob.Job{Settings: settings, Guarded: true, Repositories: []string{w.repo.ID}}}
+	return jobs.Task{Settings: settings, Guarded: true, Repositories: []string{w.repo.ID}}
 }
 
 // recovered returns a cluster with the same state and repository, and another id.

@@ -121,7 +121,7 @@ func (n *nightly) backUpSynthetic(files uint64) {
 				root.Packs = append(root.Packs, pack)
 			}
 			entries = append(entries, format.Entry{
-				Span: wal.Span{VDisk: firstSyntheticIno + file, Block: i * frameBlocks, Count: frameBlocks},
+				VDisk: firstSyntheticIno + file, Block: i * frameBlocks, Count: frameBlocks,
 				Frame: format.Frame{Pack: pack.ID, Offset: uint32(i % framesPerPack * frameBytes), Length: frameBytes,
 					Sum: n.random.Uint32(), Blocks: frameBlocks}})
 		}

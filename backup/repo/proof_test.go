@@ -178,7 +178,7 @@ func TestNoMishapHarmsAKeptBackup(t *testing.T) {
 // test runs a prune, and a job whose backup displaces the one of 2020.
 func (m mishap) test(t *testing.T, start *world, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	job := backupjob.Job{Settings: backupjob.Settings{Keep: backupjob.Retention{Yearly: 2}}}
+	job := backupjob.Job{Keep: backupjob.Retention{Yearly: 2}}
 	eachCall(t, start, func(w *world, reached func(string, string) bool) {
 		process := m.process(w, random, reached)
 		_, _ = prune.Run(ctx, process.repo, prune.Options{Keep: yearly})

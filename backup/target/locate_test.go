@@ -23,8 +23,8 @@ func TestOnlyTheShareOfAnotherMachineLeavesTheBox(t *testing.T) {
 		{"virtiofs", "backups", false},
 		{"ext4", "/dev/sdb1", false},
 	} {
-		job := backupjob.Job{Place: locateMount(t.Context(), mountinfo.Mount{Type: c.kind, Source: c.source})}
-		job.Target = "/mnt/nas/dfs"
+		job := backupjob.Job{Place: locateMount(t.Context(), mountinfo.Mount{Type: c.kind, Source: c.source}),
+			Target: "/mnt/nas/dfs"}
 		if job.LeavesBox() != c.leaves {
 			t.Errorf("%s of type %s: %+v", c.source, c.kind, job.Place)
 		}

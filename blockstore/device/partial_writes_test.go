@@ -11,7 +11,7 @@ import (
 func firstBytes(blocks uint64) *wal.Record {
 	rec := &wal.Record{}
 	for i := range blocks {
-		rec.Ranges = append(rec.Ranges, wal.Range{Addr: wal.Addr{VDisk: 5, Block: geom.LargeBlocks + i}, Data: []byte{2}})
+		rec.Ranges = append(rec.Ranges, wal.Range{VDisk: 5, Block: geom.LargeBlocks + i, Data: []byte{2}})
 	}
 	return rec
 }

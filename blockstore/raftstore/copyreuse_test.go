@@ -53,7 +53,7 @@ func newAgedCluster(t *testing.T, age aging, seed uint64) *agedCluster {
 		Writer: c.w.ses.Writer})
 	var file []wal.Range
 	for block := range uint64(age.blocks) {
-		file = append(file, wal.Range{Addr: wal.Addr{VDisk: agedVDisk, Block: block}, Data: firstContent(block)})
+		file = append(file, wal.Range{VDisk: agedVDisk, Block: block, Data: firstContent(block)})
 	}
 	for part := range slices.Chunk(file, 16) {
 		c.record(&wal.Record{Ranges: part, AllocDelta: int64(len(part))})
@@ -261,8 +261,8 @@ func (d *failingPower) PutLayer(l blockstore.Layer) error {
 func (d *failingPower) prepareLoss() error {
 	const chunksPerCommit = 1024
 	for i := uint64(0); d.commit && i < chunksPerCommit; i++ {
-		filler := blockstore.ChunkData{Present: []byte{1, 0}, Data: fill(0, 0)}
-		filler.VDisk = 1000 + i
+		filler := blockstore.ChunkData{Present: []byte{1, 0}, Data: fill(0, 0),
+			VDisk: 1000 + i}
 		if err := d.PutChunk(filler); err != nil {
 			return err
 		}

@@ -92,7 +92,7 @@ func (s *staleCandidate) checkBlockSurvives() {
 	v := s.start("v")
 	s.eventually("v runs", func() bool { return v.raft.Load() != nil })
 	s.net.isolate(addrOf("a"), false)
-	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	req := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	must(s.t, v.transport.TimeoutNow(s.a.self.ServerID(), s.a.transport.LocalAddr(), req, new(raft.TimeoutNowResponse)))
 	l := s.leader()
 	if l != v {
@@ -112,8 +112,8 @@ func TestTornVote(t *testing.T) {
 			s.power.armed.Store(true)
 			v, bAddr := s.node("v"), s.b.transport.LocalAddr()
 			req := &raft.RequestVoteRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(bAddr)},
-				Term:      s.term + 1, LastLogTerm: s.term, LastLogIndex: s.b.raft.Load().LastIndex(),
+				ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(bAddr),
+				Term: s.term + 1, LastLogTerm: s.term, LastLogIndex: s.b.raft.Load().LastIndex(),
 			}
 			must(t, s.b.transport.RequestVote(v.self.ServerID(), v.transport.LocalAddr(), req, new(raft.RequestVoteResponse)))
 

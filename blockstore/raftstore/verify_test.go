@@ -100,7 +100,7 @@ func (c *flipCluster) garble(onLink func(from, to string) bool) {
 // next returns the second write, whose entry will share its memory. It ends with a part of a block.
 func (c *flipCluster) next() blockstore.Command {
 	rec := fullRecord(2, 0, 2, 'b', 2)
-	rec.Ranges = append(rec.Ranges, wal.Range{Addr: wal.Addr{VDisk: 1}, Data: fill(0, 'a')[:200]})
+	rec.Ranges = append(rec.Ranges, wal.Range{VDisk: 1, Data: fill(0, 'a')[:200]})
 	cmd := c.w.command(2, rec)
 	cmd.Room = append(make([]byte, blockstore.CommandOverheadMax), cmd.Record...)
 	cmd.Record = cmd.Room[blockstore.CommandOverheadMax:]

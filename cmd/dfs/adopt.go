@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -188,24 +189,25 @@ This machine keeps its keys and its configuration. Still to do:
 	if a.Standby != "" { // it lacks their credentials
 		jobs = "each job"
 	}
-	text := `
+	var text strings.Builder
+	text.WriteString(`
 Set up again what was only on the old system disk:
   /etc/fstab      the lines for the store, the pool disks and dfs mounts
   dfs.yaml        settings of your own, such as http
   shares          dfs share enable; the accounts are kept
   backup jobs     dfs backup job add, for ` + jobs + `
   other machines  dfs login --force (with a token from dfs token create --role mount), and mount again
-`
+`)
 	if slices.ContainsFunc(a.LostKeys, func(e roster.Entry) bool { return e.Role == pki.RoleStorage }) {
-		text += "  storage nodes   stop each, and run dfs join --force --id ID --data DIR (with a token of the role storage)\n"
+		text.WriteString("  storage nodes   stop each, and run dfs join --force --id ID --data DIR (with a token of the role storage)\n")
 	}
 	if len(a.LostKeys) > 0 {
-		text += "The certificate authority is new, so these have lost their access:\n"
+		text.WriteString("The certificate authority is new, so these have lost their access:\n")
 	}
 	for _, e := range a.LostKeys {
-		text += fmt.Sprintf("  %-24s role %s\n", e.Name, e.Role)
+		fmt.Fprintf(&text, "  %-24s role %s\n", e.Name, e.Role)
 	}
-	return text + "\n"
+	return text.String() + "\n"
 }
 
 // usedDisksWarning is for dfs init, before its node labels the new disks.

@@ -212,16 +212,17 @@ func leaveOutAdvice(dirs []*diskuse.Dir, leftOut []string, lead string) string {
 	if len(largest) == 0 {
 		return ""
 	}
-	advice := "\nThe largest folders in the backup are:"
+	var advice strings.Builder
+	advice.WriteString("\nThe largest folders in the backup are:")
 	for _, d := range largest {
-		advice += fmt.Sprintf("\n  %10s  %s", parse.SizeText(uint64(d.Size)*wal.BlockSize), escape.ShellWord(d.Path()))
+		fmt.Fprintf(&advice, "\n  %10s  %s", parse.SizeText(uint64(d.Size)*wal.BlockSize), escape.ShellWord(d.Path()))
 	}
 	first := []string{largest[0].Path()}
-	advice += "\nIf you can do without a backup of the first one, " + lead
+	advice.WriteString("\nIf you can do without a backup of the first one, " + lead)
 	for _, p := range append(uncovered(leftOut, first), first...) {
-		advice += " --leave-out " + escape.ShellWord(p)
+		advice.WriteString(" --leave-out " + escape.ShellWord(p))
 	}
-	return advice
+	return advice.String()
 }
 
 func jobLeaveOutAdvice(dirs []*diskuse.Dir, j admin.BackupJob) string {

@@ -267,20 +267,22 @@ func percentDone(done, total uint64) float64 {
 
 // nodeText describes a node, and says how to start it if it does not run.
 func nodeText(n *setup.Node) string {
-	text := fmt.Sprintf("  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n",
+	var text strings.Builder
+	fmt.Fprintf(&text, "  node           %s\n  address        %s\n  configuration  %s\n  data           %s\n",
 		n.ID, n.Address, escape.Line(n.Config.Dir), escape.Line(n.Data))
 	for _, dir := range n.Config.Disks() {
-		text += "  disk           " + escape.Line(dir) + "\n"
+		text.WriteString("  disk           " + escape.Line(dir) + "\n")
 	}
 	for _, dir := range n.Config.Disks() {
 		if setup.OnSystemDisk(dir) {
-			text += systemDiskWarning(dir, escape.ShellWord(n.ID+":"+dir)+" --config "+escape.ShellWord(n.Config.Dir))
+			text.WriteString(systemDiskWarning(dir, escape.ShellWord(n.ID+":"+dir)+" --config "+escape.ShellWord(n.Config.Dir)))
 		}
 	}
-	if text += "\n"; n.Started {
-		return text
+	text.WriteString("\n")
+	if n.Started {
+		return text.String()
 	}
-	return text + "The node is not running yet. Start it with:\n\n  " + n.StartCommand() + "\n\n"
+	return text.String() + "The node is not running yet. Start it with:\n\n  " + n.StartCommand() + "\n\n"
 }
 
 func newLoginCommand() *cobra.Command {

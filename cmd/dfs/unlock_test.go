@@ -52,7 +52,7 @@ func TestCheckBesideAnotherKeyInTheConfiguration(t *testing.T) {
 		{typed: own, ownMade: 2}, {typed: own, ownMade: 2, namedMade: 3}, {typed: named, ownMade: 2, namedMade: 1},
 		{typed: own, ownMade: 2, namedMade: 1, passes: true},
 	} {
-		dated := vault.Successor{Recipient: vault.Recipient{Public: recipient, Made: test.ownMade}}
+		dated := vault.Successor{Public: recipient, Made: test.ownMade}
 		if _, err := store.Advance(vault.RecoveryWrap, dated); err != nil {
 			t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ func TestStuckMountSavesInTime(t *testing.T) {
 			takes: 2*saveBy + stopWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			files := &savingFS{slowRescue: slowRescue{began: time.Now(), flushes: never, sends: c.sends}, hasRoomFor: c.room}
+			files := &savingFS{began: time.Now(), flushes: never, sends: c.sends, hasRoomFor: c.room}
 			m := &Mount{kernel: &fuse.Mount{}, fs: files, log: slog.New(slog.DiscardHandler),
 				requests: endRequests{stuck: make(chan struct{})}}
 			close(m.requests.stuck)

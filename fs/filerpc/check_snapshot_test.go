@@ -21,7 +21,7 @@ func (r *pagedReplica) ChangesLocal(_ context.Context, _, _ blockstore.View, aft
 		vdisk = after.VDisk + 1
 	}
 	for ; vdisk <= r.vdisks && len(page) < 100; vdisk++ {
-		page = append(page, blockstore.Change{ChunkID: blockstore.ChunkID{VDisk: vdisk}, Written: []byte{1}})
+		page = append(page, blockstore.Change{VDisk: vdisk, Written: []byte{1}})
 		r.listed++
 	}
 	if vdisk <= r.vdisks {

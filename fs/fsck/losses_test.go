@@ -25,7 +25,7 @@ func TestEveryLostFileIsNamed(t *testing.T) {
 	for i := range photos {
 		ino, page := uint64(firstIno+i), make([]byte, slot.BlockSize)
 		m.file(inoSub, ino, fmt.Sprint("photo ", i), syscall.S_IFREG, 1<<20)
-		filemap.Set(page, slot.Owner{Ino: ino}, filemap.Pointer{Ref: slot.Ref{Segment: 1, Slot: 2 + i}, Stored: 2, Mask: 0b110})
+		filemap.Set(page, slot.Owner{Ino: ino}, filemap.Pointer{Segment: 1, Slot: 2 + i, Stored: 2, Mask: 0b110})
 		m.blocks[layout.DataAddr(ino, filemap.Base)] = page
 		m.change(ino, func(in *layout.Inode) { in.Flags, in.MapPages, in.Pooled, in.Blocks = layout.FlagMapped, 1, 2, 3 })
 		m.segment.Next++

@@ -174,7 +174,7 @@ func (k *poolCheck) dropErased(s *table.Segment, v survey) {
 	for i, n := range erased {
 		blocks := min(max(surplus/(len(erased)-i), 1), slot.PieceBlocks)
 		surplus -= blocks
-		info := slot.Info{Ref: slot.Ref{Segment: s.ID, Slot: n}, Owner: slot.Owner{Ino: layout.RootIno}, Mask: slot.Run(0, blocks)}
+		info := slot.Info{Segment: s.ID, Slot: n, Ino: layout.RootIno, Mask: slot.Run(0, blocks)}
 		k.c.repairs.add(Repair{Action: DropSlot, Ino: info.Ino, Slot: info})
 	}
 }

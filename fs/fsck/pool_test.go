@@ -27,7 +27,7 @@ type pooledImage struct {
 }
 
 func pieceInfo(n int) slot.Info {
-	return slot.Info{Ref: slot.Ref{Segment: 1, Slot: n}, Owner: slot.Owner{Ino: inoPooled, Piece: uint64(n)}, Mask: 0b1111}
+	return slot.Info{Segment: 1, Slot: n, Ino: inoPooled, Piece: uint64(n), Mask: 0b1111}
 }
 
 func newPooledImage(t *testing.T) *pooledImage {

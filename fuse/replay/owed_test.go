@@ -79,7 +79,7 @@ func TestOwedEventsOfANameKeepTheirOrder(t *testing.T) {
 func TestOwedEventsAreBounded(t *testing.T) {
 	var o owedEvents
 	for ino := range uint64(owedMax + 1) {
-		if got := o.add(feed.Queued{Notice: feed.Notice{Kind: feed.Create, Ino: ino, At: atFile}}); got != (ino < owedMax) {
+		if got := o.add(feed.Queued{Kind: feed.Create, Ino: ino, At: atFile}); got != (ino < owedMax) {
 			t.Fatalf("event %d is owed: %v", ino, got)
 		}
 	}

@@ -9,7 +9,7 @@ const mib, gib, tib = 1 << 20, 1 << 30, 1 << 40
 
 // sharedDisk returns the figures of a disk that holds only a store and a pool disk.
 func sharedDisk(size, stored, pool int64) FileSystem {
-	return FileSystem{Replica: Replica{Blocks: stored, Stored: stored, LogMax: defaultLogMax, Pooled: true},
+	return FileSystem{Blocks: stored, Stored: stored, LogMax: defaultLogMax, Pooled: true,
 		Size: size, Free: size - stored - pool, Pool: pool, PoolDisks: 1}
 }
 

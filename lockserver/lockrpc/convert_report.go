@@ -55,6 +55,6 @@ func blockerToWire(b lockstate.Blocker) *lockpb.Blocker {
 }
 
 func blockerFromWire(w *lockpb.Blocker) lockstate.Blocker {
-	return lockstate.Blocker{Lock: w.GetId(), Client: lockstate.Client{ID: w.GetSession(), Name: string(w.GetName()),
-		State: lockstate.State(w.GetState()), LeaseLeft: duration(w.GetLeaseLeftMilli())}}
+	return lockstate.Blocker{Lock: w.GetId(), ID: w.GetSession(), Name: string(w.GetName()),
+		State: lockstate.State(w.GetState()), LeaseLeft: duration(w.GetLeaseLeftMilli())}
 }

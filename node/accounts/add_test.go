@@ -19,7 +19,8 @@ type request = accountpb.AddRequest
 
 const sharedFolder = "shared 0:70000 2770"
 
-func uid(id uint32) *uint32 { return &id }
+//go:fix inline
+func uid(id uint32) *uint32 { return new(id) }
 
 func TestAddMakesTheFolders(t *testing.T) {
 	l := newLeader(t)

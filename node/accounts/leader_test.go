@@ -177,7 +177,7 @@ func (l *leader) wantError(err error, kind errors.Kind, text string) {
 }
 
 func (l *leader) as(role pki.Role, name string) context.Context {
-	return access.WithCaller(l.Context(), pki.Peer{Identity: pki.Identity{Role: role, Name: name}})
+	return access.WithCaller(l.Context(), pki.Peer{Role: role, Name: name})
 }
 
 func (l *leader) admin() context.Context { return l.as(pki.RoleAdmin, "admin@desk") }

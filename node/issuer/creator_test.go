@@ -68,7 +68,7 @@ func TestTokensNeedAnEnrolledCreator(t *testing.T) {
 	noError(t, operator.Revoke(t.Context(), "admin@desk"))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second) // without a connection, the call waits for one
 	defer cancel()
-	if _, err := revoked.CreateToken(ctx, admin.TokenOptions{Grant: admin.Grant{Role: "admin"}}); err == nil {
+	if _, err := revoked.CreateToken(ctx, admin.TokenOptions{Role: "admin"}); err == nil {
 		t.Error("a revoked admin has created a token")
 	}
 }

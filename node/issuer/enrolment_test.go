@@ -83,7 +83,7 @@ func testIdentity(t *testing.T, s *site, operator *admin.Client) {
 
 func testBadTokens(t *testing.T, _ *site, operator *admin.Client) {
 	brief := expect.Value(token.Parse(expect.Value(operator.CreateToken(t.Context(),
-		admin.TokenOptions{Grant: admin.Grant{Role: "mount"}, TTL: time.Second}))))
+		admin.TokenOptions{Role: "mount", TTL: time.Second}))))
 	removed, foreign := newToken(t, operator, pki.RoleMount), newToken(t, operator, pki.RoleMount)
 	noError(t, operator.RemoveToken(t.Context(), removed.Secret.ID()))
 	wantError(t, operator.RemoveToken(t.Context(), removed.Secret.ID()), errors.KindNotExist, "dfs token ls")

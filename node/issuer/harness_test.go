@@ -222,7 +222,7 @@ func (s *site) logged(parts ...string) bool {
 }
 
 func newToken(t *testing.T, by *admin.Client, role pki.Role) token.Token {
-	text := expect.Value(by.CreateToken(t.Context(), admin.TokenOptions{Grant: admin.Grant{Role: string(role)}}))
+	text := expect.Value(by.CreateToken(t.Context(), admin.TokenOptions{Role: string(role)}))
 	return expect.Value(token.Parse(text))
 }
 

@@ -220,7 +220,7 @@ func TestFoundingAnExistingCluster(t *testing.T) {
 	s := newSite(t, "a")
 	s.plain = true
 	s.start("a")
-	_, err := s.admin("a").CreateToken(t.Context(), admin.TokenOptions{Grant: admin.Grant{Role: "mount"}})
+	_, err := s.admin("a").CreateToken(t.Context(), admin.TokenOptions{Role: "mount"})
 	wantError(t, err, errors.KindNotSupported, "does not use TLS")
 	s.plain = false
 	for _, extra := range []int{roster.EntriesMax - 3, 0} {
@@ -229,7 +229,7 @@ func TestFoundingAnExistingCluster(t *testing.T) {
 		r := expect.Value(roster.Load(s.nodes["a"].dir))
 		for n := range extra {
 			r.Entries = append(r.Entries,
-				roster.Entry{Name: fmt.Sprint("mount@", n), Key: fmt.Sprint(n), Grant: roster.Grant{Role: pki.RoleMount}})
+				roster.Entry{Name: fmt.Sprint("mount@", n), Key: fmt.Sprint(n), Role: pki.RoleMount})
 		}
 		noError(t, r.Save(s.nodes["a"].dir))
 		s.start("a")

@@ -29,8 +29,8 @@ func (s poolService) FindUse(ctx context.Context, in *poolpb.FindUseRequest) (*p
 	}
 	infos := make([]slot.Info, len(in.Slots))
 	for i, owned := range in.Slots {
-		infos[i] = slot.Info{Ref: slot.Ref{Segment: slot.SegmentID(in.Segment), Slot: int(owned.Slot)},
-			Owner: slot.Owner{Ino: owned.Ino, Piece: owned.Piece}}
+		infos[i] = slot.Info{Segment: slot.SegmentID(in.Segment), Slot: int(owned.Slot),
+			Ino: owned.Ino, Piece: owned.Piece}
 	}
 	lagging, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()

@@ -67,7 +67,7 @@ func TestTheFollowersOutvoteACollectorThatMissesAPointer(t *testing.T) {
 		var blamed string
 		leader := poolleader.Options{Replica: s.nodes[s.leader()].Replica(), Peers: s.client,
 			Log: slog.New(slog.DiscardHandler), Failed: func(f selfcheck.Failure) { blamed = f.Machine }}
-		used := slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: uint64(entry.Attr.Ino)}}
+		used := slot.Info{Segment: 1, Ino: uint64(entry.Attr.Ino)}
 		if confirmed := poolleader.Confirm(s.t.Context(), leader, used, 0); confirmed || blamed != s.leader() {
 			s.t.Errorf("confirmed: %v, blamed: %q", confirmed, blamed)
 		}
@@ -86,7 +86,7 @@ func TestAFollowersErrorConfirmsNothing(t *testing.T) {
 
 		s.must(s.write("film", slot.PieceBytes))
 		s.idle()
-		unused := slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: 1 << 20}}
+		unused := slot.Info{Segment: 1, Ino: 1 << 20}
 		for peers, want := range map[*cluster.Cluster]bool{s.client: true, failing: false} {
 			leader := poolleader.Options{Replica: s.nodes[s.leader()].Replica(), Peers: peers}
 			if confirmed := poolleader.Confirm(s.t.Context(), leader, unused, 0); confirmed != want {

@@ -16,7 +16,7 @@ import (
 
 // ViewsOf returns what the collector reads of a replica.
 func ViewsOf(replica *raftstore.Node) collector.Cluster {
-	return &term{Options: Options{Replica: replica}, views: views{replica}}
+	return &term{Replica: replica, views: views{replica}}
 }
 
 // Confirm asks the other members about a slot, as a collector does that has read the table at index.

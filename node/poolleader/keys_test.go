@@ -37,7 +37,7 @@ type keySite struct {
 
 func runEncrypted(t *testing.T, test func(*keySite)) {
 	run(t, []int{30, 30}, func(s *site, _ map[string]*simdisk.Disk) {
-		k := &keySite{site: s, encryption: encryption{recovery: "age1public"}}
+		k := &keySite{site: s, recovery: "age1public"}
 		k.Services = poolleader.ServicesOf(s.nodes[s.leader()].Replica(), &k.encryption,
 			slog.New(slog.NewTextHandler(&k.log, nil)))
 		test(k)

@@ -13,7 +13,7 @@ import (
 // stripedPool has parity 1, and four working disks on a node each. Segment 1 has shards of width 2 on the disks 1 to 3.
 func stripedPool() (*table.Table, reportSet) {
 	s := &table.Segment{ID: 1, Slots: 2, Next: 2, LiveBlocks: 2}
-	tab := &table.Table{Settings: table.Settings{Copies: 2, Parity: true}, Created: 1, Segments: []*table.Segment{s}}
+	tab := &table.Table{Copies: 2, Parity: true, Created: 1, Segments: []*table.Segment{s}}
 	r := newReportSet()
 	for id := slot.DiskID(1); id <= 4; id++ {
 		tab.Disks = append(tab.Disks, table.Disk{ID: id, Node: fmt.Sprint(int(id))})

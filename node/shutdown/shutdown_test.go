@@ -57,10 +57,10 @@ func TestWait(t *testing.T) {
 func TestLiveMounts(t *testing.T) {
 	mount := func(host string) string { return lockstate.MountName(host, "/mnt", 7) }
 	sessions := []lockstate.Session{
-		{Client: lockstate.Client{Name: mount("desk"), State: lockstate.Active}},
-		{Client: lockstate.Client{Name: mount("box"), State: lockstate.Awaited}},
-		{Client: lockstate.Client{Name: mount("laptop"), State: lockstate.Absent}},
-		{Client: lockstate.Client{Name: lockstate.FileServiceName("a"), State: lockstate.Active}},
+		{Name: mount("desk"), State: lockstate.Active},
+		{Name: mount("box"), State: lockstate.Awaited},
+		{Name: mount("laptop"), State: lockstate.Absent},
+		{Name: lockstate.FileServiceName("a"), State: lockstate.Active},
 	}
 	thin := []lockstate.ThinClient{{Name: mount("thin")}, {Name: "thin client at 127.0.0.1:9"}}
 	want := []string{mount("desk"), mount("box"), mount("thin")}

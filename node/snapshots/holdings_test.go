@@ -77,7 +77,7 @@ func TestOnlyAdminsGetTheNamesOfHolders(t *testing.T) {
 		_, err := c.create("secret")
 		c.must(err)
 		for _, role := range []pki.Role{pki.RoleAdmin, pki.RoleMonitor, pki.RoleStorage} {
-			ctx := access.WithCaller(t.Context(), pki.Peer{Identity: pki.Identity{Role: role}})
+			ctx := access.WithCaller(t.Context(), pki.Peer{Role: role})
 			reply, err := c.leader.service.Overview(ctx, &snapshotpb.OverviewRequest{Holdings: true})
 			c.must(err)
 			if strings.Contains(reply.String(), "secret") != (role == pki.RoleAdmin) {

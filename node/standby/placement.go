@@ -9,7 +9,6 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/node/storage"
 	"dfs/pool/disk"
 	"dfs/pool/slot"
 )
@@ -101,7 +100,7 @@ func Foresee(storeBytes uint64, store vault.State, candidates []Candidate) (inde
 	s := new(situation)
 	for i, d := range candidates {
 		s.disks = append(s.disks, poolDisk{
-			DiskInfo:  storage.DiskInfo{ID: slot.DiskID(i + 1), Disk: new(disk.Disk), SharesStoreDrive: d.SharesStoreDrive},
+			ID: slot.DiskID(i + 1), Disk: new(disk.Disk), SharesStoreDrive: d.SharesStoreDrive,
 			freeBytes: d.FreeBytes, roomBytes: standbydir.RoomBytes(storeBytes, d.SizeBytes),
 			isSSD: d.IsSSD, isExposed: isExposed(d.Protection, store)})
 	}

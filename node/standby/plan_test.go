@@ -15,7 +15,6 @@ import (
 	"dfs/blockstore/standbyfeed"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/lockfile"
-	"dfs/node/storage"
 	"dfs/pool/disk"
 	"dfs/pool/slot"
 	"dfs/tests/support/expect"
@@ -31,11 +30,11 @@ type box struct {
 
 func newBox() *box {
 	now := time.Unix(2_000_000_000, 0)
-	b := &box{planner: planner{open: map[slot.DiskID]*openDisk{}, started: now.Add(-time.Hour)},
+	b := &box{open: map[slot.DiskID]*openDisk{}, started: now.Add(-time.Hour),
 		situation: &situation{now: now, patience: time.Minute, hasPool: true, isLone: true, hasLeader: true}}
 	for id, free := range []uint64{1: 10 * gib, 2: 30 * gib, 3: 20 * gib}[1:] {
 		at := diskRef{DiskID: slot.DiskID(id + 1), Path: fmt.Sprint("/", id+1)}
-		b.disks = append(b.disks, poolDisk{DiskInfo: storage.DiskInfo{ID: at.DiskID, Path: at.Path, Disk: new(disk.Disk)},
+		b.disks = append(b.disks, poolDisk{ID: at.DiskID, Path: at.Path, Disk: new(disk.Disk),
 			freeBytes: free, roomBytes: gib, standbyBytes: gib})
 		b.open[at.DiskID] = &openDisk{diskRef: at, isScanned: true}
 	}

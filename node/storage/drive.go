@@ -42,7 +42,7 @@ type drive struct {
 
 func (s *Service) newDrive(r record) *drive {
 	return &drive{service: s, path: r.Path, tried: make(chan struct{}),
-		identity: identity{id: r.ID, cluster: r.Cluster, hardware: r.Hardware}}
+		id: r.ID, cluster: r.Cluster, hardware: r.Hardware}
 }
 
 func (d *drive) markTried() {

@@ -200,7 +200,7 @@ func (k *keeper) mayTry(key recoveryKey, namedFor time.Duration) bool {
 // keepWrapped succeeds if the wrap refuses the key, because another attempt would only wake the disk. Status warns.
 func (k *keeper) keepWrapped(ctx context.Context, key recoveryKey) error {
 	s := k.drive.service
-	recovery := vault.Successor{Recipient: vault.Recipient{Public: key.public, Made: key.made},
+	recovery := vault.Successor{Public: key.public, Made: key.made,
 		MayHaveForked: k.disk.Label().Cluster != key.cluster}
 	err := k.disk.KeepVault(ctx, recovery)
 	if errors.Is(err, errors.KindCorrupt) && s.unlock(ctx, k.drive.path, k.disk.Protection().KeyID) == nil {

@@ -25,7 +25,7 @@ type files struct {
 }
 
 func newFiles() files {
-	return files{Drift: snapshots.Drift{LiveStore: 100 * gib, LivePool: 100 * gib, StoreCapacity: 250 * gib}}
+	return files{LiveStore: 100 * gib, LivePool: 100 * gib, StoreCapacity: 250 * gib}
 }
 
 func (f *files) read() snapshots.Drift {
@@ -36,7 +36,7 @@ func (f *files) read() snapshots.Drift {
 
 func (f *files) snapshot(name string, at time.Time) {
 	f.lastView++
-	f.Snapshots = append(f.Snapshots, snapshots.Dropped{Snapshot: blockstore.Snapshot{View: f.lastView, Name: name, Time: at}})
+	f.Snapshots = append(f.Snapshots, snapshots.Dropped{View: f.lastView, Name: name, Time: at})
 }
 
 // overwrite replaces blocks that all snapshots have.

@@ -12,8 +12,8 @@ import (
 	"dfs/tests/support/golden"
 )
 
-var goldenInfo = slot.Info{Ref: slot.Ref{Segment: 1<<32 | 7, Slot: 9},
-	Owner: slot.Owner{Ino: 1234, Piece: 5}, Mask: 0b101}
+var goldenInfo = slot.Info{Segment: 1<<32 | 7, Slot: 9,
+	Ino: 1234, Piece: 5, Mask: 0b101}
 
 func encodedHead(h slot.Head) []byte {
 	b := make([]byte, slot.BlockSize)
@@ -37,7 +37,7 @@ func TestGolden(t *testing.T) {
 		golden.Check(t, magic+variant+"-v1.hex", b)
 	}
 	checkJSON(labelMagic, "", Label{1<<63 + 1, "c", at})
-	checkJSON(scrubMagic, "", scrubFile{ScrubPosition: ScrubPosition{Started: at, Next: 7, Finished: at}})
+	checkJSON(scrubMagic, "", scrubFile{Started: at, Next: 7, Finished: at})
 	checkJSON(scrubMagic, "-cloned", scrubFile{ScrubPosition{Started: at, Next: 7, Cloned: true},
 		fingerprint{LabelBirth: "12-1700000000.000000005", Serial: "WD-1"}})
 	if name := copyName(goldenInfo.Segment.Whole(), slot.Stamp{Timeline: 1, Index: 42}); name != "0000000100000007-1-42.copy" {

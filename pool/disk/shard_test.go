@@ -37,7 +37,7 @@ func (r *rig) shard(shard slot.Shard) shardRig {
 }
 
 func (s shardRig) cut(n int, mask slot.Mask, version int) *slot.Image {
-	cut := &slot.Image{Head: slot.Head{Shard: s.part.Shard}, Buffer: make([]byte, disk.ImageBytes)}
+	cut := &slot.Image{Shard: s.part.Shard, Buffer: make([]byte, disk.ImageBytes)}
 	s.ok(s.coder.Cut(&pooltest.Slot(ref(n), mask, version).Image, cut))
 	return cut
 }

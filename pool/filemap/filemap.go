@@ -97,7 +97,7 @@ func Get(page []byte, o slot.Owner) (Pointer, error) {
 	if *b == [PointerBytes]byte{} {
 		return Pointer{}, nil
 	}
-	p := Pointer{Ref: slot.Ref{Segment: slot.SegmentID(le.Uint64(b[8:])), Slot: int(le.Uint16(b[2:]))}, Stored: int(b[1]),
+	p := Pointer{Segment: slot.SegmentID(le.Uint64(b[8:])), Slot: int(le.Uint16(b[2:])), Stored: int(b[1]),
 		Mask: slot.Mask(le.Uint64(b[16:])), Zeros: slot.Mask(le.Uint64(b[24:]))}
 	intact := le.Uint32(b[4:]) == sum(b, o)
 	if intact && b[0] > kindSlot {

@@ -12,7 +12,7 @@ import (
 
 var (
 	owner  = slot.Owner{Ino: 0x1234, Piece: 3 * PerPage}
-	sample = Pointer{Ref: slot.Ref{Segment: 1<<32 | 7, Slot: 4095}, Stored: 40, Mask: slot.Run(2, 40), Zeros: slot.Run(50, 64)}
+	sample = Pointer{Segment: 1<<32 | 7, Slot: 4095, Stored: 40, Mask: slot.Run(2, 40), Zeros: slot.Run(50, 64)}
 )
 
 func samplePage() []byte {

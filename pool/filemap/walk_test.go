@@ -36,7 +36,7 @@ func TestEntriesSkipUnusedPointersAndPassDamage(t *testing.T) {
 	want := []Entry{
 		{Owner: owner, Pointer: sample},
 		{Owner: at.Owner(5)},
-		{Owner: at.Owner(PerPage - 1), Pointer: Pointer{Zeros: slot.Full}},
+		{Owner: at.Owner(PerPage - 1), Zeros: slot.Full},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v", got)

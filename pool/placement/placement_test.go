@@ -17,7 +17,7 @@ type pool struct {
 }
 
 func newPool(copies, domains, disks int, size func() uint64) *pool {
-	p := &pool{Request: Request{Scheme: Scheme{Spare: copies - 1, WidthMax: 1}, Slots: 256}, left: []int{0}}
+	p := &pool{Spare: copies - 1, WidthMax: 1, Slots: 256, left: []int{0}}
 	for i := range disks {
 		n := size() * slot.Blocks
 		p.Disks = append(p.Disks, Disk{ID: slot.DiskID(i), Domain: fmt.Sprint(i % domains), Size: n, Free: n})
@@ -125,7 +125,7 @@ func BenchmarkChooseAmongAThousandDisks(b *testing.B) {
 func TestSegmentsGrowWithThePool(t *testing.T) {
 	disks := []Disk{{ID: 1, Domain: "a", Size: 1 << 24, Free: 1 << 24}, {ID: 2, Domain: "b", Size: 1 << 24, Free: 1 << 24}}
 	for segments, want := range map[int]int{0: 96, 1000: slot.PerSegment, 100_000: slot.PerSegment} {
-		r := Request{Scheme: Scheme{Spare: 1, WidthMax: 1}, Slots: 16, Segments: segments, Disks: disks}
+		r := Request{Spare: 1, WidthMax: 1, Slots: 16, Segments: segments, Disks: disks}
 		if c, _ := Choose(r); c.SegmentSlots != want {
 			t.Errorf("beside %d segments, a new one has %d slots, want %d", segments, c.SegmentSlots, want)
 		}

@@ -168,8 +168,8 @@ func appendInfo(b []byte, i slot.Info) []byte {
 }
 
 func readInfo(r *fields.Reader, segment slot.SegmentID) slot.Info {
-	return slot.Info{Ref: slot.Ref{Segment: segment, Slot: int(r.UpTo(slot.PerSegment - 1))},
-		Owner: slot.Owner{Ino: r.Uint(), Piece: r.Uint()}, Mask: slot.Mask(r.Uint())}
+	return slot.Info{Segment: segment, Slot: int(r.UpTo(slot.PerSegment - 1)),
+		Ino: r.Uint(), Piece: r.Uint(), Mask: slot.Mask(r.Uint())}
 }
 
 // encodeHead returns the frame that precedes the slot's blocks.

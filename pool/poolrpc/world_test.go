@@ -280,7 +280,7 @@ func (n *testNode) Copies(ctx context.Context, _ slot.Part, _ uint64) (copies []
 
 func (n *testNode) Write(ctx context.Context, _ slot.DiskID, s *Slot) error {
 	return n.do(ctx, "Write", func() error {
-		n.slots[s.Slot] = &Slot{Image: slot.Image{Head: s.Head, Buffer: bytes.Clone(s.Buffer)}}
+		n.slots[s.Slot] = &Slot{Head: s.Head, Buffer: bytes.Clone(s.Buffer)}
 		return nil
 	})
 }
@@ -353,7 +353,7 @@ func wantKind(t *testing.T, err error, kind errors.Kind) {
 func pieces(from, to int, mask slot.Mask) (list []slot.Data) {
 	for n := from; n < to; n++ {
 		s := NewSlot()
-		s.Info = slot.Info{Ref: slot.Ref{Segment: testSegment, Slot: n}, Owner: slot.Owner{Ino: 5, Piece: uint64(n)}, Mask: mask}
+		s.Info = slot.Info{Segment: testSegment, Slot: n, Ino: 5, Piece: uint64(n), Mask: mask}
 		for _, block := range mask.All() {
 			_, _ = rand.NewChaCha8([32]byte{byte(n), byte(block)}).Read(s.Row(block))
 		}

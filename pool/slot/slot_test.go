@@ -44,7 +44,7 @@ func TestSumDependsOnThePlace(t *testing.T) {
 }
 
 func TestSumsAreThoseOfTheBlocks(t *testing.T) {
-	d := Data{Info: Info{Ref: Ref{1, 2}, Owner: Owner{3, 4}, Mask: 1<<63 | 1<<5}, Blocks: [][]byte{{1}, {2}}}
+	d := Data{Ref: Ref{1, 2}, Owner: Owner{3, 4}, Mask: 1<<63 | 1<<5, Blocks: [][]byte{{1}, {2}}}
 	want := [PieceBlocks]uint32{5: d.Sum(5, d.Blocks[0]), 63: d.Sum(63, d.Blocks[1])}
 	if got := d.Sums(); got != want {
 		t.Errorf("got %x, want %x", got, want)

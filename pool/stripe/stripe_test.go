@@ -18,12 +18,12 @@ import (
 
 // usedImage returns an image whose buffer is not zeroed, as after an earlier use.
 func usedImage(shard slot.Shard) *slot.Image {
-	return &slot.Image{Head: slot.Head{Shard: shard}, Buffer: bytes.Repeat([]byte{0xa5}, shard.SlotBlocks()*slot.BlockSize)}
+	return &slot.Image{Shard: shard, Buffer: bytes.Repeat([]byte{0xa5}, shard.SlotBlocks()*slot.BlockSize)}
 }
 
 func wholeSlot(mask slot.Mask) *slot.Image {
 	s := usedImage(slot.Whole)
-	s.Info = slot.Info{Ref: slot.Ref{Segment: 7, Slot: 9}, Owner: slot.Owner{Ino: 1234, Piece: 5}, Mask: mask}
+	s.Info = slot.Info{Segment: 7, Slot: 9, Ino: 1234, Piece: 5, Mask: mask}
 	for _, block := range mask.All() {
 		_, _ = rand.NewChaCha8([32]byte{byte(block)}).Read(s.Row(block))
 		s.Sums[block] = s.Sum(block, s.Row(block))

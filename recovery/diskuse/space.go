@@ -78,7 +78,7 @@ func countStore(t interval, c blockstore.Change, add func(interval, written)) {
 	switch layout.KindOfVDisk(c.VDisk) {
 	case layout.VDiskTable:
 		for _, ino := range logical.InodesIn(c.Span(), c.Written) {
-			add(t, written{ino: ino, Blocks: Blocks{Store: 1}})
+			add(t, written{ino: ino, Store: 1})
 		}
 		return
 	case layout.VDiskInode:

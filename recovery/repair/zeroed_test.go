@@ -15,8 +15,8 @@ import (
 func TestBlocksToZero(t *testing.T) {
 	later := []wal.Span{{VDisk: 7, Block: 3, Count: 1}}
 	got := blocksToZero(&admin.FsckReport{
-		Losses: []fsck.Loss{{Problem: fsck.Problem{Kind: fsck.LostData, Ino: 7}, Blocks: later},
-			{Problem: fsck.Problem{Kind: fsck.UnreachableData, Ino: 6}}},
+		Losses: []fsck.Loss{{Kind: fsck.LostData, Ino: 7, Blocks: later},
+			{Kind: fsck.UnreachableData, Ino: 6}},
 		Repairs: []fsck.Repair{{Action: fsck.AdjustLinks, Ino: 5}, {Action: fsck.ClearPointers, Ino: 9},
 			{Action: fsck.PunchLost, Ino: 8, Slot: slot.Info{Owner: slot.Owner{Ino: 8, Piece: 1}, Mask: 0b110}}},
 	})

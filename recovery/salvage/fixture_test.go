@@ -142,7 +142,7 @@ func (f *fixture) pooled(dir *layout.Inode, path string, data []byte) *layout.In
 
 func (f *fixture) addSlot(owner slot.Owner, data []byte) *slot.Image {
 	s := &slot.Image{Buffer: make([]byte, disk.ImageBytes)}
-	s.Info = slot.Info{Ref: slot.Ref{Segment: segment, Slot: len(f.slots)}, Owner: owner,
+	s.Info = slot.Info{Segment: segment, Slot: len(f.slots), Owner: owner,
 		Mask: slot.Run(0, (len(data)+slot.BlockSize-1)/slot.BlockSize)}
 	copy(s.Buffer[slot.BlockSize:], data)
 	for _, block := range s.Mask.All() {
@@ -209,7 +209,7 @@ func (f *fixture) saveDisk(name string, spec diskSpec) (dir string) {
 	must(f.t, d.Create(ctx, part, spec.id))
 	coder := stripe.NewCoder()
 	for _, whole := range f.slots {
-		s := &slot.Image{Head: slot.Head{Shard: spec.shard}, Buffer: make([]byte, disk.ImageBytes)}
+		s := &slot.Image{Shard: spec.shard, Buffer: make([]byte, disk.ImageBytes)}
 		must(f.t, coder.Cut(whole, s))
 		must(f.t, d.Write(ctx, s.Head, s.Buffer))
 	}

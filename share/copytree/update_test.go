@@ -110,10 +110,10 @@ func TestUpdateWithCoarseTimes(t *testing.T) {
 	for _, tick := range []time.Duration{time.Nanosecond, 100, 10 * time.Millisecond, time.Second, 2 * time.Second} {
 		source, target := t.TempDir(), t.TempDir()
 		var copied sync.Map
-		disk := &coarseFS{tick: tick, hookedFS: hookedFS{beforeOpen: func(name string) error {
+		disk := &coarseFS{tick: tick, beforeOpen: func(name string) error {
 			copied.Store(filepath.Base(name), true)
 			return nil
-		}}}
+		}}
 		late := sourceTime.Add(2*time.Second - 1)
 		writeDated(t, source+"/a-same", "old", late)
 		writeDated(t, source+"/b-newer", "old", sourceTime)

@@ -23,7 +23,7 @@ func TestAnExpiryEndsNoAbsence(t *testing.T) {
 	_, err = laptop.Symlink(t.Context(), nil, fs.RootIno, "link", "from")
 	w.must(err)
 	clerk.Leave()
-	server := &Server{Options: Options{Log: slog.New(slog.NewTextHandler(&w.log, nil))}}
+	server := &Server{Log: slog.New(slog.NewTextHandler(&w.log, nil))}
 	server.expire(t.Context(), share.OneIdentity(w.other), time.Now())
 	if !clerk.Return() || w.log.Len() > 0 {
 		t.Fatalf("the expiry has ended the absence, or has warned: %s", w.log.String())

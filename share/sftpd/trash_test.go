@@ -290,14 +290,14 @@ func (s *appShare) testChurn(t *testing.T, a app) {
 	must(t, err)
 	_, err = bin.Put(t.Context(), "/churn/letter")
 	must(t, err)
-	for _, letter := range strings.Split("abcdefg", "") {
+	for letter := range strings.SplitSeq("abcdefg", "") {
 		must(t, a.upload("temp", os.O_WRONLY|os.O_CREATE|os.O_EXCL, strings.Repeat(letter, 5*mib)))
 		must(t, a.PosixRename("temp", "pack"))
 		a.wantContent("/churn/pack", letter+"*5242880")
 		must(t, a.Remove("pack"))
 	}
 	a.wantTrash("/churn", "letter=dear pack=e*5242880 pack=f*5242880 pack=g*5242880")
-	for _, letter := range strings.Split("hijk", "") {
+	for letter := range strings.SplitSeq("hijk", "") {
 		a.put("image", strings.Repeat(letter, 7*mib))
 	}
 	a.wantTrash("/churn", "image=j*7340032 letter=dear")

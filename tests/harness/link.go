@@ -46,18 +46,19 @@ func (h *Host) setRoutes(mtu int) error {
 	h.net.mu.RLock()
 	hosts := h.net.hosts
 	h.net.mu.RUnlock()
-	script := fmt.Sprintf("link set dfs0 mtu %d\n", mtu)
+	var script strings.Builder
+	fmt.Fprintf(&script, "link set dfs0 mtu %d\n", mtu)
 	for _, peer := range hosts {
 		if peer == h {
 			continue
 		}
 		pathMTU := min(mtu, cmp.Or(int(peer.mtu.Load()), hostMTU))
-		script += routeTo(peer, pathMTU)
+		script.WriteString(routeTo(peer, pathMTU))
 		if err := peer.runIP(routeTo(h, pathMTU)); err != nil {
 			return err
 		}
 	}
-	return h.runIP(script)
+	return h.runIP(script.String())
 }
 
 func routeTo(h *Host, mtu int) string {

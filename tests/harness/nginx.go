@@ -27,13 +27,14 @@ func (n Nginx) Start(t testing.TB) string {
 	location := strings.NewReplacer("127.0.0.1:8080", n.Upstream, "client_max_body_size 0", "client_max_body_size "+n.BodyCap).
 		Replace(string(regexp.MustCompile(`(?s)    location .*?\n    }`).Find(manual)))
 	address, dir := FreeAddress(t), t.TempDir()
-	config := "daemon off; master_process off; user root; pid nginx.pid; events {} http { access_log off;\n"
+	var config strings.Builder
+	config.WriteString("daemon off; master_process off; user root; pid nginx.pid; events {} http { access_log off;\n")
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		config += kind + "_temp_path " + kind + ";\n"
+		config.WriteString(kind + "_temp_path " + kind + ";\n")
 	}
-	config += fmt.Sprintf("server { listen %s ssl; ssl_certificate %s; ssl_certificate_key %[2]s;\n%s } }",
+	fmt.Fprintf(&config, "server { listen %s ssl; ssl_certificate %s; ssl_certificate_key %[2]s;\n%s } }",
 		address, n.Certificate, location)
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	log := filepath.Join(dir, "log")

@@ -18,7 +18,7 @@ func TestLaterCommitHasAHigherPackageVersion(t *testing.T) {
 	run(t, repo, "git", "add", ".")
 	const sameSecond = 12 // the count gets a second digit
 	var earlier []string
-	for _, second := range strings.Fields("01 " + strings.Repeat("05 ", sameSecond) + "03 04 05 06") {
+	for second := range strings.FieldsSeq("01 " + strings.Repeat("05 ", sameSecond) + "03 04 05 06") {
 		t.Setenv("GIT_COMMITTER_DATE", "2020-01-02T03:04:"+second+"Z")
 		run(t, repo, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--quiet", "--allow-empty", "-mchange")
 		version := run(t, repo, "packaging/version.sh", "debian")

@@ -66,7 +66,7 @@ func replyToQuery(query []byte, zone map[string][4]byte) ([]byte, error) {
 	if err := cmp.Or(badHeader, badQuestion); err != nil {
 		return nil, err
 	}
-	reply := dnsmessage.Message{Header: dnsmessage.Header{ID: header.ID, Response: true, Authoritative: true},
+	reply := dnsmessage.Message{ID: header.ID, Response: true, Authoritative: true,
 		Questions: []dnsmessage.Question{question}}
 	switch ip, known := zone[question.Name.String()]; {
 	case question.Name.String() == "a.local.":

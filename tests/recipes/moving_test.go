@@ -27,9 +27,9 @@ type moving struct {
 }
 
 func startMoving(t *testing.T) moving {
-	m := moving{t: t, home: t.TempDir()}
-	m.Cluster = testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true,
-		NodeFlags: []string{"--capacity", "64M", "--erase-after", "0"}})
+	m := moving{t: t, home: t.TempDir(),
+		Cluster: testcluster.Start(t, testcluster.Options{Nodes: 1, NoPool: true,
+			NodeFlags: []string{"--capacity", "64M", "--erase-after", "0"}})}
 	cover(t, "/srv", "/mnt")
 	t.Cleanup(func() {
 		_, _ = m.Paste("dfs umount /mnt/move; dfs umount /mnt/dfs") // at most one is mounted

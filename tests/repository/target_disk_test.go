@@ -34,7 +34,7 @@ func newFaultyDisk(t *testing.T, backing string) *faultyDisk {
 	root, err := fs.NewLoopbackRoot(backing)
 	must(t, err)
 	_, err = fs.Mount(d.dir, &faultyNode{root.(*fs.LoopbackNode), d}, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMount: true, DisableReadDirPlus: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}})
+		DirectMount: true, DisableReadDirPlus: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH})
 	must(t, err)
 	t.Cleanup(func() { must(t, unix.Unmount(d.dir, unix.MNT_DETACH|unix.MNT_FORCE)) })
 	return d

@@ -48,11 +48,9 @@ func (s *site) testPathsAsOpenSSH(t *testing.T) {
 // dialAsJSch offers the algorithms of JSch 0.1.55 that x/crypto has.
 func (s *share) dialAsJSch(t *testing.T, key ssh.Signer) error {
 	config := &ssh.ClientConfig{
-		Config: ssh.Config{
-			KeyExchanges: strings.Fields("ecdh-sha2-nistp256 ecdh-sha2-nistp384 ecdh-sha2-nistp521 diffie-hellman-group14-sha1"),
-			Ciphers:      strings.Fields("aes128-ctr aes128-cbc 3des-cbc aes192-ctr aes256-ctr"),
-			MACs:         strings.Fields("hmac-sha1 hmac-sha2-256 hmac-sha1-96"),
-		},
+		KeyExchanges:      strings.Fields("ecdh-sha2-nistp256 ecdh-sha2-nistp384 ecdh-sha2-nistp521 diffie-hellman-group14-sha1"),
+		Ciphers:           strings.Fields("aes128-ctr aes128-cbc 3des-cbc aes192-ctr aes256-ctr"),
+		MACs:              strings.Fields("hmac-sha1 hmac-sha2-256 hmac-sha1-96"),
 		HostKeyAlgorithms: strings.Fields("ssh-rsa ssh-dss ecdsa-sha2-nistp256 ecdsa-sha2-nistp384 ecdsa-sha2-nistp521"),
 		HostKeyCallback: func(_ string, _ net.Addr, host ssh.PublicKey) error {
 			equal(t, host.Type(), ssh.KeyAlgoECDSA256)

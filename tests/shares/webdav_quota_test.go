@@ -60,7 +60,7 @@ func (s *site) testTransfersWithQuotas(t *testing.T) {
 			sh.request(t, sourceStatus, "GET new", "")
 		})
 		s.withQuota(t, method+" refused", func(t *testing.T, sh *share) {
-			for _, name := range strings.Fields("a b c d e f g h old") {
+			for name := range strings.FieldsSeq("a b c d e f g h old") {
 				sh.plant(t, "new/"+name)
 			}
 			sh.request(t, 409, method+" new/a", "", "Destination: /team/limited")

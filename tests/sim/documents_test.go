@@ -126,7 +126,7 @@ const contentUnit = 16
 
 // newContent returns up to bytesMax bytes that no other file has, at no offset.
 func (w *world) newContent(rng *rand.Rand, bytesMax int) []byte {
-	source := streamFile{file: file{ino: fs.Ino(w.number())}}
+	source := streamFile{ino: fs.Ino(w.number())}
 	return source.content(0, contentUnit*(1+rng.IntN(bytesMax/contentUnit)))
 }
 

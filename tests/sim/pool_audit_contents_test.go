@@ -70,8 +70,8 @@ func (c *contents) of(ref slot.Ref) slotContent {
 // addHead checks that all heads of a slot have the same owner, mask and checksums, and that each names its own shard.
 func (c *contents) addHead(part slot.Part, n int, block []byte) error {
 	le := binary.LittleEndian
-	head := &slotContent{Info: slot.Info{Ref: part.Ref(n), Mask: slot.Mask(le.Uint64(block[maskAt:])),
-		Owner: slot.Owner{Ino: le.Uint64(block[inodeAt:]), Piece: le.Uint64(block[pieceAt:])}}}
+	head := &slotContent{Ref: part.Ref(n), Mask: slot.Mask(le.Uint64(block[maskAt:])),
+		Ino: le.Uint64(block[inodeAt:]), Piece: le.Uint64(block[pieceAt:])}
 	for i := range head.sums {
 		head.sums[i] = le.Uint32(block[sumsAt+4*i:])
 	}

@@ -25,7 +25,7 @@ type poolSchedule struct {
 // disturb runs both schedules. Most seeds have fewer of the other faults, so that healing gets its turn.
 func (p *poolRun) disturb(others *schedule) {
 	s := &poolSchedule{p: p,
-		schedule: schedule{w: p.w, rng: rand.New(rand.NewPCG(p.w.seed, 5)), end: others.end, ill: others.ill}}
+		w: p.w, rng: rand.New(rand.NewPCG(p.w.seed, 5)), end: others.end, ill: others.ill}
 	every := faultsEvery << s.rng.IntN(4)
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -50,7 +50,7 @@ var parityEvents = []poolEvent{wroteParity1, wroteParity2, convertedToParity, co
 var rareParityEvents = []poolEvent{wroteParity2, segmentNarrowed, slotRepaired, readDegraded}
 
 func withParity(m uint32) admin.PoolLayout {
-	return admin.PoolLayout{Parity: m, PoolSettings: admin.PoolSettings{HealAfter: healAfter}}
+	return admin.PoolLayout{Parity: m, HealAfter: healAfter}
 }
 
 // parityOutsets end with at least five nodes. So three remain after a drain, and after a disk has moved in with another.

@@ -130,7 +130,7 @@ const (
 )
 
 func withCopies(n uint32) admin.PoolLayout {
-	return admin.PoolLayout{PoolSettings: admin.PoolSettings{Copies: n, HealAfter: healAfter}}
+	return admin.PoolLayout{Copies: n, HealAfter: healAfter}
 }
 
 // begin adds the disks and enables the pool.

@@ -72,7 +72,7 @@ func snapshotImage(ctx context.Context, v blockstore.View, changes changesFunc, 
 	}
 	img := &image{applied: uint64(v)}
 	for _, c := range all {
-		chunk := blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: c.ChunkID}, Present: c.Written}
+		chunk := blockstore.ChunkData{ChunkID: c.ChunkID, Present: c.Written}
 		for range blocksOf(c.ChunkID, c.Written) {
 			chunk.Data, blocks = append(chunk.Data, blocks[0].Data...), blocks[1:]
 		}

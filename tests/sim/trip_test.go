@@ -103,7 +103,7 @@ func (w *world) documentBytesMax() int {
 const stampName = "stamp"
 
 func (j *journey) makeFiles(c client) (err error) {
-	j.locked = &lockedFile{file: file{name: "locked"}}
+	j.locked = &lockedFile{name: "locked"}
 	for _, name := range []string{j.locked.name, stampName} {
 		if err := c.writeFile(fs.RootIno, name, osync, j.w.newContent(j.rng, smallBytes)); err != nil {
 			return err

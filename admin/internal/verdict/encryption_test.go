@@ -72,7 +72,7 @@ func (c *encryptedCluster) judge() Judgement {
 }
 
 func jobWithDigest(digest string) []backupjob.Job {
-	return []backupjob.Job{{Settings: backupjob.Settings{Name: "night"}, Node: "a", Recipients: digest, Due: time.Now().Add(day)}}
+	return []backupjob.Job{{Name: "night", Node: "a", Recipients: digest, Due: time.Now().Add(day)}}
 }
 
 // The patterns match the summary, followed by a line for each warning and each note.

@@ -22,8 +22,8 @@ type pooledCluster struct {
 }
 
 func newPooledCluster() *pooledCluster {
-	p := &pooledCluster{Pool: report.Pool{Enabled: true, Writable: true, Copies: 3, UsedBytes: 10 << 30,
-		AvailableBytes: 140 << 30, Safety: report.Safety{Survives: 2}}}
+	p := &pooledCluster{Enabled: true, Writable: true, Copies: 3, UsedBytes: 10 << 30,
+		AvailableBytes: 140 << 30, Safety: report.Safety{Survives: 2}}
 	for _, id := range []string{"a", "b", "c", "s"} {
 		p.Nodes = append(p.Nodes, report.Node{ID: id, Up: true, Storage: id == "s",
 			Disks: []report.Disk{{ID: "d" + id, Path: "/my disk", State: report.OK}}})

@@ -27,7 +27,7 @@ func protectedBox(others ...blockstore.NodeID) *Figures {
 	f.Snapshots = &snapshotpb.OverviewResponse{Count: 1, Schedule: &snapshotpb.Schedule{Daily: 7},
 		NewestScheduledUnixNanos: new(noon.Add(-12 * time.Minute).UnixNano())}
 	f.BackupJobs = []backupjob.Job{{Node: "a", LastGood: noon.Add(-9 * time.Hour), Due: noon.Add(time.Hour),
-		Settings: backupjob.Settings{Name: "j", Target: "sftp://vault/dfs", EverySeconds: 86400}}}
+		Name: "j", Target: "sftp://vault/dfs", EverySeconds: 86400}}
 	f.Watch.Working = &watchpb.WorkingTargets{Kinds: []string{"ntfy", "mail", "ntfy"}, HasAlarm: true}
 	return f
 }

@@ -24,7 +24,7 @@ func TestSessionsWarnOnlyOfALongRescue(t *testing.T) {
 			warns: true},
 	} {
 		f := healthyReports("a", "b", "c").figures()
-		f.Sessions = []lockstate.Session{{Client: lockstate.Client{Name: "lap:/a\nb", State: c.state}, Usage: c.usage}}
+		f.Sessions = []lockstate.Session{{Name: "lap:/a\nb", State: c.state, Usage: c.usage}}
 		j := Judge(f, time.Now())
 		if j.Verdict != Healthy || j.Next != "" || (len(j.Warnings) > 0) != c.warns {
 			t.Errorf("%s: %s\n%s", name, j.Summary(), warningLines(j))
@@ -57,7 +57,7 @@ func TestEachRescuedDirectoryHasItsOwnWarning(t *testing.T) {
 func TestRefusedProgramsAreNamed(t *testing.T) {
 	usage := &lockstate.Usage{Refused: []lockstate.RefusedProgram{
 		{Name: "post\x1bgres", PID: 7, Cause: lockstate.ChangedInPlace}, {Name: "nfsd", Cause: lockstate.LostLock}}}
-	warnings := refusedWarnings(&Figures{Sessions: []lockstate.Session{{}, {Client: lockstate.Client{Name: "box:/mnt"}, Usage: usage}}})
+	warnings := refusedWarnings(&Figures{Sessions: []lockstate.Session{{}, {Name: "box:/mnt", Usage: usage}}})
 	if len(warnings) != 2 {
 		t.Fatalf("the warnings are %v", warnings)
 	}

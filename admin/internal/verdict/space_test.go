@@ -62,8 +62,8 @@ func (b twoBoxes) fillPool(livePercent uint64, list ...held) {
 
 func (b twoBoxes) addJob(holder int) {
 	b.Holdings.Holders[holder].BackupId = "0123abcd"
-	job := backupjob.Job{Node: "a", Repositories: []string{"0123abcd"}, Due: time.Now().Add(day)}
-	job.Name = "nightly"
+	job := backupjob.Job{Node: "a", Repositories: []string{"0123abcd"}, Due: time.Now().Add(day),
+		Name: "nightly"}
 	b.BackupJobs = []backupjob.Job{job}
 }
 

@@ -35,7 +35,7 @@ func codecOf[T any](t testing.TB, n Name, v T, encode func(T, Name) []byte, deco
 func codecs(t testing.TB) []codec {
 	frame := Frame{Pack: 7, Offset: 10, Length: 900, Sum: 0xfeedbeef, Blocks: 9}
 	entries := []Entry{
-		{wal.Span{VDisk: 2, Block: 1, Count: 3}, frame}, {Span: wal.Span{VDisk: 2, Block: 5, Count: 1000}},
+		{wal.Span{VDisk: 2, Block: 1, Count: 3}, frame}, {VDisk: 2, Block: 5, Count: 1000},
 		{wal.Span{VDisk: 4, Count: 1}, frame}, {wal.Span{VDisk: 1 << 63, Block: 2, Count: 1}, Frame{8, 10, 50, 1, 1, true}},
 	}
 	part, _ := EncodePart(5, entries)

@@ -9,7 +9,6 @@ import (
 	"dfs/backup/repo/format"
 	"dfs/internal/base/crc"
 	"dfs/tests/support/targettest"
-	"dfs/wal"
 )
 
 func TestDamagedObjectsAreNotUploaded(t *testing.T) {
@@ -21,8 +20,8 @@ func TestDamagedObjectsAreNotUploaded(t *testing.T) {
 			w.open[metadata].bytes[f.Offset] ^= 1
 		},
 		"an index out of order": func(w *writer) {
-			w.addEntry(format.Entry{Span: wal.Span{VDisk: 7, Count: 1}})
-			w.addEntry(format.Entry{Span: wal.Span{VDisk: 8, Count: 1}})
+			w.addEntry(format.Entry{VDisk: 7, Count: 1})
+			w.addEntry(format.Entry{VDisk: 8, Count: 1})
 			w.Tail[0].VDisk ^= 16
 		},
 	} {

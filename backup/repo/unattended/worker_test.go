@@ -12,8 +12,8 @@ import (
 
 func TestARefusalNamesTheClosedDirectory(t *testing.T) {
 	dir, closed := permtest.BelowClosedDir(t)
-	task := jobs.Task{Credentials: []byte("{}")}
-	task.Target = dir
+	task := jobs.Task{Credentials: []byte("{}"),
+		Target: dir}
 	expect.Error(t, permtest.Unprivileged(func() error {
 		_, err := Worker{}.Try(t.Context(), task)
 		return err

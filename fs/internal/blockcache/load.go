@@ -79,7 +79,7 @@ func (c *Cache) Claim(a wal.Addr, n int, l *Load) []*Frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]*Frame, 0, n)
-	for i := 0; i < n; i++ {
+	for range n {
 		if f := c.table.get(a); f != nil {
 			if f.loading == nil || !l.takeOver {
 				break

@@ -43,7 +43,7 @@ func TestALongCopyDisplacesOnlyItsOwnOldFiles(t *testing.T) {
 func TestEndedProgramsAreForgotten(t *testing.T) {
 	cmd := exec.Command("true")
 	expect.NoError(t, cmd.Run())
-	p := &lineage.Process{ID: lineage.ID{PID: uint32(cmd.Process.Pid)}}
+	p := &lineage.Process{PID: uint32(cmd.Process.Pid)}
 	p.Program = p
 	tr := New(func(Refusal) {})
 	write(tr, p, 1, 1)

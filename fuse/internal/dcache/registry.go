@@ -64,7 +64,7 @@ func NewRegistry() *Registry {
 	return &Registry{
 		born: time.Now(), dropped: map[uint64]Mark{}, active: map[Mark]int{}, refused: map[uint64]time.Time{},
 		dirs: map[uint64]*dirNames{}, moving: map[Name]int{}, sharedQuiet: sharedQuiet, stableMax: stableTimeoutMax,
-		stability: stability{states: map[uint64]*dirState{}, readers: map[uint64]*reader{}}, gates: map[uint64]*gate{},
+		states: map[uint64]*dirState{}, readers: map[uint64]*reader{}, gates: map[uint64]*gate{},
 		lost: map[uint64]HeldName{},
 	}
 }

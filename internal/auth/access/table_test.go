@@ -40,7 +40,7 @@ func TestNoPasswordIsLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx := WithCaller(t.Context(), pki.Peer{Identity: pki.Identity{Role: pki.RoleAdmin}, Certificate: ca.Certificate()})
+	ctx := WithCaller(t.Context(), pki.Peer{Role: pki.RoleAdmin, Certificate: ca.Certificate()})
 	for method, request := range map[string]any{
 		accountpb.Accounts_Add_FullMethodName:               &accountpb.AddRequest{Password: []byte(password)},
 		accountpb.Accounts_Change_FullMethodName:            &accountpb.ChangeRequest{Password: []byte(password)},

@@ -8,8 +8,8 @@ import (
 )
 
 func TestGoldenEncryption(t *testing.T) {
-	r := &Roster{Head: Head{Cluster: "c", Sequence: 2, Encryption: &Encryption{Recovery: "age1", Manual: true,
-		Passphrase: "age2", PassphraseIdentity: []byte("identity"), Plain: []string{"0123456789abcdef"}}}}
+	r := &Roster{Cluster: "c", Sequence: 2, Encryption: &Encryption{Recovery: "age1", Manual: true,
+		Passphrase: "age2", PassphraseIdentity: []byte("identity"), Plain: []string{"0123456789abcdef"}}}
 	encoded, err := r.Encode()
 	if err != nil {
 		t.Fatal(err)

@@ -24,9 +24,9 @@ var epoch = time.Unix(1_800_000_000, 0).UTC()
 func sample() *Roster {
 	client := Grant{Role: pki.RoleClient, UID: 1, GID: 2, Groups: []uint32{3}, Subtree: "/a", ReadOnly: true}
 	return &Roster{
-		Head: Head{Cluster: "c1", Sequence: 7, Trust: Trust{CAs: [][]byte{{1}, {2}}, Cross: [][]byte{{3}}}},
+		Cluster: "c1", Sequence: 7, Trust: Trust{CAs: [][]byte{{1}, {2}}, Cross: [][]byte{{3}}},
 		Entries: []Entry{
-			{Name: "a", Key: "01", Grant: Grant{Role: pki.RoleNode}, Node: "a", Enrolled: epoch, Expires: epoch, Issuer: "02",
+			{Name: "a", Key: "01", Role: pki.RoleNode, Node: "a", Enrolled: epoch, Expires: epoch, Issuer: "02",
 				Member: true, Replaced: "03"},
 			{Name: "client@b", Key: "04", Grant: client, Token: "05", Enrolled: epoch, Expires: epoch, Issuer: "02"},
 		},
@@ -60,7 +60,7 @@ type history struct {
 }
 
 func (h *history) change(edit func(*Roster)) {
-	r := &Roster{Head: Head{Cluster: h.ca.Cluster()}}
+	r := &Roster{Cluster: h.ca.Cluster()}
 	if len(h.versions) > 0 {
 		r = h.latest().Clone()
 	}
@@ -84,7 +84,7 @@ func (h *history) certify(signer *pki.Material, role pki.Role, name string, sequ
 func (h *history) enrol(leader *pki.Material, role pki.Role, name string) *pki.Material {
 	m := h.certify(leader, role, name, uint64(len(h.versions)+1))
 	h.change(func(r *Roster) {
-		r.Entries = append(r.Entries, Entry{Name: name, Key: pki.FingerprintOf(m.Certificate).String(), Grant: Grant{Role: role}})
+		r.Entries = append(r.Entries, Entry{Name: name, Key: pki.FingerprintOf(m.Certificate).String(), Role: role})
 	})
 	return m
 }
@@ -147,7 +147,7 @@ func TestSignatureOfTheCAIsNotEnough(t *testing.T) {
 }
 
 func TestTokensAreBoundedAndPruned(t *testing.T) {
-	r, mount := &Roster{Head: Head{Cluster: "c1"}}, Grant{Role: pki.RoleMount}
+	r, mount := &Roster{Cluster: "c1"}, Grant{Role: pki.RoleMount}
 	for range TokensMax {
 		expect.Value(r.AddToken(mount, 1, time.Hour, "admin@a", epoch))
 	}

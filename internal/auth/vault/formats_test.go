@@ -9,12 +9,12 @@ import (
 )
 
 func TestGoldenWrap(t *testing.T) {
-	content, err := jsonfile.Encode(wrapMagic, wrapVersion, wrap{Recipient: Recipient{Public: "age1", Identity: []byte("identity")},
+	content, err := jsonfile.Encode(wrapMagic, wrapVersion, wrap{Public: "age1", Identity: []byte("identity"),
 		KeyID: fscrypt.Key{1}.ID().String(), Key: []byte("key")})
 	must(t, err)
 	golden.Check(t, "wrap-v1.hex", content)
 
-	content, err = jsonfile.Encode(wrapMagic, wrapVersion, wrap{Recipient: Recipient{Public: "age2", Made: 7},
+	content, err = jsonfile.Encode(wrapMagic, wrapVersion, wrap{Public: "age2", Made: 7,
 		KeyID: fscrypt.Key{1}.ID().String(), Key: []byte("key"), Replaced: []string{"age1"}})
 	must(t, err)
 	golden.Check(t, "wrap-v1-dated.hex", content)

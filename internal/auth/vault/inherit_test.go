@@ -27,7 +27,7 @@ func TestInheritWrap(t *testing.T) {
 	lock(t, to)
 	opensWith(t, to, olderWords)
 
-	expect.Value(from.Advance(RecoveryWrap, Successor{Recipient: Recipient{Public: newerKey, Made: 2}}))
+	expect.Value(from.Advance(RecoveryWrap, Successor{Public: newerKey, Made: 2}))
 	expect.Value(from.Advance(PassphraseWrap, Successor{Recipient: older}))
 	expect.Value(from.Advance(PassphraseWrap, Successor{Recipient: newer}))
 	for name, stale := range map[string]Recipient{RecoveryWrap: {Public: olderKey, Made: 1}, PassphraseWrap: older} {

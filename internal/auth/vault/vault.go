@@ -201,7 +201,7 @@ func (d Dir) Create(recoveryRecipient string, fill func(draft string, key fscryp
 	}
 	err := d.makeDraft(draft, key)
 	if err == nil {
-		err = d.writeWrap(RecoveryWrap, key, wrap{Recipient: Recipient{Public: recoveryRecipient}})
+		err = d.writeWrap(RecoveryWrap, key, wrap{Public: recoveryRecipient})
 	}
 	if err == nil {
 		err = fill(draft, key)

@@ -11,8 +11,8 @@ import (
 
 var (
 	night   = time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC)
-	nightly = Job{Settings: Settings{Name: "nightly", Target: "/r", EverySeconds: 86400, At: "03:00",
-		Keep: Retention{1, 2, 3, 4, 5}, BytesPerSecond: 1 << 20}, ID: "ID", Node: "a", Due: night}
+	nightly = Job{Name: "nightly", Target: "/r", EverySeconds: 86400, At: "03:00",
+		Keep: Retention{1, 2, 3, 4, 5}, BytesPerSecond: 1 << 20, ID: "ID", Node: "a", Due: night}
 )
 
 func TestNextDue(t *testing.T) {

@@ -27,9 +27,8 @@ func Found(dirs map[string]string, first *FirstTokens) (lines []string, _ error)
 	if err != nil {
 		return nil, err
 	}
-	r := &roster.Roster{Head: roster.Head{
-		Cluster: ca.Cluster(), Sequence: 1, Trust: roster.Trust{CAs: [][]byte{ca.Certificate().Raw}},
-	}}
+	r := &roster.Roster{
+		Cluster: ca.Cluster(), Sequence: 1, Trust: roster.Trust{CAs: [][]byte{ca.Certificate().Raw}}}
 	contents := make(map[string]*content)
 	for _, node := range slices.Sorted(maps.Keys(dirs)) {
 		if contents[node], err = addFounder(r, ca, node); err != nil {
@@ -70,7 +69,7 @@ func addFounder(r *roster.Roster, ca *pki.CA, node string) (*content, error) {
 		fingerprints = append(fingerprints, fingerprint)
 	}
 	now := time.Now()
-	if err := r.Add(roster.Token{Grant: roster.Grant{Role: pki.RoleNode}}, node, fingerprints, now); err != nil {
+	if err := r.Add(roster.Token{Role: pki.RoleNode}, node, fingerprints, now); err != nil {
 		return nil, err
 	}
 	c := &content{keys: keys, trust: r.Trust, ca: ca, roster: r}

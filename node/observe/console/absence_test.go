@@ -15,7 +15,7 @@ func TestAbsentSessionsComeLastAndAreAllCounted(t *testing.T) {
 		sessions = append(sessions, admin.Session{Client: absent, Usage: &admin.SessionUsage{}})
 	}
 	for _, state := range []lockstate.State{lockstate.Active, lockstate.Unresponsive} {
-		sessions = append(sessions, admin.Session{Client: lockstate.Client{State: state}})
+		sessions = append(sessions, admin.Session{State: state})
 	}
 	view := sessionsOf(sessions)
 	if view.Total != sessionRowsMax+2 || view.Absent != sessionRowsMax {

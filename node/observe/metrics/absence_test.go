@@ -16,9 +16,9 @@ func TestOnlyTheLeaderExportsAbsence(t *testing.T) {
 		t.Errorf("a follower exports:\n%s", text)
 	}
 	node.Sessions = []lockstate.Session{
-		{Client: lockstate.Client{State: lockstate.Absent, AbsentFor: time.Hour}},
-		{Client: lockstate.Client{State: lockstate.Absent, AbsentFor: time.Minute}},
-		{Client: lockstate.Client{State: lockstate.Disconnected}, Usage: &lockstate.Usage{UnrescuedFiles: 30}},
+		{State: lockstate.Absent, AbsentFor: time.Hour},
+		{State: lockstate.Absent, AbsentFor: time.Minute},
+		{State: lockstate.Disconnected, Usage: &lockstate.Usage{UnrescuedFiles: 30}},
 	}
 	text := scrape()
 	for _, line := range []string{"sessions_absent 2", "sessions_longest_absence_seconds 3600", "unrescued_files 30"} {

@@ -50,7 +50,7 @@ func everything() string {
 	node.Quotas = []quota.Report{{}}
 	node.Jobs = []backupjob.Job{{}}
 	node.Sessions = []lockstate.Session{{}}
-	mount := Mount{Stats: activity.Stats{Operations: []activity.OperationStats{{Name: "read"}}}}
+	mount := Mount{Operations: []activity.OperationStats{{Name: "read"}}}
 	return get(routesOf(func() Node { return node }), "/metrics").Body.String() +
 		get(routesOf(func() LockedNode { return LockedNode{} }), "/metrics").Body.String() +
 		get(routesOf(func() Storage { return Storage{} }), "/metrics").Body.String() +

@@ -227,7 +227,7 @@ func (c *Collector) owners(ctx context.Context, s *table.Segment, wanted slot.Se
 		wanted = wanted.Minus(known)
 	}
 	for n := range wanted.Intersect(absent).All() {
-		lost = append(lost, slot.Info{Ref: slot.Ref{Segment: s.ID, Slot: n}, Mask: slot.Full})
+		lost = append(lost, slot.Info{Segment: s.ID, Slot: n, Mask: slot.Full})
 	}
 	return found, lost
 }

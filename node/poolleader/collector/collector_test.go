@@ -28,7 +28,7 @@ type cluster struct {
 	second     *cluster // another member's replica, if it differs
 }
 
-var dropped = slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: 7, Piece: 130}, Mask: 7}
+var dropped = slot.Info{Segment: 1, Ino: 7, Piece: 130, Mask: 7}
 
 func page(points bool) []byte {
 	b := make([]byte, slot.BlockSize)

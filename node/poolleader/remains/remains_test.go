@@ -16,7 +16,7 @@ import (
 	"dfs/pool/table"
 )
 
-var stuck = slot.Info{Ref: slot.Ref{Segment: 1}, Owner: slot.Owner{Ino: 7, Piece: 3}, Mask: 0b1111}
+var stuck = slot.Info{Segment: 1, Ino: 7, Piece: 3, Mask: 0b1111}
 
 const snapshot = blockstore.View(5)
 

@@ -18,16 +18,16 @@ func TestKnownSlots(t *testing.T) {
 		slot.Ref
 		recovered, want bool
 	}{
-		{Ref: slot.Ref{Segment: 1, Slot: dropped}, want: true},
-		{Ref: slot.Ref{Segment: 1, Slot: dropped}, recovered: true, want: true},
-		{Ref: slot.Ref{Segment: 1, Slot: free}, want: true},
-		{Ref: slot.Ref{Segment: 1, Slot: free}, recovered: true},
-		{Ref: slot.Ref{Segment: 1, Slot: granted}},
-		{Ref: slot.Ref{Segment: 1, Slot: unused}},
-		{Ref: slot.Ref{Segment: 2, Slot: live}},
+		{Segment: 1, Slot: dropped, want: true},
+		{Segment: 1, Slot: dropped, recovered: true, want: true},
+		{Segment: 1, Slot: free, want: true},
+		{Segment: 1, Slot: free, recovered: true},
+		{Segment: 1, Slot: granted},
+		{Segment: 1, Slot: unused},
+		{Segment: 2, Slot: live},
 	} {
 		tab.Recovered = c.recovered
-		file := &PooledFile{slots: []slot.Info{{Ref: slot.Ref{Segment: 1, Slot: live}}, {Ref: c.Ref}}}
+		file := &PooledFile{slots: []slot.Info{{Segment: 1, Slot: live}, {Ref: c.Ref}}}
 		if got := store.Knows(file); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}

@@ -11,7 +11,7 @@ import (
 // Slot returns a slot whose blocks differ from those of any other slot or version. None of their sectors is all zeros.
 func Slot(ref slot.Ref, mask slot.Mask, version int) *poolrpc.Slot {
 	s := poolrpc.NewSlot()
-	s.Info = slot.Info{Ref: ref, Owner: slot.Owner{Ino: 100, Piece: uint64(ref.Slot)}, Mask: mask}
+	s.Info = slot.Info{Ref: ref, Ino: 100, Piece: uint64(ref.Slot), Mask: mask}
 	for _, block := range mask.All() {
 		for at := 0; at < slot.BlockSize; at += 512 {
 			binary.LittleEndian.PutUint64(s.Row(block)[at:], uint64(ref.Segment)<<32|uint64(version<<24|ref.Slot<<8|block))

@@ -47,7 +47,7 @@ func (k *cache) pin(id blockstore.ChunkID) *chunk {
 	if ok {
 		k.lru.MoveToFront(c.elem)
 	} else {
-		c = &chunk{Window: window.Window{Store: k.windows, Chunk: id}}
+		c = &chunk{Store: k.windows, Chunk: id}
 		c.elem = k.lru.PushFront(c)
 		k.m[id] = c
 	}

@@ -30,10 +30,9 @@ func mapWithChanges(t *testing.T) *Map {
 	if err := table.Commit(setVDisks(NewDelta(), 0, 100, present), State{}); err != nil {
 		t.Fatal(err)
 	}
-	return &Map{Table: table, uncommitted: uncommitted{
+	return &Map{Table: table,
 		delta:  setVDisks(NewDelta(), 20, 60, Entry{Win: window.None}),
-		frozen: setVDisks(NewDelta(), 100, 5000, present),
-	}}
+		frozen: setVDisks(NewDelta(), 100, 5000, present)}
 }
 
 func TestListFillsItsPage(t *testing.T) {

@@ -18,7 +18,7 @@ type inheritedSums struct {
 // openLayer returns an uncached chunk that stands for one layer, with its checksums loaded. The caller holds the lock
 // of the cached chunk.
 func (m *Map) openLayer(id blockstore.ChunkID, l *Entry) (*chunk, error) {
-	c := &chunk{Window: window.Window{Store: m.windows, Chunk: id}, entry: *l, known: true}
+	c := &chunk{Store: m.windows, Chunk: id, entry: *l, known: true}
 	c.Reset(l.Win, l.Birth)
 	return c, m.load(c)
 }

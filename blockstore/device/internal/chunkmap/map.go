@@ -51,7 +51,7 @@ type uncommitted struct {
 
 // New returns a map that caches cacheChunks chunks, and the store of its windows. It does no I/O.
 func New(st *status.Status, cacheChunks int, opt window.Options) (*Map, *window.Store) {
-	m := &Map{status: st, uncommitted: uncommitted{delta: NewDelta()}}
+	m := &Map{status: st, delta: NewDelta()}
 	m.windows = window.NewStore(st, &m.cache, opt)
 	m.cache = cache{windows: m.windows, max: cacheChunks, m: map[blockstore.ChunkID]*chunk{}}
 	m.reclaimer.m = m

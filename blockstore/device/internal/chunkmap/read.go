@@ -29,7 +29,7 @@ var chunkBuffers = sync.Pool{New: func() any { return (*chunkBuffer)(pagemem.Mak
 // viewOf prepares a read of a chunk's present blocks into b.
 func (b *chunkBuffer) viewOf(id blockstore.ChunkID) view {
 	n := geom.ChunkBlocks(id.Chunk)
-	return view{Read: window.Read{Piece: geom.Piece{ID: id, Hi: n}, Data: b[:n*blockSize]}, onlyPresent: true}
+	return view{Piece: geom.Piece{ID: id, Hi: n}, Data: b[:n*blockSize], onlyPresent: true}
 }
 
 // check returns the blocks that do not fit their checksums.
@@ -80,7 +80,7 @@ func (v *view) pack() (blockstore.ChunkData, []blockstore.BadBlock) {
 // ReadPiece reads p into dst and sets its bits in present from bit `from` on.
 func (m *Map) ReadPiece(at blockstore.View, p geom.Piece, dst, present []byte,
 	from int) ([]blockstore.BadBlock, error) {
-	v := view{Read: window.Read{Piece: p, Data: dst}}
+	v := view{Piece: p, Data: dst}
 	err := v.read(m, at)
 	if err == nil {
 		err = v.snapshots.Check(at)
@@ -98,7 +98,7 @@ func (m *Map) ReadPiece(at blockstore.View, p geom.Piece, dst, present []byte,
 
 // Peek reads a block without a check.
 func (m *Map) Peek(at blockstore.View, a wal.Addr, dst []byte) (present bool, err error) {
-	v := view{Read: window.Read{Piece: geom.PieceAt(a), Data: dst}}
+	v := view{Piece: geom.PieceAt(a), Data: dst}
 	err = v.read(m, at)
 	return err == nil && v.Readable(v.Piece.Lo), err
 }
@@ -124,7 +124,7 @@ func (m *Map) Presence(at blockstore.View, span wal.Span, present []byte) error 
 // ReadChunk returns the good blocks of a chunk in the live view, and lists the bad ones.
 func (m *Map) ReadChunk(id blockstore.ChunkID) (blockstore.ChunkData, []blockstore.BadBlock, error) {
 	n := geom.ChunkBlocks(id.Chunk)
-	v := view{Read: window.Read{Piece: geom.Piece{ID: id, Hi: n}, Data: pagemem.Make(n * blockSize)}}
+	v := view{Piece: geom.Piece{ID: id, Hi: n}, Data: pagemem.Make(n * blockSize)}
 	if err := v.read(m, blockstore.Live); err != nil {
 		return blockstore.ChunkData{}, nil, err
 	}

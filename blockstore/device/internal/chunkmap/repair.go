@@ -105,7 +105,7 @@ func (m *Map) Suspects(max int) ([]blockstore.BadBlock, error) {
 	var bad []blockstore.BadBlock
 	var dst [blockSize]byte
 	for a := range at {
-		v := view{Read: window.Read{Piece: geom.PieceAt(a.Addr), Data: dst[:]}}
+		v := view{Piece: geom.PieceAt(a.Addr), Data: dst[:]}
 		if err := v.read(m, a.view); err != nil {
 			return nil, err
 		}

@@ -8,11 +8,10 @@ import (
 	"dfs/internal/base/crc"
 	"dfs/internal/base/errors"
 	"dfs/tests/support/golden"
-	"dfs/wal"
 )
 
 func TestGoldenDouble(t *testing.T) {
-	images := []Image{{Addr: wal.Addr{VDisk: 1<<63 | 5, Block: 700}, entry: 0x01020304}, {Addr: wal.Addr{VDisk: 1, Block: 2}, entry: 7}}
+	images := []Image{{VDisk: 1<<63 | 5, Block: 700, entry: 0x01020304}, {VDisk: 1, Block: 2, entry: 7}}
 	head := encodeDoubleHead([16]byte{0: 1, 15: 16}, 0x1122334455667788, 3, 99, images)
 	golden.Check(t, "double-head-v1.hex", head[:128])
 	if len(bytes.Trim(head[128:], "\x00")) > 0 {
@@ -21,7 +20,7 @@ func TestGoldenDouble(t *testing.T) {
 }
 
 func FuzzDoubleHead(f *testing.F) {
-	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []Image{{Addr: wal.Addr{VDisk: 5, Block: 6}, entry: 7}}))
+	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []Image{{VDisk: 5, Block: 6, entry: 7}}))
 	f.Add(encodeDoubleHead([16]byte{1}, 2, 3, 4, []Image{{entry: 7, layered: true, win: 8}}))
 	f.Add(make([]byte, blockSize))
 	f.Add([]byte(doubleMagic))
@@ -46,8 +45,8 @@ func FuzzDoubleHead(f *testing.F) {
 
 func TestGoldenLayeredDouble(t *testing.T) {
 	images := []Image{
-		{Addr: wal.Addr{VDisk: 1<<63 | 5, Block: 700}, entry: 0x01020304, layered: true, win: MakeID(Large, 77)},
-		{Addr: wal.Addr{VDisk: 1, Block: 2}, entry: 7, layered: true, win: MakeID(Small, 9)},
+		{VDisk: 1<<63 | 5, Block: 700, entry: 0x01020304, layered: true, win: MakeID(Large, 77)},
+		{VDisk: 1, Block: 2, entry: 7, layered: true, win: MakeID(Small, 9)},
 	}
 	golden.Check(t, "double-head-v2.hex", encodeDoubleHead([16]byte{0: 1, 15: 16}, 0x1122334455667788, 3, 99, images)[:128])
 }

@@ -8,7 +8,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/device/internal/geom"
-	"dfs/wal"
 )
 
 // lateRun is how many blocks of one chunk a record may change at most for them to be late.
@@ -125,7 +124,7 @@ func (w *Window) unsafe() (images []Image) {
 	for _, slot := range slices.Sorted(maps.Keys(w.late.data)) {
 		if !w.safe(slot) {
 			images = append(images, Image{
-				Addr:  wal.Addr{VDisk: w.Chunk.VDisk, Block: w.block(slot)},
+				VDisk: w.Chunk.VDisk, Block: w.block(slot),
 				entry: SumAt(w.Sums, slot), data: w.late.data[slot],
 				layered: layered, win: w.win,
 			})

@@ -125,7 +125,7 @@ func (p *path) echo(ctx context.Context) pathFault {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { c.conn.Close() })
-	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: make([]byte, segmentBytes(c.raw))}}
+	request := &raft.AppendEntriesRequest{ID: make([]byte, segmentBytes(c.raw))}
 	c.frame, _, _, _ = encodeAppend(c.frame, request, nil)
 	_, err := c.conn.Write(c.frame)
 	if err == nil {

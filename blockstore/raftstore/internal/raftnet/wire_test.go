@@ -90,7 +90,7 @@ func TestWireCarriesRequestsAndAnswers(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		got = r
-		return &raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ID: []byte("b"), Addr: []byte{}}, Term: r.Term + 1, LastLog: 9, Success: true}, nil
+		return &raft.AppendEntriesResponse{ID: []byte("b"), Addr: []byte{}, Term: r.Term + 1, LastLog: 9, Success: true}, nil
 	})
 	rnd := rand.New(rand.NewPCG(5, 6))
 	for range 10 {

@@ -6,7 +6,6 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
-	"dfs/wal"
 )
 
 // TestRepairAsACopyBegins: a replacement for a damaged block may arrive after a copy has begun. The device refuses it,
@@ -15,7 +14,7 @@ func TestRepairAsACopyBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestReplica(t)
 		must(t, r.dev.PutChunk(emptyChunk(blockstore.ChunkID{VDisk: 7, Chunk: 2})))
-		bad := blockstore.BadBlock{Addr: wal.Addr{VDisk: 7, Block: 256}}
+		bad := blockstore.BadBlock{VDisk: 7, Block: 256}
 		if err := r.Repairer.putRepair(bad, PeerBlock{}, "s:1"); !errors.Is(err, errors.KindUnavailable) {
 			t.Errorf("a repair during a copy: %v", err)
 		}

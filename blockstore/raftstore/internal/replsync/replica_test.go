@@ -33,7 +33,7 @@ type fixedSource struct {
 func (s *fixedSource) AppliedIndex(context.Context, string) (uint64, error) { return s.applied, nil }
 
 func (s *fixedSource) FetchChunk(_ context.Context, _ string, id blockstore.ChunkID, _ uint64) (blockstore.ChunkData, uint64, error) {
-	return blockstore.ChunkData{ChunkInfo: blockstore.ChunkInfo{ChunkID: id, LastIndex: s.applied}}, s.applied, nil
+	return blockstore.ChunkData{ChunkID: id, LastIndex: s.applied}, s.applied, nil
 }
 
 // testReplica is a Replica on a real device and real stores, without raft.
@@ -75,7 +75,7 @@ func (r *testReplica) logWrite(t *testing.T) (index uint64) {
 	writer := log(blockstore.Command{Kind: blockstore.CmdOpenWriter, Token: token, Name: "x", TTLMilli: 10000}).Writer
 	log(blockstore.Command{Kind: blockstore.CmdBeginEpoch, Epoch: 1})
 	log(blockstore.Command{Kind: blockstore.CmdAttachWriter, Writer: writer, Token: token, Epoch: 1})
-	record := &wal.Record{Ranges: []wal.Range{{Addr: wal.Addr{VDisk: 7}, Data: make([]byte, wal.BlockSize)}}}
+	record := &wal.Record{Ranges: []wal.Range{{VDisk: 7, Data: make([]byte, wal.BlockSize)}}}
 	log(blockstore.Command{Kind: blockstore.CmdWrite, Writer: writer, Token: token, Epoch: 1, Seq: 1, Record: record.AppendTo(nil)})
 	return index
 }

@@ -31,7 +31,7 @@ func TestContainersNeedTheOption(t *testing.T) {
 	showService(t, "Requires=dfs-ready@mnt-dfs.target")
 	writer := containers.Use{Writes: true}
 	mount := func(unit string, onFence mountpoint.OnFence) mountpoint.State {
-		return mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/dfs", Unit: unit}, OnFence: onFence}
+		return mountpoint.State{Dir: "/mnt/dfs", Unit: unit, OnFence: onFence}
 	}
 	const fstab, unit = "mnt-dfs.mount", "dfs-mount@mnt-dfs.service"
 	want(t, OK, "Docker uses /mnt/dfs", dockerOn(t, writer, mount(fstab, mountpoint.Ends)))
@@ -52,7 +52,7 @@ func TestContainersNeedTheTie(t *testing.T) {
 		enabled = "UnitFileState=enabled\n"
 	)
 	check := dockerOn(t, containers.Use{Views: []string{"/srv/view"}},
-		mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/a b", Unit: `mnt-a\x20b.mount`}})
+		mountpoint.State{Dir: "/mnt/a b", Unit: `mnt-a\x20b.mount`})
 	for _, tied := range []string{
 		enabled + "Requires=docker.socket " + target + "\nWantedBy=multi-user.target " + target,
 		enabled + "Requires=" + mount + "\nWantedBy=" + mount, // the with-dfs.conf of release 0.7
@@ -83,7 +83,7 @@ func TestAdvisedTieIsTheShippedOne(t *testing.T) {
 
 func engineOn(t *testing.T, engine, unit, socket string) func(check) {
 	uses := []containers.Use{{Engine: engine, Unit: unit, Dir: "/mnt/dfs"}}
-	mounts := []mountpoint.State{{Point: mountpoint.Point{Dir: "/mnt/dfs", Unit: "mnt-dfs.mount"}}}
+	mounts := []mountpoint.State{{Dir: "/mnt/dfs", Unit: "mnt-dfs.mount"}}
 	return func(c check) { checkContainers(t.Context(), c, uses, mounts, socket) }
 }
 

@@ -17,7 +17,7 @@ func TestMounts(t *testing.T) {
 	want(t, Problem, "mv -n '/no/a b' '/no/a b.old-1'", of(mountpoint.State{Point: p, Stray: "photos"}))
 	want(t, Warning, `"photos"; the mount hides`, of(mountpoint.State{Point: p, Mounted: true, Stray: "photos"}))
 	want(t, Warning, "programs can write", of(mountpoint.State{Point: p, Mounted: true, Writable: true}))
-	want(t, Warning, "dfs umount /no", of(mountpoint.State{Point: mountpoint.Point{Dir: "/no"}, Mounted: true, Dead: true}))
+	want(t, Warning, "dfs umount /no", of(mountpoint.State{Dir: "/no", Mounted: true, Dead: true}))
 
 	p.OnDemand = true
 	var r Report

@@ -18,7 +18,7 @@ import (
 func session(id uint64, dir string, seconds uint64) admin.Session {
 	counters := &admin.SessionCounters{WrittenBytes: seconds << 10}
 	counters.Latency.Counts[7] = 5 * seconds
-	return admin.Session{Client: lockstate.Client{ID: id, State: lockstate.Active}, Host: "h", MountPoint: dir,
+	return admin.Session{ID: id, State: lockstate.Active, Host: "h", MountPoint: dir,
 		Usage: &admin.SessionUsage{Uptime: time.Duration(seconds) * time.Second, Counters: counters}}
 }
 

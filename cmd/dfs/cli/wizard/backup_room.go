@@ -90,12 +90,13 @@ func (w *wizard) offerLeaveOut(ctx context.Context, freeBytes uint64) error {
 	if len(largest) == 0 || w.backupBytes() <= freeBytes { // the count is smaller than the estimate, which includes snapshots
 		return nil
 	}
-	intro := w.shortageText(w.backupBytes(), freeBytes) + " The largest folders:"
+	var intro strings.Builder
+	intro.WriteString(w.shortageText(w.backupBytes(), freeBytes) + " The largest folders:")
 	for i, d := range largest {
-		intro += fmt.Sprintf("\n  %d  %10s  %s", i+1, folderSize(d), escape.Line(d.Path()))
+		fmt.Fprintf(&intro, "\n  %d  %10s  %s", i+1, folderSize(d), escape.Line(d.Path()))
 	}
-	intro += "\nThe backups can leave out folders that you could replace. Of those, " + leaveout.Rule + "."
-	q := question{intro: intro, text: "Which folders should they leave out (numbers or paths)?", proposal: None}
+	intro.WriteString("\nThe backups can leave out folders that you could replace. Of those, " + leaveout.Rule + ".")
+	q := question{intro: intro.String(), text: "Which folders should they leave out (numbers or paths)?", proposal: None}
 	return w.settle(ctx, "", q, func(answer string) (err error) {
 		w.leaveOut, err = w.foldersIn(answer, largest)
 		return err

@@ -44,18 +44,18 @@ func (w *wizard) fstabChores(dirs []string) (chores []string) {
 			mounts = append(mounts, v.MountOf(resolved(dir)))
 		}
 	}
-	var commands string
+	var commands strings.Builder
 	for _, m := range mounts {
 		switch {
 		case m.Boot == volume.Returns:
 		case m.Boot == volume.Unlisted && m.Line != "":
-			commands += "\n  printf '\\n%s\\n' " + escape.ShellWord(m.Line) + " | sudo tee -a " + fstab.SystemFile
+			commands.WriteString("\n  printf '\\n%s\\n' " + escape.ShellWord(m.Line) + " | sudo tee -a " + fstab.SystemFile)
 		default:
 			chores = append(chores, "Left to you: "+fstabRemedy(m))
 		}
 	}
-	if commands != "" {
-		chores = append(chores, "Left to you: /etc/fstab lacks a disk, which would be missing after a reboot. Run:"+commands)
+	if commands.String() != "" {
+		chores = append(chores, "Left to you: /etc/fstab lacks a disk, which would be missing after a reboot. Run:"+commands.String())
 	}
 	return chores
 }

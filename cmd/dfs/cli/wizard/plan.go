@@ -68,11 +68,12 @@ func comment(text string) string { return dialog.Wrap("# ", "# ", text) + "\n" }
 func (p *plan) script() string {
 	parts := []string{comment("The plan of dfs setup. Nothing was changed.") + "set -e\n"}
 	for _, s := range p.steps {
-		part := comment(strings.Join(s.lines(), "\n"))
+		var part strings.Builder
+		part.WriteString(comment(strings.Join(s.lines(), "\n")))
 		for _, c := range s.commands {
-			part += c.String() + "\n"
+			part.WriteString(c.String() + "\n")
 		}
-		parts = append(parts, part)
+		parts = append(parts, part.String())
 	}
 	if p.hasSequel {
 		parts = append(parts, comment("Then add what the cluster lacks.")+"dfs setup\n")

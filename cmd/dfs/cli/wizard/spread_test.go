@@ -2,8 +2,6 @@ package wizard
 
 import (
 	"testing"
-
-	"dfs/admin"
 )
 
 func TestWhenASpreadIsCheap(t *testing.T) {
@@ -14,7 +12,7 @@ func TestWhenASpreadIsCheap(t *testing.T) {
 		{size: 1000, used: 699, want: true}, {size: 1000, used: 700},
 		{size: 500, want: true}, {size: 499}, {size: 0},
 	} {
-		f := spreadForecast{sizeBefore: 1000, PoolForecast: admin.PoolForecast{SizeBytes: c.size, UsedBytes: c.used}}
+		f := spreadForecast{sizeBefore: 1000, SizeBytes: c.size, UsedBytes: c.used}
 		if f.isCheap() != c.want {
 			t.Errorf("wrong for %+v", c)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func answering(answers string) *wizard {
-	return &wizard{Options: Options{IsTerminal: true}, dialog: dialog.New(strings.NewReader(answers), new(strings.Builder))}
+	return &wizard{IsTerminal: true, dialog: dialog.New(strings.NewReader(answers), new(strings.Builder))}
 }
 
 func TestASecondTryBeginsAtTheFailedCommand(t *testing.T) {

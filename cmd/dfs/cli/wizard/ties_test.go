@@ -108,8 +108,8 @@ func TestProposalForSamba(t *testing.T) {
 }
 
 func TestWhenSetupAsksAboutATie(t *testing.T) {
-	byUnit := mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/tied", Unit: "dfs-mount@mnt-tied.service"}, Mounted: true}
-	byHand := mountpoint.State{Point: mountpoint.Point{Dir: "/mnt/tied", OnDemand: true}, Mounted: true}
+	byUnit := mountpoint.State{Dir: "/mnt/tied", Unit: "dfs-mount@mnt-tied.service", Mounted: true}
+	byHand := mountpoint.State{Dir: "/mnt/tied", OnDemand: true, Mounted: true}
 	for name, c := range map[string]struct {
 		mount       mountpoint.State
 		systemctl   string

@@ -20,7 +20,7 @@ func recorded(t *testing.T) (*host, map[string]entry) {
 	for _, m := range candidates(table) {
 		mounts[m.Target] = m
 	}
-	return &host{layers: layersOn(layer{device: device{Children: devices}})}, mounts
+	return &host{layers: layersOn(layer{Children: devices})}, mounts
 }
 
 func TestLinesForFstab(t *testing.T) {
@@ -153,7 +153,7 @@ func TestWhatABootLeavesLocked(t *testing.T) {
 func TestLVMOnLUKSIsLockedToo(t *testing.T) {
 	logical := device{Name: "/dev/mapper/box-films", Type: "lvm", UUID: "3333"}
 	open := device{Name: "/dev/mapper/secret", Type: "crypt", UUID: "2222", Children: []device{logical}}
-	h := &host{layers: layersOn(layer{device: device{Type: "disk", UUID: "1111-1111", Children: []device{open}}})}
+	h := &host{layers: layersOn(layer{Type: "disk", UUID: "1111-1111", Children: []device{open}})}
 	if got := h.lockedBelow(entry{UUID: "3333"}); !slices.Equal(got, []Crypt{{Name: "secret", UUID: "1111-1111"}}) {
 		t.Errorf("got %v", got)
 	}

@@ -120,7 +120,7 @@ func (h *host) list(ctx context.Context) (all []*Volume, err error) {
 	if err := cmp.Or(mountsErr, devicesErr); err != nil {
 		return nil, err
 	}
-	h.layers = layersOn(layer{device: device{Children: devices}})
+	h.layers = layersOn(layer{Children: devices})
 	for _, m := range h.ranked(ctx, candidates(mounts)) {
 		v, err := h.describe(m)
 		if err != nil { // a dead disk is no candidate
