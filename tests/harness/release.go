@@ -29,6 +29,7 @@ var (
 	Release06 = newRelease("0.6", "dfe29e150da5e2aecc94ea8e626d04985ec0cba7")
 	Release07 = newRelease("0.7", "9524aa83a0104b39856643043379a9285e685611")
 	Release08 = newRelease("0.8", "67f211f2daeb2ac12993ed3d751cd88865204d28")
+	Release09 = newRelease("0.9", "f96fd35ab08e5675f1995d7710f3a29ad26d277d")
 )
 
 func newRelease(version, commit string) Release {
