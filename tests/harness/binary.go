@@ -43,10 +43,10 @@ func Main(m *testing.M) {
 }
 
 // actAsGateway gives the process the name of a file server. A test plays many programs on many mounts. As one program, it
-// would be refused after a fence for the files that it has itself changed through another mount. Tests of that rule start
-// real programs.
+// would be refused after a fence for the files that it has itself changed through another mount. Tests of that rule, and
+// the random tests of faults, start real programs.
 func actAsGateway() {
-	_ = os.WriteFile("/proc/self/comm", []byte("ganesha.nfsd"), 0) // without /proc, no test mounts anything
+	_ = os.WriteFile("/proc/self/comm", []byte("smbd"), 0) // without /proc, no test mounts anything
 }
 
 // Binary builds cmd/dfs once per test process and returns its path. DFS_BINARY overrides.
