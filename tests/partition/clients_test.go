@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -35,12 +34,14 @@ type run struct {
 	mu     sync.Mutex
 	said   []string       // what is wrong whatever the order
 	failed map[string]int // how often which kind of client got which error
+
+	programs map[int]*client // by their pids
 }
 
 // behaviour is one kind of client.
 type behaviour interface {
-	// open opens what the client works on.
-	open(dir string) (*os.File, error)
+	// target returns what the client works on, and the flags with which it opens that.
+	target() (name string, flags int)
 	// step does one operation. Any error ends the use of the file.
 	step(c *client) error
 	// look reads what there is at the end.
@@ -54,7 +55,9 @@ type client struct {
 	what     behaviour
 	mount    *harness.Mount
 	r        *rand.Rand
-	file     *os.File // nil: it must be opened (again)
+	program  *program // nil: one must be started
+	isOpen   bool
+	failures int // of this program
 	unsynced check.Unsynced
 	// oldestUnsynced is the first operation since the last fsync, or nil.
 	oldestUnsynced atomic.Pointer[check.Operation]
@@ -67,7 +70,8 @@ type client struct {
 // clients makes the round's directory and starts one client of each kind on each mount.
 func (w *world) clients(seed uint64) *run {
 	w.t.Helper()
-	s := &run{w: w, dir: fmt.Sprintf("round-%d", w.rounds), history: &check.History{}, failed: map[string]int{}}
+	s := &run{w: w, dir: fmt.Sprintf("round-%d", w.rounds), history: &check.History{}, failed: map[string]int{},
+		programs: map[int]*client{}}
 	m := w.mounts[0]
 	must(w.t, os.Mkdir(m.Path(s.dir), 0o755))
 	for _, name := range []string{"names", "existence"} {
@@ -124,6 +128,7 @@ func (s *run) bad() []string {
 
 // work goes on until the round ends; it ends with an fsync and a look.
 func (c *client) work() {
+	defer c.endProgram()
 	for !c.stop.Load() {
 		if !c.mayStep() || !c.opened() {
 			time.Sleep(20 * time.Millisecond)
@@ -152,7 +157,6 @@ func (c *client) work() {
 			err = c.what.look(c)
 		}
 		if err == nil {
-			_ = c.file.Close()
 			return
 		}
 		if tries == 5 {
@@ -168,15 +172,43 @@ func (c *client) mayStep() bool { return !c.w.scripted || c.steps.Load() < c.all
 
 // opened opens the file if it is not open.
 func (c *client) opened() bool {
-	if c.file == nil {
-		c.file, _ = c.what.open(c.mount.Path(c.dir))
+	if c.program == nil {
+		p, err := startProgram()
+		if err != nil {
+			c.wrong("client %d cannot start its program: %v", c.id, err)
+			return false
+		}
+		c.program = p
+		c.failures = 0
+		c.mu.Lock()
+		c.programs[p.cmd.Process.Pid] = c
+		c.mu.Unlock()
 	}
-	return c.file != nil
+	if !c.isOpen {
+		name, flags := c.what.target()
+		c.isOpen = c.program.do(call{Kind: callOpen, Name: c.mount.Path(c.dir, name), Flags: flags}) == nil
+	}
+	return c.isOpen
 }
+
+// endProgram closes the file too.
+func (c *client) endProgram() {
+	if c.program == nil {
+		return
+	}
+	if err := c.program.end(); err != nil {
+		c.wrong("the program of client %d: %v", c.id, err)
+	}
+	c.program = nil
+	c.isOpen = false
+}
+
+// mayBeOvertaken reports whether a mount may refuse the client's program until it ends.
+func (c *client) mayBeOvertaken() bool { return c.what == registersClient{} }
 
 // sync makes durable what was done, as the mount says.
 func (c *client) sync() error {
-	if err := c.file.Sync(); err != nil {
+	if err := c.program.do(call{Kind: callSync}); err != nil {
 		return err
 	}
 	c.unsynced.Kept()
@@ -193,9 +225,13 @@ func (c *client) fail(err error) {
 		c.mu.Unlock()
 	}
 	c.unsynced.Lost()
-	if c.file != nil {
-		_ = c.file.Close()
-		c.file = nil
+	if c.isOpen {
+		_ = c.program.do(call{Kind: callClose})
+		c.isOpen = false
+	}
+	c.failures++
+	if c.failures > 1 && c.mayBeOvertaken() { // so the program has had one chance to go on after a fence
+		c.endProgram()
 	}
 	// Each failed call stays undecided in the history, and hundreds of them are too many to judge.
 	for errors.Is(err, unix.ENOSPC) && c.w.disksFull.Load() && c.w.t.Context().Err() == nil {
@@ -203,7 +239,14 @@ func (c *client) fail(err error) {
 	}
 }
 
-func (c *client) fd() int { return int(c.file.Fd()) }
+// readAll reads exactly so many bytes.
+func (c *client) readAll(offset int64, size int) ([]byte, error) {
+	b, err := c.program.call(call{Kind: callReadAt, Offset: offset, Size: size})
+	if err == nil && len(b) < size {
+		err = io.EOF
+	}
+	return b, err
+}
 
 // do does an operation: f returns its answer. Errors that are answers are turned into one by f.
 func (c *client) do(in check.Input, f func() (check.Output, error)) error {
@@ -230,9 +273,7 @@ const (
 	blockSize = 4096
 )
 
-func (registersClient) open(dir string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(dir, "registers"), os.O_RDWR, 0)
-}
+func (registersClient) target() (string, int) { return "registers", os.O_RDWR }
 
 func (registersClient) step(c *client) error {
 	k := c.r.Int64N(registers)
@@ -241,8 +282,7 @@ func (registersClient) step(c *client) error {
 	}
 	v := c.value()
 	return c.do(check.Input{Kind: check.Write, Key: fmt.Sprintf("block %d", k), Value: v}, func() (check.Output, error) {
-		_, err := c.file.WriteAt(filled(v), k*blockSize)
-		return check.Output{OK: true}, err
+		return check.Output{OK: true}, c.program.do(call{Kind: callWriteAt, Data: filled(v), Offset: k * blockSize})
 	})
 }
 
@@ -257,8 +297,8 @@ func (registersClient) look(c *client) error {
 
 func readRegister(c *client, k int64) error {
 	return c.do(check.Input{Kind: check.Read, Key: fmt.Sprintf("block %d", k)}, func() (check.Output, error) {
-		b := make([]byte, blockSize)
-		if _, err := c.file.ReadAt(b, k*blockSize); err != nil {
+		b, err := c.readAll(k*blockSize, blockSize)
+		if err != nil {
 			return check.Output{}, err
 		}
 		v := binary.LittleEndian.Uint64(b)
@@ -280,9 +320,7 @@ func filled(v uint64) []byte {
 // appendsClient appends to a file and reads it whole.
 type appendsClient struct{}
 
-func (appendsClient) open(dir string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(dir, "appends"), os.O_RDWR|os.O_APPEND, 0)
-}
+func (appendsClient) target() (string, int) { return "appends", os.O_RDWR | os.O_APPEND }
 
 func (a appendsClient) step(c *client) error {
 	if c.r.IntN(2) == 0 {
@@ -290,28 +328,21 @@ func (a appendsClient) step(c *client) error {
 	}
 	v := c.value()
 	return c.do(check.Input{Kind: check.Append, Value: v}, func() (check.Output, error) {
-		_, err := c.file.Write(fmt.Appendf(nil, "%d ", v))
-		return check.Output{OK: true}, err
+		return check.Output{OK: true}, c.program.do(call{Kind: callWrite, Data: fmt.Appendf(nil, "%d ", v)})
 	})
 }
 
 func (appendsClient) look(c *client) error {
 	return c.do(check.Input{Kind: check.ReadAll}, func() (check.Output, error) {
-		b := make([]byte, 1<<20)
-		n, err := c.file.ReadAt(b, 0)
-		if errors.Is(err, io.EOF) {
-			err = nil
-		}
-		return check.Output{Text: string(b[:n])}, err
+		b, err := c.program.call(call{Kind: callReadAt, Size: 1 << 20})
+		return check.Output{Text: string(b)}, err
 	})
 }
 
 // existenceClient creates files exclusively and removes them.
 type existenceClient struct{}
 
-func (existenceClient) open(dir string) (*os.File, error) {
-	return os.Open(filepath.Join(dir, "existence"))
-}
+func (existenceClient) target() (string, int) { return "existence", os.O_RDONLY }
 
 var fewNames = []string{"x", "y", "z"}
 
@@ -320,17 +351,11 @@ func (existenceClient) step(c *client) error {
 	switch c.r.IntN(3) {
 	case 0:
 		return c.do(check.Input{Kind: check.Create, Key: name}, func() (check.Output, error) {
-			fd, err := retried(func() (int, error) {
-				return unix.Openat(c.fd(), name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
-			})
-			if err == nil {
-				_ = unix.Close(fd)
-			}
-			return answered(err, unix.EEXIST)
+			return answered(c.program.do(call{Kind: callCreate, Name: name}), unix.EEXIST)
 		})
 	case 1:
 		return c.do(check.Input{Kind: check.Remove, Key: name}, func() (check.Output, error) {
-			return answered(unix.Unlinkat(c.fd(), name, 0), unix.ENOENT)
+			return answered(c.program.do(call{Kind: callUnlink, Name: name}), unix.ENOENT)
 		})
 	}
 	return statName(c, name)
@@ -347,18 +372,8 @@ func (existenceClient) look(c *client) error {
 
 func statName(c *client, name string) error {
 	return c.do(check.Input{Kind: check.Stat, Key: name}, func() (check.Output, error) {
-		var st unix.Stat_t
-		return answered(unix.Fstatat(c.fd(), name, &st, unix.AT_SYMLINK_NOFOLLOW), unix.ENOENT)
+		return answered(c.program.do(call{Kind: callStat, Name: name}), unix.ENOENT)
 	})
-}
-
-// retried calls f again while a signal of the Go runtime interrupts it.
-func retried(f func() (int, error)) (int, error) {
-	for {
-		if n, err := f(); !errors.Is(err, unix.EINTR) {
-			return n, err
-		}
-	}
 }
 
 // answered makes an answer of an error: no is one that says no.
@@ -372,9 +387,7 @@ func answered(err, no error) (check.Output, error) {
 // namesClient makes, renames, removes and reads symbolic links, which are made with their content in one operation.
 type namesClient struct{}
 
-func (namesClient) open(dir string) (*os.File, error) {
-	return os.Open(filepath.Join(dir, "names"))
-}
+func (namesClient) target() (string, int) { return "names", os.O_RDONLY }
 
 func (namesClient) step(c *client) error {
 	i := c.r.IntN(len(fewNames))
@@ -383,11 +396,11 @@ func (namesClient) step(c *client) error {
 	case 0, 1:
 		v := c.value()
 		return c.do(check.Input{Kind: check.Symlink, To: name, Value: v}, func() (check.Output, error) {
-			return answered(unix.Symlinkat(fmt.Sprint(v), c.fd(), name), unix.EEXIST)
+			return answered(c.program.do(call{Kind: callSymlink, Name: name, Other: fmt.Sprint(v)}), unix.EEXIST)
 		})
 	case 2:
 		return c.do(check.Input{Kind: check.Rename, Text: name, To: other}, func() (check.Output, error) {
-			err := unix.Renameat(c.fd(), name, c.fd(), other)
+			err := c.program.do(call{Kind: callRename, Name: name, Other: other})
 			if errors.Is(err, unix.ESTALE) { // which the mount means for the kernel alone
 				c.wrong("client %d: rename %s %s: %v", c.id, name, other, err)
 			}
@@ -395,7 +408,7 @@ func (namesClient) step(c *client) error {
 		})
 	case 3:
 		return c.do(check.Input{Kind: check.Unlink, To: name}, func() (check.Output, error) {
-			return answered(unix.Unlinkat(c.fd(), name, 0), unix.ENOENT)
+			return answered(c.program.do(call{Kind: callUnlink, Name: name}), unix.ENOENT)
 		})
 	}
 	return readName(c, name)
@@ -412,8 +425,7 @@ func (namesClient) look(c *client) error {
 
 func readName(c *client, name string) error {
 	return c.do(check.Input{Kind: check.Readlink, To: name}, func() (check.Output, error) {
-		b := make([]byte, 64)
-		n, err := unix.Readlinkat(c.fd(), name, b)
+		b, err := c.program.call(call{Kind: callReadlink, Name: name, Size: 64})
 		if errors.Is(err, unix.ENOENT) {
 			return check.Output{}, nil
 		}
@@ -421,8 +433,8 @@ func readName(c *client, name string) error {
 			return check.Output{}, err
 		}
 		var v uint64
-		if _, err := fmt.Sscan(string(b[:n]), &v); err != nil {
-			c.wrong("the target of a symbolic link is %q", b[:n])
+		if _, err := fmt.Sscan(string(b), &v); err != nil {
+			c.wrong("the target of a symbolic link is %q", b)
 		}
 		return check.Output{Value: v}, nil
 	})
@@ -432,22 +444,17 @@ func readName(c *client, name string) error {
 // an error from the same descriptor, so no number is given twice.
 type counterClient struct{ byFcntl bool }
 
-func (counterClient) open(dir string) (*os.File, error) {
-	return os.OpenFile(filepath.Join(dir, "counter"), os.O_RDWR, 0)
-}
+func (counterClient) target() (string, int) { return "counter", os.O_RDWR }
 
 func (k counterClient) lock(c *client, lock bool) error {
-	_, err := retried(func() (int, error) {
-		how, kind := unix.LOCK_EX, int16(unix.F_WRLCK)
-		if !lock {
-			how, kind = unix.LOCK_UN, unix.F_UNLCK
-		}
-		if k.byFcntl {
-			return 0, unix.FcntlFlock(c.file.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: kind, Len: 8})
-		}
-		return 0, unix.Flock(c.fd(), how)
-	})
-	return err
+	how, kind := unix.LOCK_EX, unix.F_WRLCK
+	if !lock {
+		how, kind = unix.LOCK_UN, unix.F_UNLCK
+	}
+	if k.byFcntl {
+		return c.program.do(call{Kind: callFcntlLock, Flags: kind})
+	}
+	return c.program.do(call{Kind: callFlock, Flags: how})
 }
 
 func (k counterClient) step(c *client) error {
@@ -455,14 +462,14 @@ func (k counterClient) step(c *client) error {
 		return err
 	}
 	o := c.history.Begin(c.id, check.Input{Kind: check.Increment})
-	b := make([]byte, 8)
-	if _, err := c.file.ReadAt(b, 0); err != nil {
+	b, err := c.readAll(0, 8)
+	if err != nil {
 		o.Void()
 		return err
 	}
 	n := binary.LittleEndian.Uint64(b)
 	time.Sleep(time.Duration(c.r.IntN(3)) * time.Millisecond)
-	if _, err := c.file.WriteAt(binary.LittleEndian.AppendUint64(nil, n+1), 0); err != nil {
+	if err := c.program.do(call{Kind: callWriteAt, Data: binary.LittleEndian.AppendUint64(nil, n+1)}); err != nil {
 		o.Unknown()
 		return err
 	}

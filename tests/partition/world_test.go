@@ -344,6 +344,10 @@ func (w *world) judge(run *run) {
 			w.t.Error(got.Violation)
 		}
 	}
+	if overtaken := run.judgeRefusals(); overtaken > 0 {
+		w.tally.Add("programs overtaken", overtaken)
+		w.t.Logf("the mounts have refused %d overtaken programs", overtaken)
+	}
 	if len(run.failed) > 0 {
 		w.t.Logf("errors that the clients got: %v", run.failed)
 	}
