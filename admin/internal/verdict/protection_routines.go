@@ -8,6 +8,7 @@ import (
 	"dfs/admin/protection"
 	"dfs/internal/base/escape"
 	"dfs/internal/client/backupjob"
+	"dfs/internal/wire/watchpb"
 )
 
 const addAnyJob = "backup job add NAME TARGET"
@@ -98,20 +99,28 @@ func jobGap(f *Figures, j backupjob.Job, now time.Time) protection.Line {
 	return l
 }
 
+// heartbeatKind is the kind of a target that gets no messages. Its pings go on during a warning.
+const heartbeatKind = "heartbeat"
+
 func againstUnnoticed(f *Figures) (l protection.Line) {
 	kinds := slices.Compact(slices.Sorted(slices.Values(f.Watch.GetWorking().GetKinds())))
+	hasHeartbeat := slices.Contains(kinds, heartbeatKind)
+	sendsWarnings := slices.ContainsFunc(kinds, func(kind string) bool { return kind != heartbeatKind })
+	failsToSend := slices.ContainsFunc(f.Watch.GetFailing(), func(t *watchpb.Target) bool { return t.GetKind() != heartbeatKind })
 	switch {
 	case f.Watch == nil:
 		return unreported()
-	case len(kinds) == 0 && len(f.Watch.GetFailing()) == 0:
+	case !sendsWarnings && !failsToSend:
 		fact := "nobody is told"
-		if f.Watch.GetWorking().GetHasAlarm() { // which brings dfs-bulletin.service
+		if hasHeartbeat {
+			fact = "the heartbeat misses warnings, such as a failed backup"
+		} else if f.Watch.GetWorking().GetHasAlarm() { // which brings dfs-bulletin.service
 			fact = "only a login or root's mail tells you"
 		}
 		return unprotected(fact, f.Commands.setUp("notify add URL"))
-	case len(kinds) == 0:
-		l = unprotected("every target fails", f.Commands.Line("notify test"))
-	case len(f.Members) == 1 && !slices.Contains(kinds, "heartbeat"):
+	case !sendsWarnings:
+		l = unprotected("every target for messages fails", f.Commands.Line("notify test"))
+	case len(f.Members) == 1 && !hasHeartbeat:
 		sender := "node"
 		if f.Watch.GetWorking().GetHasAlarm() {
 			sender = "box"

@@ -14,7 +14,8 @@ import (
 // This file has the target for messages.
 
 func (w *wizard) chooseNotify(ctx context.Context) error {
-	isOpen := w.knowsCluster() && (w.cluster == nil || len(w.cluster.notified) == 0)
+	getsMessages := func(t admin.NotifyTarget) bool { return t.Kind != string(notify.Heartbeat) }
+	isOpen := w.knowsCluster() && (w.cluster == nil || !slices.ContainsFunc(w.cluster.notified, getsMessages))
 	if w.Notify == "" && !isOpen {
 		return nil
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"dfs/admin"
 )
 
 func TestWebAddressOfNtfyIsNoWebhook(t *testing.T) {
@@ -20,6 +22,15 @@ func TestWebAddressOfNtfyIsNoWebhook(t *testing.T) {
 		text := fmt.Sprint(err)
 		if (err != nil) != isRefused || strings.Contains(text, "ntfy://") != isRefused || strings.Contains(text, "SECRET") {
 			t.Errorf("%s: %v", url, err)
+		}
+	}
+}
+
+func TestAHeartbeatAloneLeavesTheQuestionOpen(t *testing.T) {
+	for kind, want := range map[string]string{"heartbeat": None, "mail": ""} {
+		w := &wizard{machine: &machine{cluster: &cluster{notified: []admin.NotifyTarget{{Kind: kind}}}}}
+		if err := w.chooseNotify(t.Context()); err != nil || w.Notify != want {
+			t.Errorf("beside a target of the kind %s, the answer is %q: %v", kind, w.Notify, err)
 		}
 	}
 }
