@@ -82,9 +82,8 @@ func (t *Target) sendMail(ctx context.Context, m Message) error {
 	password, _ := t.url.User.Password()
 	login := &passwordLogin{user: t.url.User.Username(), password: password, withoutTLS: t.mail.plain}
 	err := t.submit(ctx, m, mail.WithSMTPAuthCustom(login))
-	if login.needsChallenge() {
-		err = t.submit(ctx, m,
-			mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(login.user), mail.WithPassword(password))
+	if challenge, found := login.nextChallenge(); found {
+		err = t.submit(ctx, m, mail.WithSMTPAuth(challenge), mail.WithUsername(login.user), mail.WithPassword(password))
 	}
 	if err != nil {
 		return t.redactMail(err)

@@ -3,8 +3,8 @@ package notify
 import (
 	"errors"
 	"slices"
-	"strings"
 
+	"github.com/wneessen/go-mail"
 	"github.com/wneessen/go-mail/smtp"
 )
 
@@ -41,8 +41,17 @@ func (l *passwordLogin) Next(challenge []byte, more bool) ([]byte, error) {
 	return l.mechanism.Next(challenge, more)
 }
 
-// needsChallenge reports whether the login has failed at a server that also offers a challenge.
-func (l *passwordLogin) needsChallenge() bool {
-	isChallenge := func(name string) bool { return name == "CRAM-MD5" || strings.HasPrefix(name, "SCRAM-") }
-	return !l.accepted && slices.ContainsFunc(l.offered, isChallenge)
+// challenges are the mechanisms that dfs tries after a password, the best first. The library's own choice includes NTLM.
+var challenges = []mail.SMTPAuthType{
+	mail.SMTPAuthSCRAMSHA256PLUS, mail.SMTPAuthSCRAMSHA256, mail.SMTPAuthSCRAMSHA1PLUS, mail.SMTPAuthSCRAMSHA1, mail.SMTPAuthCramMD5,
+}
+
+// nextChallenge returns the mechanism to try, if the login has failed at a server that also offers a challenge.
+func (l *passwordLogin) nextChallenge() (_ mail.SMTPAuthType, found bool) {
+	for _, challenge := range challenges {
+		if !l.accepted && slices.Contains(l.offered, string(challenge)) {
+			return challenge, true
+		}
+	}
+	return "", false
 }

@@ -57,6 +57,7 @@ func TestMailThroughARealServer(t *testing.T) {
 		{"smtps://" + login + "127.0.0.1", "broken cram", "", ""},
 		{"smtps://" + login + "127.0.0.1", "broken plain", "", ""},
 		{"smtps://" + login + "127.0.0.1", "only cram", "", ""},
+		{"smtps://" + login + "127.0.0.1", "cram and ntlm", "", ""},
 		{"smtps://me:wrong@127.0.0.1", "only cram", "", "535"},
 		{"smtps://me:wrong@127.0.0.1", "tls", "", "535"},
 		{"smtp://" + login + "127.0.0.1", "plain", "&tls=on", "does not support STARTTLS"},

@@ -35,6 +35,11 @@ class Cram(Printer):
         return AuthResult(success=reply.decode() == "me@example.org " + digest, handled=False)
 
 
+class CramAndNtlm(Cram):
+    async def auth_NTLM(self, server, args):
+        return AuthResult(success=False, handled=False)
+
+
 def authenticate(server, session, envelope, mechanism, data):
     return AuthResult(success=(data.login, data.password) == (b"me@example.org", b"pass/word"), handled=False)
 
@@ -55,6 +60,7 @@ async def main():
         "tls": await listen(tls, auth_require_tls=False, **login),
         "broken cram": await listen(tls, BrokenCram, auth_require_tls=False, **login),
         "broken plain": await listen(tls, Cram, auth_require_tls=False, auth_required=True),
+        "cram and ntlm": await listen(tls, CramAndNtlm, auth_require_tls=False, auth_required=True),
         "only cram": await listen(tls, Cram, auth_require_tls=False, auth_exclude_mechanism=["PLAIN", "LOGIN"], **login),
     }), flush=True)
     await loop.run_in_executor(None, sys.stdin.read)
