@@ -92,7 +92,7 @@ func (s *settingsChange) makeRecoveryKey() (err error) {
 	return err
 }
 
-// askPassphrase asks a terminal again after a mistake. An empty line gives up.
+// askPassphrase asks a terminal again after a mistake. Empty lines give up.
 func (s *settingsChange) askPassphrase() error {
 	_, isTerminal := terminalOf(s.command)
 	for {

@@ -19,7 +19,7 @@ func TestTerminalAsksAgainForAPassphrase(t *testing.T) {
 	}{
 		{"too short", "1234567\n" + good + good, "needs at least 12", true},
 		{"a typing mistake", good + "x" + good + good + good, "differ", true},
-		{"an empty line gives up", "1234567\n\n", "needs at least 12", false},
+		{"empty lines give up", "1234567\n\n\n\n", "needs at least 12", false},
 	} {
 		var screen strings.Builder
 		change := &settingsChange{command: newUnlockCommand()}

@@ -63,7 +63,8 @@ Every node must be able to reach the target. If URL is a target already, a flag 
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) (err error) {
 		url := o.operands[0]
 		if url == "-" {
-			if url, err = readSecret(c, "Paste the URL (it stays hidden): "); err != nil {
+			prompt := secretPrompt{first: "Paste the URL (it stays hidden): "}
+			if url, err = prompt.read(c); err != nil {
 				return err
 			}
 			if url, err = notify.ReadURL(strings.NewReader(url)); err != nil {

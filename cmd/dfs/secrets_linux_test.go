@@ -1,10 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/roster"
@@ -32,6 +35,37 @@ func TestTokenIsAskedForOrPiped(t *testing.T) {
 				t.Errorf("%s, with %q: prompt %q, %v", name, args, &prompt, err)
 			}
 		}
+	}
+}
+
+func TestThePromptTakesAWholePastedToken(t *testing.T) {
+	want := token.Token{Secret: token.NewSecret(), Expires: time.Unix(1, 0), Role: pki.RoleNode, Addrs: []string{"a:1"}}
+	line := want.Encode()
+	for _, paste := range []struct{ name, text, refusal string }{
+		{name: "wrapped", text: line[:3] + "\n" + line[3:72] + "\n" + line[72:] + "\n"},
+		{name: "quoted, with CRLF", text: "> " + line[:72] + "\r\n> " + line[72:] + "\n"},
+		{name: "after a line break", text: "\r\n" + line + "\n"},
+		{name: "after its label", text: "Token:\n" + line + "\n"},
+		{name: "after a greeting", text: "Here it is\n" + line + "\n", refusal: "this is not a token"},
+		{name: "cut short", text: line[:72] + "\n\n\n\n", refusal: "cut short"},
+		{name: "nothing", text: "\n\n\n", refusal: "no token given"},
+	} {
+		t.Run(paste.name, func(t *testing.T) {
+			terminal := terminalWith(t, paste.text)
+			c := newJoinCommand()
+			c.SetContext(t.Context())
+			c.SetIn(terminal)
+			c.SetErr(io.Discard)
+			got, err := takeToken(c, nil)
+			if paste.refusal != "" {
+				expect.Contains(t, fmt.Sprint(err), paste.refusal)
+			} else if err != nil || got.Secret != want.Secret {
+				t.Errorf("the token is not read: %v", err)
+			}
+			if left := expect.Value(unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCINQ)); left > 0 {
+				t.Errorf("%d bytes are left for the shell", left)
+			}
+		})
 	}
 }
 

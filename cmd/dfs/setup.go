@@ -362,14 +362,19 @@ A storage node then enrols by itself: dfs join --id ID --data DATA    (with a to
 func takeToken(c *cobra.Command, args []string) (_ token.Token, err error) {
 	text := strings.Join(args, " ")
 	if text == "-" || text == "" {
-		if text, err = readSecret(c, "Paste the token (it stays hidden): "); err != nil {
+		prompt := secretPrompt{first: "Paste the token (it stays hidden): ", rest: "The rest of the token: ", isCutShort: token.IsCutShort}
+		if text, err = prompt.read(c); err != nil {
 			return token.Token{}, err
 		}
 	}
 	if strings.TrimSpace(text) == "" {
 		return token.Token{}, usage(c, fmt.Errorf("no token given: dfs token create prints one on a node"))
 	}
-	return token.Parse(text)
+	t, err := token.Parse(text)
+	if err != nil {
+		discardTypeAhead(c)
+	}
+	return t, err
 }
 
 // configArgument returns the --config that a suggested command needs, with a space before it, or "".

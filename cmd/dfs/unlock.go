@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -146,33 +145,4 @@ func checkTyped(c *cobra.Command, dir vault.Dir, state vault.State, settings *ro
 	}
 	return errors.New(errors.KindAccess, "that key opens this store, but this machine's configuration names another "+
 		"recovery key, which may be newer, and whose public half is %s; keep both (see: %s)", settings.Recovery, status)
-}
-
-// readSecret asks a terminal, without an echo, or reads all of a pipe.
-func readSecret(c *cobra.Command, prompt string) (string, error) {
-	if terminal, isTerminal := terminalOf(c); isTerminal {
-		return askTyped(c.Context(), &passwordSource{command: c}, terminal, prompt)
-	}
-	piped, err := readPipedText(c.Context(), c, vault.TypedBytesMax)
-	return string(piped), err
-}
-
-// readTyped reads a passphrase, or a recovery key, which may have several lines.
-func readTyped(c *cobra.Command, prompt string) (typed string, err error) {
-	typed, err = readSecret(c, prompt)
-	if err == nil && strings.TrimSpace(typed) == "" {
-		err = usageError{errors.New(errors.KindInvalid, "nothing was typed, and nothing was changed")}
-	}
-	return typed, err
-}
-
-func askTyped(ctx context.Context, source *passwordSource, terminal int, prompt string) (typed string, _ error) {
-	for {
-		line, err := source.prompt(ctx, terminal, prompt)
-		typed += string(line) + "\n"
-		if err != nil || len(line) == 0 || !vault.IsCutShort(typed) {
-			return typed, err
-		}
-		prompt = "The rest of the key: "
-	}
 }

@@ -47,19 +47,22 @@ func TestTerminalAsksForTheRestOfARecoveryKey(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for name, lines := range map[string][]string{
-		"one line":               {key},
-		"three lines":            {strings.ToLower(key[:30]), " " + key[30:50], key[50:]},
-		"an empty line gives up": {key[:30], ""},
-		"a passphrase":           {"five words that nobody guesses"},
+		"one line":            {key},
+		"three lines":         {strings.ToLower(key[:30]), " " + key[30:50], key[50:]},
+		"empty lines give up": {key[:30], "", "", ""},
+		"after a line break":  {"", key},
+		"a passphrase":        {"five words that nobody guesses"},
 	} {
-		want := strings.Join(lines, "\n") + "\n"
+		typed := strings.Join(lines, "\n") + "\n"
+		want := strings.Trim(typed, "\n") + "\n"
+		restPrompts := strings.Count(strings.TrimLeft(typed, "\n"), "\n") - 1
 		var prompts strings.Builder
 		c := newUnlockCommand()
 		c.SetContext(ctx)
-		c.SetIn(terminalWith(t, want+"the next command\n"))
+		c.SetIn(terminalWith(t, typed+"the next command\n"))
 		c.SetErr(&prompts)
 		got, err := readTyped(c, "Key: ")
-		if err != nil || got != want || strings.Count(prompts.String(), "The rest of the key") != len(lines)-1 {
+		if err != nil || got != want || strings.Count(prompts.String(), "The rest of the key") != restPrompts {
 			t.Errorf("%s: got %q, %v, after the prompts %q", name, got, err, prompts.String())
 		}
 	}

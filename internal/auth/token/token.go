@@ -18,6 +18,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"encoding/hex"
+	stderrors "errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -96,13 +97,7 @@ var (
 // Parse is the inverse of Encode. It ignores the encoding, case, white space, punctuation and invisible characters, and
 // a label or dfs command before the token. Errors are KindInvalid or KindTooNew, and never quote the token.
 func Parse(text string) (Token, error) {
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '/' { // an appended path is not to be ignored
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, parse.Pasted(text))
-	text = label.ReplaceAllString(text, "")
+	text = normalize(text)
 	if at := tokenStart.FindStringIndex(text); at != nil && at[0] > 0 {
 		return Token{}, invalid("other text precedes the token: give only the token, which begins with dfs1")
 	}
@@ -120,6 +115,25 @@ func Parse(text string) (Token, error) {
 	return decode(b)
 }
 
+// normalize returns the letters and digits of a pasted text, without its label.
+func normalize(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '/' { // an appended path is not to be ignored
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, parse.Pasted(text))
+	return label.ReplaceAllString(text, "")
+}
+
+// IsCutShort reports whether text has at most the beginning of a token, so that a further line may follow.
+func IsCutShort(text string) bool {
+	_, err := Parse(text)
+	return strings.HasPrefix(magic, normalize(text)) || stderrors.Is(err, errCutShort)
+}
+
+var errCutShort = stderrors.New("the token is cut short")
+
 // unwrap decodes the base32 text, checks its length and checksum, and returns the bytes before the checksum.
 func unwrap(text string) ([]byte, error) {
 	const prefixChars, lengthChars = len(magic) + 1, 4
@@ -128,7 +142,7 @@ func unwrap(text string) ([]byte, error) {
 			"copy only the token", prefixChars+i+1)
 	}
 	if len(text) < lengthChars {
-		return nil, invalid("the token is cut short: copy the whole line")
+		return nil, invalid("%w: copy the whole line", errCutShort)
 	}
 	head, err := encoding.DecodeString(text[:lengthChars])
 	if err != nil {
@@ -139,8 +153,8 @@ func unwrap(text string) ([]byte, error) {
 	case size < wordsAt+checksumBytes:
 		return nil, errDamaged()
 	case len(text) < want:
-		return nil, invalid("the token is cut short: it has %d of %d characters; copy the whole line",
-			prefixChars+len(text), prefixChars+want)
+		return nil, invalid("%w: it has %d of %d characters; copy the whole line",
+			errCutShort, prefixChars+len(text), prefixChars+want)
 	case len(text) > want:
 		return nil, invalid("the token has %d characters too many: give only the token", len(text)-want)
 	}
