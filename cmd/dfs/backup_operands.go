@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
 	stderrors "errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -17,7 +15,6 @@ import (
 	"dfs/backup/target"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/parse"
-	"dfs/internal/net/transport"
 )
 
 // Operands of backup and restore that are valid local paths, but were not meant as such. A remote address is never
@@ -97,25 +94,16 @@ func checkNewDirectory(c *cobra.Command, dir string) error {
 		dir, suggest(c, dir), dir)
 }
 
-// hostWordWait is how long a name server may take to say that a word such as "restore" is a host.
-const hostWordWait = 2 * time.Second
-
 // checkClusterWord refuses dfs backup restore /DIR and the like, unless the word is the name of a host.
 func checkClusterWord(c *cobra.Command, args []string) error {
 	if len(args) < 2 || !resemblesSubcommand(c, args[0]) {
 		return nil
 	}
 	word := args[0]
-	addrs, err := parse.Addresses(word)
-	if err != nil || len(args) > 2 {
+	if _, err := parse.Addresses(word); err != nil || len(args) > 2 {
 		return unknownCommand(c, word)
 	}
-	if isAddressList(word) || isConfiguredNode(c, addrs) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), hostWordWait)
-	defer cancel()
-	if _, err := transport.Resolve(ctx, word); err != nil {
+	if !isAddressList(word) && !isHost(c, word) {
 		return fmt.Errorf("%w (for a host of that name, write -c %s)", unknownCommand(c, word), escape.ShellWord(word))
 	}
 	return nil

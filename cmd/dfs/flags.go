@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"dfs/internal/base/parse"
+	"dfs/internal/net/transport"
 )
 
 // parsedValue is a flag whose text a function of package parse reads.
@@ -83,6 +85,38 @@ func clusterAnd(n int) cobra.PositionalArgs { return rangeArgs(n, n+1) }
 // takeCluster returns the cluster's addresses and the command's n operands. The cluster is the argument before the
 // operands if there is one, else --cluster, else $DFS_CLUSTER. If only a configuration names it, addrs is nil.
 func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []string, err error) {
+	addrs, operands, err = splitCluster(c, args, n)
+	if err != nil || len(args) <= n || namesCluster(c, args[0]) {
+		return addrs, operands, err
+	}
+	waitsForName := c.Flags().Changed("wait")
+	if !waitsForName && !isHost(c, args[0]) {
+		return nil, nil, surplusArgument(c, fmt.Sprintf("%q is one argument too many, because no host has that name", args[0]))
+	}
+	return addrs, operands, nil
+}
+
+// hostWordWait is how long a name server may take to say that a word such as "restore" is a host.
+const hostWordWait = 2 * time.Second
+
+// isHost reports whether a word without a port is a configured node, or resolves.
+func isHost(c *cobra.Command, word string) bool {
+	addrs, err := parse.Addresses(word)
+	if err != nil {
+		return false
+	}
+	if isConfiguredNode(c, addrs) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), hostWordWait)
+	defer cancel()
+	host, _ := parse.HostPort(addrs[0])
+	_, err = transport.Resolve(ctx, host)
+	return err == nil
+}
+
+// splitCluster is takeCluster without a look at the name servers.
+func splitCluster(c *cobra.Command, args []string, n int) (addrs, operands []string, err error) {
 	text, byFlag := presetCluster(c)
 	configured := text == "" && hasConfig(c)
 	if len(args) <= n {
@@ -115,7 +149,7 @@ func takeCluster(c *cobra.Command, args []string, n int) (addrs, operands []stri
 		if configured {
 			other = "the configured one"
 		}
-		return nil, nil, withExample(c, fmt.Sprintf(
+		return nil, nil, surplusArgument(c, fmt.Sprintf(
 			"%q is one argument too many, or a cluster other than %s: for a cluster write -c %s", args[0], other, args[0]))
 	}
 	return addrs, args[1:], nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // The replies to a command line that dfs does not understand. Each is one line, and names what to type instead.
@@ -108,4 +109,14 @@ func withExample(c *cobra.Command, complaint string) error {
 	return usage(c, stderrors.New(complaint))
 }
 
-func tooManyArguments(c *cobra.Command) error { return withExample(c, "too many arguments") }
+func tooManyArguments(c *cobra.Command) error { return surplusArgument(c, "too many arguments") }
+
+// surplusArgument names the flags to which the shell may have given several words, by expanding a star.
+func surplusArgument(c *cobra.Command, complaint string) error {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if _, isList := f.Value.(pflag.SliceValue); isList {
+			complaint += "; repeat --" + f.Name + " for each value"
+		}
+	})
+	return withExample(c, complaint)
+}

@@ -117,6 +117,22 @@ func TestAWrongNumberOfArgumentsGetsAnExample(t *testing.T) {
 	expect.Match(t, `one argument too many.*example: echo hello`, refusalOf(t, "write notes hello", exitUsage))
 }
 
+func TestASurplusWordIsNoCluster(t *testing.T) {
+	withConfiguration(t)
+	word := strings.Repeat("n", 64) // too long for a host name, so no name server is asked
+	for _, line := range []string{
+		"backup job add " + word + " /backup --leave-out /films /films2",
+		"backup " + word + " /backup", "status " + word, "doctor " + word, "fsck " + word, "node ls " + word,
+		"quota rm " + word + " /photos", "read " + word + " /notes", "ls " + word + " /", "du " + word + " /",
+		"snapshot restore " + word + " daily /photos", "user key add " + word + " anna /key.pub",
+	} {
+		expect.Contains(t, refusalOf(t, line, exitUsage), word+`" is one argument too many`)
+	}
+	for _, line := range []string{"backup job add " + word + " /b --leave-out /f /f2", "backup --leave-out /f /f2 /b"} {
+		expect.Contains(t, refusalOf(t, line, exitUsage), "repeat --leave-out for each value")
+	}
+}
+
 func TestBackupNamesTheCommandForAWord(t *testing.T) {
 	withoutCluster(t)
 	t.Chdir(t.TempDir())

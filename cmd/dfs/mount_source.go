@@ -76,7 +76,10 @@ func splitSource(source string) (cluster, subdir string) {
 func (f *mountFlags) resolveTarget(cmd *cobra.Command, args []string) (typed string, err error) {
 	if f.via == "" || f.via == viaSource {
 		typed, _ = presetCluster(cmd)
-		f.config.Target, _, err = takeTarget(cmd, args, 1)
+		addrs, _, err := splitCluster(cmd, args, 1) // at boot, the name may not resolve yet
+		if err == nil {
+			f.config.Target, err = resolveTarget(cmd, addrs)
+		}
 		return typed, err
 	}
 	addrs, err := clusterAddrs(f.via)
