@@ -115,7 +115,8 @@ func explainRestore(c *cobra.Command) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ctx := c.Context()
 		err := run(c, args)
-		if err == nil || exitCode(err) != exitFailed || mayHoldBackups(args[len(args)-1]) {
+		isRefused := err != nil && (exitCode(err) == exitFailed || exitCode(err) == exitUsage)
+		if !isRefused || mayHoldBackups(args[len(args)-1]) {
 			return err
 		}
 		if len(args) > 1 && !isAddressList(args[0]) {

@@ -151,9 +151,10 @@ func TestBackupNamesTheCommandForAWord(t *testing.T) {
 func TestRestoreOfASnapshotNamesTheCommandsForFiles(t *testing.T) {
 	withConfiguration(t)
 	dir := t.TempDir()
-	for _, line := range []string{"restore monday " + dir + "/photos", "restore monday " + dir, "restore " + dir + "/photos"} {
-		expect.Contains(t, refusalOf(t, line, exitFailed), dir,
-			"run dfs snapshot restore NAME PATH, or dfs backup extract TARGET PATH DEST")
+	const advice = "run dfs snapshot restore NAME PATH, or dfs backup extract TARGET PATH DEST"
+	expect.Contains(t, refusalOf(t, "restore "+dir+"/photos", exitFailed), dir, advice)
+	for _, line := range []string{"restore monday " + dir + "/photos", "restore monday " + dir} {
+		expect.Contains(t, refusalOf(t, line, exitUsage), `"monday" is one argument too many`, advice)
 	}
 	withoutCluster(t)
 	if text := refusalOf(t, "restore monday "+dir, exitFailed); strings.Contains(text, "-c ") {
