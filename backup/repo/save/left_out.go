@@ -5,7 +5,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 	"syscall"
 
 	"dfs/backup/archive"
@@ -20,9 +19,9 @@ import (
 )
 
 // survey finds the files that a backup of a snapshot leaves out. Such a file is large, and has all its names in the
-// listed folders. A file that the previous backup has left out may also have names in a trash, or none at all.
-// Otherwise deleting a film would upload it. Such a file also stays left out while its inode is damaged. Whatever else
-// damage hides from the survey is backed up.
+// listed folders, or in a trash whose info file says that they were there. A file that the previous backup has left out
+// may have names in any trash, or none at all. Otherwise deleting a film would upload it. Such a file also stays left
+// out while its inode is damaged. Whatever else damage hides from the survey is backed up.
 type survey struct {
 	store  logical.Store
 	view   blockstore.View
@@ -30,6 +29,8 @@ type survey struct {
 	before archive.LeftOut // of the previous backup
 	walked map[uint64]bool // directories
 	names  []uint64        // the inode of each name of a regular file that the walks have counted, ascending
+	// deleted is like names, for those that have moved from the listed folders to a trash.
+	deleted []uint64
 }
 
 // folder is a directory that is yet to be listed.
@@ -68,7 +69,13 @@ func (r *run) findLeftOut(ctx context.Context, view blockstore.View, to flow.Rep
 			r.result.LeftOut.Missing = append(r.result.LeftOut.Missing, p)
 		}
 	}
-	return s.find(ctx, tops)
+	if err := s.walk(ctx, tops); err != nil {
+		return archive.LeftOut{}, err
+	}
+	if err := s.findDeleted(ctx, r.LeaveOut); err != nil {
+		return archive.LeftOut{}, err
+	}
+	return s.find(ctx)
 }
 
 // checkListIsStated keeps a forgotten flag from uploading all that the newest backup has left out.
@@ -80,34 +87,38 @@ func (r *run) checkListIsStated() error {
 		"or back up everything with --leave-nothing-out", r.newest.Number, r.base.LeftOut.Totals())
 }
 
-func (s *survey) resolve(ctx context.Context, p string) (_ folder, found bool, _ error) {
+func (s *survey) lookUp(ctx context.Context, p string) (fsimage.File, error) {
 	image := s.store.Image(s.view)
 	root, err := image.Root(ctx, errors.New(errors.KindCorrupt, "there is no root directory"))
-	var way fsimage.Way
-	if err == nil {
-		way, err = image.Resolve(ctx, root, p)
+	if err != nil {
+		return fsimage.File{}, err
 	}
-	switch {
+	way, err := image.Resolve(ctx, root, p)
+	return way.Last(), err
+}
+
+func countedFolder(p string, dir *layout.Inode) folder {
+	return folder{path: p, ino: dir.Ino, parent: dir.Parent, counts: true}
+}
+
+func (s *survey) resolve(ctx context.Context, p string) (_ folder, found bool, _ error) {
+	switch file, err := s.lookUp(ctx, p); {
 	case errors.Is(err, errors.KindCorrupt):
 		s.report.Noticef("warning: nothing is left out for %q, because the way to it is damaged: %v", p, err)
 	case fsimage.IsAbsent(err) || errors.Is(err, errors.KindNameTooLong):
 		s.report.Noticef("warning: nothing is left out for %q, because it does not exist; was it renamed?", p)
 	case err != nil:
 		return folder{}, false, err
-	case !way.Last().IsDir():
+	case !file.IsDir():
 		s.report.Noticef("warning: nothing is left out for %q, because it is not a folder", p)
 	default:
-		dir := way.Last().Inode
-		return folder{path: p, ino: dir.Ino, parent: dir.Parent, counts: true}, true, nil
+		return countedFolder(p, file.Inode), true, nil
 	}
 	return folder{}, false, nil
 }
 
-func (s *survey) find(ctx context.Context, tops []folder) (list archive.LeftOut, _ error) {
-	if err := s.walk(ctx, tops); err != nil {
-		return list, err
-	}
-	candidates := slices.Concat(s.names, s.before.Inodes)
+func (s *survey) find(ctx context.Context) (list archive.LeftOut, _ error) {
+	candidates := slices.Concat(s.names, s.deleted, s.before.Inodes)
 	slices.Sort(candidates)
 	files, err := s.largeAmong(ctx, slices.Compact(candidates))
 	if err != nil {
@@ -115,6 +126,7 @@ func (s *survey) find(ctx context.Context, tops []folder) (list archive.LeftOut,
 	}
 	files = slices.DeleteFunc(files, func(f largeFile) bool { return s.hasOtherNames(f) && !s.before.Has(f.ino) })
 	if mayBeInTrash := slices.ContainsFunc(files, s.hasOtherNames); mayBeInTrash {
+		s.deleted = nil // the walk counts all names in a trash
 		if err := s.walk(ctx, []folder{{path: "/", ino: layout.RootIno}}); err != nil {
 			return list, err
 		}
@@ -155,12 +167,12 @@ func (s *survey) countBlocks(ctx context.Context, files archive.LeftOut) (blocks
 
 // hasOtherNames reports whether the counted names of a file differ from its link count.
 func (s *survey) hasOtherNames(f largeFile) bool {
-	return !f.isDamaged && s.countNames(f.ino) != f.links
+	return !f.isDamaged && countNames(s.names, f.ino)+countNames(s.deleted, f.ino) != f.links
 }
 
-func (s *survey) countNames(ino uint64) int {
-	first, _ := slices.BinarySearch(s.names, ino)
-	end, _ := slices.BinarySearch(s.names, ino+1)
+func countNames(names []uint64, ino uint64) int {
+	first, _ := slices.BinarySearch(names, ino)
+	end, _ := slices.BinarySearch(names, ino+1)
 	return end - first
 }
 
@@ -255,10 +267,4 @@ func (l *listing) add(in folder, e layout.Entry) {
 	case e.Type == syscall.S_IFREG && in.counts:
 		l.names = append(l.names, e.Ino)
 	}
-}
-
-// isTrash knows the names that freedesktop.org gives a trash, which desktops and the file manager use.
-func isTrash(name string) bool {
-	uid, isPersonal := strings.CutPrefix(name, ".Trash-")
-	return name == ".Trash" || isPersonal && uid != "" && strings.Trim(uid, "0123456789") == ""
 }
