@@ -57,7 +57,7 @@ func TestLeaveOutRiskDatesTheLastBackup(t *testing.T) {
 	}
 }
 
-// A day keeps only its last backup, so a trial of the new list can replace the one that has the folder.
+// With --keep 1, a trial of the new list can replace the one that has the folder.
 func TestLeaveOutRiskWarnsOfARunByHand(t *testing.T) {
 	night := time.Date(2026, 3, 1, 3, 0, 0, 0, time.Local)
 	for name, c := range map[string]struct {
@@ -65,7 +65,8 @@ func TestLeaveOutRiskWarnsOfARunByHand(t *testing.T) {
 		hoursLate time.Duration
 		isWarned  bool
 	}{
-		"the same day":       {keep: backupjob.Retention{Daily: 7}, hoursLate: 12, isWarned: true},
+		"the same day":       {keep: backupjob.Retention{Daily: 7}, hoursLate: 12},
+		"only the last one":  {keep: backupjob.Retention{Last: 1}, hoursLate: 12, isWarned: true},
 		"the next day":       {keep: backupjob.Retention{Daily: 7}, hoursLate: 22},
 		"the last three too": {keep: backupjob.Retention{Daily: 7, Last: 3}, hoursLate: 12},
 	} {

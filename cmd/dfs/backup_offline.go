@@ -80,7 +80,8 @@ func newBackupPruneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "prune --keep N TARGET", Short: "remove old backups",
 		Long: `Remove the backups that no --keep flag selects. Only days, weeks, months and years that have a backup
-count. Nothing is removed from a repository unless its newest backup is whole. No key is needed.
+count. Each flag but --keep also selects the backups of the 24 hours before the newest one.
+Nothing is removed from a repository unless its newest backup is whole. No key is needed.
 The last backup whose snapshot has passed fsck always stays.
 If a repository holds several file systems, the flags apply to each alone. If it has lost its manifest,
 nothing is removed until you confirm the list of backups with --leftovers. A chain is never pruned.`,

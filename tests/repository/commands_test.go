@@ -143,8 +143,9 @@ func lifeCycle(d desk, url, stored string) {
 	d.dfs(0, "damaged, encrypted", "backup", "ls", url)
 	d.dfs(1, "wrong key", "backup", "mount", "-i", "other", url, d.TempDir())
 	browse(d, url)
-	d.dfs(0, "would remove backup 1", "backup", "prune", "-n", "--keep-daily", "1", url)
-	d.dfs(0, "removed backup 1", "backup", "prune", "--keep-daily", "1", url)
+	d.dfs(0, "", "backup", "prune", "--keep-daily", "1", url) // backup 1 is not a day old
+	d.dfs(0, "would remove backup 1", "backup", "prune", "-n", "--keep", "1", url)
+	d.dfs(0, "removed backup 1", "backup", "prune", "--keep", "1", url)
 	d.dfs(1, "wrong key", "backup", "verify", "-i", "other", url)
 	d.dfs(0, "backup 2 of snapshot", "backup", "verify", "-i", "key", url)
 	d.dfs(0, "", "backup", "extract", "-i", "key", "--at", "2", url, "/", "out")

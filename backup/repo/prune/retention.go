@@ -40,7 +40,8 @@ func (r Retention) split(roots []format.Name) (kept, expired []format.Name) {
 	apply(r.Monthly, func(n format.Name) string { return n.Time().Format("2006-01") })
 	apply(r.Yearly, func(n format.Name) string { return n.Time().Format("2006") })
 	for _, n := range roots {
-		if keep[n] {
+		age := roots[len(roots)-1].Time().Sub(n.Time()).Abs() // the clock may have gone back
+		if keep[n] || age < backupjob.Retention(r).MinAge() {
 			kept = append(kept, n)
 		} else {
 			expired = append(expired, n)

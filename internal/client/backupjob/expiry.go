@@ -8,6 +8,15 @@ import (
 // expiryHorizon bounds the forecast of Expiry.
 const expiryHorizon = 100 * 366 * day
 
+// MinAge is how much older than the newest backup another must be before it expires. The rules for periods keep only
+// the last backup of each, so a second run on one day would remove the first. --keep N alone keeps exactly N.
+func (r Retention) MinAge() time.Duration {
+	if r == (Retention{Last: r.Last}) {
+		return 0
+	}
+	return day
+}
+
 // Expiry forecasts the run after which Keep no longer holds the backup that was taken at a time. It assumes that the
 // following run is at next, and that all runs succeed. expires is false if the backup stays for over 100 years.
 //
@@ -18,6 +27,9 @@ func (s Settings) Expiry(taken, next time.Time) (at time.Time, expires bool) {
 		return time.Time{}, false
 	}
 	at = next.Add(time.Duration(max(s.Keep.Last-1, 0)) * s.Every())
+	for at.Before(taken.Add(s.Keep.MinAge())) {
+		at = at.Add(s.Every())
+	}
 	for _, rule := range []struct {
 		count  int
 		period func(time.Time) string

@@ -45,7 +45,7 @@ func TestExpiry(t *testing.T) {
 		{Retention{Last: 1}, day, night, "2026-03-02"},
 		{Retention{Last: 3}, 7 * day, night, "2026-03-22"},
 		{Retention{Daily: 7}, day, night, "2026-03-08"},
-		{Retention{Daily: 7}, time.Hour, night, "2026-03-01"},
+		{Retention{Daily: 7}, time.Hour, night, "2026-03-02"},
 		{Retention{Daily: 2, Weekly: 4}, day, night, "2026-03-23"},
 		{Retention{Daily: 7, Monthly: 12}, day, night, "2026-03-08"},
 		{Retention{Daily: 7, Monthly: 12}, day, lastOfMonth, "2027-02-01"},
