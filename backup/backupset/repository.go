@@ -119,7 +119,11 @@ func (r *Repository) Save(ctx context.Context, from online.Cluster, o SaveOption
 // Prune implements Set.
 func (r *Repository) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
 	if o.CheckKey {
-		if _, _, err := r.find(ctx, Choice{Decoder: o.Decoder}); err != nil {
+		newest, err := r.repo.Find(ctx, "")
+		if err == nil {
+			_, err = r.readerFor(ctx, newest, o.Decoder)
+		}
+		if err != nil {
 			return Pruned{}, err
 		}
 	}
@@ -165,15 +169,18 @@ func (r *Repository) Restore(ctx context.Context, from Choice, into online.Clust
 	return restored, err
 }
 
-// find returns a backup, and checks that the key opens it. Damage is left for the reader to meet.
+// find returns the chosen backup, and a reader that has its key.
 func (r *Repository) find(ctx context.Context, c Choice) (*load.Reader, *format.Root, error) {
-	root, err := r.repo.Find(ctx, c.At)
+	root, err := r.repo.Choose(ctx, c.At)
 	if err != nil {
 		return nil, nil, err
 	}
-	reader := load.NewReader(r.repo, c.Decoder)
-	if err := reader.CheckKey(ctx, root); err != nil && !errors.Is(err, errors.KindCorrupt) {
-		return nil, nil, err
-	}
-	return reader, root, nil
+	reader, err := r.readerFor(ctx, root, c.Decoder)
+	return reader, root, err
+}
+
+// readerFor checks that the key opens a backup. Damage is left for the reader to meet.
+func (r *Repository) readerFor(ctx context.Context, root *format.Root, d *archive.Decoder) (*load.Reader, error) {
+	reader := load.NewReader(r.repo, d)
+	return reader, errors.Ignore(reader.CheckKey(ctx, root), errors.KindCorrupt)
 }

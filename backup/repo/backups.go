@@ -3,8 +3,11 @@ package repo
 import (
 	"context"
 	stderrors "errors"
+	"fmt"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"dfs/backup"
 	"dfs/backup/archive"
@@ -67,6 +70,33 @@ func (v *Inventory) CheckWhole(n format.Name, root *format.Root) error {
 			n.Number, len(lost), lost[0])
 	}
 	return nil
+}
+
+// Choose is Find for a user who wants files back. It takes the newest backup only if no other series has got a backup
+// since the start of its own. Otherwise two clusters have taken turns, and either may be a trial restore.
+func (r *Repository) Choose(ctx context.Context, at string) (*format.Root, error) {
+	if at != "" {
+		return r.Find(ctx, at)
+	}
+	v, err := r.List(ctx, format.KindRoot)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.Enrol(ctx); err != nil {
+		return nil, err
+	}
+	rivals := v.Manifest.Interleaved()
+	if len(rivals) < 2 {
+		return r.Find(ctx, at)
+	}
+	var choices strings.Builder
+	for _, series := range rivals {
+		first, last := series[0].Name, series[len(series)-1].Name
+		fmt.Fprintf(&choices, "\n  --at %d   of %s, the newest of the cluster whose backups begin with number %d of %s",
+			last.Number, last.Time().Format(time.DateTime), first.Number, first.Time().Format(time.DateTime))
+	}
+	return nil, errors.New(errors.KindInvalid, "several clusters have backed up here in turn, so the newest backup may "+
+		"be that of a trial restore, whose backups usually begin later. Choose one:%s", choices.String())
 }
 
 // Find returns the backup with a number or a snapshot's name, or the newest if at is empty.

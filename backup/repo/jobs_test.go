@@ -131,6 +131,34 @@ func TestARolledBackStorePrunesNoNewerBackup(t *testing.T) {
 	rolledBack.wantNumbers("7")
 }
 
+func TestAlternatingSeriesHaveNoNewestBackup(t *testing.T) {
+	original := twoYears(t)
+	wantChosen := func(at, cluster string) {
+		t.Helper()
+		root, err := original.repo.Choose(ctx, at)
+		if err != nil || root.Header.Cluster != cluster {
+			t.Fatalf("--at %q does not give a backup of %s: %v", at, cluster, err)
+		}
+	}
+	trial := original.restored("trial")
+	trial.backup()
+	wantChosen("", trial.id) // as after a real restore
+	original.backup()
+	trial.backup()
+	_, err := original.repo.Choose(ctx, "")
+	wantError(t, err, errors.KindInvalid, "--at 6 ")
+	wantError(t, err, errors.KindInvalid, "--at 7 ")
+	wantChosen("6", original.id)
+
+	_, err = prune.Run(ctx, original.repo, prune.Options{Forget: []uint{5, 7}, Leftovers: true})
+	must(t, err)
+	wantChosen("", original.id)
+	successor := original.stranger("new")
+	successor.options.AllowForeign = true
+	successor.backup()
+	wantChosen("", successor.id)
+}
+
 func TestOriginalOutlivesATrial(t *testing.T) {
 	original := twoYears(t)
 	trial := original.restored("trial")

@@ -74,6 +74,11 @@ func trialRestore(d desk) {
 	trial.dfs(0, "backup_job_doubt", "status", "--json")
 	d.dfs(0, "removed backup 4", "backup", "prune", "--forget", "4", "r")
 	d.wantBackups(2)
+
+	trial.dfs(0, "", "backup", "--allow-foreign", "r")
+	d.dfs(0, "", "backup", "r")
+	d.dfs(1, "--at", "backup", "extract", "-i", "backup.key", "r", "/", "either")
+	d.onNewCluster().dfs(1, "--at", "restore", "-i", "backup.key", "r")
 }
 
 func neverMounted(d desk) {

@@ -69,6 +69,22 @@ func (m Manifest) Series() map[string][]Member {
 	return series
 }
 
+// Interleaved returns the newest series, and all that have got a backup since it began. It skips unread members.
+func (m Manifest) Interleaved() (all [][]Member) {
+	series := m.Series()
+	delete(series, "")
+	for _, b := range slices.Backward(m.Members) {
+		if len(all) > 0 && b.Name.Compare(all[0][0].Name) < 0 {
+			break
+		}
+		if members, isNew := series[b.Series]; isNew {
+			all = append(all, members)
+			delete(series, b.Series)
+		}
+	}
+	return all
+}
+
 // Encode returns the object:
 //
 //	revision, coverage
