@@ -74,7 +74,7 @@ func dialSSH(ctx context.Context, a Address, c Credentials, l *link) (*session, 
 		return nil, err
 	case strings.Contains(err.Error(), "unable to authenticate"): // the library has no type for this error
 		return nil, errors.New(errors.KindAccess, "the server refuses the SSH key; install it with: %s",
-			sshCommand("ssh-copy-id -p", a))
+			sshCommand("ssh-copy-id -s -p", a))
 	}
 	return nil, errors.New(errors.KindUnavailable, "%w", err)
 }

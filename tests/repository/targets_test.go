@@ -189,7 +189,7 @@ func TestWrongCredentials(t *testing.T) {
 	refused(s3, "refuses access", func(c *target.Credentials) { c.SecretKey += "x" })
 	refused(s3, "refuses access", func(c *target.Credentials) { c.AccessKey, c.Region = "other", "" })
 	other := targettest.NewSSHKey(t, sftp.Env["DFS_SSH_KEY"])
-	refused(sftp, "ssh-copy-id", func(*target.Credentials) {})
+	refused(sftp, "ssh-copy-id -s -p", func(*target.Credentials) {})
 	refused(sftp, "host key has changed", func(c *target.Credentials) { c.HostKeys = [][]byte{other.Marshal()} })
 	a, _ := sftp.Options("x")
 	must(t, os.Remove(sftp.Env["DFS_SSH_KNOWN_HOSTS"]))
