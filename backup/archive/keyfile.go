@@ -11,6 +11,7 @@ import (
 
 	"filippo.io/age"
 
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/parse"
@@ -55,8 +56,8 @@ func WriteKeyFile(path string, key []byte) error {
 	return nil
 }
 
-// ReadIdentities reads key files in the format of age-keygen. It ignores their encoding, case and white space, and any
-// text around the keys. No error quotes a key.
+// ReadIdentities reads key files in the format of age-keygen. It ignores their encoding, and all that vault.FindKeys
+// does. No error quotes a key.
 func ReadIdentities(paths []string) (Identities, error) {
 	var all Identities
 	for _, path := range paths {
@@ -85,22 +86,23 @@ func ReadIdentities(paths []string) (Identities, error) {
 // parseKeyFile returns errors whose text follows the file's name.
 func parseKeyFile(text string) (Identities, error) {
 	text = strings.ToUpper(parse.Pasted(text))
-	found := findKeys(commentLine.ReplaceAllString(text, ""))
+	found := vault.FindKeys(commentLine.ReplaceAllString(text, ""))
 	if len(found) == 0 {
-		found = findKeys(text) // a file that has lost its line breaks is one comment
+		found = vault.FindKeys(text) // a file that has lost its line breaks is one comment
 	}
 	if len(found) == 0 {
 		return nil, stderrors.New(whyNoKey(text))
 	}
-	keys, err := age.ParseIdentities(strings.NewReader(strings.Join(found, "\n")))
-	if err != nil { // its text may quote the key
+	var keys Identities
+	for _, key := range found { // a label such as "age secret key is" looks like the beginning of a key
+		if parsed, err := age.ParseIdentities(strings.NewReader(key)); err == nil {
+			keys = append(keys, parsed...)
+		}
+	}
+	if len(keys) == 0 {
 		return nil, stderrors.New("has a private key that is cut short or mistyped: copy the key again")
 	}
 	return keys, nil
-}
-
-func findKeys(text string) []string {
-	return privateKey.FindAllString(strings.Join(strings.Fields(text), ""), -1)
 }
 
 func whyNoKey(text string) string {

@@ -41,6 +41,8 @@ func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
 		"lower case":      strings.ToLower(file),
 		"notes":           "Schl\xfcssel: “" + key + "”\nkeep it safe",
 		"wrapped":         key[:72] + "\n" + key[72:],
+		"from paper":      "AGE SECRET KEY l " + strings.NewReplacer("0", "O", "L", "1", "8", "B").Replace(key[16:40]) + "-" + key[40:],
+		"labelled":        "age secret key 1, in the drawer: " + key,
 		"retired key":     "# " + key[:50] + "\n" + file,
 	} {
 		if keys, err := readKeyFile(t, text); err != nil || len(keys) != 1 || fmt.Sprint(keys[0]) != key {
@@ -56,6 +58,18 @@ func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
 	}
 }
 
+func TestLookalikesInAKeyFile(t *testing.T) {
+	for _, confused := range [][2]string{{"0", "O"}, {"0", "o"}, {"L", "1"}, {"L", "I"}, {"8", "B"}} {
+		var key string
+		for !strings.Contains(key, confused[0]) {
+			_, key, _ = sampleKey(t)
+		}
+		if keys, err := readKeyFile(t, strings.ReplaceAll(key, confused[0], confused[1])); err != nil || fmt.Sprint(keys[0]) != key {
+			t.Errorf("%s for %s: %v", confused[1], confused[0], err)
+		}
+	}
+}
+
 func TestKeyErrorsNameTheCauseAndHideTheKey(t *testing.T) {
 	file, key, public := sampleKey(t)
 	check := func(err error, want string) {
@@ -65,7 +79,7 @@ func TestKeyErrorsNameTheCauseAndHideTheKey(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"\n": "is empty", public: "only a public key", key[:70]: "cut short", key[5:]: "not an age key file",
-		key[:50] + "O" + key[51:]: "mistyped", "age-encryption.org/v1\n": "itself encrypted", "AGE-PLUGIN-X-1": "plugin",
+		key[:50] + key[51:] + "QQ": "mistyped", "age-encryption.org/v1\n": "itself encrypted", "AGE-PLUGIN-X-1": "plugin",
 	} {
 		_, err := readKeyFile(t, text)
 		check(err, want)

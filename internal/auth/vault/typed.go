@@ -30,10 +30,11 @@ const (
 
 	recoveryPrefix = "AGE-SECRET-KEY-1"
 	recoveryDigits = 58
+	hybridPrefix   = "AGE-SECRET-KEY-PQ-1" // only a backup key can have it
 )
 
-// recoveryForm matches a recovery key, or its beginning, in a text that has only capitals and digits.
-var recoveryForm = regexp.MustCompile(`AGESECRETKEY[1IL]([0-9A-Z]{0,58})`)
+// keyForm matches what follows AGESECRETKEY in a key or in its beginning, if the text has only capitals and digits.
+var keyForm = regexp.MustCompile(`^(PQ)?[1IL]([0-9A-Z]{0,58})`)
 
 // lookalikes corrects the characters that a key never has, and that handwriting confuses with others.
 var lookalikes = strings.NewReplacer("O", "0", "I", "L", "1", "L", "B", "8")
@@ -47,19 +48,33 @@ func NewRecoveryKey() (key, recipient string, _ error) {
 	return identity.String(), identity.Recipient().String(), nil
 }
 
-// recoveryDigitsOf finds a key whatever its case, spaces, dashes and line breaks, and whatever text surrounds it.
-func recoveryDigitsOf(text string) (digits string, found bool) {
+// FindKeys finds age's private keys whatever their case, spaces, dashes, line breaks and lookalikes, and whatever text
+// surrounds them. It returns them as age writes them. They may be cut short or mistyped.
+func FindKeys(text string) (keys []string) {
 	squeezed := strings.Map(func(r rune) rune {
 		if r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
 			return unicode.ToUpper(r)
 		}
 		return -1
 	}, parse.Pasted(text))
-	match := recoveryForm.FindStringSubmatch(squeezed)
-	if match == nil {
+	for _, rest := range strings.Split(squeezed, "AGESECRETKEY")[1:] {
+		switch match := keyForm.FindStringSubmatch(rest); {
+		case match == nil:
+		case match[1] == "":
+			keys = append(keys, recoveryPrefix+lookalikes.Replace(match[2]))
+		default:
+			keys = append(keys, hybridPrefix+lookalikes.Replace(match[2]))
+		}
+	}
+	return keys
+}
+
+func recoveryDigitsOf(text string) (digits string, found bool) {
+	keys := FindKeys(text)
+	if len(keys) == 0 {
 		return "", false
 	}
-	return lookalikes.Replace(match[1]), true
+	return strings.CutPrefix(keys[0], recoveryPrefix)
 }
 
 // IsRecoveryKey reports whether text has a recovery key, or the beginning of one.
