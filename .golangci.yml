@@ -2,7 +2,7 @@
 version: "2"
 linters:
   default: none
-  enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, unconvert]
+  enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, unconvert, modernize]
   exclusions:
     generated: strict
     rules:
@@ -19,6 +19,9 @@ linters:
       - path: _test\.go
         text: SA4000
   settings:
+    modernize:
+      # go fix lacks these, so it could not mend what they find.
+      disable: [importcomment, reflecttypeassert, slicesclip]
     staticcheck:
       # ST1000: tests/tools/tidy asks for package comments. ST1003: errno names and Linux's words keep their spelling.
       # ST1005: error texts are sentences that say what to do next. QF: matters of taste.

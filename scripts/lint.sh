@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The static checks of both modules: scripts/lint.sh GO
-# gofmt, the anchors of the plants, golangci-lint (pinned in lint/go.mod; it includes go vet), go vet and a build for
-# arm64, and the JavaScript (scripts/lint-js.sh).
+# gofmt, the anchors of the plants, golangci-lint (pinned in lint/go.mod; it includes go vet and go fix), go vet of
+# cmd/dfs for arm64, and the JavaScript (scripts/lint-js.sh). make test-arm64 vets the packages that it tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=$1
@@ -16,9 +16,9 @@ failed=0
 scripts/lint-js.sh || failed=1
 check_only=-gcflags='all=-l -dwarf=false' # no inlining or debug information; make test-arm64 reuses these packages
 
-# without_old_unchecked_errors passes findings on, and fails if there is one. The release's tests leave errors unchecked,
-# so it drops what errcheck finds in the lines of tests that have not changed since.
-without_old_unchecked_errors() {
+# without_old_code passes findings on, and fails if there is one. It drops what go fix would change in the release's files.
+# The release's tests leave errors unchecked, so it also drops what errcheck finds in their unchanged lines.
+without_old_code() {
 	awk -F: '
 		FILENAME != "-" {
 			if (/^\+\+\+ /) file = substr($0, 5)
@@ -28,19 +28,21 @@ without_old_unchecked_errors() {
 				for (i = 0; i < count; i++) changed[file, added[1] + i] = 1
 			}
 			if (/^tracked /) tracked[substr($0, 9)] = 1
+			if (/^added /) added_file[substr($0, 7)] = 1
 			next
 		}
 		/ \(errcheck\)$/ && $1 ~ /_test\.go$/ && $1 in tracked && !(($1, $2) in changed) { next }
+		/ \(modernize\)$/ && $1 in tracked && !($1 in added_file) { next }
 		{ print; found = 1 }
 		END { exit found }
-	' <(git diff --no-ext-diff --no-color --no-prefix -U0 -M $release -- '*_test.go' && git ls-files | sed 's/^/tracked /') -
+	' <(git diff --no-ext-diff --no-color --no-prefix -U0 -M $release -- '*_test.go' && git ls-files | sed 's/^/tracked /' &&
+		git diff -M -l0 --diff-filter=A --name-only $release -- '*.go' | sed 's/^/added /') -
 }
 
 for module in . bench; do
-	GOARCH=arm64 "$go" -C $module vet "$check_only" ./... || failed=1
 	(cd $module && "$golangci" run --allow-serial-runners --show-stats=false --issues-exit-code=0 --uniq-by-line=false \
-		--output.text.path=stdout --output.text.print-issued-lines=false ./...) | without_old_unchecked_errors || failed=1
+		--output.text.path=stdout --output.text.print-issued-lines=false ./...) | without_old_code || failed=1
 done
-GOARCH=arm64 "$go" build "$check_only" -ldflags=-w -o /dev/null ./cmd/dfs
+GOARCH=arm64 "$go" vet "$check_only" ./cmd/dfs || failed=1 # which compiles all that it imports
 [ $failed = 0 ] || exit 1
 echo "lint: no findings"
