@@ -22,7 +22,8 @@ func planArm64(packages []testPackage, _ bool) []stage {
 	return []stage{{title: "the golden files and parity on arm64", jobs: arm64Jobs(packages)}}
 }
 
-// arm64Jobs returns the jobs that check under qemu that arm64 writes and reads the same bytes as this machine.
+// arm64Jobs returns the jobs that check under qemu that arm64 writes and reads the same bytes as this machine. They vet
+// their packages too.
 func arm64Jobs(packages []testPackage) []job {
 	isWhole := func(p testPackage) bool { return slices.Contains(wholeOnArm64, p.ImportPath) }
 	hasGolden := func(p testPackage) bool { return len(p.golden) > 0 && !p.isSuite() && !isWhole(p) }
@@ -40,7 +41,7 @@ func arm64Jobs(packages []testPackage) []job {
 }
 
 func arm64Job(packages []string, flags ...string) job {
-	flags = slices.Concat(uncached(packagesAtOnce), []string{"-short", crossFlags}, flags)
+	flags = slices.Concat(uncached(packagesAtOnce), []string{"-short", "-vet=all", crossFlags}, flags)
 	if runtime.GOARCH != "arm64" {
 		flags = append(flags, "-exec=qemu-aarch64")
 	}
