@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -98,12 +99,15 @@ func (r *runner) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 
 func (r *runner) runStage(ctx context.Context, s stage) error {
 	r.report.printf("---- %s\n", s.title)
+	began := time.Now()
 	var running errgroup.Group
 	running.SetLimit(cmp.Or(s.atOnce, packagesAtOnce))
 	for _, j := range s.jobs {
 		running.Go(func() error { return r.runJob(ctx, j) })
 	}
-	return running.Wait()
+	err := running.Wait()
+	r.report.printf("---- %s took %s\n", s.title, time.Since(began).Round(time.Second))
+	return err
 }
 
 // runJob returns no error for a failed test, because the report has that.
