@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/subdir"
 )
 
 // Scheme is a kind of target.
@@ -62,7 +63,7 @@ func parsePath(text string) (Address, error) {
 	case strings.HasPrefix(text, "~/"):
 		return Address{}, errors.New(errors.KindInvalid, "no shell has expanded the ~ in TARGET: give the full path")
 	}
-	return Address{Path: text, text: text}, nil
+	return Address{Path: subdir.Backup.Follow(text), text: text}, nil
 }
 
 // Parse accepts a path, sftp://user@host[:port]/path and s3://bucket[/prefix]. An SFTP path that starts with /~/ is

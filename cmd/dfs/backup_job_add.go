@@ -103,7 +103,7 @@ func (f *jobFlags) wanted(ctx context.Context, o *operator, a target.Address) (j
 	}
 	j.Target = a.String()
 	if !a.Remote() {
-		j.Target, err = filepath.Abs(a.Path)
+		j.Target, err = filepath.Abs(a.String())
 	}
 	err = cmp.Or(err, f.applyTo(&j))
 	givesKeep := slices.ContainsFunc(retentionFlags, f.command.Flags().Changed)

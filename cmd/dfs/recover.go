@@ -49,7 +49,7 @@ Give it the other members' logs with --fill-from: if they have the missing entri
 				if configured, err := config.Find(configDir(c)); err != nil {
 					return err
 				} else if configured != nil {
-					data = configured.ServerValue("data")
+					data = configured.DataDir()
 				}
 			}
 			if data == "" {

@@ -20,6 +20,7 @@ import (
 	"dfs/host/setup"
 	"dfs/host/systemd"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/net/localuser"
@@ -127,6 +128,7 @@ func runServer(ctx context.Context, f serverFlags, configured *config.Config) er
 	if err != nil {
 		return usageError{err}
 	}
+	opt.Data = subdir.Store.Follow(opt.Data)
 	if err := checkDataMounted(opt.Data); err != nil {
 		return err
 	}

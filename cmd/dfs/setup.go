@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -39,9 +40,13 @@ func newStartNodeCommand() *cobra.Command {
 
 func newRefreshSandboxCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "refresh-sandbox", Short: "keep dead disks out of the node's unit; dfs-sandbox.service runs this", Hidden: true,
+		Use: "refresh-sandbox", Short: "hide the node's directories, and keep dead disks out of its unit; dfs-sandbox.service runs this", Hidden: true,
 		Args: noArgs, RunE: func(c *cobra.Command, _ []string) error {
-			return systemd.RefreshSandbox(c.Context(), slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
+			log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+			var hiding sync.WaitGroup // beside the refresh, so that the waits for a hanging disk do not add up
+			defer hiding.Wait()
+			hiding.Go(func() { setup.HideDirs(log) })
+			return systemd.RefreshSandbox(c.Context(), log)
 		},
 	}
 }

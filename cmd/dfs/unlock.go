@@ -48,7 +48,7 @@ The command asks for the passphrase or the recovery key. Without a terminal, it 
 				return usage(c, errors.New(errors.KindInvalid, "this machine has no member: run dfs unlock on a member, "+
 					"or name a data directory or a pool disk"))
 			}
-			return runUnlock(c, vault.At(own.ServerValue("data")), own, check)
+			return runUnlock(c, vault.At(own.DataDir()), own, check)
 		},
 	}
 	addConfigFlag(c.Flags())

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/client/enrol"
@@ -115,7 +116,7 @@ func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) 
 // dataToAdopt returns the absolute path of the data directory. current may be nil.
 func dataToAdopt(opt NodeOptions, current *config.Config) (string, error) {
 	if current == nil {
-		return filepath.Abs(cmp.Or(opt.Data, defaultDataDir(opt.ConfigDir)))
+		return filepath.Abs(subdir.Store.Follow(cmp.Or(opt.Data, defaultDataDir(opt.ConfigDir))))
 	}
 	node := nodeOf(current)
 	if current.IsNode() && node.matches(opt) {

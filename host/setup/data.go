@@ -19,6 +19,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/lockfile"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/client/config"
 	"dfs/node"
 )
@@ -78,7 +79,7 @@ func checkUnused(data string, resumed bool) error {
 			"with --data; to move a plain cluster to TLS, see dfs secure --help.\n%s", data, node, reuseAdvice(data))
 	}
 	return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q, and nothing was changed: "+
-		"give the node a directory of its own, such as --data %s", data, entries[i].Name(), filepath.Join(data, "dfs"))
+		"give the node a directory of its own, such as --data %s", data, entries[i].Name(), subdir.Store.In(data))
 }
 
 // reuseAdvice says how to take a data directory back, or free it for a new node.

@@ -30,7 +30,7 @@ func AddLocalEncryption(s *admin.Status, c *config.Config) {
 	if i >= 0 {
 		s.Nodes[i].ID = c.ServerValue("id")
 		e.Directories[i].Node = c.ServerValue("id") // the stores are listed like the members
-		describeWraps(&e.Directories[i], vault.At(c.ServerValue("data")), r)
+		describeWraps(&e.Directories[i], vault.At(c.DataDir()), r)
 	}
 	if e.Mode != "" {
 		return

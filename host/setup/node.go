@@ -12,6 +12,7 @@ import (
 	"dfs/host/systemd"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
 	"dfs/internal/client/enrol"
@@ -57,7 +58,7 @@ type Node struct {
 
 // nodeOf describes the node of a configuration.
 func nodeOf(c *config.Config) *Node {
-	return &Node{Config: c, ID: c.ServerValue("id"), Data: c.ServerValue("data"), Service: isService(c.Dir),
+	return &Node{Config: c, ID: c.ServerValue("id"), Data: c.DataDir(), Service: isService(c.Dir),
 		Address: cmp.Or(c.ServerValue("advertise"), c.ServerValue("listen"))}
 }
 
@@ -167,7 +168,7 @@ func (n *Node) matches(opt NodeOptions) bool {
 	data, _ := filepath.Abs(cmp.Or(opt.Data, n.Data)) // "" after an error
 	listen, _ := parse.ListenAddress(opt.Listen)
 	advertise, _ := parse.Address(opt.Advertise)
-	return cmp.Or(opt.ID, n.ID) == n.ID && data == n.Data &&
+	return cmp.Or(opt.ID, n.ID) == n.ID && subdir.Store.Follow(data) == n.Data &&
 		(!opt.AvoidLeading || strings.EqualFold(n.Config.ServerValue("avoid-leading"), "true")) &&
 		!slices.ContainsFunc(opt.Disks, func(dir string) bool { return !slices.Contains(n.Config.Disks(), dir) }) &&
 		(opt.Listen == "" || parse.SameAddress(listen, n.Config.ServerValue("listen"))) &&

@@ -15,6 +15,7 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/retry"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
@@ -45,7 +46,7 @@ func (p plan) checkDisks(configDir string) error {
 	for _, dir := range p.disks {
 		if below, err := filepath.Rel(dir, p.data); err == nil && filepath.IsLocal(below) {
 			return errors.New(errors.KindInvalid, "the pool disk %s would hold the data directory: give each a "+
-				"directory of its own, such as --data %[1]s/node --disk %[1]s/pool", dir)
+				"directory of its own, such as --data %s --disk %s", dir, subdir.Store.In(dir), subdir.Pool.In(dir))
 		}
 		if err := systemd.CheckDiskPath(dir); err != nil && isService(configDir) {
 			return err
@@ -110,7 +111,7 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 	return added, err
 }
 
-// makeOnBlankDisk makes dir if its file system is empty, as /srv/disk1/pool on the successor of a dead disk. The path
+// makeOnBlankDisk makes dir if its file system is empty, as /srv/disk1/.dfs-pool on the successor of a dead disk. The path
 // of an unmounted disk is not made, because the file system below it has at least the mount point.
 func makeOnBlankDisk(dir string) {
 	entries, err := os.ReadDir(fstab.MountPointOf(dir))
@@ -130,6 +131,7 @@ func (n *Node) addPoolDisk(ctx context.Context, add addDiskFunc, dir string) (ad
 			return added, err
 		}
 	}
+	_ = hide(subdir.Pool, dir) // each start of the node tries again, and logs a failure
 	if err = systemd.ExposeDisk(ctx, dir); err == nil {
 		added, err = add(ctx, n.Address, dir)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errors.KindUnavailable) || errors.Is(err, errors.KindTimeout) {

@@ -45,7 +45,7 @@ func IsOfCluster(c *config.Config, ca pki.Fingerprint) bool { return trusts(c, c
 
 // HasJobCredentials reports whether the node can run a job. The job itself tells only a moment after the node's start.
 func HasJobCredentials(c *config.Config, jobID string) bool {
-	data := c.ServerValue("data")
+	data := c.DataDir()
 	return exists(filepath.Join(data, jobs.DirName, jobID)) || exists(filepath.Join(vault.At(data).Inner(), jobs.DirName, jobID))
 }
 

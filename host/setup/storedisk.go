@@ -53,7 +53,7 @@ func (d *StoreDisk) await(test func(*config.Config) *admin.Warning) *admin.Warni
 
 // testStoreDisk syncs a nameless file. A read could come from a cache, and would miss an SSD that has become read-only.
 func testStoreDisk(c *config.Config) *admin.Warning {
-	data := c.ServerValue("data")
+	data := c.DataDir()
 	if u := fstab.Review(fstab.SystemFile, data); u != nil && !exists(filepath.Join(data, "node.json")) {
 		return storeFault(c, "has failed or is not mounted: "+u.Cause, "; but first check its cable, and run: "+u.Command)
 	}

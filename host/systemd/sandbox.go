@@ -120,16 +120,20 @@ func isNetworkMount(ctx context.Context, unit string) bool {
 
 // probe returns the error that systemd would meet at path while it builds the sandbox.
 func probe(path string) error {
+	return WithinProbeWait(func() error {
+		if _, err := os.Stat(path); !os.IsNotExist(err) {
+			return err
+		}
+		return nil
+	})
+}
+
+// WithinProbeWait runs work on a disk that may hang, and stops waiting soon enough for the node to start.
+func WithinProbeWait(work func() error) error {
 	result := make(chan error, 1)
-	go func() {
-		_, err := os.Stat(path)
-		result <- err
-	}()
+	go func() { result <- work() }()
 	select {
 	case err := <-result:
-		if os.IsNotExist(err) {
-			return nil
-		}
 		return err
 	case <-time.After(probeWait):
 		return os.ErrDeadlineExceeded

@@ -20,6 +20,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/subdir"
 )
 
 // The node's unit, its user and its directories.
@@ -72,7 +73,7 @@ func CheckDataDir(dir string) error {
 	for _, entry := range entries {
 		if entry.Name() != "lost+found" && !vault.IsOwn(entry.Name()) && !advice.IsAside(entry.Name()) {
 			return errors.New(errors.KindExist, "the data directory %s holds other files, such as %q: give the node a "+
-				"directory of its own, such as %s", dir, entry.Name(), filepath.Join(dir, "dfs"))
+				"directory of its own, such as %s", dir, entry.Name(), subdir.Store.In(dir))
 		}
 	}
 	return nil

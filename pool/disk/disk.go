@@ -10,6 +10,7 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/space/diskspace"
 	"dfs/pool/slot"
 )
@@ -80,7 +81,8 @@ func Open(ctx context.Context, m Machine, path, store string) (*Disk, error) {
 	opened, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
-		dir, err := m.Open(path)
+		d.path = subdir.Pool.Follow(path)
+		dir, err := m.Open(d.path)
 		if err == nil {
 			d.dir = meteredDir{dir, d.meter}
 			if err = d.scan(m, store); err != nil {

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/hostfile/durable"
 	"dfs/internal/base/hostfile/fscrypt"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/pool/slot"
 )
 
@@ -236,5 +237,5 @@ func (d *Disk) Key(ctx context.Context) (fscrypt.Key, error) {
 
 // Unlock gives the kernel the key of the disk at path. It returns soon after ctx ends, even if the disk hangs.
 func Unlock(ctx context.Context, path string, key fscrypt.Key) error {
-	return newWatchdog(path).run(ctx, func() error { return vault.At(path).Unlock(key) })
+	return newWatchdog(path).run(ctx, func() error { return vault.At(subdir.Pool.Follow(path)).Unlock(key) })
 }

@@ -13,6 +13,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 	"dfs/pool/slot"
 )
@@ -76,7 +77,7 @@ func (d *Disk) checkUsable() error {
 	maps.DeleteFunc(names, func(name string, _ uint64) bool { return advice.IsAside(name) })
 	if len(names) > 0 || d.Protection().State.IsEncrypted() {
 		return errors.New(errors.KindNotEmpty, "it is not empty; use a new directory, such as %s",
-			escape.ShellWord(d.path+"/dfs-pool"))
+			escape.ShellWord(subdir.Pool.In(d.path)))
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/jsonfile"
+	"dfs/internal/base/hostfile/subdir"
 )
 
 // PeekLabel reads the label of a directory that may be locked, or in use by a node.
@@ -20,14 +21,12 @@ func PeekLabel(dir string) (label Label, _ error) {
 	return label, err
 }
 
-// Subdir is the directory that dfs setup makes for the pool on a disk that has other files.
-const Subdir = "pool"
-
-// Within returns the subdirectory of dir if only that is a pool disk, and else dir.
+// Within returns the pool disk that dir is or has as a subdirectory, and else dir.
 func Within(dir string) string {
-	inner := filepath.Join(dir, Subdir)
-	if !hostfile.Exists(filepath.Join(dir, labelName)) && hostfile.Exists(filepath.Join(inner, labelName)) {
-		return inner
+	for _, path := range subdir.Pool.Places(subdir.Pool.Follow(dir)) {
+		if hostfile.Exists(filepath.Join(path, labelName)) {
+			return path
+		}
 	}
 	return dir
 }

@@ -90,7 +90,7 @@ step_mirror() {
 	mount_on_desk
 	on desk 'cp large /mnt/dfs && sync /mnt/dfs'
 	follow docs/guides/disks.md 'Move an existing node to the mirror'
-	on box1 'test /srv/mirror/node/blocks -ef /var/lib/dfs/node/blocks'
+	on box1 'test /srv/mirror/.dfs-store/blocks -ef /var/lib/dfs/node/blocks'
 	follow docs/guides/disks.md 'Grow without a pool'
 	on box1 'systemctl stop dfs'
 	on tiny 'dfs read /large' | on desk 'cmp - large'

@@ -181,7 +181,7 @@ replace_the_ssd() {
 	new_disk box1
 	power_on box1
 	on box1 'systemctl start /srv/dfs /srv/disk{1,2,3} && systemctl stop dfs'
-	stands_for=([/srv/disk1]=/srv/disk1/pool)
+	stands_for=([/srv/disk1]=/srv/disk1/.dfs-pool)
 	type_line docs/guides/recovery.md 'dfs node adopt --data /srv/dfs --disk /srv/disk1 --disk' box1
 	stands_for=()
 	printed 'has passed the check'

@@ -56,9 +56,9 @@ func TestBlankDiskTakesThePathOfADeadOne(t *testing.T) {
 	t.Parallel()
 	b := newLoneBox(t)
 	b.plugThree()
-	b.run("touch /mnt/disk1/film && dfs setup --yes"+withDisks, "/mnt/disk1/pool")
+	b.run("touch /mnt/disk1/film && dfs setup --yes"+withDisks, "/mnt/disk1/.dfs-pool")
 	b.run("systemctl stop && umount /mnt/disk1 && systemctl restart", "")
-	const advice = `run (dfs disk forget \w+), mount a new disk in its place, and on box1, run: (dfs disk add /mnt/disk1/pool)`
+	const advice = `run (dfs disk forget \w+), mount a new disk in its place, and on box1, run: (dfs disk add /mnt/disk1/.dfs-pool)`
 	b.Await(t, "dfs status", advice)
 	status, _, _ := b.Try(t, "dfs status")
 	commands := regexp.MustCompile(advice).FindStringSubmatch(status)

@@ -86,7 +86,7 @@ func TestADiskWithSeveralMounts(t *testing.T) {
 		b.run("d="+b.newDrive("mkfs.btrfs -q")+` && mount --mkdir $d /mnt/top && btrfs subvolume create /mnt/top/@docker &&
 			btrfs subvolume create /mnt/top/@data && umount /mnt/top && mount --mkdir -o subvol=@docker $d /mnt/docker &&
 			mount --mkdir -o subvol=@data $d /mnt/films && touch /mnt/films/film`, "")
-		b.run(proposals, `(?s)/mnt/films [^\n]* files\n +/mnt/docker +same disk +nothing\n.*--disk /mnt/films/pool\b.*`+
+		b.run(proposals, `(?s)/mnt/films [^\n]* files\n +/mnt/docker +same disk +nothing\n.*--disk /mnt/films/\.dfs-pool\b.*`+
 			`files on /mnt/films are NOT protected`)
 		b.run("dfs setup --yes --dry-run"+withDisks+" --disk /mnt/docker", `(?s)subvol=/@docker .*files on /mnt/films are NOT`)
 	})
@@ -94,7 +94,7 @@ func TestADiskWithSeveralMounts(t *testing.T) {
 		device := b.newDrive("mkfs.ext4 -q")
 		b.run("mount --mkdir "+device+" /mnt/by-hand && echo '"+device+" /mnt/listed ext4 nofail 0 0' >/etc/fstab && "+
 			"mount --mkdir /mnt/listed", "")
-		if plan := b.run(proposals, `--disk /mnt/listed/pool\b`); strings.Count(plan, "/mnt/by-hand") != 1 {
+		if plan := b.run(proposals, `--disk /mnt/listed/\.dfs-pool\b`); strings.Count(plan, "/mnt/by-hand") != 1 {
 			b.t.Error("the second mount belongs only in the list")
 		}
 		b.fails("dfs setup --yes"+withDisks+" --disk /mnt/listed --disk /mnt/by-hand", "both on the drive")
@@ -110,8 +110,8 @@ func TestSetupBesideMergerfs(t *testing.T) {
 		"mergerfs -o allow_other,category.create=mfs,minfreespace=1M,fsname=media '/mnt/disk*' /mnt/union", "")
 	t.Cleanup(func() { b.run("umount /mnt/union", "") })
 	output := b.run(sudo+"dfs setup --yes"+withDisks, "")
-	b.run("setpriv --reuid ann --regid 64200 --clear-groups touch /mnt/union/new && ls /mnt/disk2", `new\npool\n`)
-	if !regexp.MustCompile(`mergerfs will show dfs's own files as /mnt/union/pool\. Leave`).MatchString(output) {
+	b.run("setpriv --reuid ann --regid 64200 --clear-groups touch /mnt/union/new && LC_ALL=C ls -A /mnt/disk2", `(?s)^\.dfs-pool\n.*new\n`)
+	if !regexp.MustCompile(`mergerfs will show dfs's own files as /mnt/union/\.dfs-pool\.\s+Leave`).MatchString(output) {
 		t.Error("setup does not warn of the union")
 	}
 	b.run("dfs setup --yes"+withDisks, nothingToAdd)

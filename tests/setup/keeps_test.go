@@ -50,7 +50,7 @@ func TestPlansForOddMachines(t *testing.T) {
 	})
 	b.each("lost+found has files", func(b *box) {
 		b.run("touch /mnt/ssd/lost+found/12 /mnt/disk1/lost+found/12", "")
-		b.run(plan+withDisks, "--data /mnt/ssd/dfs --disk /mnt/disk1/pool --disk /mnt/disk2\n")
+		b.run(plan+withDisks, "--data /mnt/ssd/.dfs-store --disk /mnt/disk1/.dfs-pool --disk /mnt/disk2\n")
 	})
 }
 

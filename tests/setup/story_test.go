@@ -40,7 +40,7 @@ func setUpAtTerminal(t *testing.T) {
 	s.answers(`Encrypt the disks\?`, "Y")
 	s.answers(`Where should backups go\?`, "/mnt/spare/my backups")
 	s.answers(`Whom should dfs tell\?`, hook.url)
-	s.shows(`pool disk /mnt/old films/pool(?s:.*)The pool will hold(?s:.*)NOT protected`)
+	s.shows(`pool disk /mnt/old films/\.dfs-pool(?s:.*)The pool will hold(?s:.*)NOT protected`)
 	s.answers(`Carry out this plan\?`, "yes ")
 	recoveryKey := s.shows(keyForm)
 	s.answers("Type yes when", "")

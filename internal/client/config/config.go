@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/subdir"
 )
 
 const (
@@ -65,6 +66,9 @@ func (c *Config) ServerValue(key string) string {
 	}
 	return ""
 }
+
+// DataDir returns the node's data directory, or "". It may wait for that disk.
+func (c *Config) DataDir() string { return subdir.Store.Follow(c.ServerValue("data")) }
 
 // IsStorage reports whether the configuration describes a storage node.
 func (c *Config) IsStorage() bool { return strings.EqualFold(c.ServerValue("storage"), "true") }

@@ -71,7 +71,7 @@ func Run(ctx context.Context, s Subject) *Report {
 	r := new(Report)
 	configured := s.Data == "" && s.Config != nil
 	if configured {
-		s.Data = s.Config.ServerValue("data")
+		s.Data = s.Config.DataDir()
 	}
 	m := machine{root: "/", isRoot: os.Geteuid() == 0, isNode: s.Config != nil && s.Config.IsNode()}
 	m.checkKernel(r.check("kernel"))

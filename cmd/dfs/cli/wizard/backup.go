@@ -14,6 +14,7 @@ import (
 	"dfs/host/setup"
 	"dfs/host/systemd"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/client/backupjob"
 	"dfs/internal/vocab/leaveout"
 )
@@ -107,7 +108,8 @@ func (w *wizard) backupAddress(answer string) (target.Address, error) {
 }
 
 func (w *wizard) hasJobFor(target string) bool {
-	return slices.ContainsFunc(w.jobs(), func(j admin.BackupJob) bool { return j.Target == target })
+	isSame := func(j admin.BackupJob) bool { return subdir.Backup.Follow(j.Target) == subdir.Backup.Follow(target) }
+	return slices.ContainsFunc(w.jobs(), isSame)
 }
 
 // newJob returns the job that the plan adds. It has no limits if its repository has backups, because it would prune those.
@@ -134,7 +136,7 @@ func (w *wizard) planBackup(p *plan) {
 		case j.Node != w.config.ServerValue("id"):
 		case j.HasLostCredentials() || !setup.HasJobCredentials(w.config, j.ID):
 			p.add(jobStep("Give the backup job "+escape.Line(j.Name)+" its credentials again, and run it.", j.Settings))
-		case filepath.IsAbs(j.Target) && hasRepository(j.Target) && !systemd.HasAdoptedRepository(j.Target):
+		case filepath.IsAbs(j.Target) && hasRepository(j.Target) && !isAdopted(j.Target):
 			p.add(jobStep("Give the backup job "+escape.Line(j.Name)+" its directory again, and run it.", j.Settings))
 		case j.LastGood.IsZero() && !j.Running:
 			p.add(step{title: "Start the first backup of the job " + escape.Line(j.Name) + ".",
@@ -144,6 +146,11 @@ func (w *wizard) planBackup(p *plan) {
 	if job, isPlanned := w.newJob(); isPlanned {
 		w.planNewJob(p, job.Settings)
 	}
+}
+
+// isAdopted accepts both names of a repository that has been hidden.
+func isAdopted(dir string) bool {
+	return systemd.HasAdoptedRepository(dir) || systemd.HasAdoptedRepository(subdir.Backup.Follow(dir))
 }
 
 func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {

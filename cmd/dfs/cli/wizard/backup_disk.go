@@ -12,6 +12,7 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/mountinfo"
+	"dfs/internal/base/hostfile/subdir"
 )
 
 // This file has the rules for a disk of backups: what setup proposes, and what it accepts.
@@ -25,7 +26,7 @@ func (w *wizard) proposeBackup() *volume.Volume {
 	for _, v := range w.volumes {
 		switch {
 		case onVolume(v, usedBackupDir) != "" && w.config == nil: // those of an earlier cluster
-		case hasRepository(filepath.Join(v.Point, backupSubdir)):
+		case hasRepository(filepath.Join(v.Point, subdir.VisibleBackup)):
 			withBackups = append(withBackups, v)
 		case isNamedForBackups(v) && !isTaken(v):
 			named = append(named, v)
@@ -81,9 +82,21 @@ func (w *wizard) backupDir(path string) (string, error) {
 	if isInside(dir, cmp.Or(w.mountDir(), defaultMount)) {
 		return "", refusal("%s is inside dfs, and would be lost with it", name)
 	}
-	isInUse := hasFiles(dir) || fstab.MountPointOf(dir) == dir || w.isShared(dir)
-	if !hasRepository(dir) && filepath.Base(dir) != backupSubdir && isInUse {
-		dir = filepath.Join(dir, backupSubdir)
-	}
+	dir = w.repositoryIn(dir)
 	return dir, w.checkWritable(dir)
+}
+
+// repositoryIn hides a new repository only beside other files, because the owner must find it after a disaster.
+func (w *wizard) repositoryIn(dir string) string {
+	switch used := usedBackupDir(dir); {
+	case used != "":
+		return used
+	case slices.Contains(subdir.Backup.Names(), filepath.Base(dir)):
+		return dir
+	case hasFiles(dir, subdir.VisibleBackup) || w.isShared(dir):
+		return subdir.Backup.In(dir)
+	case hasFiles(dir) || fstab.MountPointOf(dir) == dir:
+		return filepath.Join(dir, subdir.VisibleBackup)
+	}
+	return dir
 }

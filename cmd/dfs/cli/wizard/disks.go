@@ -16,13 +16,11 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile"
 	"dfs/internal/base/hostfile/fstab"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/pool/disk"
 )
 
 // This file has the rules for the store and the pool disks: what setup proposes, and what it accepts.
-
-// The directories that setup uses on a disk that has other files. Backups always get theirs.
-const storeSubdir, poolSubdir, backupSubdir = "dfs", disk.Subdir, "dfs-backup"
 
 const lostAndFound = "lost+found"
 
@@ -50,7 +48,7 @@ func hasOtherFiles(v *volume.Volume) bool {
 }
 
 func pointsWithFiles(v *volume.Volume) []string {
-	return slices.DeleteFunc(v.Points(), func(point string) bool { return !hasFiles(point, poolSubdir) })
+	return slices.DeleteFunc(v.Points(), func(point string) bool { return !hasFiles(point, subdir.Pool.Name) })
 }
 
 // onVolume returns the first directory that find returns for a mount point of v, or "".
@@ -63,7 +61,7 @@ func onVolume(v *volume.Volume, find func(point string) string) (dir string) {
 
 // usedPoolDir returns the pool disk of any cluster that dir is or has, or "".
 func usedPoolDir(dir string) string {
-	for _, path := range []string{dir, filepath.Join(dir, poolSubdir)} {
+	for _, path := range subdir.Pool.Places(dir) {
 		if _, err := disk.PeekLabel(path); err == nil {
 			return path
 		}
@@ -73,7 +71,7 @@ func usedPoolDir(dir string) string {
 
 // usedStoreDir is usedPoolDir for a store.
 func usedStoreDir(dir string) string {
-	for _, path := range []string{dir, filepath.Join(dir, storeSubdir), filepath.Join(dir, "node")} {
+	for _, path := range subdir.Store.Places(dir) {
 		if setup.DataStateOf(path) == setup.DataStore {
 			return path
 		}
@@ -83,7 +81,7 @@ func usedStoreDir(dir string) string {
 
 // usedBackupDir is usedPoolDir for a repository.
 func usedBackupDir(dir string) string {
-	for _, path := range []string{dir, filepath.Join(dir, backupSubdir)} {
+	for _, path := range subdir.Backup.Places(dir) {
 		if hasRepository(path) {
 			return path
 		}
@@ -91,7 +89,7 @@ func usedBackupDir(dir string) string {
 	return ""
 }
 
-func hasRepository(dir string) bool { return repo.At(target.Address{Path: dir}) }
+func hasRepository(dir string) bool { return repo.At(target.Address{Path: subdir.Backup.Follow(dir)}) }
 
 func (w *wizard) volumeOf(path string) *volume.Volume {
 	if !filepath.IsAbs(path) { // such as a URL
@@ -102,7 +100,7 @@ func (w *wizard) volumeOf(path string) *volume.Volume {
 
 func (w *wizard) storeDir() string {
 	if w.config != nil {
-		return w.config.ServerValue("data")
+		return w.config.DataDir()
 	}
 	return cmp.Or(w.Node.Data, systemd.DataDir)
 }
@@ -251,7 +249,7 @@ func (w *wizard) takeStore(path string) error {
 		return err
 	}
 	if setup.DataStateOf(dir) == setup.DataOther || hasRecoveredFiles(dir) || w.isShared(dir) {
-		dir = filepath.Join(dir, storeSubdir)
+		dir = subdir.Store.In(dir)
 	}
 	w.Node.Data = dir
 	return cmp.Or(systemd.CheckDataDir(dir), checkReachable(dir))
@@ -266,14 +264,14 @@ func (w *wizard) takeDisks(paths []string) error {
 			return err
 		}
 		known := append(w.ownDisks(), dirs...)
-		if slices.Contains(known, dir) || slices.Contains(known, filepath.Join(dir, poolSubdir)) {
+		if slices.ContainsFunc(subdir.Pool.Places(dir), func(place string) bool { return slices.Contains(known, place) }) {
 			continue
 		}
 		if err := cmp.Or(w.checkUnused(usedPoolDir(dir)), w.checkPoolVolume(dir, known)); err != nil {
 			return err
 		}
 		if hasFiles(dir) || w.isShared(dir) {
-			dir = filepath.Join(dir, poolSubdir)
+			dir = subdir.Pool.In(dir)
 		}
 		if err := cmp.Or(w.checkPoolVolume(dir, known), checkReachable(dir)); err != nil { // it may be a link or a mount point
 			return err
@@ -337,7 +335,7 @@ func (w *wizard) adoptCommand() string {
 	}
 	if v := w.proposeStore(); data == "" && v != nil && !v.IsSystem {
 		if data = v.Point; hasFiles(data) || w.isShared(data) {
-			data = filepath.Join(data, storeSubdir)
+			data = subdir.Store.In(data)
 		}
 	}
 	return fmt.Sprintf("  dfs node adopt --data %s%s", escape.ShellWord(cmp.Or(data, systemd.DataDir)), disks)

@@ -13,6 +13,7 @@ import (
 	"dfs/cmd/dfs/cli/wizard/volume"
 	"dfs/host/systemd"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 )
 
@@ -100,7 +101,7 @@ func (w *wizard) chooseStore(ctx context.Context) error {
 	given := w.Node.Data
 	if w.config != nil {
 		dir, _ := filepath.Abs(given) // "" differs from any store
-		if own := w.storeDir(); given != "" && dir != own && dir != filepath.Dir(own) {
+		if own := w.storeDir(); given != "" && subdir.Store.Follow(dir) != own && dir != filepath.Dir(own) {
 			return refusal("this box has its store in %s, and setup does not move it: leave out --data", escape.ShellWord(own))
 		}
 		return nil

@@ -90,7 +90,7 @@ func look(ctx context.Context) (m *machine, err error) {
 		return m, nil
 	}
 	m.isEnabled = systemd.IsEnabled(ctx, systemd.Unit)
-	if err := checkStore(m.config.ServerValue("data"), m.volumes); err != nil || !systemd.IsActive(ctx, systemd.Unit) {
+	if err := checkStore(m.config.DataDir(), m.volumes); err != nil || !systemd.IsActive(ctx, systemd.Unit) {
 		return m, err
 	}
 	m.cluster, err = askCluster(ctx, m.config)
