@@ -108,6 +108,8 @@ const (
 	WarnLoneStore    = verdict.WarnLoneStore
 	WarnNoMirror     = verdict.WarnNoMirror
 	WarnAccount      = verdict.WarnAccount      // its Subject is the name, or "" for the record of the uids
+	WarnOpenHome     = verdict.WarnOpenHome     // its Subject is the path
+	WarnHiddenFolder = verdict.WarnHiddenFolder // likewise
 	WarnQuotaFilling = verdict.WarnQuotaFilling // its Subject is the inode number and the limit concerned
 	WarnQuotaFull    = verdict.WarnQuotaFull    // likewise
 	WarnJobFailed    = verdict.WarnJobFailed    // its Subject is the job's name

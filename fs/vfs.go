@@ -51,6 +51,8 @@ type Caller struct {
 	Keep func(release func())
 	// Subtree is the path to which a certificate confines the caller, or "". The file service enforces it.
 	Subtree string
+	// Tops, unless nil, are the only entries of Subtree that the caller may use. The file service enforces that too.
+	Tops []string
 }
 
 // Task tells more of a kernel's caller, which waits for its answer meanwhile. It is asked only where the ids do not decide, and does not wait.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"dfs/admin"
+	"dfs/fs/fsimage"
 	"dfs/internal/net/linkcheck"
 	"dfs/internal/net/transport"
 	"dfs/node/observe/notify"
@@ -24,7 +25,8 @@ func (g *group) openWatcher(opt *Options, h *host) {
 	}
 	g.watcher = watch.New(watch.Options{
 		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
-		Send: (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir, PlainAddress: plainAddress,
+		Files: fsimage.OfStore(g.replica.ReadLocal, nil, 0),
+		Send:  (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir, PlainAddress: plainAddress,
 		Drift: func() snapshots.Drift { return g.snapshots.Drift() }, // g.snapshots is set later
 		// Each reading has new connections, so it sees what dfs status would see on this machine.
 		Status: func(ctx context.Context) (*admin.Status, error) {

@@ -68,6 +68,10 @@ func TestHousehold(t *testing.T) {
 	t.Run("what arrives is shared", h.testWhatArrivesIsShared)
 	t.Run("a home cannot move", h.testAHomeCannotMove)
 	t.Run("a home becomes private again", h.testAHomeBecomesPrivateAgain)
+	t.Run("status names what is open or hidden", h.testStatusNamesWhatIsOpenOrHidden)
+	t.Run("a chmod opens no home", h.testAChmodOpensNoHome)
+	t.Run("modes open no other home", h.testModesOpenNoOtherHome)
+	t.Run("an open home hides what was moved there", h.testAnOpenHomeHidesWhatWasMovedThere)
 }
 
 func (h *household) testLoginsShareAConnection(t *testing.T) {

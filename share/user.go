@@ -88,7 +88,7 @@ func (u *User) TopAdvice(prefix string) string {
 }
 
 // ReadDir returns up to n further entries of an open directory, or io.EOF. In an account's root, and in that of each
-// snapshot, it leaves out the folders that the account cannot enter. It also leaves out hidden directories.
+// snapshot, it leaves out what the account cannot enter. It also leaves out hidden directories.
 func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ error) {
 	for len(page) == 0 {
 		entries, err := dir.ReadDir(n)
@@ -105,7 +105,7 @@ func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ erro
 			if err != nil {
 				return nil, err
 			}
-			if isClosed, err := u.isClosedTop(dir, e.Name(), e.IsDir()); err != nil {
+			if isClosed, err := u.isClosedTop(dir, e.Name()); err != nil {
 				return nil, err
 			} else if !isClosed {
 				page = append(page, info)
@@ -115,10 +115,10 @@ func (u *User) ReadDir(dir *posixclient.File, n int) (page []os.FileInfo, _ erro
 	return page, nil
 }
 
-// isClosedTop reports whether an entry of dir is a top folder that the account cannot enter.
-func (u *User) isClosedTop(dir *posixclient.File, name string, isDir bool) (bool, error) {
+// isClosedTop reports whether an entry of dir lies in the root, and the account cannot enter it.
+func (u *User) isClosedTop(dir *posixclient.File, name string) (bool, error) {
 	const rootIno = 1
-	if !isDir || !u.IsAccount() || dir.Ino() != rootIno {
+	if !u.IsAccount() || dir.Ino() != rootIno {
 		return false, nil
 	}
 	err := u.Files.Access(dir.Name()+"/"+name, unix.X_OK)
@@ -135,7 +135,7 @@ func (u *User) Scan(files *posixclient.Client, scan fileconn.Scan, use func([]fi
 		for _, e := range page {
 			isLeftOut, err := u.hides(dir, e.Name)
 			if err == nil && !isLeftOut {
-				isLeftOut, err = u.isClosedTop(dir, e.Name, e.IsDir())
+				isLeftOut, err = u.isClosedTop(dir, e.Name)
 			}
 			if err != nil {
 				return err

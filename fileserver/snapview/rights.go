@@ -114,8 +114,23 @@ func (r *reader) folder(ctx context.Context, dir fs.Ino) (fs.Rights, error) {
 			}
 			break
 		}
+		if at.Ino == top {
+			if isTop, err := r.isAmongTops(ctx, top, child); !isTop {
+				return fs.Rights{}, err
+			}
+		}
 	}
 	return folder, nil
+}
+
+// isAmongTops reports whether Caller.Tops lets the reader use a subdirectory of its root now.
+func (r *reader) isAmongTops(ctx context.Context, root, dir fs.Ino) (bool, error) {
+	for _, name := range r.Tops {
+		if ino, err := r.live.Find(ctx, root, name); ino == dir || unlessGone(err) != nil {
+			return err == nil, err
+		}
+	}
+	return r.Tops == nil, nil
 }
 
 // isAboveMount reports whether the old way to dir led through closed and its child, and was closed to the reader then too.

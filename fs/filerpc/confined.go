@@ -47,8 +47,8 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	}
 	if id.Item != nil {
 		below = linked{FileSystem: f, item: *id.Item}
-	} else if account.IsIdentity(id) {
-		below = household{FileSystem: f, namedIn: fs.Ino(proof.GetDir())}
+	} else if tops := account.TopsOf(id); tops != nil {
+		below = household{FileSystem: f, home: account.Home(tops[0]), namedIn: fs.Ino(proof.GetDir())}
 	}
 	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }
@@ -150,7 +150,7 @@ func (c *confined) Link(ctx context.Context, who *fs.Caller, ino, dir fs.Ino, na
 	}
 	ino, err := c.admit(ctx, ino, needs)
 	if err == nil {
-		dir, err = c.admitDir(ctx, dir)
+		dir, err = c.admitEntry(ctx, dir, name)
 	}
 	if err != nil {
 		return fs.Entry{}, err
@@ -159,9 +159,9 @@ func (c *confined) Link(ctx context.Context, who *fs.Caller, ino, dir fs.Ino, na
 }
 
 func (c *confined) Rename(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, newDir fs.Ino, newName string, flags uint32) error {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err == nil {
-		newDir, err = c.admitDir(ctx, newDir)
+		newDir, err = c.admitEntry(ctx, newDir, newName)
 	}
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (c *confined) Readlink(ctx context.Context, who *fs.Caller, ino fs.Ino) (st
 }
 
 func (c *confined) Mknod(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode, rdev uint32) (fs.Entry, error) {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return fs.Entry{}, err
 	}
@@ -194,7 +194,7 @@ func (c *confined) Mknod(ctx context.Context, who *fs.Caller, dir fs.Ino, name s
 }
 
 func (c *confined) Mkdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode uint32) (fs.Entry, error) {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return fs.Entry{}, err
 	}
@@ -202,7 +202,7 @@ func (c *confined) Mkdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name s
 }
 
 func (c *confined) Symlink(ctx context.Context, who *fs.Caller, dir fs.Ino, name, target string) (fs.Entry, error) {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return fs.Entry{}, err
 	}
@@ -210,7 +210,7 @@ func (c *confined) Symlink(ctx context.Context, who *fs.Caller, dir fs.Ino, name
 }
 
 func (c *confined) Unlink(ctx context.Context, who *fs.Caller, dir fs.Ino, name string) error {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (c *confined) Unlink(ctx context.Context, who *fs.Caller, dir fs.Ino, name 
 }
 
 func (c *confined) Rmdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name string) error {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (c *confined) Rmdir(ctx context.Context, who *fs.Caller, dir fs.Ino, name s
 }
 
 func (c *confined) Create(ctx context.Context, who *fs.Caller, dir fs.Ino, name string, mode, flags uint32) (fs.Entry, fs.Handle, fs.OpenInfo, error) {
-	dir, err := c.admitDir(ctx, dir)
+	dir, err := c.admitEntry(ctx, dir, name)
 	if err != nil {
 		return fs.Entry{}, 0, fs.OpenInfo{}, err
 	}

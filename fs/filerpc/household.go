@@ -14,10 +14,12 @@ import (
 // household is the file system below the confinement of an account, for one request. A share's clients send the modes
 // and groups of their own machines, which would lock the other accounts out of the shared folder. So what has the group
 // account.SharedGID in that folder keeps the group and its permission to write, and what is made there gets both.
+// Those modes would also open a home to the users of mounts, so a chmod of the home gives nobody else a permission.
 //
 // A check and its change are two steps. That is enough, because the owner may choose these permissions anyway.
 type household struct {
 	fs.FileSystem
+	home    string // the account's, in the cluster
 	namedIn fs.Ino // the directory of the request's proof, as the client numbers it; 0 if the file has no name
 }
 
@@ -92,8 +94,31 @@ func (h household) SetAttr(ctx context.Context, who *fs.Caller, ino fs.Ino, open
 	}
 	if isShared && a.Mode != nil {
 		a.Mode = new(account.SharedMode(old, *a.Mode))
+	} else if a.Mode != nil {
+		mode, err := h.keepHomeClosed(ctx, who, ino, *a.Mode)
+		if err != nil {
+			return fs.Entry{}, err
+		}
+		a.Mode = &mode
 	}
 	return h.FileSystem.SetAttr(ctx, who, ino, open, a)
+}
+
+// keepHomeClosed returns the mode that a chmod sets. A home keeps what root has granted, as to a media server.
+func (h household) keepHomeClosed(ctx context.Context, who *fs.Caller, ino fs.Ino, mode uint32) (uint32, error) {
+	e, err := h.GetAttr(ctx, who, ino)
+	granted := mode &^ e.Attr.Mode & 0o077
+	if err != nil || granted == 0 || e.Attr.Mode&syscall.S_IFMT != syscall.S_IFDIR {
+		return mode, err
+	}
+	home := subtree{files: h.FileSystem, id: pki.Identity{Subtree: h.home}}
+	if err := home.findRoot(ctx); err != nil && !errors.Is(err, errors.KindNotExist) {
+		return 0, err
+	}
+	if home.root == ino {
+		return mode &^ granted, nil
+	}
+	return mode, nil
 }
 
 func (h household) SetXattr(ctx context.Context, who *fs.Caller, ino fs.Ino, name string, value []byte, flags uint32,

@@ -7,6 +7,7 @@ import (
 
 	"dfs/fs"
 	"dfs/internal/auth/access"
+	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
@@ -62,6 +63,7 @@ func (s *Server) caller(ctx context.Context, c *filepb.Caller) *fs.Caller {
 	if id, ok := clientOf(ctx); ok {
 		out.UID, out.GID, out.Groups = id.UID, id.GID, id.Groups
 		out.Subtree = id.Subtree
+		out.Tops = account.TopsOf(id)
 	} else if _, trusted := access.Caller(ctx); !trusted {
 		s.squash(out)
 	}

@@ -26,6 +26,9 @@ func (s *Server) LookupOpen(ctx context.Context, r *filepb.MakeRequest) (*filepb
 	who.OpensLink = true
 	for lookups := 1; ; lookups++ {
 		e, err := f.Lookup(ctx, who, fs.Ino(r.GetDir()), string(r.GetName()))
+		if c, ok := f.(*confined); ok && err == nil {
+			err = c.checkTopName(fs.Ino(r.GetDir()), string(r.GetName()))
+		}
 		if err != nil {
 			return nil, err
 		}

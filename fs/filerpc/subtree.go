@@ -2,6 +2,7 @@ package filerpc
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -11,6 +12,7 @@ import (
 	"dfs/blockstore"
 	"dfs/fs"
 	"dfs/fs/layout"
+	"dfs/internal/auth/account"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/filepb"
@@ -32,6 +34,9 @@ const (
 //
 // The client must be allowed to search each directory on the way. A guessed inode number therefore reaches no more than
 // a path would.
+//
+// For an account, the way must also lead through its home or the shared folder. It can list and look up the other entries
+// of its root, but neither use nor change them.
 type subtree struct {
 	files   fs.FileSystem
 	view    blockstore.View
@@ -89,7 +94,8 @@ func (t *subtree) findRoot(ctx context.Context) error {
 }
 
 func (t *subtree) user() *fs.Caller {
-	return &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Subtree: t.id.Subtree, Check: true}
+	return &fs.Caller{UID: t.id.UID, GID: t.id.GID, Groups: t.id.Groups, Subtree: t.id.Subtree, Tops: account.TopsOf(t.id),
+		Check: true}
 }
 
 // admitDir returns the inode number of a directory that the client names. The client's number of its root is RootIno.
@@ -113,11 +119,50 @@ func (t *subtree) admitDir(ctx context.Context, dir fs.Ino) (fs.Ino, error) {
 		if err != nil {
 			return 0, err
 		}
+		if denied == nil && parent.Attr.Ino == t.root {
+			denied = t.checkTopDir(ctx, at)
+		}
 		if at = parent.Attr.Ino; denied == nil {
 			denied = t.files.Access(ctx, user, at, layout.MayExec)
 		}
 	}
 	return dir, denied
+}
+
+// checkTopDir refuses a subdirectory of an account's root, except its home and the shared folder.
+func (t *subtree) checkTopDir(ctx context.Context, dir fs.Ino) error {
+	tops := account.TopsOf(t.id)
+	if tops == nil {
+		return nil
+	}
+	refusal := errors.Of(errors.KindAccess)
+	for _, name := range tops {
+		switch e, err := t.files.Lookup(ctx, superuser, t.root, name); {
+		case err == nil && e.Attr.Ino == dir:
+			return nil
+		case err != nil && !errors.Is(err, errors.KindNotExist):
+			refusal = err // a damaged home does not close the shared folder
+		}
+	}
+	return refusal
+}
+
+// checkTopName is checkTopDir for an entry of a directory that is admitted.
+func (t *subtree) checkTopName(dir fs.Ino, name string) error {
+	tops := account.TopsOf(t.id)
+	if isRoot := t.shown(dir) == fs.RootIno; isRoot && tops != nil && !slices.Contains(tops, name) {
+		return errors.Of(errors.KindAccess)
+	}
+	return nil
+}
+
+// admitEntry is admitDir for a call that uses, makes or removes an entry of the directory.
+func (t *subtree) admitEntry(ctx context.Context, dir fs.Ino, name string) (fs.Ino, error) {
+	dir, err := t.admitDir(ctx, dir)
+	if err != nil {
+		return 0, err
+	}
+	return dir, t.checkTopName(dir, name)
 }
 
 // admit returns the inode number of a file or directory that the client names for these uses.
@@ -137,7 +182,7 @@ func (t *subtree) checkName(ctx context.Context, ino fs.Ino) error {
 	if name == ".." {
 		return errOutside(ino)
 	}
-	dir, err := t.admitDir(ctx, fs.Ino(t.proof.GetDir()))
+	dir, err := t.admitEntry(ctx, fs.Ino(t.proof.GetDir()), name)
 	if err != nil {
 		return err
 	}

@@ -136,10 +136,10 @@ func (h *homes) warnings(ctx context.Context, a account.Account) (list []string)
 	case !may(layout.MayRead | layout.MayExec):
 		warn("%s may not open %s, so logins will show no files: give it the mode 755", a.Name, account.Root)
 	case may(layout.MayWrite):
-		warn("%s may change %s, and so perhaps rename other homes: give it to root, with the mode 755", a.Name, account.Root)
+		warn("%s may change %s on a mount, and so perhaps rename other homes: give it to root, with the mode 755", a.Name, account.Root)
 	}
 	if mode := h.entries[a.Name].Mode; mode&0o077 != 0 {
-		warn("%s has the mode %o, so others may see its files: 700 makes it private", account.Home(a.Name), mode&0o777)
+		warn("%s has the mode %o, so others may see its files on a mount: 700 makes it private", account.Home(a.Name), mode&0o777)
 	}
 	const common = syscall.S_ISGID | 0o070
 	if s := h.entries[account.Shared]; !isDir(s) || s.GID != account.SharedGID || s.Mode&common != common {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"dfs/fs"
@@ -49,6 +50,9 @@ func ensureMark(ctx context.Context, files fs.FileSystem, ino fs.Ino) ([]byte, e
 func findItem(ctx context.Context, files fs.FileSystem, reader account.Account, name string, markOf markReader,
 ) (item, error) {
 	id := reader.Identity()
+	if !slices.ContainsFunc(account.TopsOf(id), func(top string) bool { return contains("/"+top, name) }) {
+		return item{}, errors.New(errors.KindAccess, "it lies outside the account's home and the shared folder")
+	}
 	user := &fs.Caller{UID: id.UID, GID: id.GID, Groups: id.Groups, Check: true}
 	searcher := superuser // an account needs no permission above its root
 	at := fs.Attr{Ino: fs.RootIno}

@@ -206,3 +206,22 @@ func TestExpiredLinksAreRemoved(t *testing.T) {
 		}
 	})
 }
+
+func TestNoLinkLeadsIntoAnotherHome(t *testing.T) {
+	l := newLinkLeader(t)
+	l.must(l.make("secret"))
+	l.mkdir(account.Root, "ben", folder{uid: 1000, gid: 1000, mode: 0o755})
+	l.mkdir(account.Home("ben"), "album", folder{uid: 1000, gid: 1000, mode: 0o755})
+	_, err := l.links.Make(l.share(),
+		&accountpb.MakeLinkRequest{Ticket: l.ticket, Id: publiclink.IDOf("new"), Path: []byte("/ben/album"), Days: 7})
+	l.wantError(err, errors.KindAccess, "")
+
+	anna, ben := accountKind.Get(l, "anna").Value, account.Account{Name: "ben", UID: 1000, GID: 1000}
+	album := expect.Value(findItem(t.Context(), l.files, ben, "/ben/album", ensureMark))
+	l.edit("secret", func(link *publiclink.Link) { // as release 0.9 has let anna make it
+		link.Path, link.Ino, link.Marks = []byte("/ben/album"), uint64(album.Ino), album.marks
+	})
+	if _, err := l.open("secret"); err == nil {
+		t.Errorf("a link of %s opens ben's album", anna.Name)
+	}
+}

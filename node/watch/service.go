@@ -121,8 +121,9 @@ func (s service) TestTarget(ctx context.Context, in *watchpb.TargetRequest) (*wa
 }
 
 // Overview implements watchpb.WatchServer.
-func (s service) Overview(context.Context, *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
+func (s service) Overview(ctx context.Context, _ *watchpb.OverviewRequest) (*watchpb.OverviewResponse, error) {
 	out := &watchpb.OverviewResponse{UnreadableAccounts: accounts.Unreadable(s.Replica), FailedChecks: s.recentFailedChecks()}
+	out.OpenTops = accounts.OpenTops(ctx, s.Replica, s.Files)
 	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
 	out.Working = &watchpb.WorkingTargets{HasAlarm: s.AlarmDir != "" && !s.alarmIsStale.Load()}
 	for _, t := range s.describeAll(targetKind.List(s.Replica)) {

@@ -21,6 +21,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/fs/fsimage"
 	"dfs/node/observe/notify"
 	"dfs/node/snapshots"
 )
@@ -38,6 +39,7 @@ type Options struct {
 	Node    string
 	File    string // the path of the node's own record
 	Replica Replica
+	Files   fsimage.Image // of the local replica
 	Status  func(context.Context) (*admin.Status, error)
 	Drift   func() snapshots.Drift
 	Send    func(*notify.Target, context.Context, notify.Message) error

@@ -139,7 +139,7 @@ func (h *household) testReplacedFiles(t *testing.T, v visitor) {
 
 func (h *household) testTrashIsHidden(t *testing.T, v visitor) {
 	accounttest.Write(t, v.Files, "/hidden1/secret", "/hidden1/usb/.Trash-1000/old")
-	must(t, v.Files.Chmod("/hidden1", 0o755))
+	must(t, h.Homes.Chmod("/hidden1", 0o755))
 	must(t, v.Files.Symlink(".", "/hidden1/again"))
 	entry := v.trash("/hidden1/secret")
 	for _, line := range []string{"PROPFIND /hidden1/", "PROPFIND /hidden1/again/", "GET /hidden1/?list", "GET /hidden1/?zip"} {

@@ -59,6 +59,8 @@ const (
 	WarnZeroed       WarningKind = "zeroed_files"
 	WarnNarrowing    WarningKind = "narrowing"
 	WarnAccount      WarningKind = "account"
+	WarnOpenHome     WarningKind = "open_home"
+	WarnHiddenFolder WarningKind = "hidden_folder"
 	WarnQuotaFilling WarningKind = "quota_filling"
 	WarnQuotaFull    WarningKind = "quota_full"
 	WarnJobFailed    WarningKind = "backup_job_failed"

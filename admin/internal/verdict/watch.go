@@ -3,7 +3,9 @@ package verdict
 import (
 	"fmt"
 
+	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
+	"dfs/internal/wire/watchpb"
 )
 
 func notifyWarnings(f *Figures) (warnings []Warning) {
@@ -27,5 +29,21 @@ func accountWarnings(f *Figures) (warnings []Warning) {
 		}
 		warnings = append(warnings, w)
 	}
+	for _, top := range f.Watch.GetOpenTops() {
+		warnings = append(warnings, openTopWarning(top))
+	}
 	return warnings
+}
+
+func openTopWarning(top *watchpb.OpenTop) Warning {
+	dir := escape.Line(account.Home(string(top.GetName())))
+	if top.GetIsHome() {
+		return Warning{Kind: WarnOpenHome, Subject: dir,
+			Cause: "the permissions of " + dir + " let other users of a mount in; shares keep them out",
+			Next:  "on a mount, give it the mode 700; setfacl can then admit a single Unix user, such as a media server"}
+	}
+	return Warning{Kind: WarnHiddenFolder, Subject: dir,
+		Cause: "no account can reach " + dir + ", because that is neither its home nor the shared folder",
+		Next: "on a mount, move it into " + account.Home(account.Shared) +
+			", or out of " + account.Root + "; or give it the mode 700"}
 }

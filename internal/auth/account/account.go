@@ -1,8 +1,8 @@
 // Package account defines the household's accounts, their passwords and the tickets of their logins.
 //
-// An account is a uid with a home in Root, and file permissions do the rest. A share's certificate alone gives no
-// access to files. The share sends a user's password or key to the leader, and gets a ticket. A node runs each file
-// call that has a valid ticket with the account's ids, and confines the call to Root.
+// An account is a uid with a home in Root. A share's certificate alone gives no access to files. The share sends a
+// user's password or key to the leader, and gets a ticket. A node runs each file call that has a valid ticket with the
+// account's ids, and confines the call to the home and the shared folder. Within those, file permissions decide.
 //
 // Each change of an account replaces its secret, which voids its tickets.
 package account
@@ -63,8 +63,15 @@ func (a Account) Identity() pki.Identity {
 		UID: a.UID, GID: a.GID, Groups: []uint32{SharedGID}, Subtree: Root}
 }
 
-// IsIdentity reports whether id comes from Account.Identity, and not from a certificate.
-func IsIdentity(id pki.Identity) bool { return strings.HasPrefix(id.Name, identityPrefix) }
+// TopsOf returns the entries of Root that an account's identity may use, whatever the permissions of the others are:
+// its home, and then the shared folder. It returns nil for any other identity.
+func TopsOf(id pki.Identity) []string {
+	name, isAccount := strings.CutPrefix(id.Name, identityPrefix)
+	if !isAccount {
+		return nil
+	}
+	return []string{name, Shared}
+}
 
 // Home returns the path of an account's home in the cluster.
 func Home(name string) string { return path.Join(Root, name) }

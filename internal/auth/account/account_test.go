@@ -50,7 +50,7 @@ func TestAStoredAccountIsNeverRoot(t *testing.T) {
 func TestIdentity(t *testing.T) {
 	id := Account{Name: "anna", UID: 1000, GID: 100}.Identity()
 	id.Cluster = "one"
-	if err := id.Validate(); err != nil || !IsIdentity(id) || IsIdentity(pki.Identity{Name: "client@account:anna"}) {
+	if err := id.Validate(); err != nil || TopsOf(id) == nil || TopsOf(pki.Identity{Name: "client@account:anna"}) != nil {
 		t.Errorf("%+v: %v", id, err)
 	}
 }

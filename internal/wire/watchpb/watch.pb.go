@@ -371,6 +371,7 @@ type OverviewResponse struct {
 	UnreadableAccounts []*UnreadableAccount   `protobuf:"bytes,4,rep,name=unreadable_accounts,json=unreadableAccounts,proto3" json:"unreadable_accounts,omitempty"`
 	FailedChecks       []*FailedCheck         `protobuf:"bytes,5,rep,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
 	Working            *WorkingTargets        `protobuf:"bytes,6,opt,name=working,proto3" json:"working,omitempty"`
+	OpenTops           []*OpenTop             `protobuf:"bytes,7,rep,name=open_tops,json=openTops,proto3" json:"open_tops,omitempty"` // the first few
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -443,6 +444,13 @@ func (x *OverviewResponse) GetFailedChecks() []*FailedCheck {
 func (x *OverviewResponse) GetWorking() *WorkingTargets {
 	if x != nil {
 		return x.Working
+	}
+	return nil
+}
+
+func (x *OverviewResponse) GetOpenTops() []*OpenTop {
+	if x != nil {
+		return x.OpenTops
 	}
 	return nil
 }
@@ -552,6 +560,59 @@ func (x *UnreadableAccount) GetError() string {
 	return ""
 }
 
+// OpenTop is an entry of /home whose permissions admit accounts that the nodes keep out.
+type OpenTop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	IsHome        bool                   `protobuf:"varint,2,opt,name=is_home,json=isHome,proto3" json:"is_home,omitempty"` // of an account
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenTop) Reset() {
+	*x = OpenTop{}
+	mi := &file_watch_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenTop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenTop) ProtoMessage() {}
+
+func (x *OpenTop) ProtoReflect() protoreflect.Message {
+	mi := &file_watch_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenTop.ProtoReflect.Descriptor instead.
+func (*OpenTop) Descriptor() ([]byte, []int) {
+	return file_watch_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *OpenTop) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *OpenTop) GetIsHome() bool {
+	if x != nil {
+		return x.IsHome
+	}
+	return false
+}
+
 type FailedCheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`                       // a node id or a host name
@@ -563,7 +624,7 @@ type FailedCheck struct {
 
 func (x *FailedCheck) Reset() {
 	*x = FailedCheck{}
-	mi := &file_watch_proto_msgTypes[10]
+	mi := &file_watch_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +636,7 @@ func (x *FailedCheck) String() string {
 func (*FailedCheck) ProtoMessage() {}
 
 func (x *FailedCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[10]
+	mi := &file_watch_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +649,7 @@ func (x *FailedCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedCheck.ProtoReflect.Descriptor instead.
 func (*FailedCheck) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{10}
+	return file_watch_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FailedCheck) GetMachine() string {
@@ -620,7 +681,7 @@ type FailedCheckResponse struct {
 
 func (x *FailedCheckResponse) Reset() {
 	*x = FailedCheckResponse{}
-	mi := &file_watch_proto_msgTypes[11]
+	mi := &file_watch_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +693,7 @@ func (x *FailedCheckResponse) String() string {
 func (*FailedCheckResponse) ProtoMessage() {}
 
 func (x *FailedCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[11]
+	mi := &file_watch_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +706,7 @@ func (x *FailedCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedCheckResponse.ProtoReflect.Descriptor instead.
 func (*FailedCheckResponse) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{11}
+	return file_watch_proto_rawDescGZIP(), []int{12}
 }
 
 type DismissRequest struct {
@@ -657,7 +718,7 @@ type DismissRequest struct {
 
 func (x *DismissRequest) Reset() {
 	*x = DismissRequest{}
-	mi := &file_watch_proto_msgTypes[12]
+	mi := &file_watch_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +730,7 @@ func (x *DismissRequest) String() string {
 func (*DismissRequest) ProtoMessage() {}
 
 func (x *DismissRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_watch_proto_msgTypes[12]
+	mi := &file_watch_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +743,7 @@ func (x *DismissRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DismissRequest.ProtoReflect.Descriptor instead.
 func (*DismissRequest) Descriptor() ([]byte, []int) {
-	return file_watch_proto_rawDescGZIP(), []int{12}
+	return file_watch_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DismissRequest) GetMachine() string {
@@ -716,20 +777,24 @@ const file_watch_proto_rawDesc = "" +
 	"\x12ListTargetsRequest\"E\n" +
 	"\x13ListTargetsResponse\x12.\n" +
 	"\atargets\x18\x01 \x03(\v2\x14.dfs.watch.v1.TargetR\atargets\"\x11\n" +
-	"\x0fOverviewRequest\"\xe8\x02\n" +
+	"\x0fOverviewRequest\"\x9c\x03\n" +
 	"\x10OverviewResponse\x12.\n" +
 	"\afailing\x18\x01 \x03(\v2\x14.dfs.watch.v1.TargetR\afailing\x12-\n" +
 	"\x13store_bytes_per_day\x18\x02 \x01(\x04R\x10storeBytesPerDay\x12+\n" +
 	"\x12pool_bytes_per_day\x18\x03 \x01(\x04R\x0fpoolBytesPerDay\x12P\n" +
 	"\x13unreadable_accounts\x18\x04 \x03(\v2\x1f.dfs.watch.v1.UnreadableAccountR\x12unreadableAccounts\x12>\n" +
 	"\rfailed_checks\x18\x05 \x03(\v2\x19.dfs.watch.v1.FailedCheckR\ffailedChecks\x126\n" +
-	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\"C\n" +
+	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\x122\n" +
+	"\topen_tops\x18\a \x03(\v2\x15.dfs.watch.v1.OpenTopR\bopenTops\"C\n" +
 	"\x0eWorkingTargets\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1b\n" +
 	"\thas_alarm\x18\x02 \x01(\bR\bhasAlarm\"=\n" +
 	"\x11UnreadableAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\\\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"6\n" +
+	"\aOpenTop\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x17\n" +
+	"\ais_home\x18\x02 \x01(\bR\x06isHome\"\\\n" +
 	"\vFailedCheck\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x14\n" +
 	"\x05check\x18\x02 \x01(\tR\x05check\x12\x1d\n" +
@@ -760,7 +825,7 @@ func file_watch_proto_rawDescGZIP() []byte {
 	return file_watch_proto_rawDescData
 }
 
-var file_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_watch_proto_goTypes = []any{
 	(*AddTargetRequest)(nil),     // 0: dfs.watch.v1.AddTargetRequest
 	(*Target)(nil),               // 1: dfs.watch.v1.Target
@@ -772,35 +837,37 @@ var file_watch_proto_goTypes = []any{
 	(*OverviewResponse)(nil),     // 7: dfs.watch.v1.OverviewResponse
 	(*WorkingTargets)(nil),       // 8: dfs.watch.v1.WorkingTargets
 	(*UnreadableAccount)(nil),    // 9: dfs.watch.v1.UnreadableAccount
-	(*FailedCheck)(nil),          // 10: dfs.watch.v1.FailedCheck
-	(*FailedCheckResponse)(nil),  // 11: dfs.watch.v1.FailedCheckResponse
-	(*DismissRequest)(nil),       // 12: dfs.watch.v1.DismissRequest
+	(*OpenTop)(nil),              // 10: dfs.watch.v1.OpenTop
+	(*FailedCheck)(nil),          // 11: dfs.watch.v1.FailedCheck
+	(*FailedCheckResponse)(nil),  // 12: dfs.watch.v1.FailedCheckResponse
+	(*DismissRequest)(nil),       // 13: dfs.watch.v1.DismissRequest
 }
 var file_watch_proto_depIdxs = []int32{
 	1,  // 0: dfs.watch.v1.ListTargetsResponse.targets:type_name -> dfs.watch.v1.Target
 	1,  // 1: dfs.watch.v1.OverviewResponse.failing:type_name -> dfs.watch.v1.Target
 	9,  // 2: dfs.watch.v1.OverviewResponse.unreadable_accounts:type_name -> dfs.watch.v1.UnreadableAccount
-	10, // 3: dfs.watch.v1.OverviewResponse.failed_checks:type_name -> dfs.watch.v1.FailedCheck
+	11, // 3: dfs.watch.v1.OverviewResponse.failed_checks:type_name -> dfs.watch.v1.FailedCheck
 	8,  // 4: dfs.watch.v1.OverviewResponse.working:type_name -> dfs.watch.v1.WorkingTargets
-	0,  // 5: dfs.watch.v1.Watch.AddTarget:input_type -> dfs.watch.v1.AddTargetRequest
-	2,  // 6: dfs.watch.v1.Watch.RemoveTarget:input_type -> dfs.watch.v1.TargetRequest
-	4,  // 7: dfs.watch.v1.Watch.ListTargets:input_type -> dfs.watch.v1.ListTargetsRequest
-	2,  // 8: dfs.watch.v1.Watch.TestTarget:input_type -> dfs.watch.v1.TargetRequest
-	6,  // 9: dfs.watch.v1.Watch.Overview:input_type -> dfs.watch.v1.OverviewRequest
-	10, // 10: dfs.watch.v1.Watch.RecordFailedCheck:input_type -> dfs.watch.v1.FailedCheck
-	12, // 11: dfs.watch.v1.Watch.DismissFailedChecks:input_type -> dfs.watch.v1.DismissRequest
-	1,  // 12: dfs.watch.v1.Watch.AddTarget:output_type -> dfs.watch.v1.Target
-	3,  // 13: dfs.watch.v1.Watch.RemoveTarget:output_type -> dfs.watch.v1.RemoveTargetResponse
-	5,  // 14: dfs.watch.v1.Watch.ListTargets:output_type -> dfs.watch.v1.ListTargetsResponse
-	1,  // 15: dfs.watch.v1.Watch.TestTarget:output_type -> dfs.watch.v1.Target
-	7,  // 16: dfs.watch.v1.Watch.Overview:output_type -> dfs.watch.v1.OverviewResponse
-	11, // 17: dfs.watch.v1.Watch.RecordFailedCheck:output_type -> dfs.watch.v1.FailedCheckResponse
-	11, // 18: dfs.watch.v1.Watch.DismissFailedChecks:output_type -> dfs.watch.v1.FailedCheckResponse
-	12, // [12:19] is the sub-list for method output_type
-	5,  // [5:12] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	10, // 5: dfs.watch.v1.OverviewResponse.open_tops:type_name -> dfs.watch.v1.OpenTop
+	0,  // 6: dfs.watch.v1.Watch.AddTarget:input_type -> dfs.watch.v1.AddTargetRequest
+	2,  // 7: dfs.watch.v1.Watch.RemoveTarget:input_type -> dfs.watch.v1.TargetRequest
+	4,  // 8: dfs.watch.v1.Watch.ListTargets:input_type -> dfs.watch.v1.ListTargetsRequest
+	2,  // 9: dfs.watch.v1.Watch.TestTarget:input_type -> dfs.watch.v1.TargetRequest
+	6,  // 10: dfs.watch.v1.Watch.Overview:input_type -> dfs.watch.v1.OverviewRequest
+	11, // 11: dfs.watch.v1.Watch.RecordFailedCheck:input_type -> dfs.watch.v1.FailedCheck
+	13, // 12: dfs.watch.v1.Watch.DismissFailedChecks:input_type -> dfs.watch.v1.DismissRequest
+	1,  // 13: dfs.watch.v1.Watch.AddTarget:output_type -> dfs.watch.v1.Target
+	3,  // 14: dfs.watch.v1.Watch.RemoveTarget:output_type -> dfs.watch.v1.RemoveTargetResponse
+	5,  // 15: dfs.watch.v1.Watch.ListTargets:output_type -> dfs.watch.v1.ListTargetsResponse
+	1,  // 16: dfs.watch.v1.Watch.TestTarget:output_type -> dfs.watch.v1.Target
+	7,  // 17: dfs.watch.v1.Watch.Overview:output_type -> dfs.watch.v1.OverviewResponse
+	12, // 18: dfs.watch.v1.Watch.RecordFailedCheck:output_type -> dfs.watch.v1.FailedCheckResponse
+	12, // 19: dfs.watch.v1.Watch.DismissFailedChecks:output_type -> dfs.watch.v1.FailedCheckResponse
+	13, // [13:20] is the sub-list for method output_type
+	6,  // [6:13] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_watch_proto_init() }
@@ -814,7 +881,7 @@ func file_watch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_watch_proto_rawDesc), len(file_watch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ var warningChecks = map[admin.WarningKind]string{
 	admin.WarnAccount: "accounts", admin.WarnUnencrypted: "encryption", admin.WarnWrap: "encryption",
 	admin.WarnNoUnlocker: "encryption", admin.WarnKeyChange: "encryption", admin.WarnKeyUpkeep: "encryption",
 	admin.WarnNonMember: "encryption", admin.WarnBypassed: "encryption", admin.FaultNetwork: "network",
+	admin.WarnOpenHome: "accounts", admin.WarnHiddenFolder: "accounts",
 }
 
 func checkCluster(ctx context.Context, r *Report, s Subject) {
