@@ -49,8 +49,8 @@ func TestTheAdviceForALateMirrorMountsIt(t *testing.T) {
 	tier.Long(t)
 	const data = "/var/lib/dfs/node"
 	binary, mirror, config := harness.Binary(t), t.TempDir(), t.TempDir()
-	mkdir(t, mirror+"/node")
-	write(t, mirror+"/node/node.json", "")
+	mkdir(t, mirror+"/.dfs-store")
+	write(t, mirror+"/.dfs-store/node.json", "")
 	write(t, config+"/dfs.yaml", "cluster: [127.0.0.1:1]\nserver:\n  id: a\n  data: "+data+"\n")
 	write(t, config+"/fstab", mirror+" /srv/mirror none bind 0 0\n"+bindLine(t))
 	must(t, syscall.Mount(config+"/fstab", "/etc/fstab", "", syscall.MS_BIND, ""))
@@ -71,7 +71,7 @@ func TestTheAdviceForALateMirrorMountsIt(t *testing.T) {
 					defer func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) }()
 				}
 				mkdir(t, data)
-				mkdir(t, "/srv/mirror/node") // systemd makes the source of a bind mount
+				mkdir(t, "/srv/mirror/.dfs-store") // systemd makes the source of a bind mount
 				testcluster.RunProgram(t, "sh", "-c", script)
 				out, _ := exec.Command("timeout", append([]string{"20", binary}, args...)...).CombinedOutput()
 				advice := regexp.MustCompile(`run: (u?mount .*)`).FindSubmatch(out)
