@@ -65,7 +65,8 @@ var (
 	hiddenTrees    = []string{"/boot", "/efi", "/etc", "/snap", "/tmp", "/var/log", "/var/lib/docker", "/var/snap"}
 	desktopTrees   = []string{"/media", "/run/media"}
 	// Programs mount their disks in programTrees, except in ownerTrees. Fedora CoreOS has /mnt and /srv in /var.
-	programTrees = []string{"/nix", "/opt", "/run", "/usr", "/var"}
+	// Proxmox mounts its guests' storage in /mnt/pve, and its backup server's in /mnt/datastore.
+	programTrees = []string{"/mnt/datastore", "/mnt/pve", "/nix", "/opt", "/run", "/usr", "/var"}
 	ownerTrees   = []string{"/run/media", "/var/lib/dfs", "/var/mnt", "/var/srv"}
 )
 
@@ -100,14 +101,16 @@ func (v *Volume) MountOf(path string) Mount {
 
 // host is what a machine says of its disks.
 type host struct {
-	fstab, crypttab string // paths
+	fstab, crypttab string   // paths
+	proxmox         []string // paths of its lists of storage
 	lines           []entry
 	layers          []layer
 }
 
 // List returns each writable local file system once, in the order of the mount points.
 func List(ctx context.Context) ([]*Volume, error) {
-	return (&host{fstab: fstab.SystemFile, crypttab: "/etc/crypttab"}).list(ctx)
+	proxmox := []string{"/etc/pve/storage.cfg", "/etc/proxmox-backup/datastore.cfg"}
+	return (&host{fstab: fstab.SystemFile, crypttab: "/etc/crypttab", proxmox: proxmox}).list(ctx)
 }
 
 func (h *host) list(ctx context.Context) (all []*Volume, err error) {
@@ -139,6 +142,7 @@ func (h *host) list(ctx context.Context) (all []*Volume, err error) {
 			v.Branches = append(v.Branches, b)
 		}
 	}
+	h.markProxmoxStorage(all)
 	slices.SortFunc(all, func(a, b *Volume) int { return cmp.Compare(a.Point, b.Point) })
 	return all, nil
 }
