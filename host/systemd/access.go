@@ -1,12 +1,12 @@
 package systemd
 
 import (
-	stderrors "errors"
-	"os/exec"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"strconv"
-	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile"
 )
@@ -21,7 +21,7 @@ func ClosedParent(dir string) (closed string) {
 		if !hostfile.Exists(above) {
 			continue
 		}
-		if passes("-x", above) {
+		if passes(unix.X_OK, above) {
 			break
 		}
 		closed = above
@@ -30,18 +30,29 @@ func ClosedParent(dir string) (closed string) {
 }
 
 // MayWrite reports whether the node's user may make files in dir. It needs root.
-func MayWrite(dir string) bool { return isHidden(dir) || passes("-w", dir) }
+func MayWrite(dir string) bool { return isHidden(dir) || passes(unix.W_OK, dir) }
 
-// passes runs test(1) as the node's user, so that ACLs count. Before that user exists, nobody takes its place.
-func passes(test, path string) bool {
+// passes asks the kernel as the node's user, so that ACLs count. Before that user exists, nobody takes its place.
+func passes(mode uint32, path string) bool {
 	const nobody = 65534
 	uid, gid := nobody, nobody
 	if account, err := user.Lookup(User); err == nil {
 		uid, _ = strconv.Atoi(account.Uid) // numbers on Linux
 		gid, _ = strconv.Atoi(account.Gid)
 	}
-	cmd := exec.Command("test", test, path)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
-	_, isRefused := stderrors.AsType[*exec.ExitError](cmd.Run())
-	return !isRefused
+	isRefused := make(chan bool)
+	go func() {
+		runtime.LockOSThread() // the thread ends with the goroutine
+		isRefused <- setRealIDs(uid, gid) && unix.Access(path, mode) != nil
+	}()
+	return !<-isRefused
+}
+
+// setRealIDs sets the ids by which access(2) judges. The calls are raw, because Go's own change all threads.
+func setRealIDs(uid, gid int) (isDone bool) {
+	const unchanged = ^uintptr(0)
+	_, _, groupsErr := unix.RawSyscall(unix.SYS_SETGROUPS, 0, 0, 0)
+	_, _, gidErr := unix.RawSyscall(unix.SYS_SETRESGID, uintptr(gid), unchanged, unchanged)
+	_, _, uidErr := unix.RawSyscall(unix.SYS_SETRESUID, uintptr(uid), unchanged, unchanged)
+	return groupsErr == 0 && gidErr == 0 && uidErr == 0
 }
