@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"google.golang.org/grpc"
 
 	"dfs/internal/base/errors"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/retry"
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
@@ -142,6 +144,7 @@ func (c *Client) resolveDisk(ctx context.Context, name string) ([]uint64, error)
 }
 
 // findDisk returns the one disk that name stands for. A path alone is no name: the same path often exists on each box.
+// The mount point also names a disk that is its subdirectory for the pool.
 func findDisk(pool *Pool, name string) (PoolDisk, error) {
 	node, dir, _ := strings.Cut(name, ":")
 	prefix := strings.ToLower(strings.TrimSpace(name))
@@ -150,7 +153,7 @@ func findDisk(pool *Pool, name string) (PoolDisk, error) {
 	for _, n := range pool.Nodes {
 		for _, d := range n.Disks {
 			byID := len(prefix) >= diskPrefixMin && strings.HasPrefix(d.ID, prefix)
-			if byID || n.ID == node && d.Path == path.Clean(dir) {
+			if byID || n.ID == node && slices.Contains(subdir.Pool.Places(path.Clean(dir)), d.Path) {
 				found = append(found, d)
 				places = append(places, fmt.Sprintf("%s (%s:%s, %s)", d.ID, n.ID, d.Path, d.State))
 			}
