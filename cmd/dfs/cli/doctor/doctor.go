@@ -81,6 +81,9 @@ func Run(ctx context.Context, s Subject) *Report {
 	for _, state := range s.Mounts {
 		checkMount(r.check("mounts"), state)
 	}
+	if len(s.Mounts) > 0 {
+		m.checkUpdatedb(r.check("mounts"), setup.IsEncrypted(s.Config))
+	}
 	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts, containers.DockerSocket)
 	hasFailed := configured && s.Data != "" && checkStoreFailed(r.check("disk"), s.Config)
 	isVault := !hasFailed && checkDataDir(ctx, r.check("disk"), s.Data, configured)

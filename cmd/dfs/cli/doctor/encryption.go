@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
+	"dfs/host/updatedb"
+	"dfs/internal/base/escape"
 )
 
 func checkCipher(c check, lacksAES bool) {
@@ -19,6 +21,15 @@ func checkCipher(c check, lacksAES bool) {
 		return
 	}
 	c.ok("the processor has AES instructions")
+}
+
+// checkUpdatedb is for a machine that mounts dfs. It spares only a node that is not encrypted, because a client cannot tell.
+func (m machine) checkUpdatedb(c check, isEncrypted bool) {
+	isPlainNode := m.isNode && !isEncrypted
+	if remedy := updatedb.Remedy(m.path(updatedb.SystemFile)); remedy != nil && !isPlainNode {
+		c.add(Warning, "updatedb writes the names of the files in dfs to this machine's disk, without encryption",
+			"run as root: "+escape.ShellWords(remedy)+" && updatedb")
+	}
 }
 
 // checkSwap warns of swap that may put a node's memory, with its keys and file data, on a disk in the clear.

@@ -11,6 +11,7 @@ import (
 	"dfs/admin"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/tests/support/expect"
 	"dfs/tests/support/smalldisk"
 )
 
@@ -64,4 +65,20 @@ func TestEncryptionFindings(t *testing.T) {
 		Encryption: &admin.Encryption{Notes: []admin.Warning{{Kind: admin.NoteBackup, Cause: "open", Next: "encrypt it"}}}}
 	want(t, Warning, "encrypt it", func(c check) { checkBackupEncryption(c, s) })
 	want(t, Skipped, "node c at c:1, which is locked", probeAll(t.Context(), nil, s.Nodes)[0].judgeNetwork)
+}
+
+func TestUpdatedbMustKeepOutOfAnEncryptedCluster(t *testing.T) {
+	root := t.TempDir()
+	expect.NoError(t, os.Mkdir(root+"/etc", 0o755))
+	expect.WriteFile(t, root+"/etc/updatedb.conf", `PRUNEFS="fuse.dfs"`)
+	for _, c := range []struct {
+		isNode, isEncrypted bool
+		warnings            int
+	}{{isNode: true, isEncrypted: true, warnings: 1}, {isNode: true}, {warnings: 1}} {
+		r := new(Report)
+		machine{root: root, isNode: c.isNode}.checkUpdatedb(r.check("mounts"), c.isEncrypted)
+		if r.Warnings != c.warnings {
+			t.Errorf("%+v:\n%s", c, r)
+		}
+	}
 }

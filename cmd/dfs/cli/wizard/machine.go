@@ -13,6 +13,7 @@ import (
 	"dfs/host/mountpoint"
 	"dfs/host/setup"
 	"dfs/host/systemd"
+	"dfs/host/updatedb"
 	"dfs/internal/auth/pki"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
@@ -33,7 +34,7 @@ type machine struct {
 	mounts   []mountpoint.State
 	services []service // installed
 
-	dockerSocket string
+	dockerSocket, updatedbFile string
 
 	config    *config.Config // nil on a new machine
 	role      pki.Role       // of the configuration
@@ -77,6 +78,7 @@ func look(ctx context.Context) (m *machine, err error) {
 	m.services = slices.DeleteFunc(slices.Clone(tieable), func(s service) bool { return !systemd.HasUnit(ctx, s.unit) })
 	m.services = oneUnitEach(ctx, m.services)
 	m.dockerSocket = containers.DockerSocket
+	m.updatedbFile = updatedb.SystemFile
 	if m.config, err = config.Load(config.SystemDir); errors.Is(err, errors.KindNotExist) {
 		return m, nil
 	} else if err != nil {

@@ -31,6 +31,7 @@ func (w *wizard) plan(ctx context.Context) *plan {
 		w.planPool(p)
 		w.planPassphrase(p)
 	}
+	w.planUpdatedb(p)
 	w.planMount(ctx, p)
 	if w.knowsCluster() {
 		w.planSnapshots(p)
