@@ -7,6 +7,7 @@ import (
 	"dfs/blockstore"
 	"dfs/internal/auth/pki"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/poolpb"
 )
 
@@ -15,13 +16,13 @@ func TestANodeReportsOnlyItsOwnDisks(t *testing.T) {
 	storage, member := poolpb.NewPoolClient(c.leader(t, pki.RoleStorage)), poolpb.NewPoolClient(c.leader(t, pki.RoleNode))
 	report := func(node string, isStorage bool) *poolpb.ReportRequest {
 		return &poolpb.ReportRequest{Node: node, Address: c.addrs[0], Storage: isStorage,
-			Version: "0.8.0", Features: uint64(blockstore.FeaturePool),
+			Version: version.Current(), Features: uint64(blockstore.FeaturePool),
 			Disks: []*poolpb.DiskReport{{Id: 1, Path: "/d", Cluster: c.nodes[0].Replica().ClusterID(), FreeBytes: 1 << 30}}}
 	}
 	old := report("the-storage", true)
-	old.Version = "9524aa8"
+	old.Version = "0.8.0"
 	if _, err := storage.Report(t.Context(), old); !errors.Is(err, errors.KindTooNew) {
-		t.Errorf("the report of release 0.7: %v", err)
+		t.Errorf("the report of release 0.8: %v", err)
 	}
 	for _, in := range []*poolpb.ReportRequest{report("other", true), report("the-storage", false)} {
 		if _, err := storage.Report(t.Context(), in); !errors.Is(err, errors.KindPermission) {

@@ -12,6 +12,7 @@ import (
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fscrypt"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/poolpb"
 	"dfs/node/catalog"
 	"dfs/node/poolleader"
@@ -72,7 +73,7 @@ func (s *keySite) report(node string, features blockstore.Features, d *poolpb.Di
 	s.t.Helper()
 	d.Path, d.Cluster = "/d", s.nodes[s.leader()].Replica().ClusterID()
 	reply, err := s.Pool.Report(s.t.Context(), &poolpb.ReportRequest{Node: node, Address: node + ":1", Storage: true,
-		Version: "0.8.0", Features: uint64(features), Disks: []*poolpb.DiskReport{d}})
+		Version: version.Current(), Features: uint64(features), Disks: []*poolpb.DiskReport{d}})
 	if s.must(err); reply.Recovery != s.recovery || reply.RecoveryMade != 7 {
 		s.t.Errorf("the reply has the recovery key %q", reply.Recovery)
 	}
@@ -193,7 +194,7 @@ func TestEnablingNeedsEveryStorageNode(t *testing.T) {
 			}
 		}
 		s.report("s", blockstore.AnnouncedFeatures()&^blockstore.FeatureEncryption, &poolpb.DiskReport{Id: 1})
-		check("node s runs dfs 0.8.0, which has no encryption")
+		check("node s runs dfs " + version.Current() + ", which has no encryption")
 		s.report("s", blockstore.AnnouncedFeatures(), &poolpb.DiskReport{Id: 1})
 		s.must(s.CheckStorageNodes(s.t.Context()))
 		time.Sleep(10 * time.Second)
@@ -215,7 +216,7 @@ func TestALockedDiskIsHealedOnlyAfterHealAfter(t *testing.T) {
 			conn, err := s.client.Conn(s.leader() + ":1")
 			s.must(err)
 			reply, _ := poolpb.NewPoolClient(conn).Report(s.t.Context(), &poolpb.ReportRequest{Node: node,
-				Address: node + ":1", Version: "0.8.0", Features: uint64(blockstore.AnnouncedFeatures()), Disks: []*poolpb.DiskReport{
+				Address: node + ":1", Version: version.Current(), Features: uint64(blockstore.AnnouncedFeatures()), Disks: []*poolpb.DiskReport{
 					{Id: id, Path: "/disk", Cluster: cluster, Health: poolpb.Health_HEALTH_LOCKED}}})
 			return reply // nil during an election
 		}

@@ -8,6 +8,7 @@ import (
 
 	"dfs/admin"
 	"dfs/blockstore"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/poolpb"
 	"dfs/pool/report"
 	"dfs/tests/support/pooltest"
@@ -96,7 +97,7 @@ func TestTheLeaderSendsItsTime(t *testing.T) {
 		conn, err := s.client.Conn(s.leader() + ":1")
 		s.must(err)
 		reply, err := poolpb.NewPoolClient(conn).Report(s.t.Context(),
-			&poolpb.ReportRequest{Node: "s", Address: "s:1", Version: "0.8.0", Features: uint64(blockstore.FeaturePool)})
+			&poolpb.ReportRequest{Node: "s", Address: "s:1", Version: version.Current(), Features: uint64(blockstore.FeaturePool)})
 		s.must(err)
 		if sent := time.Unix(0, reply.UnixNanos); time.Since(sent).Abs() > time.Second {
 			s.t.Errorf("the leader has sent %v at %v", sent, time.Now())
