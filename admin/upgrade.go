@@ -50,9 +50,8 @@ func (c *Client) UpgradeStatus(ctx context.Context) (*UpgradeStatus, error) {
 // sessions this call ends. If a member or another session lacks a feature or does not reply, FinishUpgrade changes
 // nothing and fails with KindBusy.
 func (c *Client) FinishUpgrade(ctx context.Context) (*UpgradeStatus, error) {
-	request := &upgradepb.FinishRequest{Revival: true}
 	for deadline := time.Now().Add(sessionWait); ; {
-		s, err := askUpgrade(ctx, c, upgradepb.UpgradeClient.Finish, request)
+		s, err := askUpgrade(ctx, c, upgradepb.UpgradeClient.Finish, &upgradepb.FinishRequest{})
 		transient := errors.Is(err, errors.KindAgain)
 		if err == nil {
 			if len(s.Pending) == 0 {

@@ -119,8 +119,7 @@ type Device interface {
 
 // DeviceUsage is what a device takes on the host's disk, in bytes.
 type DeviceUsage struct {
-	Used       uint64 // in all
-	Scratch    uint64 // of Used: for other than blocks and what describes them
-	ScratchMax uint64 // about what Scratch may grow to
-	Free       uint64 // on that disk
+	Used    uint64 // in all
+	Scratch uint64 // of Used: for other than blocks and what describes them
+	Free    uint64 // on that disk
 }

@@ -3,7 +3,6 @@ package lockserver
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -117,28 +116,6 @@ func TestStuckCloseDelaysARefusalBriefly(t *testing.T) {
 	})
 }
 
-// TestOlderHolderIsNotAsked: a clerk of 0.8 would never answer.
-func TestOlderHolderIsNotAsked(t *testing.T) {
-	sim(t, 1, func(t *testing.T, c *fakeCluster) {
-		a, b := c.client(ClerkOptions{}), c.client(ClerkOptions{})
-		var isAsked atomic.Bool
-		a.SetHolder(closingHolder{a.h, func(context.Context, LockID) { isAsked.Store(true) }})
-		a.link.set(func(k *link) {
-			k.onUp = func(m *ClientMsg) bool {
-				if m.Hello != nil {
-					m.Hello.DrainsCloses = false
-				}
-				return true
-			}
-		})
-		c.breakStream(a)
-		setFileLocks(t, a, 7, writeLock)
-		if took := timeRefusal(t, b); took > 0 || isAsked.Load() {
-			t.Errorf("the refusal took %v; the holder was asked: %v", took, isAsked.Load())
-		}
-	})
-}
-
 // TestUnaskedDrainIsIgnored: no answer but the holder's own ends the wait.
 func TestUnaskedDrainIsIgnored(t *testing.T) {
 	now := time.Unix(1000, 0)
@@ -147,7 +124,6 @@ func TestUnaskedDrainIsIgnored(t *testing.T) {
 	table.Expect(now, 2, 10*time.Second, false)
 	attacher := &attacher{t: t, table: table}
 	holder, rival := attacher.attach(now, 1, Claims{}), attacher.attach(now, 2, Claims{})
-	table.announced(1, &ClientMsg{Hello: &Hello{DrainsCloses: true}})
 	table.Files(1, holder, []FileRequest{{Ref: 50, Op: FileSet, ID: 7, Lock: writeLock}})
 	table.Files(2, rival, []FileRequest{{Ref: 60, Op: FileSet, ID: 7, Lock: writeLock}, {Ref: 1, Op: fileDrained}})
 	table.Files(1, holder, []FileRequest{{Ref: 2, Op: fileDrained}})

@@ -41,8 +41,7 @@ func (s *Server) Sessions() ([]SessionInfo, error) {
 
 // newHello returns the Hello of a session of this binary.
 func newHello(session blockstore.Session) *Hello {
-	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(),
-		Features: blockstore.AnnouncedFeatures(), DrainsCloses: true}
+	return &Hello{Writer: session.Writer, Token: session.Token, Version: version.Current(), Features: blockstore.AnnouncedFeatures()}
 }
 
 // announced records what a session's Hello says about its binary. The session must be in the table.
@@ -50,7 +49,6 @@ func (t *Table) announced(id blockstore.WriterID, first *ClientMsg) {
 	h := first.Hello
 	t.sessions[id].feed = sessionFeed{isNew: h.Writer == 0}
 	t.sessions[id].version, t.sessions[id].features = h.Version, h.Features
-	t.sessions[id].drains.isSupported = h.DrainsCloses
 }
 
 // checkVersion refuses a client of a distant release, also when it reattaches. The kind makes the client end its

@@ -58,7 +58,7 @@ func TestFileTestReportsTheSameLockAsLinux(t *testing.T) {
 			r.Op = FileTest
 		}
 		table.Files(1, stream, []FileRequest{r})
-		got := fileReplies(table)[ref]
+		got := repliesAfterDrains(table, 1, stream)[ref]
 		ok, want := kernel.serve(r)
 		if got.OK != ok || r.Op == FileTest && kernelLockOf(got.Lock) != want {
 			t.Fatalf("the reply to %+v is %+v; Linux: %v, %+v", r, got, ok, want)

@@ -21,8 +21,6 @@ type Hello struct {
 	// The client's binary.
 	Version  string
 	Features blockstore.Features
-
-	DrainsCloses bool // the client answers a FileReply with Drain; one of 0.8 does not
 }
 
 // Claim tells one lock at an attach: held in Mode, or (Mode None, Open) let go while

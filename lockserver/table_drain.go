@@ -22,10 +22,9 @@ const (
 
 // sessionDrains is a session's part in these rules.
 type sessionDrains struct {
-	isSupported bool // by its last hello
-	isSilent    bool // it has missed a deadline, and sent no keep-alive since
-	last        uint64
-	asked       map[uint64]drain // by number
+	isSilent bool // it has missed a deadline, and sent no keep-alive since
+	last     uint64
+	asked    map[uint64]drain // by number
 }
 
 // drain is a question that a session has not answered.
@@ -39,7 +38,7 @@ type drain struct {
 func (s *session) mayDrainFor(requester *session) bool {
 	isReachable := s.stream != 0 && s.claims == nil && !s.drains.isSilent
 	hasDrainedItself := s == requester && s.absence.isAllowed
-	return s.drains.isSupported && isReachable && !hasDrainedItself
+	return isReachable && !hasDrainedItself
 }
 
 // awaitsDrains reports whether each lock in the way of w may belong to a closed descriptor. The first call asks the holders.

@@ -1,9 +1,11 @@
 package lockserver
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 )
 
@@ -17,6 +19,21 @@ func fileReplies(t *Table) map[uint64]FileReply {
 	for _, o := range t.Drain() {
 		if o.File != nil {
 			replies[o.File.Ref] = *o.File
+		}
+	}
+	return replies
+}
+
+// repliesAfterDrains is fileReplies for a session that has no closes to drain, and says so at once.
+func repliesAfterDrains(t *Table, id blockstore.WriterID, stream uint64) map[uint64]FileReply {
+	replies := map[uint64]FileReply{}
+	for out := t.Drain(); len(out) > 0; out = t.Drain() {
+		for _, o := range slices.Clone(out) {
+			if o.File != nil && o.File.Drain != 0 {
+				t.Files(id, stream, []FileRequest{{Ref: o.File.Ref, Op: fileDrained}})
+			} else if o.File != nil {
+				replies[o.File.Ref] = *o.File
+			}
 		}
 	}
 	return replies
@@ -58,7 +75,7 @@ func TestNoCircleWithOneWhoOnlyTries(t *testing.T) {
 			{Ref: 2, Op: FileSet, ID: 7, Lock: fileLock(p, 0, 9, FileWrite), Wait: true},
 		})
 		table.Ended(now, 2, 1, true)
-		got := fileReplies(table)
+		got := repliesAfterDrains(table, 1, stream)
 		if _, answered := got[2]; answered || got[1].Kind != errors.KindAgain {
 			t.Fatalf("answers when grants begin: %v", got)
 		}

@@ -52,6 +52,17 @@ func TestAThinClientBefore08IsRefused(t *testing.T) {
 	}
 }
 
+// Without these bits, a thin client of 0.8 takes the node for an older one.
+func TestAThinClientOf08IsOfferedOrdering(t *testing.T) {
+	client := startTLSCluster(t, succeeded(pki.NewCA()), 1).thinClient(t, "desk")
+	ctx := metadata.AppendToOutgoingContext(t.Context(), lockstate.ThinVersionKey, "0.8.0")
+	attached := succeeded(succeeded(client.Attach(ctx, &filepb.AttachRequest{Client: client.id})).Recv())
+	session := succeeded(client.OpenSession(ctx, &filepb.SessionRequest{Client: client.id}))
+	if !attached.GetOrdersLocks() || !session.GetOrdersWrites() {
+		t.Errorf("the replies are %v and %v", attached, session)
+	}
+}
+
 func (c thinClient) create(t *testing.T, name string) *filepb.Handle {
 	request := &filepb.MakeRequest{Client: c.id, Dir: 1, Name: []byte(name), Mode: 0o644, Flags: syscall.O_RDWR}
 	return &filepb.Handle{Client: c.id, Number: succeeded(c.Create(t.Context(), request)).GetNumber()}

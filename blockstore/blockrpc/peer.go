@@ -142,7 +142,7 @@ func (p *peerServer) Usage(ctx context.Context, _ *blockpb.UsageRequest) (*block
 	if err != nil {
 		return nil, err
 	}
-	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID, LogToComeBytes: u.LogToCome,
+	return &blockpb.UsageResponse{UsedBytes: u.Used, FreeBytes: u.Free, Fsid: u.FSID,
 		UnreclaimedBlocks: u.Unreclaimed, OfferBlocks: u.Offer, OfferMaxBlocks: u.OfferMax}, nil
 }
 
@@ -282,6 +282,6 @@ func (p *Peers) Usage(ctx context.Context, addr string) (raftstore.PeerUsage, er
 		return raftstore.PeerUsage{}, err
 	}
 	in, err := cl.Usage(ctx, &blockpb.UsageRequest{})
-	return raftstore.PeerUsage{Used: in.GetUsedBytes(), Free: in.GetFreeBytes(), FSID: in.GetFsid(), LogToCome: in.GetLogToComeBytes(),
+	return raftstore.PeerUsage{Used: in.GetUsedBytes(), Free: in.GetFreeBytes(), FSID: in.GetFsid(),
 		Unreclaimed: in.GetUnreclaimedBlocks(), Offer: in.GetOfferBlocks(), OfferMax: in.GetOfferMaxBlocks()}, err
 }

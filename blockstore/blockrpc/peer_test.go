@@ -109,7 +109,7 @@ func (*fakeNode) LearnAddress(context.Context, blockstore.NodeID, string) error 
 func (f *fakeNode) ServeApplied(context.Context) (uint64, error) { return f.applied, nil }
 
 func (f *fakeNode) ServeUsage(context.Context) (raftstore.PeerUsage, error) {
-	return raftstore.PeerUsage{Used: 1, Free: 2, FSID: "fs", LogToCome: 3}, nil
+	return raftstore.PeerUsage{Used: 1, Free: 2, FSID: "fs", Offer: 3}, nil
 }
 
 func (f *fakeNode) MembersAsked(context.Context) []raftstore.Member {
@@ -224,7 +224,7 @@ func TestPeers(t *testing.T) {
 		if a, err := p.AppliedIndex(ctx, "a:1"); err != nil || a != 50 {
 			t.Fatal(a, err)
 		}
-		if u, err := p.Usage(ctx, "a:1"); err != nil || u != (raftstore.PeerUsage{Used: 1, Free: 2, FSID: "fs", LogToCome: 3}) {
+		if u, err := p.Usage(ctx, "a:1"); err != nil || u != (raftstore.PeerUsage{Used: 1, Free: 2, FSID: "fs", Offer: 3}) {
 			t.Fatal(u, err)
 		}
 		if _, err := p.AppliedIndex(ctx, "nonsense"); !errors.Is(err, errors.KindInvalid) {

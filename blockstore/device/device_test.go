@@ -539,7 +539,7 @@ func TestSpaceComesBack(t *testing.T) {
 	mustApply(t, d, whole(1, 256, 256, 1), whole(1, 512, 256, 1))
 	mustCheckpoint(t, d, "")
 	full := mustUse(t, d)
-	if full.Used < 2<<20 || full.Free == 0 || full.ScratchMax == 0 {
+	if full.Used < 2<<20 || full.Free == 0 {
 		t.Fatalf("%+v", full)
 	}
 	mustApply(t, d, &wal.Record{Trims: []wal.Span{{VDisk: 1, Block: 256, Count: 255}, {VDisk: 1, Block: 512, Count: 256}}})

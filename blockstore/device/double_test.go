@@ -63,7 +63,7 @@ func TestDoubleOnSmallDisk(t *testing.T) {
 	vol := newFakeVolume(1)
 	vol.room = 128 << 20
 	d := mustOpen(t, t.TempDir(), vol)
-	if u := mustUse(t, d); u.Scratch != 0 || u.ScratchMax != 2*vol.room/32 {
+	if u := mustUse(t, d); u.Scratch != 0 {
 		t.Errorf("at first: %+v", u)
 	}
 	const first, last = 256, 256 * 9
@@ -76,7 +76,7 @@ func TestDoubleOnSmallDisk(t *testing.T) {
 		}
 		mustApply(t, d, part(5, b, 9, "x"))
 	}
-	if u := mustUse(t, d); u.Scratch < vol.room/32 || u.ScratchMax < u.Scratch || u.Used-u.Scratch != before.Used-before.Scratch {
+	if u := mustUse(t, d); u.Scratch < vol.room/32 || u.Scratch > 2*vol.room/32 || u.Used-u.Scratch != before.Used-before.Scratch {
 		t.Errorf("with a full area: %+v, before it was %+v", u, before)
 	}
 }

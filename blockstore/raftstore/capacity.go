@@ -29,17 +29,16 @@ const (
 
 // capacity measures the members' disks, and on the leader sets the admitted capacity.
 type capacity struct {
-	view      *clusterView
-	proposer  *proposer
-	disk      *localDisk
-	retention *retention
-	peers     replsync.Fetcher
-	dir       string
-	recall    func(context.Context) error // may be nil
-	log       *slog.Logger
-	wake      chan struct{} // of capacityLoop
-	poll      chan struct{} // of usageLoop
-	granted   uint64        // blocks that were used or reserved when the capacity fell below them; capacityLoop's
+	view     *clusterView
+	proposer *proposer
+	disk     *localDisk
+	peers    replsync.Fetcher
+	dir      string
+	recall   func(context.Context) error // may be nil
+	log      *slog.Logger
+	wake     chan struct{} // of capacityLoop
+	poll     chan struct{} // of usageLoop
+	granted  uint64        // blocks that were used or reserved when the capacity fell below them; capacityLoop's
 
 	mu    sync.Mutex
 	usage map[string]PeerUsage // the other members' last reports, by incarnation
@@ -205,12 +204,6 @@ func (c *capacity) measureCapacity(ctx context.Context) (blocks uint64, all bool
 	return max(1, slices.Min(offers)), len(offers) == len(members)
 }
 
-// logToCome is by how much the log may grow yet. What is kept for followers does not count: it goes when space gets short.
-func (c *capacity) logToCome() uint64 {
-	most := c.disk.limits.CheckpointBytes + c.disk.limits.TrailingBytes + logSlack
-	return uint64(max(0, most-c.retention.stores.Entries.DiskBytes()))
-}
-
 // ServeUsage serves PeerFetcher.Usage.
 func (c *capacity) ServeUsage(context.Context) (PeerUsage, error) {
 	u, err := c.disk.dev.Usage()
@@ -222,7 +215,6 @@ func (c *capacity) ServeUsage(context.Context) (PeerUsage, error) {
 		return PeerUsage{}, err
 	}
 	fsid, err := hostFileSystem(c.dir)
-	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, LogToCome: c.logToCome() + u.ScratchMax - u.Scratch,
-		Unreclaimed: c.disk.dev.SnapshotUsage().Unreclaimed,
-		Offer:       max(1, uint64(d.Capacity)/wal.BlockSize), OfferMax: max(1, uint64(d.CapacityMax)/wal.BlockSize)}, err
+	return PeerUsage{Used: u.Used - u.Scratch, Free: u.Free, FSID: fsid, Unreclaimed: c.disk.dev.SnapshotUsage().Unreclaimed,
+		Offer: max(1, uint64(d.Capacity)/wal.BlockSize), OfferMax: max(1, uint64(d.CapacityMax)/wal.BlockSize)}, err
 }

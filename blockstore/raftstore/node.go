@@ -49,6 +49,7 @@ type Node struct {
 	followers *raftnet.Followers
 	stores    *raftlog.Stores
 	disk      *localDisk
+	retention *retention
 	device    blockstore.Device
 	fetcher   replsync.Fetcher
 	applier   *applier.Applier

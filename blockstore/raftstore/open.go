@@ -148,7 +148,8 @@ func (n *Node) buildParts() {
 		disk: n.disk, kept: kept, closing: n.life.closing, turn: make(chan struct{}, 1)}
 	n.heldSpace = &heldSpace{view: view, proposer: n.proposer, applier: a, dev: n.device, peers: n.fetcher,
 		checkpoint: n.Checkpoint, log: log}
-	n.capacity = &capacity{view: view, proposer: n.proposer, disk: n.disk, retention: kept, peers: n.fetcher, dir: o.Dir,
+	n.retention = kept
+	n.capacity = &capacity{view: view, proposer: n.proposer, disk: n.disk, peers: n.fetcher, dir: o.Dir,
 		recall: o.Recall, log: log, wake: make(chan struct{}, 1), poll: make(chan struct{}, 1)}
 	n.reign = &reign{view: view, proposer: n.proposer, membership: n.membership, applier: a, onLead: n.capacity.kick, log: log,
 		watchers: map[chan blockstore.Leadership]struct{}{}}

@@ -42,7 +42,8 @@ var files = []protoreflect.FileDescriptor{
 }
 
 // TestFieldsAreOnlyAdded: a node and a client of different versions understand each other as long as no
-// field, method or value is removed, renumbered or given another type.
+// field, method or value is removed, renumbered or given another type. To remove one that no supported release reads,
+// reserve its number, and delete its line from the list.
 func TestFieldsAreOnlyAdded(t *testing.T) {
 	const path = "testdata/fields.txt"
 	var now []string

@@ -56,7 +56,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 	})
 	if h := m.Hello; h != nil {
 		w.Hello = &lockpb.Hello{Writer: uint64(h.Writer), Token: h.Token[:], Name: strings.ToValidUTF8(h.Name, "\uFFFD"), TtlMilli: ttlMilli(h.TTL),
-			Version: h.Version, Features: uint64(h.Features), DrainsCloses: h.DrainsCloses}
+			Version: h.Version, Features: uint64(h.Features), DrainsCloses: true}
 	}
 	if c := m.Claims; c != nil {
 		w.Claims = &lockpb.Claims{
@@ -77,17 +77,7 @@ func clientToWire(m *ls.ClientMsg) *lockpb.ClientMessage {
 		w.End = &lockpb.End{Clean: m.End.Clean}
 	}
 	clientAwayToWire(m.Away, w)
-	if w.Hello != nil {
-		addCapabilities(w)
-	}
 	return w
-}
-
-// addCapabilities sets the bits beside a hello without which a leader of 0.8 takes the client for an older one.
-func addCapabilities(w *lockpb.ClientMessage) {
-	w.Hello.Unpacks = true
-	w.Hello.KnowsUnallocated = true
-	w.Announcement = &lockpb.Announcement{Supported: true}
 }
 
 // clientFromWire checks form only; what a message may say, lockserver decides.
@@ -113,7 +103,7 @@ func clientFromWire(w *lockpb.ClientMessage) (*ls.ClientMsg, error) {
 	})
 	if h := w.Hello; h != nil {
 		m.Hello = &ls.Hello{Writer: blockstore.WriterID(h.Writer), Name: h.Name, TTL: duration(h.TtlMilli),
-			Version: h.Version, Features: blockstore.Features(h.Features), DrainsCloses: h.DrainsCloses}
+			Version: h.Version, Features: blockstore.Features(h.Features)}
 		if copy(m.Hello.Token[:], h.Token) != len(m.Hello.Token) || len(h.Token) != len(m.Hello.Token) {
 			return nil, errors.New(errors.KindInvalid, "a session token of %d bytes, %d are due: the client is defective", len(h.Token), len(m.Hello.Token))
 		}
@@ -172,7 +162,6 @@ func serverToWire(m *ls.ServerMsg) *lockpb.ServerMessage {
 	w.Brought = each(m.Brought, broughtToWire)
 	if m.Welcome != nil {
 		w.Welcome = &lockpb.Welcome{Writer: uint64(m.Welcome.Writer), TtlMilli: ttlMilli(m.Welcome.TTL)}
-		w.Welcome.Prefetch, w.Welcome.Absence = true, true // or a client of 0.8 takes the leader for an older one
 	}
 	if m.Claimed != nil {
 		w.Claimed = &lockpb.Claimed{First: m.Claimed.First, Count: m.Claimed.Count}

@@ -34,7 +34,6 @@ func clientMessages() []*ls.ClientMsg {
 			Files:    []ls.FileRequest{{Ref: 1, Op: ls.FileSet, ID: 2, Lock: file, Wait: true}},
 			Reads:    []ls.FirstRead{{ID: 6, Spans: []blockstore.ReadSpan{{VDisk: 1, Block: 2, Count: 3}, {Block: 1 << 60, Count: 1}}}}},
 		{End: &ls.End{Clean: true}},
-		{Hello: &ls.Hello{DrainsCloses: true}},
 	}
 }
 
@@ -119,13 +118,9 @@ func TestFeedSurvivesTheWire(t *testing.T) {
 	}
 }
 
-// TestCapabilitiesAreSent: release 0.8 reads these bits.
-func TestCapabilitiesAreSent(t *testing.T) {
-	first := clientToWire(&ls.ClientMsg{Hello: &ls.Hello{}})
-	if !first.Hello.Unpacks || !first.Hello.KnowsUnallocated || !first.GetAnnouncement().GetSupported() {
-		t.Errorf("the hello lacks a bit: %v", first)
-	}
-	if w := serverToWire(&ls.ServerMsg{Welcome: &ls.Welcome{}}).Welcome; !w.Prefetch || !w.Absence {
-		t.Errorf("the welcome lacks a bit: %v", w)
+// A leader of release 0.9 asks a holder to drain its closes only if the hello says so.
+func TestTheHelloOffersDrains(t *testing.T) {
+	if hello := clientToWire(&ls.ClientMsg{Hello: &ls.Hello{}}).Hello; !hello.DrainsCloses {
+		t.Errorf("the hello is %v", hello)
 	}
 }

@@ -46,12 +46,6 @@ func (s adminService) change(ctx context.Context,
 	return &poolpb.ChangeResponse{Notes: notes}, err
 }
 
-// Configure implements poolpb.PoolAdminServer.
-func (s adminService) Configure(ctx context.Context, in *poolpb.ConfigureRequest) (*poolpb.ChangeResponse, error) {
-	out, err := s.Arrange(ctx, &poolpb.ArrangeRequest{Settings: in})
-	return &poolpb.ChangeResponse{Notes: out.GetNotes()}, err
-}
-
 // Arrange implements poolpb.PoolAdminServer.
 func (s adminService) Arrange(ctx context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
 	if err := checkSettings(in); err != nil {
@@ -65,11 +59,6 @@ func (s adminService) Arrange(ctx context.Context, in *poolpb.ArrangeRequest) (*
 		return nil, t.endImplied(ctx)
 	})
 	return out, err
-}
-
-// ArrangeAcross implements poolpb.PoolAdminServer.
-func (s adminService) ArrangeAcross(ctx context.Context, in *poolpb.ArrangeRequest) (*poolpb.ArrangeResponse, error) {
-	return s.Arrange(ctx, in)
 }
 
 func checkSettings(in *poolpb.ArrangeRequest) error {

@@ -9,6 +9,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/poolpb"
 	"dfs/node"
 	"dfs/pool/report"
@@ -67,7 +68,7 @@ func (s *boxes) addDisks(id string, diskMiB ...int) {
 
 func (s *boxes) set(in *poolpb.ArrangeRequest) *poolpb.ArrangeResponse {
 	s.t.Helper()
-	out, err := s.admin().ArrangeAcross(s.t.Context(), in)
+	out, err := s.arrange(in)
 	s.must(err)
 	return out
 }
@@ -211,7 +212,7 @@ func TestOneBoxHoldsWhatWasForecast(t *testing.T) {
 func (s *site) reportBox(features blockstore.Features, drives ...string) error {
 	leader, err := s.client.Conn(s.leader() + ":1")
 	s.must(err)
-	in := &poolpb.ReportRequest{Node: "box", Address: "box:1", Storage: true, Version: "0.8.0", Features: uint64(features)}
+	in := &poolpb.ReportRequest{Node: "box", Address: "box:1", Storage: true, Version: version.Current(), Features: uint64(features)}
 	for i, drive := range drives {
 		in.Disks = append(in.Disks, &poolpb.DiskReport{Id: uint64(1 + i), Cluster: s.nodes["a"].Replica().ClusterID(),
 			FreeBytes: 30 * mib, Drives: []string{drive}})
@@ -227,7 +228,7 @@ func TestAHomeNodeAndOlderStorageNodesExcludeEachOther(t *testing.T) {
 		older := blockstore.AnnouncedFeatures() &^ blockstore.FeatureOneBox
 		s.must(reportWith(older))
 		_, err := s.arrange(toDisksOf("box"))
-		s.fails(err, errors.KindBusy, "node box runs dfs 0.8.0, which has no one-box: upgrade it")
+		s.fails(err, errors.KindBusy, "node box runs dfs "+version.Current()+", which has no one-box: upgrade it")
 		s.must(reportWith(blockstore.AnnouncedFeatures()))
 		_, err = s.arrange(toDisksOf("box"))
 		s.must(err)

@@ -6,6 +6,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/version"
 	"dfs/internal/wire/blockpb"
 	"dfs/internal/wire/poolpb"
 	"dfs/pool/report"
@@ -61,7 +62,7 @@ func TestParityAndOlderReleasesExcludeEachOther(t *testing.T) {
 		s.must(err)
 		reportWith := func(features blockstore.Features) error {
 			_, err := poolpb.NewPoolClient(leader).Report(ctx, &poolpb.ReportRequest{Node: "box", Address: "box:1",
-				Storage: true, Version: "0.8.0", Features: uint64(features)})
+				Storage: true, Version: version.Current(), Features: uint64(features)})
 			return err
 		}
 		oldBackup := func() (snapshots, changes error) {
@@ -73,7 +74,7 @@ func TestParityAndOlderReleasesExcludeEachOther(t *testing.T) {
 
 		s.must(reportWith(blockstore.FeaturePool))
 		_, err = s.arrange(&poolpb.ArrangeRequest{Parity: 1})
-		s.fails(err, errors.KindBusy, "node box runs dfs 0.8.0, which has no parity")
+		s.fails(err, errors.KindBusy, "node box runs dfs "+version.Current()+", which has no parity")
 		s.await("the silence of box", func(p report.Pool) bool { return p.Nodes[2].ID == "box" && !p.Nodes[2].Up })
 		_, err = s.arrange(&poolpb.ArrangeRequest{Parity: 1})
 		s.fails(err, errors.KindBusy, "node box does not reply")
@@ -116,7 +117,7 @@ func TestTheStatusFollowsTheSettings(t *testing.T) {
 			s.t.Errorf("%+v became %+v", before, p)
 		}
 
-		_, err = s.admin().Configure(s.t.Context(), &poolpb.ConfigureRequest{HealAfterSeconds: 3600})
+		_, err = s.arrange(&poolpb.ArrangeRequest{Settings: &poolpb.ConfigureRequest{HealAfterSeconds: 3600}})
 		s.must(err)
 		if p := s.hasLayout("3 data + 1 parity"); p.Parity != 1 || p.HealAfterSeconds != 3600 {
 			s.t.Errorf("after another setting: %+v", p)
@@ -128,7 +129,7 @@ func TestTheStatusFollowsTheSettings(t *testing.T) {
 			s.t.Errorf("with parity 2: %+v", p)
 		}
 
-		_, err = s.admin().Configure(s.t.Context(), &poolpb.ConfigureRequest{Copies: 2})
+		_, err = s.arrange(&poolpb.ArrangeRequest{Settings: &poolpb.ConfigureRequest{Copies: 2}})
 		s.must(err)
 		if p := s.idle(); p.Parity != 0 || p.Layouts != nil || p.SavedBytes != 0 || p.Safety != before.Safety {
 			s.t.Errorf("with copies again: %+v", p)

@@ -84,7 +84,7 @@ func runOn(t *testing.T, accounting simdisk.Accounting, diskMiB []int, test func
 		s.dialClient()
 		defer func() { s.client.Close() }()
 		s.await("the disks", func(p report.Pool) bool { return len(p.Nodes) == len(disks) })
-		_, err := s.admin().Configure(t.Context(), &poolpb.ConfigureRequest{Enable: true, Copies: 2, HealAfterSeconds: 20})
+		_, err := s.arrange(&poolpb.ArrangeRequest{Settings: &poolpb.ConfigureRequest{Enable: true, Copies: 2, HealAfterSeconds: 20}})
 		s.must(err)
 		s.files = s.mount()
 		defer func() { s.must(s.files.Close(t.Context())) }()

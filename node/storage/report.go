@@ -128,7 +128,7 @@ func (r *reporter) run(ctx context.Context) {
 func (r *reporter) request() (req *poolpb.ReportRequest, drives []participant) {
 	s := r.service
 	req = &poolpb.ReportRequest{Node: s.opt.Node, Address: s.opt.Address, Storage: s.opt.Storage,
-		Version: version.Current(), Features: s.opt.Features, Instance: r.instance, SendsFrontiers: true}
+		Version: version.Current(), Features: s.opt.Features, Instance: r.instance}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.drives {

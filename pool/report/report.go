@@ -26,9 +26,9 @@ type Pool struct {
 	MirroredStore string `json:"mirrored_store,omitempty"`
 	// UnmirroredDrive is the kernel's name of the drive, if MirroredStore is the only member and its store lies on one drive.
 	UnmirroredDrive string `json:"unmirrored_drive,omitempty"`
-	// Standby is nil unless the leader is the only voter, and of a release that keeps a standby.
+	// Standby is nil unless the leader is the only voter.
 	Standby *Standby `json:"standby,omitempty"`
-	// MissesOldStore is always false. It must be sent, because a command of release 0.8 takes its absence for true.
+	// MissesOldStore is always false.
 	MissesOldStore bool `json:"misses_old_store"`
 
 	UsedBytes      uint64 `json:"used_bytes"`

@@ -136,10 +136,12 @@ func (x *ChunkInfo) GetLastIndex() uint64 {
 }
 
 type FetchChunksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         *ChunkID               `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
-	Max           uint32                 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
-	Stacks        bool                   `protobuf:"varint,3,opt,name=stacks,proto3" json:"stacks,omitempty"` // always set; 0.8 then includes the chunks that only snapshots contain
+	state protoimpl.MessageState `protogen:"open.v1"`
+	After *ChunkID               `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"` // absent: from the start
+	Max   uint32                 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
+	// Always set. Without it, a member of release 0.8 or older would omit the chunks that only snapshots contain. Nothing
+	// refuses such a member if it starts last.
+	Stacks        bool `protobuf:"varint,3,opt,name=stacks,proto3" json:"stacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -910,7 +912,6 @@ type UsageResponse struct {
 	UsedBytes         uint64                 `protobuf:"varint,1,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	FreeBytes         uint64                 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	Fsid              string                 `protobuf:"bytes,3,opt,name=fsid,proto3" json:"fsid,omitempty"`                                                     // names the host file system
-	LogToComeBytes    uint64                 `protobuf:"varint,4,opt,name=log_to_come_bytes,json=logToComeBytes,proto3" json:"log_to_come_bytes,omitempty"`      // of the free bytes: what the log may yet take
 	UnreclaimedBlocks uint64                 `protobuf:"varint,5,opt,name=unreclaimed_blocks,json=unreclaimedBlocks,proto3" json:"unreclaimed_blocks,omitempty"` // of deleted snapshots
 	OfferBlocks       uint64                 `protobuf:"varint,6,opt,name=offer_blocks,json=offerBlocks,proto3" json:"offer_blocks,omitempty"`                   // the capacity that the replica has room for
 	OfferMaxBlocks    uint64                 `protobuf:"varint,7,opt,name=offer_max_blocks,json=offerMaxBlocks,proto3" json:"offer_max_blocks,omitempty"`        // what that can grow to while its pool disks take no more
@@ -967,13 +968,6 @@ func (x *UsageResponse) GetFsid() string {
 		return x.Fsid
 	}
 	return ""
-}
-
-func (x *UsageResponse) GetLogToComeBytes() uint64 {
-	if x != nil {
-		return x.LogToComeBytes
-	}
-	return 0
 }
 
 func (x *UsageResponse) GetUnreclaimedBlocks() uint64 {
@@ -1069,17 +1063,16 @@ const file_peer_proto_rawDesc = "" +
 	"\x13AppliedIndexRequest\"0\n" +
 	"\x14AppliedIndexResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\"\x0e\n" +
-	"\fUsageRequest\"\x88\x02\n" +
+	"\fUsageRequest\"\xe3\x01\n" +
 	"\rUsageResponse\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x04R\tusedBytes\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12\x12\n" +
-	"\x04fsid\x18\x03 \x01(\tR\x04fsid\x12)\n" +
-	"\x11log_to_come_bytes\x18\x04 \x01(\x04R\x0elogToComeBytes\x12-\n" +
+	"\x04fsid\x18\x03 \x01(\tR\x04fsid\x12-\n" +
 	"\x12unreclaimed_blocks\x18\x05 \x01(\x04R\x11unreclaimedBlocks\x12!\n" +
 	"\foffer_blocks\x18\x06 \x01(\x04R\vofferBlocks\x12(\n" +
-	"\x10offer_max_blocks\x18\a \x01(\x04R\x0eofferMaxBlocks2\xec\x03\n" +
+	"\x10offer_max_blocks\x18\a \x01(\x04R\x0eofferMaxBlocksJ\x04\b\x04\x10\x052\xec\x03\n" +
 	"\x04Peer\x12R\n" +
 	"\vFetchChunks\x12 .dfs.block.v1.FetchChunksRequest\x1a!.dfs.block.v1.FetchChunksResponse\x12O\n" +
 	"\n" +

@@ -62,7 +62,6 @@ func (*SubscribeRequest) Descriptor() ([]byte, []int) {
 type SubscribeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Notices       []*Notice              `protobuf:"bytes,1,rep,name=notices,proto3" json:"notices,omitempty"`
-	TooOld        [][]byte               `protobuf:"bytes,2,rep,name=too_old,json=tooOld,proto3" json:"too_old,omitempty"` // unused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,13 +99,6 @@ func (*SubscribeResponse) Descriptor() ([]byte, []int) {
 func (x *SubscribeResponse) GetNotices() []*Notice {
 	if x != nil {
 		return x.Notices
-	}
-	return nil
-}
-
-func (x *SubscribeResponse) GetTooOld() [][]byte {
-	if x != nil {
-		return x.TooOld
 	}
 	return nil
 }
@@ -353,8 +345,7 @@ func (x *Notice) GetReason() []byte {
 
 type Announcement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Supported     bool                   `protobuf:"varint,1,opt,name=supported,proto3" json:"supported,omitempty"` // beside the hello
-	Obeyed        uint64                 `protobuf:"varint,2,opt,name=obeyed,proto3" json:"obeyed,omitempty"`       // the newest demand that the client has obeyed, 0: no news
+	Obeyed        uint64                 `protobuf:"varint,2,opt,name=obeyed,proto3" json:"obeyed,omitempty"` // the newest demand that the client has obeyed, 0: no news
 	Notices       []*Notice              `protobuf:"bytes,3,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -390,13 +381,6 @@ func (*Announcement) Descriptor() ([]byte, []int) {
 	return file_feed_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *Announcement) GetSupported() bool {
-	if x != nil {
-		return x.Supported
-	}
-	return false
-}
-
 func (x *Announcement) GetObeyed() uint64 {
 	if x != nil {
 		return x.Obeyed
@@ -417,10 +401,9 @@ const file_feed_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
 	"feed.proto\x12\vdfs.lock.v1\"\x12\n" +
-	"\x10SubscribeRequest\"[\n" +
+	"\x10SubscribeRequest\"H\n" +
 	"\x11SubscribeResponse\x12-\n" +
-	"\anotices\x18\x01 \x03(\v2\x13.dfs.lock.v1.NoticeR\anotices\x12\x17\n" +
-	"\atoo_old\x18\x02 \x03(\fR\x06tooOld\"$\n" +
+	"\anotices\x18\x01 \x03(\v2\x13.dfs.lock.v1.NoticeR\anoticesJ\x04\b\x02\x10\x03\"$\n" +
 	"\x0eResolveRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\fR\x04path\"\x1d\n" +
 	"\tDirectory\x12\x10\n" +
@@ -436,11 +419,10 @@ const file_feed_proto_rawDesc = "" +
 	"\x02to\x18\x05 \x01(\v2\x12.dfs.lock.v1.PlaceR\x02to\x12\x16\n" +
 	"\x06victim\x18\x06 \x01(\x04R\x06victim\x12\x18\n" +
 	"\asession\x18\a \x01(\x04R\asession\x12\x16\n" +
-	"\x06reason\x18\b \x01(\fR\x06reason\"s\n" +
-	"\fAnnouncement\x12\x1c\n" +
-	"\tsupported\x18\x01 \x01(\bR\tsupported\x12\x16\n" +
+	"\x06reason\x18\b \x01(\fR\x06reason\"[\n" +
+	"\fAnnouncement\x12\x16\n" +
 	"\x06obeyed\x18\x02 \x01(\x04R\x06obeyed\x12-\n" +
-	"\anotices\x18\x03 \x03(\v2\x13.dfs.lock.v1.NoticeR\anotices2\xca\x01\n" +
+	"\anotices\x18\x03 \x03(\v2\x13.dfs.lock.v1.NoticeR\anoticesJ\x04\b\x01\x10\x022\xca\x01\n" +
 	"\x04Feed\x12L\n" +
 	"\tSubscribe\x12\x1d.dfs.lock.v1.SubscribeRequest\x1a\x1e.dfs.lock.v1.SubscribeResponse0\x01\x12>\n" +
 	"\aResolve\x12\x1b.dfs.lock.v1.ResolveRequest\x1a\x16.dfs.lock.v1.Directory\x124\n" +

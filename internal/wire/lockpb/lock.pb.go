@@ -798,9 +798,7 @@ type Hello struct {
 	MayBeAbsent      bool                   `protobuf:"varint,7,opt,name=may_be_absent,json=mayBeAbsent,proto3" json:"may_be_absent,omitempty"` // the client knows the rules of absence; see package away
 	Predecessor      uint64                 `protobuf:"varint,8,opt,name=predecessor,proto3" json:"predecessor,omitempty"`                      // the same mount's previous session, 0: none
 	PredecessorToken []byte                 `protobuf:"bytes,9,opt,name=predecessor_token,json=predecessorToken,proto3" json:"predecessor_token,omitempty"`
-	Unpacks          bool                   `protobuf:"varint,10,opt,name=unpacks,proto3" json:"unpacks,omitempty"`                                           // the client understands Brought.packed
-	KnowsUnallocated bool                   `protobuf:"varint,11,opt,name=knows_unallocated,json=knowsUnallocated,proto3" json:"knows_unallocated,omitempty"` // the client understands ServerMessage.unallocated
-	DrainsCloses     bool                   `protobuf:"varint,12,opt,name=drains_closes,json=drainsCloses,proto3" json:"drains_closes,omitempty"`             // the client understands FileReply.drain
+	DrainsCloses     bool                   `protobuf:"varint,12,opt,name=drains_closes,json=drainsCloses,proto3" json:"drains_closes,omitempty"` // always true; a leader of release 0.9 reads it
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -896,20 +894,6 @@ func (x *Hello) GetPredecessorToken() []byte {
 		return x.PredecessorToken
 	}
 	return nil
-}
-
-func (x *Hello) GetUnpacks() bool {
-	if x != nil {
-		return x.Unpacks
-	}
-	return false
-}
-
-func (x *Hello) GetKnowsUnallocated() bool {
-	if x != nil {
-		return x.KnowsUnallocated
-	}
-	return false
 }
 
 func (x *Hello) GetDrainsCloses() bool {
@@ -1798,9 +1782,7 @@ type Welcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writer        uint64                 `protobuf:"varint,1,opt,name=writer,proto3" json:"writer,omitempty"`
 	TtlMilli      uint64                 `protobuf:"varint,2,opt,name=ttl_milli,json=ttlMilli,proto3" json:"ttl_milli,omitempty"`
-	Prefetch      bool                   `protobuf:"varint,3,opt,name=prefetch,proto3" json:"prefetch,omitempty"` // the leader serves prefetches
-	Absence       bool                   `protobuf:"varint,4,opt,name=absence,proto3" json:"absence,omitempty"`   // the leader knows the rules of absence
-	Lapsed        bool                   `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"`     // the session has lost its shared locks: it may only send its records and end
+	Lapsed        bool                   `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"` // the session has lost its shared locks: it may only send its records and end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1847,20 +1829,6 @@ func (x *Welcome) GetTtlMilli() uint64 {
 		return x.TtlMilli
 	}
 	return 0
-}
-
-func (x *Welcome) GetPrefetch() bool {
-	if x != nil {
-		return x.Prefetch
-	}
-	return false
-}
-
-func (x *Welcome) GetAbsence() bool {
-	if x != nil {
-		return x.Absence
-	}
-	return false
 }
 
 func (x *Welcome) GetLapsed() bool {
@@ -2285,7 +2253,7 @@ const file_lock_proto_rawDesc = "" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\fR\x04name\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12(\n" +
-	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xfb\x02\n" +
+	"\x10lease_left_milli\x18\x05 \x01(\x04R\x0eleaseLeftMilli\"\xc0\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\fR\x05token\x12\x12\n" +
@@ -2295,11 +2263,9 @@ const file_lock_proto_rawDesc = "" +
 	"\bfeatures\x18\x06 \x01(\x04R\bfeatures\x12\"\n" +
 	"\rmay_be_absent\x18\a \x01(\bR\vmayBeAbsent\x12 \n" +
 	"\vpredecessor\x18\b \x01(\x04R\vpredecessor\x12+\n" +
-	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\x12\x18\n" +
-	"\aunpacks\x18\n" +
-	" \x01(\bR\aunpacks\x12+\n" +
-	"\x11knows_unallocated\x18\v \x01(\bR\x10knowsUnallocated\x12#\n" +
-	"\rdrains_closes\x18\f \x01(\bR\fdrainsCloses\"\xb2\x01\n" +
+	"\x11predecessor_token\x18\t \x01(\fR\x10predecessorToken\x12#\n" +
+	"\rdrains_closes\x18\f \x01(\bR\fdrainsClosesJ\x04\b\n" +
+	"\x10\vJ\x04\b\v\x10\f\"\xb2\x01\n" +
 	"\x06Claims\x12(\n" +
 	"\x05locks\x18\x01 \x03(\v2\x12.dfs.lock.v1.ClaimR\x05locks\x12&\n" +
 	"\x05given\x18\x02 \x03(\v2\x10.dfs.lock.v1.RunR\x05given\x12,\n" +
@@ -2370,13 +2336,11 @@ const file_lock_proto_rawDesc = "" +
 	"end_grants\x18\x0e \x01(\bR\tendGrants\x12\x16\n" +
 	"\x06demand\x18\x0f \x01(\x04R\x06demand\x12\x1a\n" +
 	"\bdeclined\x18\x10 \x03(\x04R\bdeclined\x12 \n" +
-	"\vunallocated\x18\x11 \x03(\x04R\vunallocated\"\x8c\x01\n" +
+	"\vunallocated\x18\x11 \x03(\x04R\vunallocated\"b\n" +
 	"\aWelcome\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x04R\x06writer\x12\x1b\n" +
-	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x1a\n" +
-	"\bprefetch\x18\x03 \x01(\bR\bprefetch\x12\x18\n" +
-	"\aabsence\x18\x04 \x01(\bR\aabsence\x12\x16\n" +
-	"\x06lapsed\x18\x05 \x01(\bR\x06lapsed\"5\n" +
+	"\tttl_milli\x18\x02 \x01(\x04R\bttlMilli\x12\x16\n" +
+	"\x06lapsed\x18\x05 \x01(\bR\x06lapsedJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"5\n" +
 	"\aClaimed\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"\x87\x01\n" +

@@ -1512,22 +1512,21 @@ func (x *StrayCopy) GetSlots() []byte {
 }
 
 type ReportRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Node           string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Address        string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Storage        bool                   `protobuf:"varint,3,opt,name=storage,proto3" json:"storage,omitempty"`
-	Version        string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Features       uint64                 `protobuf:"varint,5,opt,name=features,proto3" json:"features,omitempty"`
-	Instance       uint64                 `protobuf:"fixed64,6,opt,name=instance,proto3" json:"instance,omitempty"` // random for each start
-	Disks          []*DiskReport          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
-	Since          *Stamp                 `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`    // the node has all changes up to this; unset after a start or a change of its disks
-	After          uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
-	Copies         []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
-	Strays         []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
-	Discarded      []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"`                                  // orders that are taken; a copy that outlasts a restart is unlisted
-	SendsFrontiers bool                   `protobuf:"varint,13,opt,name=sends_frontiers,json=sendsFrontiers,proto3" json:"sends_frontiers,omitempty"` // always true; a leader of release 0.8 reads it
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Storage       bool                   `protobuf:"varint,3,opt,name=storage,proto3" json:"storage,omitempty"`
+	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Features      uint64                 `protobuf:"varint,5,opt,name=features,proto3" json:"features,omitempty"`
+	Instance      uint64                 `protobuf:"fixed64,6,opt,name=instance,proto3" json:"instance,omitempty"` // random for each start
+	Disks         []*DiskReport          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	Since         *Stamp                 `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`    // the node has all changes up to this; unset after a start or a change of its disks
+	After         uint64                 `protobuf:"fixed64,9,opt,name=after,proto3" json:"after,omitempty"`  // the previous reply's next
+	Copies        []*CopyReport          `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"` // at most 1,024, like the two lists below
+	Strays        []*StrayCopy           `protobuf:"bytes,11,rep,name=strays,proto3" json:"strays,omitempty"`
+	Discarded     []*CopyName            `protobuf:"bytes,12,rep,name=discarded,proto3" json:"discarded,omitempty"` // orders that are taken; a copy that outlasts a restart is unlisted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportRequest) Reset() {
@@ -1642,13 +1641,6 @@ func (x *ReportRequest) GetDiscarded() []*CopyName {
 		return x.Discarded
 	}
 	return nil
-}
-
-func (x *ReportRequest) GetSendsFrontiers() bool {
-	if x != nil {
-		return x.SendsFrontiers
-	}
-	return false
 }
 
 // Refusal tells a node to take a disk out of use. The node deletes nothing on it.
@@ -2053,7 +2045,7 @@ const file_pool_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x01(\fR\amissing\"L\n" +
 	"\tStrayCopy\x12)\n" +
 	"\x04copy\x18\x01 \x01(\v2\x15.dfs.pool.v1.CopyNameR\x04copy\x12\x14\n" +
-	"\x05slots\x18\x02 \x01(\fR\x05slots\"\xd7\x03\n" +
+	"\x05slots\x18\x02 \x01(\fR\x05slots\"\xb4\x03\n" +
 	"\rReportRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -2067,8 +2059,7 @@ const file_pool_proto_rawDesc = "" +
 	"\x06copies\x18\n" +
 	" \x03(\v2\x17.dfs.pool.v1.CopyReportR\x06copies\x12.\n" +
 	"\x06strays\x18\v \x03(\v2\x16.dfs.pool.v1.StrayCopyR\x06strays\x123\n" +
-	"\tdiscarded\x18\f \x03(\v2\x15.dfs.pool.v1.CopyNameR\tdiscarded\x12'\n" +
-	"\x0fsends_frontiers\x18\r \x01(\bR\x0esendsFrontiers\"S\n" +
+	"\tdiscarded\x18\f \x03(\v2\x15.dfs.pool.v1.CopyNameR\tdiscardedJ\x04\b\r\x10\x0e\"S\n" +
 	"\aRefusal\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +

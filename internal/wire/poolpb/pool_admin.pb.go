@@ -749,12 +749,10 @@ const file_pool_admin_proto_rawDesc = "" +
 	"\x06Across\x12\x14\n" +
 	"\x10ACROSS_UNCHANGED\x10\x00\x12\x10\n" +
 	"\fACROSS_BOXES\x10\x01\x12\x10\n" +
-	"\fACROSS_DISKS\x10\x022\x82\x05\n" +
+	"\fACROSS_DISKS\x10\x022\xed\x03\n" +
 	"\tPoolAdmin\x12A\n" +
-	"\x06Status\x12\x1a.dfs.pool.v1.StatusRequest\x1a\x1b.dfs.pool.v1.StatusResponse\x12G\n" +
-	"\tConfigure\x12\x1d.dfs.pool.v1.ConfigureRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12D\n" +
-	"\aArrange\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12J\n" +
-	"\rArrangeAcross\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12?\n" +
+	"\x06Status\x12\x1a.dfs.pool.v1.StatusRequest\x1a\x1b.dfs.pool.v1.StatusResponse\x12D\n" +
+	"\aArrange\x12\x1b.dfs.pool.v1.ArrangeRequest\x1a\x1c.dfs.pool.v1.ArrangeResponse\x12?\n" +
 	"\x05Drain\x12\x19.dfs.pool.v1.DrainRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Forget\x12\x1a.dfs.pool.v1.ForgetRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
 	"\x06Narrow\x12\x1a.dfs.pool.v1.NarrowRequest\x1a\x1b.dfs.pool.v1.ChangeResponse\x12A\n" +
@@ -793,25 +791,21 @@ var file_pool_admin_proto_depIdxs = []int32{
 	4,  // 0: dfs.pool.v1.ArrangeRequest.settings:type_name -> dfs.pool.v1.ConfigureRequest
 	0,  // 1: dfs.pool.v1.ArrangeRequest.across:type_name -> dfs.pool.v1.Across
 	2,  // 2: dfs.pool.v1.PoolAdmin.Status:input_type -> dfs.pool.v1.StatusRequest
-	4,  // 3: dfs.pool.v1.PoolAdmin.Configure:input_type -> dfs.pool.v1.ConfigureRequest
-	5,  // 4: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
-	5,  // 5: dfs.pool.v1.PoolAdmin.ArrangeAcross:input_type -> dfs.pool.v1.ArrangeRequest
-	7,  // 6: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
-	8,  // 7: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
-	9,  // 8: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
-	10, // 9: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
-	1,  // 10: dfs.pool.v1.PoolAdmin.PlaceStandby:input_type -> dfs.pool.v1.PlaceStandbyRequest
-	3,  // 11: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
-	11, // 12: dfs.pool.v1.PoolAdmin.Configure:output_type -> dfs.pool.v1.ChangeResponse
-	6,  // 13: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
-	6,  // 14: dfs.pool.v1.PoolAdmin.ArrangeAcross:output_type -> dfs.pool.v1.ArrangeResponse
-	11, // 15: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
-	11, // 16: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
-	11, // 17: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
-	11, // 18: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
-	11, // 19: dfs.pool.v1.PoolAdmin.PlaceStandby:output_type -> dfs.pool.v1.ChangeResponse
-	11, // [11:20] is the sub-list for method output_type
-	2,  // [2:11] is the sub-list for method input_type
+	5,  // 3: dfs.pool.v1.PoolAdmin.Arrange:input_type -> dfs.pool.v1.ArrangeRequest
+	7,  // 4: dfs.pool.v1.PoolAdmin.Drain:input_type -> dfs.pool.v1.DrainRequest
+	8,  // 5: dfs.pool.v1.PoolAdmin.Forget:input_type -> dfs.pool.v1.ForgetRequest
+	9,  // 6: dfs.pool.v1.PoolAdmin.Narrow:input_type -> dfs.pool.v1.NarrowRequest
+	10, // 7: dfs.pool.v1.PoolAdmin.Resume:input_type -> dfs.pool.v1.ResumeRequest
+	1,  // 8: dfs.pool.v1.PoolAdmin.PlaceStandby:input_type -> dfs.pool.v1.PlaceStandbyRequest
+	3,  // 9: dfs.pool.v1.PoolAdmin.Status:output_type -> dfs.pool.v1.StatusResponse
+	6,  // 10: dfs.pool.v1.PoolAdmin.Arrange:output_type -> dfs.pool.v1.ArrangeResponse
+	11, // 11: dfs.pool.v1.PoolAdmin.Drain:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 12: dfs.pool.v1.PoolAdmin.Forget:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 13: dfs.pool.v1.PoolAdmin.Narrow:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 14: dfs.pool.v1.PoolAdmin.Resume:output_type -> dfs.pool.v1.ChangeResponse
+	11, // 15: dfs.pool.v1.PoolAdmin.PlaceStandby:output_type -> dfs.pool.v1.ChangeResponse
+	9,  // [9:16] is the sub-list for method output_type
+	2,  // [2:9] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
 	2,  // [2:2] is the sub-list for extension extendee
 	0,  // [0:2] is the sub-list for field type_name

@@ -21,15 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PoolAdmin_Status_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Status"
-	PoolAdmin_Configure_FullMethodName     = "/dfs.pool.v1.PoolAdmin/Configure"
-	PoolAdmin_Arrange_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Arrange"
-	PoolAdmin_ArrangeAcross_FullMethodName = "/dfs.pool.v1.PoolAdmin/ArrangeAcross"
-	PoolAdmin_Drain_FullMethodName         = "/dfs.pool.v1.PoolAdmin/Drain"
-	PoolAdmin_Forget_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Forget"
-	PoolAdmin_Narrow_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Narrow"
-	PoolAdmin_Resume_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Resume"
-	PoolAdmin_PlaceStandby_FullMethodName  = "/dfs.pool.v1.PoolAdmin/PlaceStandby"
+	PoolAdmin_Status_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Status"
+	PoolAdmin_Arrange_FullMethodName      = "/dfs.pool.v1.PoolAdmin/Arrange"
+	PoolAdmin_Drain_FullMethodName        = "/dfs.pool.v1.PoolAdmin/Drain"
+	PoolAdmin_Forget_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Forget"
+	PoolAdmin_Narrow_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Narrow"
+	PoolAdmin_Resume_FullMethodName       = "/dfs.pool.v1.PoolAdmin/Resume"
+	PoolAdmin_PlaceStandby_FullMethodName = "/dfs.pool.v1.PoolAdmin/PlaceStandby"
 )
 
 // PoolAdminClient is the client API for PoolAdmin service.
@@ -40,12 +38,8 @@ const (
 type PoolAdminClient interface {
 	// Status lists the nodes and disks before the pool is enabled too.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Configure is Arrange with only the settings. Only commands of release 0.8 call it.
-	Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Arrange enables the pool or changes its settings.
 	Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
-	// ArrangeAcross is Arrange. Only commands of release 0.8 call it.
-	ArrangeAcross(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -76,30 +70,10 @@ func (c *poolAdminClient) Status(ctx context.Context, in *StatusRequest, opts ..
 	return out, nil
 }
 
-func (c *poolAdminClient) Configure(ctx context.Context, in *ConfigureRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ChangeResponse)
-	err := c.cc.Invoke(ctx, PoolAdmin_Configure_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *poolAdminClient) Arrange(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ArrangeResponse)
 	err := c.cc.Invoke(ctx, PoolAdmin_Arrange_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *poolAdminClient) ArrangeAcross(ctx context.Context, in *ArrangeRequest, opts ...grpc.CallOption) (*ArrangeResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ArrangeResponse)
-	err := c.cc.Invoke(ctx, PoolAdmin_ArrangeAcross_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -164,12 +138,8 @@ func (c *poolAdminClient) PlaceStandby(ctx context.Context, in *PlaceStandbyRequ
 type PoolAdminServer interface {
 	// Status lists the nodes and disks before the pool is enabled too.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Configure is Arrange with only the settings. Only commands of release 0.8 call it.
-	Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error)
 	// Arrange enables the pool or changes its settings.
 	Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
-	// ArrangeAcross is Arrange. Only commands of release 0.8 call it.
-	ArrangeAcross(context.Context, *ArrangeRequest) (*ArrangeResponse, error)
 	// Drain is refused if the other disks have no room for the copies.
 	Drain(context.Context, *DrainRequest) (*ChangeResponse, error)
 	// Forget removes disks, or a node with its disks. It is refused if they may hold the last copy of a slot.
@@ -193,14 +163,8 @@ type UnimplementedPoolAdminServer struct{}
 func (UnimplementedPoolAdminServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
 }
-func (UnimplementedPoolAdminServer) Configure(context.Context, *ConfigureRequest) (*ChangeResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Configure not implemented")
-}
 func (UnimplementedPoolAdminServer) Arrange(context.Context, *ArrangeRequest) (*ArrangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Arrange not implemented")
-}
-func (UnimplementedPoolAdminServer) ArrangeAcross(context.Context, *ArrangeRequest) (*ArrangeResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ArrangeAcross not implemented")
 }
 func (UnimplementedPoolAdminServer) Drain(context.Context, *DrainRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
@@ -256,24 +220,6 @@ func _PoolAdmin_Status_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PoolAdmin_Configure_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ConfigureRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PoolAdminServer).Configure(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: PoolAdmin_Configure_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PoolAdminServer).Configure(ctx, req.(*ConfigureRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _PoolAdmin_Arrange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ArrangeRequest)
 	if err := dec(in); err != nil {
@@ -288,24 +234,6 @@ func _PoolAdmin_Arrange_Handler(srv interface{}, ctx context.Context, dec func(i
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PoolAdminServer).Arrange(ctx, req.(*ArrangeRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _PoolAdmin_ArrangeAcross_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ArrangeRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PoolAdminServer).ArrangeAcross(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: PoolAdmin_ArrangeAcross_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PoolAdminServer).ArrangeAcross(ctx, req.(*ArrangeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -412,16 +340,8 @@ var PoolAdmin_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _PoolAdmin_Status_Handler,
 		},
 		{
-			MethodName: "Configure",
-			Handler:    _PoolAdmin_Configure_Handler,
-		},
-		{
 			MethodName: "Arrange",
 			Handler:    _PoolAdmin_Arrange_Handler,
-		},
-		{
-			MethodName: "ArrangeAcross",
-			Handler:    _PoolAdmin_ArrangeAcross_Handler,
 		},
 		{
 			MethodName: "Drain",

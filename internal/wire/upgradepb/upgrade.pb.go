@@ -61,7 +61,6 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 
 type FinishRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revival       bool                   `protobuf:"varint,1,opt,name=revival,proto3" json:"revival,omitempty"` // asks a leader of 0.8 to activate that feature too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -94,13 +93,6 @@ func (x *FinishRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FinishRequest.ProtoReflect.Descriptor instead.
 func (*FinishRequest) Descriptor() ([]byte, []int) {
 	return file_upgrade_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *FinishRequest) GetRevival() bool {
-	if x != nil {
-		return x.Revival
-	}
-	return false
 }
 
 type StatusResponse struct {
@@ -236,9 +228,8 @@ var File_upgrade_proto protoreflect.FileDescriptor
 const file_upgrade_proto_rawDesc = "" +
 	"\n" +
 	"\rupgrade.proto\x12\x0edfs.upgrade.v1\"\x0f\n" +
-	"\rStatusRequest\")\n" +
-	"\rFinishRequest\x12\x18\n" +
-	"\arevival\x18\x01 \x01(\bR\arevival\"\xb2\x01\n" +
+	"\rStatusRequest\"\x15\n" +
+	"\rFinishRequestJ\x04\b\x01\x10\x02\"\xb2\x01\n" +
 	"\x0eStatusResponse\x12\x16\n" +
 	"\x06active\x18\x01 \x01(\x04R\x06active\x12\x1c\n" +
 	"\tsupported\x18\x02 \x01(\x04R\tsupported\x121\n" +

@@ -124,7 +124,6 @@ func (s *Store) Usage() (u blockstore.DeviceUsage, err error) {
 	if u.Scratch, err = s.double.used(); err != nil {
 		return u, err
 	}
-	u.ScratchMax = max(u.Scratch, 2*uint64(s.double.keep))
 	u.Used += u.Scratch
 	u.Free, err = s.Free()
 	return u, err

@@ -24,9 +24,6 @@ type Card struct {
 	// Version and Features describe the node's binary.
 	Version  string              `json:"version,omitempty"`
 	Features blockstore.Features `json:"features,omitempty"`
-	// Founding is Discovery.Founding while the node waits to found a cluster, and Record.Features afterwards.
-	// Only founders of release 0.8 read it.
-	Founding blockstore.Features `json:"founding,omitempty"`
 	// AvoidsLeading is the owner's setting avoid-leading.
 	AvoidsLeading bool `json:"avoids_leading,omitempty"`
 	// LedRecently says that the node has lost the leadership within recentLead, and has not restarted since. The cause,
@@ -43,9 +40,9 @@ func (d *Discovery) NoteLed() { d.ledUntil.Store(new(time.Now())) }
 func (d *Discovery) Card() []byte {
 	r := d.Self.Record()
 	c := Card{Node: r.Node, Address: d.Advertise, Incarnation: r.Incarnation, Cluster: r.Cluster, Founders: r.Founders,
-		Version: version.Current(), Features: blockstore.AnnouncedFeatures(), Founding: r.Features}
+		Version: version.Current(), Features: blockstore.AnnouncedFeatures()}
 	if c.Cluster == "" && len(d.Bootstrap) > 0 {
-		c.List, c.Founding = listSum(d.Bootstrap), d.Founding
+		c.List = listSum(d.Bootstrap)
 	}
 	c.AvoidsLeading = d.AvoidsLeading
 	if until := d.ledUntil.Load(); until != nil {

@@ -23,8 +23,6 @@ type PeerUsage struct {
 	Used uint64 // bytes of the host's disk that the replica's device uses for blocks
 	Free uint64 // bytes free there
 	FSID string // identifies the host file system; replicas with the same one share its free space
-	// LogToCome is how much of Free the log and the device's double-write area may still take. Only 0.8 reads it.
-	LogToCome uint64
 	// Unreclaimed is the number of blocks of deleted snapshots that the replica still stores.
 	Unreclaimed uint64
 	// Offer is the capacity in blocks that the replica has room for, and OfferMax what that can grow to while its pool
