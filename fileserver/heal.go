@@ -2,6 +2,7 @@ package fileserver
 
 import (
 	"context"
+	stderrors "errors"
 	"log/slog"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
+	"dfs/internal/net/history"
 )
 
 // reopenPause is the pause between attempts to open a new session after one was lost.
@@ -45,8 +47,7 @@ func (f *FileServer) heal() {
 	}
 }
 
-// admit lets the session use a leader only if that continues the history which the file server has seen, and
-// runs a neighbouring release.
+// admit lets the session use a leader only if that continues the history which the file server has seen.
 func (b *backend) admit(ctx context.Context, leader grpc.ClientConnInterface, err error) error {
 	if store := b.written.Load(); store != nil {
 		b.history.NoteWrite(store.LastIndex())
@@ -59,8 +60,8 @@ func (b *backend) admit(ctx context.Context, leader grpc.ClientConnInterface, er
 	if other := b.history.Err(); other != nil {
 		return errors.New(errors.KindSessionEnded, "%w", other)
 	}
-	if err == nil && !b.history.LeaderKeepsHistory() {
-		return checkLeaderVersion(ctx, leader)
+	if stderrors.Is(err, history.ErrNotKept) {
+		return errors.New(errors.KindSessionEnded, "%w", err)
 	}
 	return err
 }

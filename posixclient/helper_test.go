@@ -21,6 +21,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 	"dfs/wal"
 )
 
@@ -130,6 +131,7 @@ func (n *testNode) serve(t *testing.T, addr string) {
 	n.grpc = grpc.NewServer(cluster.ServerOptions(nil)...)
 	n.rpc.Register(n.grpc)
 	cluster.Register(n.grpc, n)
+	historytest.Register(n.grpc)
 	server := n.grpc // the next serve replaces the field
 	go func() { _ = server.Serve(l) }()
 }

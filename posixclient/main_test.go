@@ -15,6 +15,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 	"dfs/wal"
 )
 
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 
 	server := grpc.NewServer(cluster.ServerOptions(nil)...)
 	filerpc.NewServer(filerpc.Options{Open: func(context.Context) (filerpc.FileSystem, error) { return filetest.WithoutSnapshots(files), nil }}).Register(server)
+	historytest.Register(server)
 	go func() { check(server.Serve(listener)) }()
 	m.Run()
 }

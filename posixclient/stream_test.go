@@ -18,6 +18,7 @@ import (
 	"dfs/internal/client/fileconn"
 	"dfs/internal/net/cluster"
 	"dfs/internal/wire/filepb"
+	"dfs/tests/support/historytest"
 )
 
 const (
@@ -58,6 +59,7 @@ func (n *streamNode) replace(node *testNode) {
 	node.grpc = grpc.NewServer(cluster.ServerOptions(nil)...)
 	filepb.RegisterFilesServer(node.grpc, n)
 	cluster.Register(node.grpc, node)
+	historytest.Register(node.grpc)
 	go func() { _ = node.grpc.Serve(l) }()
 }
 

@@ -23,6 +23,7 @@ import (
 	"dfs/posixclient"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 	"dfs/wal"
 )
 
@@ -67,6 +68,7 @@ func (w *moveWorld) dial(service *filerpc.Server, options ...grpc.ServerOption) 
 	server := grpc.NewServer(append(cluster.ServerOptions(nil), options...)...)
 	service.Register(server)
 	cluster.Register(server, w)
+	historytest.Register(server)
 	go func() { _ = server.Serve(listener) }()
 	w.Cleanup(server.Stop)
 	client, err := posixclient.Dial(w.Context(), []string{listener.Addr().String()}, posixclient.Options{Config: config.None})

@@ -18,6 +18,7 @@ import (
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 	"dfs/internal/vocab/membership"
+	"dfs/tests/support/historytest"
 )
 
 // host is what a dial of one address meets.
@@ -44,7 +45,7 @@ type fixedInfo cluster.Info
 
 func (f fixedInfo) Info() cluster.Info { return cluster.Info(f) }
 
-// member is a node of the cluster a, b, c that says who leads, and serves nothing else.
+// member is a node of the cluster a, b, c that says who leads, and has no lock service.
 func member(t *testing.T, id, leader membership.NodeID) host {
 	info := fixedInfo{Node: id, ClusterID: "one", Leadership: membership.Leadership{Leader: leader, Self: leader == id}}
 	for _, name := range []membership.NodeID{"a", "b", "c"} {
@@ -52,6 +53,7 @@ func member(t *testing.T, id, leader membership.NodeID) host {
 	}
 	server, listener := grpc.NewServer(cluster.ServerOptions(nil)...), bufconn.Listen(64<<10)
 	cluster.Register(server, info)
+	historytest.Register(server)
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	return listener.DialContext

@@ -27,6 +27,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 )
 
 var (
@@ -96,6 +97,7 @@ func listen(t *testing.T, rpc *filerpc.Server, id pki.Identity) (addr string, st
 			return next(srv, identifiedStream{s, id})
 		}))...)
 	rpc.Register(g)
+	historytest.Register(g)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	go func() { _ = g.Serve(l) }()

@@ -21,6 +21,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 )
 
 const (
@@ -131,6 +132,7 @@ func startLinked(t *testing.T, disk *fstest.Disk, locks *fstest.Locks) *linkedNo
 	n.server = grpc.NewServer(cluster.ServerOptions(nil)...)
 	n.rpc.Register(n.server)
 	cluster.Register(n.server, n)
+	historytest.Register(n.server)
 	go func() { _ = n.server.Serve(n.listener) }()
 	t.Cleanup(n.server.Stop)
 	return n

@@ -27,6 +27,7 @@ import (
 	"dfs/internal/wire/filepb"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 	"dfs/wal"
 )
 
@@ -49,6 +50,7 @@ func start(t *testing.T, opt filerpc.Options) *service {
 	s := serve(t, opt)
 	g := grpc.NewServer(cluster.ServerOptions(nil)...)
 	s.rpc.Register(g)
+	historytest.Register(g)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	go func() { _ = g.Serve(l) }()

@@ -26,6 +26,7 @@ import (
 	"dfs/posixclient"
 	"dfs/tests/support/filetest"
 	"dfs/tests/support/fstest"
+	"dfs/tests/support/historytest"
 	"dfs/wal"
 )
 
@@ -73,6 +74,7 @@ func (w *world) dial(before func(method string) error) *posixclient.Client {
 	server := grpc.NewServer(append(cluster.ServerOptions(nil), grpc.ChainUnaryInterceptor(intercept))...)
 	w.service.Register(server)
 	cluster.Register(server, w)
+	historytest.Register(server)
 	go func() { _ = server.Serve(listener) }()
 	w.Cleanup(server.Stop)
 	client, err := posixclient.Dial(w.Context(), []string{listener.Addr().String()}, posixclient.Options{Config: config.None})

@@ -26,6 +26,8 @@ const askWait = 2 * time.Second
 var (
 	// ErrOther is final for a client.
 	ErrOther = errors.New(errors.KindForeign, "the cluster's store was rolled back or replaced since this client connected")
+	// ErrNotKept refuses a node that keeps no history. Such a node does not compare versions either.
+	ErrNotKept = errors.New(errors.KindTooNew, "a node runs dfs 0.8 or older, which is too old for this client: upgrade the cluster")
 	// ErrOld refuses a change.
 	ErrOld = errors.New(errors.KindReadOnly, "the files are read-only, because the store is older than the pool's disks; see dfs status")
 	// ErrUnjudged delays a change, for some seconds after a node's start.
@@ -39,7 +41,6 @@ type Tracker struct {
 	seen    *clusterpb.Point        // replaced, and never changed
 	age     clusterpb.Age
 	isOther bool
-	isKept  bool // the last reply came from a leader that keeps its history
 
 	instances sync.Map // from a node's gRPC target to the instance of its last admitted read
 }
@@ -79,11 +80,12 @@ func (t *Tracker) confirm(ctx context.Context, node clusterpb.HistoryClient) err
 	request := &clusterpb.ConfirmRequest{Seen: t.seen}
 	t.mu.Unlock()
 	reply, err := node.Confirm(ctx, request)
-	if err != nil && !errors.Is(err, errors.KindNotImpl) { // a leader of release 0.8 confirms everything
+	if errors.Is(err, errors.KindNotImpl) {
+		return ErrNotKept
+	} else if err != nil {
 		return err
 	}
 	t.mu.Lock()
-	t.isKept = err == nil
 	t.age = reply.GetAge()
 	t.isOther = t.isOther || reply.GetIsOther()
 	t.advanceLocked(reply.GetNow())
@@ -111,13 +113,6 @@ func (t *Tracker) NoteOtherCluster() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.isOther = t.node != nil
-}
-
-// LeaderKeepsHistory is false after a Join with a leader of release 0.8 or older.
-func (t *Tracker) LeaderKeepsHistory() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.isKept
 }
 
 // Err returns ErrOther or nil.
