@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"dfs/internal/auth/publiclink"
-	"dfs/internal/base/errors"
 	"dfs/internal/client/accountrpc"
 	"dfs/internal/wire/accountpb"
 )
@@ -26,12 +25,8 @@ func (a *Accounts) MakeLink(ctx context.Context, user *User, name string, days i
 // Links lists the links in a scope, as far as the user may know of them.
 func (a *Accounts) Links(ctx context.Context, user *User, scope accountpb.ListLinksRequest_Scope, name string,
 ) (*accountpb.LinkList, error) {
-	list, err := accountrpc.AskLinks(ctx, a.leader, accountpb.PublicLinksClient.List,
+	return accountrpc.AskLinks(ctx, a.leader, accountpb.PublicLinksClient.List,
 		&accountpb.ListLinksRequest{Ticket: user.ticket, Scope: scope, Path: []byte(name)})
-	if errors.Is(err, errors.KindNotImpl) { // no link is made while a member runs release 0.8
-		return &accountpb.LinkList{}, nil
-	}
-	return list, err
 }
 
 // EndLink ends a link that the user has made, or whose item the user owns.

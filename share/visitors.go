@@ -171,7 +171,7 @@ func (v *visitors) join(k Knock) *Visit {
 func (a *Accounts) openLink(ctx context.Context, k Knock) (*Visit, error) {
 	grant, err := accountrpc.AskLinks(ctx, a.leader, accountpb.PublicLinksClient.Open,
 		&accountpb.OpenLinkRequest{Secret: k.Secret, Password: []byte(k.Password)})
-	if errors.Is(err, errors.KindNotExist) || errors.Is(err, errors.KindNotImpl) {
+	if errors.Is(err, errors.KindNotExist) {
 		return nil, ErrNoLink
 	} else if err != nil {
 		return nil, loginError(err)

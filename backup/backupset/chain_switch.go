@@ -23,12 +23,12 @@ import (
 //     once. The repository's first finished backup ends the warning.
 //  2. Refuse what would change the nature of the backups unnoticed, a disk without room, and a cluster that takes
 //     no snapshot.
-//  3. Create the repository. Its config is the one atomic step: from then on every command, also of release 0.8, takes
-//     the directory for a repository, so none takes the chain's last backup for the newest.
+//  3. Create the repository. Its config is the one atomic step: from then on every command takes the directory
+//     for a repository, so none takes the chain's last backup for the newest.
 //
 // The repository gets the chain's id. So its first run removes the chain's snapshots as its own.
 func (c Chain) Switch(ctx context.Context, from backup.Cluster, o SaveOptions) error {
-	lock, err := lockfile.LockDir(c.Path) // release 0.8 holds this lock while it changes a chain
+	lock, err := lockfile.LockDir(c.Path)
 	if errors.Is(err, errors.KindBusy) {
 		return errors.New(errors.KindBusy, "another backup or prune is running in %s; wait for it to end", c.Path)
 	} else if err != nil {

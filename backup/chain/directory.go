@@ -82,9 +82,8 @@ func List(dir string) (*Listing, error) {
 	}
 	for _, number := range numbered(names, partialSuffix) {
 		e := &Entry{Number: number, Path: fileOf(dir, number, partialSuffix)}
-		if err := e.inspect(); !errors.Is(err, errors.KindNotExist) { // else a run of 0.8 has just finished it
-			l.Partial = append(l.Partial, e)
-		}
+		_ = e.inspect() // an unfinished file may end anywhere
+		l.Partial = append(l.Partial, e)
 	}
 	return l, nil
 }

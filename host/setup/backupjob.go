@@ -11,7 +11,6 @@ import (
 	"dfs/host/systemd"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/fstab"
-	"dfs/internal/base/version"
 	"dfs/internal/client/config"
 	"dfs/internal/net/cluster"
 )
@@ -70,9 +69,6 @@ func jobNode(ctx context.Context, client *admin.Client, j admin.BackupJob) (stri
 	if err != nil {
 		return "", err
 	}
-	if err := checkLeaveOut(j, status.Nodes); err != nil {
-		return "", err
-	}
 	var ids []string
 	for _, n := range status.Nodes {
 		if n.ID == j.Node || j.Node == "" && n.Details != nil && cluster.SameHost(n.Address) {
@@ -82,21 +78,4 @@ func jobNode(ctx context.Context, client *admin.Client, j admin.BackupJob) (stri
 	}
 	return "", errors.New(errors.KindInvalid, "a job runs on a member: name one of %s with --node",
 		strings.Join(ids, ", "))
-}
-
-// checkLeaveOut refuses a list of folders while a member is too old for it. As the job's node, that member would drop
-// the list. As any other, it would show the paths to monitors.
-func checkLeaveOut(j admin.BackupJob, members []admin.Node) error {
-	const firstRelease = "0.9"
-	var old []string
-	for _, n := range members {
-		if n.Details != nil && version.Precedes(n.Details.Version, firstRelease) {
-			old = append(old, "node "+n.ID+" (dfs "+version.OfPeer(n.Details.Version)+")")
-		}
-	}
-	if len(j.LeaveOut) == 0 || len(old) == 0 {
-		return nil
-	}
-	return errors.New(errors.KindNotSupported, "nothing was changed: a job with --leave-out needs dfs %s or newer on "+
-		"every member; first upgrade %s", firstRelease, strings.Join(old, ", "))
 }

@@ -48,8 +48,6 @@ func explainLink(err error) error {
 		return refusal{http.StatusForbidden, err.Error()}
 	case errors.KindBusy:
 		return refusal{http.StatusConflict, "no link can be made now: " + err.Error()}
-	case errors.KindNotImpl:
-		return refusal{http.StatusConflict, "no link can be made now: a node runs dfs 0.8: upgrade it first"}
 	case errors.KindNotExist, errors.KindNotDir:
 		return refusal{http.StatusNotFound, err.Error()}
 	case errors.KindNoSpace:

@@ -69,9 +69,6 @@ func TestDocumentedUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			restartAs(t, c.Cluster, step.binary, n)
 			c.Run("status", "--wait-healthy")
-			if step.name == "upgrade" && n == c.Nodes[0] {
-				refusesLeaveOut(t, c.Cluster)
-			}
 		}
 		harness.Eventually(t, time.Minute, "revival", hasRevival)
 		remounted := c.Mount()
@@ -91,15 +88,6 @@ func TestDocumentedUpgrade(t *testing.T) {
 		}
 		c.Run("scrub")
 		c.Check()
-	}
-}
-
-// refusesLeaveOut needs a cluster in which only the first node is upgraded.
-func refusesLeaveOut(t *testing.T, c *harness.Cluster) {
-	t.Helper()
-	for _, n := range c.Nodes[:2] {
-		mustRefuse(t, c, []string{"backup", "job", "add", "j", t.TempDir(), "--node", n.ID, "--leave-out", "/films", "--yes"},
-			"nothing was changed", "first upgrade node "+c.Nodes[1].ID+" (dfs "+promised.Version)
 	}
 }
 

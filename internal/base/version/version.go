@@ -77,11 +77,6 @@ func CheckThin(client, node Program) error {
 	return Check(client, node)
 }
 
-// Precedes reports whether an announced version belongs to an earlier release than first, such as "0.9".
-func Precedes(announced, first string) bool {
-	return releaseOf(announced).compare(releaseOf(first)) < 0
-}
-
 // release is the start of a version: 0.8 in 0.8.1+abc1234.
 type release struct{ major, minor int }
 
@@ -89,7 +84,7 @@ type release struct{ major, minor int }
 var unnumbered = release{0, 7}
 
 func releaseOf(version string) (r release) {
-	version = strings.TrimPrefix(version, "v") // 0.8 announces the VERSION that make was given
+	version = strings.TrimPrefix(version, "v") // a thin client of 0.8 announces the VERSION that make was given
 	if _, err := fmt.Sscanf(version, "%d.%d", &r.major, &r.minor); err != nil {
 		return unnumbered
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"dfs/internal/auth/account"
-	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/internal/wire/accountpb"
 )
@@ -31,13 +30,6 @@ type Link struct {
 	Ended       string    `json:"ended,omitempty"` // why it does not work
 }
 
-func explainOldLeader(err error) error {
-	if errors.Is(err, errors.KindNotImpl) {
-		return errors.New(errors.KindNotImpl, "the leader runs dfs 0.8, which has no public links: upgrade it first")
-	}
-	return err
-}
-
 // Links lists the links of all accounts, the oldest first.
 func (c *Client) Links(ctx context.Context) (LinkList, error) {
 	reply, err := AskLinks(ctx, c, accountpb.PublicLinksClient.ListAll, &accountpb.Empty{})
@@ -49,29 +41,29 @@ func (c *Client) Links(ctx context.Context) (LinkList, error) {
 			Expires: time.Unix(l.GetExpiresSeconds(), 0), HasPassword: l.GetHasPassword(), Ended: l.GetEnded()})
 	}
 	slices.SortStableFunc(list.Links, func(a, b Link) int { return a.Made.Compare(b.Made) })
-	return list, explainOldLeader(err)
+	return list, err
 }
 
 // EndLink ends the link of any account. An unknown id is no error.
 func (c *Client) EndLink(ctx context.Context, id string) error {
 	_, err := AskLinks(ctx, c, accountpb.PublicLinksClient.EndAny, &accountpb.EndLinkRequest{Id: id})
-	return explainOldLeader(err)
+	return err
 }
 
 // EndAllLinks ends every link for good.
 func (c *Client) EndAllLinks(ctx context.Context) error {
 	_, err := AskLinks(ctx, c, accountpb.PublicLinksClient.EndAll, &accountpb.Empty{})
-	return explainOldLeader(err)
+	return err
 }
 
 // TurnLinksOff ends every link for good, and allows no new ones.
 func (c *Client) TurnLinksOff(ctx context.Context) error {
 	_, err := AskLinks(ctx, c, accountpb.PublicLinksClient.TurnOff, &accountpb.Empty{})
-	return explainOldLeader(err)
+	return err
 }
 
 // TurnLinksOn allows new links.
 func (c *Client) TurnLinksOn(ctx context.Context) error {
 	_, err := AskLinks(ctx, c, accountpb.PublicLinksClient.TurnOn, &accountpb.Empty{})
-	return explainOldLeader(err)
+	return err
 }
