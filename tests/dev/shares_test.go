@@ -101,7 +101,7 @@ func TestSharesForAnEarlierDemo(t *testing.T) {
 	data, mnt := base+"/data", base+"/mnt"
 	start := func() string { return must(t, "dev", "--background", "--shares", "--data", data, mnt) }
 	stopAtEnd(t, data)
-	if out, err := exec.Command(harness.Release08.Binary(t), "dev", "--background", "--data", data, mnt).CombinedOutput(); err != nil {
+	if out, err := exec.Command(harness.Release09.Binary(t), "dev", "--background", "--data", data, mnt).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if banner := start(); !strings.HasPrefix(banner, "already running") || !strings.Contains(banner, "NOT RUNNING: to have it") {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -126,9 +125,4 @@ func runIn(dir, program string, args ...string) error {
 		return fmt.Errorf("%s %s: %w\n%s", program, strings.Join(args, " "), err, out)
 	}
 	return nil
-}
-
-// DropFlag removes a flag from the mount's next start, for a release that does not know the flag.
-func (m *Mount) DropFlag(flag string) {
-	m.args = slices.DeleteFunc(slices.Clone(m.args), func(arg string) bool { return arg == flag })
 }

@@ -78,7 +78,7 @@ func TestPlainToTLS(t *testing.T) {
 		}
 		desk.Must(t, "dfs status --wait-healthy --config none "+cluster, "healthy")
 	}
-	startPlain(harness.Release08.Binary(t))
+	startPlain(harness.Release09.Binary(t))
 	desk.Must(t, "echo "+secret+" > f && dfs cp "+cluster+" f dfs:/diary", "")
 	startPlain("dfs")
 	desk.Must(t, "dfs secure "+cluster+" "+keys, "keys of a, b, c")

@@ -18,7 +18,7 @@ import (
 const root = "../.."
 
 // promised is the release whose documented interface this build keeps, and beside which it runs.
-var promised = harness.Release08
+var promised = harness.Release09
 
 var record = flag.String("record", "", "write the testdata of the release with this `version` anew")
 

@@ -21,18 +21,13 @@ func TestMountTakesOver(t *testing.T) {
 		c := b.start(t, 1)
 		oneAtATime.Lock()
 		defer oneAtATime.Unlock()
-		flags := []string{"--lease", "2m"}
-		if b.first != b.release {
-			flags = append(flags, plainFUSE)
-		}
-		m, connection := mountWithHighNumber(t, c, flags...)
+		m, connection := mountWithHighNumber(t, c, "--lease", "2m", plainFUSE)
 		checkSharing(t, "before", m)
 		m.Kill()
 		harness.Eventually(t, time.Minute, "the kernel to free the killed mount's connection", func() bool {
 			return !fuse.Lingers(connection)
 		})
 		c.UseBinary(b.second)
-		m.DropFlag(plainFUSE) // release 0.8 lacks it
 		m.Start()
 		_, err := output(".", "timeout", "1m", "touch", m.Path("before"))
 		must(t, err)

@@ -113,7 +113,7 @@ func TestBoxReportsItsDeadSSD(t *testing.T) {
 		install := func(source, binary string) {
 			b.run(fmt.Sprintf("PREFIX=/usr %s/packaging/install.sh install %s", source, binary))
 		}
-		install(harness.Release08.Source(t), harness.Release08.Binary(t))
+		install(harness.Release09.Source(t), harness.Release09.Binary(t))
 		b.setUpWithPoolDisk()
 		install(expect.Value(os.Getwd())+"/../..", harness.Binary(t))
 		b.run("systemctl restart dfs")
