@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // name is what an error calls the mount: its source, or its mount point if the source names no cluster.
@@ -29,7 +31,7 @@ func ResolvePoint(dir string) (string, error) {
 }
 
 func withoutLinks(path string, links *int) string {
-	if path == "/" {
+	if path == "/" || len(path) >= unix.PathMax { // the kernel refuses such a path
 		return path
 	}
 	path = filepath.Join(withoutLinks(filepath.Dir(path), links), filepath.Base(path))

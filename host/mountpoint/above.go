@@ -1,9 +1,13 @@
 package mountpoint
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"dfs/fileserver/mounting"
 	"dfs/internal/base/hostfile/fstab"
@@ -19,14 +23,21 @@ type Crossing struct {
 
 // Above returns the dfs mount that an absolute path of this machine leads into. It stops at the mount point, because
 // the mount may be waiting for its cluster.
-func Above(path string) (_ Crossing, found bool) {
-	mounts := dfsLines("/proc/self/mounts")
+func Above(path string) (_ Crossing, found bool) { return above(path, dfsLines("/proc/self/mounts")) }
+
+func above(path string, mounts []fstab.Line) (_ Crossing, found bool) {
 	if !filepath.IsAbs(path) || len(mounts) == 0 {
 		return Crossing{}, false
 	}
 	at, names := "/", strings.Split(path, "/")
 	for n, name := range names {
-		at, _ = mounting.ResolvePoint(filepath.Join(at, name)) // it fails only for a relative path
+		at = filepath.Join(at, name)
+		switch _, err := os.Readlink(at); {
+		case errors.Is(err, unix.ENAMETOOLONG):
+			return Crossing{}, false
+		case err == nil:
+			at, _ = mounting.ResolvePoint(at) // it fails only for a relative path
+		}
 		isAbove := func(mount fstab.Line) bool { return strings.HasPrefix(at+"/", mount.Point+"/") }
 		if i := slices.IndexFunc(mounts, isAbove); i >= 0 {
 			entry := strings.Join(names[:n+1], "/")
