@@ -12,7 +12,7 @@ import (
 // oldestKernel and goodKernel are the oldest Linux that dfs is made for, and the oldest that has all that it asks for, with the mends that
 // shared mappings past the page cache needed (of 6.6 to 6.8 the updates of April 2024 and later have them, too).
 const (
-	oldestKernel = "5.13"
+	oldestKernel = "5.14"
 	goodKernel   = "6.9"
 )
 

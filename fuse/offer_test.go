@@ -32,7 +32,7 @@ var kernels = []struct {
 	{"6.1", offer{37, baseFlags}, []string{"expire names", "page cache"}, []string{"MAP_SHARED"}},
 	{"5.15", offer{34, baseFlags}, []string{"O_TMPFILE", "expire names", "page cache"}, []string{"O_TMPFILE", "MAP_SHARED"}},
 	{"5.4", offer{31, baseFlags &^ (gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_SETXATTR_EXT)},
-		[]string{"older than Linux 5.13", "O_TMPFILE", "expire names", "page cache"}, []string{"older than Linux 5.13", "O_TMPFILE", "MAP_SHARED"}},
+		[]string{"older than Linux 5.14", "O_TMPFILE", "expire names", "page cache"}, []string{"older than Linux 5.14", "O_TMPFILE", "MAP_SHARED"}},
 }
 
 // TestWorse: what a kernel does not offer is told in one line of the log, and done without.

@@ -44,7 +44,7 @@ func machineWith(t *testing.T, files map[string]string) machine {
 }
 
 func TestMachine(t *testing.T) {
-	for release, level := range map[string]Level{"5.4.0-1": Problem, "5.13": Warning, "6.8.1": Warning, "6.12.1": OK, "7.0": OK, "x": Skipped} {
+	for release, level := range map[string]Level{"5.4.0-1": Problem, "5.13": Problem, "5.14": Warning, "6.8.1": Warning, "6.12.1": OK, "7.0": OK, "x": Skipped} {
 		want(t, level, release, machineWith(t, map[string]string{"proc/sys/kernel/osrelease": release + "\n"}).checkKernel)
 	}
 	bare := machineWith(t, map[string]string{"sbin/mount.dfs": ""})

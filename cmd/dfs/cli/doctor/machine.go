@@ -41,8 +41,8 @@ func (m machine) checkKernel(c check) {
 	switch _, err := fmt.Sscanf(release, "%d.%d", &version[0], &version[1]); {
 	case err != nil:
 		c.add(Skipped, fmt.Sprintf("the kernel's version %q has an unknown form", release), "")
-	case slices.Compare(version, []int{5, 13}) < 0:
-		c.add(m.cannotMount(), "Linux "+release+" is older than 5.13: locks, ACLs and caches of mounts may be wrong", upgrade)
+	case slices.Compare(version, []int{5, 14}) < 0:
+		c.add(m.cannotMount(), "Linux "+release+" is older than 5.14: locks, ACLs and caches of mounts may be wrong", upgrade)
 	case slices.Compare(version, []int{6, 9}) < 0:
 		c.add(Warning, "Linux "+release+" may lack FUSE features for caching names and for shared mappings",
 			upgrade+"; a mount logs what is missing when it starts")
