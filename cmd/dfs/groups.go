@@ -14,7 +14,7 @@ func addCommands(root *cobra.Command) {
 	group("Set up a machine:", newSetupCommand(), newInitCommand(), newJoinCommand(), newLoginCommand(),
 		newSecureCommand(), newAdoptDiskCommand(), newStartNodeCommand(), newRefreshSandboxCommand(), newConfigCommand(), newInstallHelpersCommand())
 	group("Run, mount and share:",
-		newDevCommand(), newServerCommand(), newMountCommand(), newUmountCommand(), newServeCommand(),
+		newDevCommand(), newServerCommand(), newMountCommand(), newSyncCommand(), newUmountCommand(), newServeCommand(),
 		newShareCommand(), newProtectMountPointsCommand(), newRestartDeadMountCommand())
 	group("Watch the cluster:", newStatusCommand(), newConsoleCommand(), newTopCommand(), newNotifyCommand(),
 		newAlarmCommand(), newBulletinCommand())

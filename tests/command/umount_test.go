@@ -125,3 +125,25 @@ func TestInstallHelpers(t *testing.T) {
 		t.Errorf("a refused command left %d files, want 1", n)
 	}
 }
+
+// TestSyncCommand uses the type fuse.dfs, which sync(2) does not reach.
+func TestSyncCommand(t *testing.T) {
+	tier.Long(t)
+	r := newMountRoom(t)
+	sync, view := r.bin+" sync ", r.dir+"/view"
+	want(t, "without the mount", r.root(sync+r.mnt), 1, "is not in a dfs mount")
+	want(t, "a missing directory", r.root(sync+view), 1, "no such file")
+	r.must(r.mount + "--blkdev=false --quorum-wait 2s")
+	r.must(fmt.Sprintf("mkdir %s/d %s && mount --bind %[1]s/d %[2]s && echo one >%[1]s/f", r.mnt, view))
+	defer r.must("umount -i -l " + view)
+	dirs := []string{r.mnt, view}
+	for _, dir := range dirs {
+		want(t, "with the node, "+dir, r.root(sync+dir), 0, "^$")
+	}
+	r.cluster.Nodes[0].Kill()
+	r.must("echo two >>" + r.mnt + "/f")
+	for _, dir := range dirs {
+		want(t, "without the node, "+dir, r.root(sync+dir), 1, "not all changes are durable")
+	}
+	r.cluster.Nodes[0].Start()
+}

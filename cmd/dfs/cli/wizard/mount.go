@@ -127,7 +127,7 @@ func (w *wizard) planMount(ctx context.Context, p *plan) {
 		p.add(step{title: "Let " + escape.Line(w.Owner) + " own its top directory, if the file system is new.",
 			commands: []command{shell("mountpoint", dir),
 				shell("find", dir, "-maxdepth", "0", "-empty", "-user", "root", "-exec", "chown", w.Owner+":", "{}", "+"),
-				shell("sync", dir)}})
+				dfs("sync", dir)}})
 	}
 	w.planTies(ctx, p)
 }

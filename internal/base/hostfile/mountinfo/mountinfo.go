@@ -29,13 +29,21 @@ type Mount struct {
 // IsDFS reports whether m is a dfs mount.
 func (m Mount) IsDFS() bool { return m.Type == TypePlain || m.Type == TypeBlock }
 
+// DeviceOf returns the Device of a device number.
+func DeviceOf(major, minor int) int {
+	const minorBits = 20 // MINORBITS
+	return major<<minorBits | minor
+}
+
+// All returns the mounts that this process sees, the oldest first.
+func All() []Mount {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // without /proc there are none
+	return Parse(string(table))
+}
+
 // At returns the topmost mount at dir, as this process sees it. dir is absolute and has no symbolic links.
 func At(dir string) (top Mount, found bool) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return Mount{}, false
-	}
-	for _, m := range Parse(string(table)) {
+	for _, m := range All() {
 		if m.Point == dir {
 			top, found = m, true
 		}
@@ -65,8 +73,7 @@ func Parse(table string) (mounts []Mount) {
 		m.Propagated = strings.Contains(tags, "master:") || strings.Contains(tags, "shared:")
 		var major, minor int
 		if _, err := fmt.Sscanf(fields[2], "%d:%d", &major, &minor); err == nil {
-			const minorBits = 20 // MINORBITS
-			m.Device = major<<minorBits | minor
+			m.Device = DeviceOf(major, minor)
 		}
 		mounts = append(mounts, m)
 	}
