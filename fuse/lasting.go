@@ -11,7 +11,7 @@ import (
 // kernel leaves that to the file system. What a thin client is answered is durable.
 func (c *conn) lasting(r *inflight, change func() error) error {
 	c.cache.Changing(r.ino)
-	if c.opt.MountFlags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) == 0 || c.opt.Uncached {
+	if c.opt.Uncached || !c.syncsNames(r) {
 		return change()
 	}
 	if r.canceledBySleep.Load() {
@@ -29,4 +29,10 @@ func (c *conn) lasting(r *inflight, change func() error) error {
 		}
 	}
 	return cmp.Or(err, c.fs.ReleaseDir(r, h))
+}
+
+// syncsNames reports whether a request's change of names must be durable before the reply. An NFS server needs that
+// without any option, because its clients take the reply as final.
+func (c *conn) syncsNames(r *inflight) bool {
+	return c.opt.MountFlags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) != 0 || r.origin.Process().IsNFSServer()
 }

@@ -2,6 +2,9 @@ package fuse
 
 import (
 	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -134,6 +137,24 @@ func TestNamesSync(t *testing.T) {
 					t.Errorf("%s, flags %#x: %v, want an error: %v", name, flag, err, failed)
 				}
 			}
+		}
+	}
+}
+
+// TestNamesOfAnNFSServerSync runs a shell under two names, on a mount without options.
+func TestNamesOfAnNFSServerSync(t *testing.T) {
+	for program, want := range map[string]bool{"ganesha.nfsd": true, "smbd": false} {
+		f, shell := &namingFS{}, filepath.Join(t.TempDir(), program)
+		m := mountFakeWith(t, f, Options{})
+		if err := os.Symlink("/bin/sh", shell); err != nil {
+			t.Fatal(err)
+		}
+		cmd := &exec.Cmd{Path: shell, Args: []string{"sh", "-c", `: >"$0"/f`, m.Dir()}}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		if got := f.took(); !slices.Contains(got, "change") || slices.Contains(got, "sync") != want {
+			t.Errorf("%s has asked for %q; want a sync: %v", program, got, want)
 		}
 	}
 }

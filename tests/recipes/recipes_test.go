@@ -50,7 +50,7 @@ func TestRecipes(t *testing.T) {
 	tier.Long(t)
 	s := site{Cluster: testcluster.Start(t, testcluster.Options{NoPool: true})}
 	cover(t, "/mnt", "/run")
-	s.other, s.served = s.Mount(), s.mountAt(t, mountPoint, "-o", "dirsync")
+	s.other, s.served = s.Mount(), s.mountAt(t, mountPoint)
 	mkdir(t, s.other.Dir) // so that no permission stops an upload that leaves the share
 	mkdir(t, s.path(""))
 	t.Run("Samba", s.testSamba)
