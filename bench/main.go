@@ -100,6 +100,7 @@ func main() {
 		"it also divides the files and the time of the set link, and the pause of farrest")
 	flag.StringVar(&c.systems, "systems", "dfs,tls,L,E,raft", "the systems that the rows run on: dfs, tls (dfs with TLS), pool (with TLS and a pool),\n"+
 		"plain-pool (with a pool, without TLS), parity (with TLS and parity 1), box (one node with TLS, three disks, parity 1 and a standby),\n"+
+		"box-own (box, measured on the node's own mount), box-beside (box, beside that mount),\n"+
 		"before-X (one of these with the binary of -before; before is before-dfs),\n"+
 		"encrypted and unencrypted (pool, with an ext4 for each node),\n"+
 		"L (a go-fuse loopback mount), E (a local directory), raft (bare Raft),\n"+

@@ -39,6 +39,8 @@ const (
 	systemPlainPool   = "plain-pool"
 	systemParity      = "parity"
 	systemBox         = "box"
+	systemBoxOwn      = "box-own"
+	systemBoxBeside   = "box-beside"
 	systemBefore      = "before"
 	systemBeforePool  = "before-pool"
 	systemEncrypted   = "encrypted"
@@ -55,8 +57,12 @@ var dfsSystems = map[string]dfsSystem{
 	systemPool:      {tls: true, pool: true},
 	systemPlainPool: {pool: true},
 	systemParity:    {tls: true, pool: true, poolFlags: strings.Fields("--parity 1")},
-	systemBox:       {tls: true, pool: true, nodes: 1, poolFlags: strings.Fields("--parity 1 --across disks")},
+	systemBox:       {tls: true, pool: true, nodes: 1, poolFlags: boxPoolFlags},
+	systemBoxOwn:    {tls: true, pool: true, nodes: 1, poolFlags: boxPoolFlags, mountsOnNode: true},
+	systemBoxBeside: {tls: true, pool: true, nodes: 1, poolFlags: boxPoolFlags, hasIdleMount: true},
 }
+
+var boxPoolFlags = strings.Fields("--parity 1 --across disks")
 
 // cutBefore returns X for the name "before-X", and dfs for "before". It returns other names unchanged.
 func cutBefore(name string) (base string, isBefore bool) {

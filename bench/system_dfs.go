@@ -24,6 +24,10 @@ type dfsSystem struct {
 	nodes     int      // 0 means farmNodes
 	poolFlags []string // of dfs pool enable
 	loopDisks *lab.Lab // nil if the disks are directories
+
+	mountsOnNode bool // the measured mounts have the first node's configuration, as a box's own mount has
+	hasIdleMount bool // such a mount runs beside the measured ones
+	idleMounts   []*farmMount
 }
 
 func (s *dfsSystem) start(dir string) error {
@@ -35,7 +39,12 @@ func (s *dfsSystem) start(dir string) error {
 	if err := startNodes(); err != nil || !s.pool {
 		return err
 	}
-	return s.startPool()
+	if err := s.startPool(); err != nil || !s.hasIdleMount {
+		return err
+	}
+	_, err := s.farm.mount("--config", s.farm.configOf("n0"))
+	s.idleMounts, s.farm.mounts = s.farm.mounts, nil
+	return err
 }
 
 // poolDisks is the number of disks in the pool of a dfsSystem.
@@ -132,7 +141,10 @@ func (s *dfsSystem) storedBytes() (int64, error) {
 
 // configFlags returns the flags that give a mount or a file command its certificate.
 func (s *dfsSystem) configFlags() []string {
-	if s.tls {
+	switch {
+	case s.mountsOnNode:
+		return []string{"--config", s.farm.configOf("n0")}
+	case s.tls:
 		return []string{"--config", s.farm.configOf("desk")}
 	}
 	return nil
@@ -171,6 +183,7 @@ func (s *dfsSystem) processes() []process {
 }
 
 func (s *dfsSystem) stop() error {
+	s.farm.mounts = append(s.farm.mounts, s.idleMounts...)
 	err := s.farm.stop()
 	if s.loopDisks != nil {
 		err = cmp.Or(err, s.loopDisks.Close())
