@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"time"
 
 	"dfs/fs"
 	"dfs/fuse/internal/dcache"
@@ -106,3 +107,7 @@ func (replayKernel) IsIdle(thread uint32) bool { return procfs.Task{PID: thread}
 func (k replayKernel) OccupiedNames() map[string]bool { return procfs.OccupiedNames(k.device) }
 
 func (k replayKernel) WatchedNodes() (map[uint64]bool, error) { return procfs.WatchedInodes(k.device) }
+
+func (k replayKernel) HasWatch(threads []uint32) (found bool, cpu time.Duration) {
+	return procfs.HasWatch(k.device, threads)
+}

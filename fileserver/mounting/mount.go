@@ -49,6 +49,7 @@ type Config struct {
 	EndOnFence    bool // end the mount instead of opening a second session; see CheckEndOnFence
 
 	Notify       bool     // raise inotify's events for the changes of other file servers; see CheckNotify
+	NoNotify     bool     // raise none, even where that is the default; see notifiesOnDemand
 	ReplayHelper []string // see replay.Options
 
 	Memory      MemoryLimit

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -30,9 +31,16 @@ func (c Config) CheckNotify() error {
 	return nil
 }
 
-// notifying is a mount's subscription to the feed. The zero value is that of a mount without the option notify.
+// notifiesOnDemand reports whether a mount without the option notify reports other mounts' changes while a program watches.
+// Only a box does. A desktop always has a watcher, whose replay would take locks with it when the machine sleeps.
+func (c Config) notifiesOnDemand() bool {
+	isOnBox := c.Target.Config != nil && c.Target.Config.IsNode()
+	return isOnBox && !c.NoNotify && c.Flags&unix.MS_RDONLY == 0
+}
+
+// notifying is a mount's subscription to the feed. The zero value is that of a mount that reports only its own changes.
 type notifying struct {
-	subscription *feedconn.Subscription
+	subscription *feedconn.Subscription // nil unless it lasts as long as the mount
 	replay       *replay.Options
 	warnings     []string
 }
@@ -45,19 +53,37 @@ func (n notifying) close() {
 
 // subscribe does not fail, because a mount without events is still of use. It subscribes as soon as a leader allows.
 func (s localServer) subscribe(ctx context.Context, c Config, node func(fs.Ino) fs.Ino, log *slog.Logger) (n notifying) {
-	if !c.Notify {
+	files := replayFiles{s, node, c.Tree}
+	opt := &replay.Options{Files: files, Helper: c.ReplayHelper, Logger: log}
+	switch {
+	case c.Notify:
+		n.subscription, n.warnings = files.subscribe(ctx, c.Wait, log)
+		opt.Notices = n.subscription.Queue
+	case c.notifiesOnDemand():
+		opt.Subscribe = func(ctx context.Context) *feed.Queue {
+			subscription, warnings := files.subscribe(ctx, c.Wait, log)
+			context.AfterFunc(ctx, subscription.Close)
+			for _, warning := range warnings {
+				log.Warn(warning)
+			}
+			return subscription.Queue
+		}
+	default:
 		return n
 	}
-	files := replayFiles{s, node, c.Tree}
-	n.subscription = feedconn.Subscribe(s.cluster, feedconn.Options{Keep: files.translate,
-		Warn: func(text string) { log.Warn("inotify misses changes of other mounts", "cause", text) }})
-	n.replay = &replay.Options{Notices: n.subscription.Queue, Files: files, Helper: c.ReplayHelper, Logger: log}
-	ctx, cancel := context.WithTimeout(ctx, c.Wait)
-	defer cancel()
-	if err := n.subscription.Await(ctx); err != nil {
-		n.warnings = []string{fmt.Sprintf("inotify reports no changes of other mounts for now: %v", err)}
-	}
+	n.replay = opt
 	return n
+}
+
+func (f replayFiles) subscribe(ctx context.Context, wait time.Duration, log *slog.Logger) (_ *feedconn.Subscription, warnings []string) {
+	subscription := feedconn.Subscribe(f.server.cluster, feedconn.Options{Keep: f.translate,
+		Warn: func(text string) { log.Warn("inotify misses changes of other mounts", "cause", text) }})
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if err := subscription.Await(ctx); err != nil {
+		warnings = []string{fmt.Sprintf("inotify reports no changes of other mounts for now: %v", err)}
+	}
+	return subscription, warnings
 }
 
 func (thinClient) subscribe(context.Context, Config, func(fs.Ino) fs.Ino, *slog.Logger) notifying {

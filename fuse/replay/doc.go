@@ -48,12 +48,13 @@
 //   - IN_MOVE_SELF is missing if a program has used the new name first.
 //   - /proc does not show the watches of an inotify descriptor that no process has, as while it passes through a socket.
 //     They miss the changes until a scan finds them.
+//   - With Options.Subscribe, events begin only when a search has found a watch, and a watch that /proc hides starts none.
 //   - A recursive watcher gets 0.5 s to look at a new directory. In a burst of directories that nobody looks at, that
 //     falls to 5 ms, except where a watcher has just reacted.
 //
 // # Parts
 //
-//	Replayer   takes the notices in their order; steps.go says how it retries
+//	Replayer   takes the notices in their order; steps.go says how it retries, and demand.go when it subscribes
 //	watches    which changes somebody watches
 //	attempt    chooses the calls for one notice; paths.go finds the way to its directories
 //	owedEvents the exact events that wait for a name in use

@@ -92,3 +92,5 @@ func (w *world) WatchedNodes() (map[uint64]bool, error) {
 	}
 	return *nodes, nil
 }
+
+func (*world) HasWatch([]uint32) (found bool, cpu time.Duration) { return false, 0 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"dfs/fs"
+	"dfs/internal/base/chans"
 	"dfs/internal/vocab/feed"
 )
 
@@ -20,14 +21,16 @@ const (
 // Nodes describes the nodes that the kernel has, and what the tasks other than the helper do with them. It is safe for
 // concurrent use.
 type Nodes struct {
-	kernel   Kernel
-	occupied occupiedNames
+	kernel    Kernel
+	occupied  occupiedNames
+	requested chan struct{} // has a value after a request
 
 	mu      sync.Mutex
 	table   map[uint64]*node
 	entries map[feed.Place]uint64 // the node whose last place this is, until the kernel loses that entry
 	lookups map[feed.Place]int    // in flight
 	visits  map[uint64]*visits    // of the new directories
+	recent  visits                // of the whole mount
 }
 
 type node struct {
@@ -44,7 +47,7 @@ type node struct {
 func (n node) isDir() bool { return n.fileType == syscall.S_IFDIR }
 
 func newNodes(kernel Kernel) *Nodes {
-	return &Nodes{kernel: kernel, table: map[uint64]*node{root: {fileType: syscall.S_IFDIR}},
+	return &Nodes{kernel: kernel, requested: make(chan struct{}, 1), table: map[uint64]*node{root: {fileType: syscall.S_IFDIR}},
 		entries: map[feed.Place]uint64{}, lookups: map[feed.Place]int{}, visits: map[uint64]*visits{}}
 }
 
@@ -170,6 +173,8 @@ func (t *Nodes) entryAt(at feed.Place) uint64 {
 
 func (t *Nodes) used(id uint64, n *node, thread uint32) {
 	n.lastUse = time.Now()
+	t.recent.add(thread, n.lastUse)
+	chans.Wake(t.requested)
 	if v := t.visits[id]; v != nil {
 		v.add(thread, n.lastUse)
 	}

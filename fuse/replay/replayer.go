@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"syscall"
 	"time"
 
@@ -44,14 +45,20 @@ type Processes interface {
 	OccupiedNames() map[string]bool
 	// WatchedNodes returns the nodes that have an inotify watch. An error says why /proc may hide one.
 	WatchedNodes() (map[uint64]bool, error)
+	// HasWatch reports whether one of the threads is seen to watch a node, or with nil any process. It also returns the CPU
+	// time of the search.
+	HasWatch(threads []uint32) (found bool, cpu time.Duration)
 }
 
 // Options says what to replay.
 type Options struct {
 	Notices *feed.Queue
-	Files   Files
-	Helper  []string // the arguments with which this program calls helper.Main for the mount
-	Logger  *slog.Logger
+	// Subscribe, if set, replaces Notices. It is called when a program begins to watch, and fills a queue until ctx ends.
+	Subscribe func(ctx context.Context) *feed.Queue
+
+	Files  Files
+	Helper []string // the arguments with which this program calls helper.Main for the mount
+	Logger *slog.Logger
 }
 
 // Replayer replays the notices for one mount. The adapter reports other tasks' requests to Nodes, and has Stage answer
@@ -82,8 +89,19 @@ func New(opt Options, kernel Kernel) *Replayer {
 
 // Run replays until ctx ends.
 func (r *Replayer) Run(ctx context.Context) {
+	if r.opt.Subscribe != nil {
+		r.runOnDemand(ctx)
+	} else {
+		r.replayAll(ctx)
+	}
+}
+
+// replayAll runs the helper, and replays the queue until ctx ends.
+func (r *Replayer) replayAll(ctx context.Context) {
+	var watchdog sync.WaitGroup
+	defer watchdog.Wait()
 	defer r.kill()
-	go r.killWhenHung(ctx)
+	watchdog.Go(func() { r.killWhenHung(ctx) })
 	if err := r.ensureHelper(ctx); err != nil && ctx.Err() == nil {
 		r.warn(err.Error())
 	}

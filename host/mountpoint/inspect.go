@@ -73,10 +73,15 @@ func Inspect(listed []Point, addresses []string) []State {
 
 // namesAny takes a mount's source, such as "a:7470,b:7470:/photos".
 func namesAny(source string, addresses []string) bool {
-	cluster, _, _ := strings.Cut(source, ":/")
+	cluster, _ := cutSource(source)
 	return slices.ContainsFunc(strings.Split(cluster, ","), func(name string) bool {
 		return slices.ContainsFunc(addresses, func(a string) bool { return a == name || strings.HasPrefix(a, name+":") })
 	})
+}
+
+func cutSource(source string) (cluster, subdir string) {
+	cluster, subdir, _ = strings.Cut(strings.ReplaceAll(source, "dfs://", ""), ":/")
+	return cluster, subdir
 }
 
 func inspect(p Point, triesFiles bool) State {

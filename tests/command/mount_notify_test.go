@@ -2,9 +2,7 @@ package command
 
 import (
 	"fmt"
-	"os"
 	"path"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -12,7 +10,7 @@ import (
 	"dfs/tests/support/tier"
 )
 
-// TestNotifyForUsers types the lines for fstab of the guide, and lets a user watch there and on a mount of its own.
+// TestNotifyForUsers lets a user watch a read-only view of a mount of fstab, and a mount of its own.
 func TestNotifyForUsers(t *testing.T) {
 	tier.Long(t)
 	machine.Need(t, machine.UserMounts, machine.Program("inotifywait"))
@@ -30,11 +28,9 @@ func TestNotifyForUsers(t *testing.T) {
 		want(t, "an event in "+dir, r.as(uid, "", script), 0, strings.ToUpper(event)+`\S* `+event)
 	}
 
-	guide, err := os.ReadFile("../../docs/guides/other-servers.md")
-	must(t, err)
-	lines := strings.Join(regexp.MustCompile(`(?m)^ .*/mnt/shared.*_netdev.*\n`).FindAllString(string(guide), -1), "")
-	lines = strings.NewReplacer("none:", r.cluster.Addresses()+":", "/mnt/", r.dir+"/", "/srv/", r.dir+"/").Replace(lines)
-	r.must(fmt.Sprintf("cd %s && echo '%s' >fstab && mount -T fstab $PWD/shared && mount -T fstab $PWD/photos", r.dir, lines))
+	lines := r.cluster.Addresses() + ":/home/shared $PWD/shared dfs _netdev,nofail,notify 0 0\n" +
+		"$PWD/shared/Photos $PWD/photos none _netdev,nofail,bind,ro 0 0"
+	r.must(fmt.Sprintf(`cd %s && echo "%s" >fstab && mount -T fstab $PWD/shared && mount -T fstab $PWD/photos`, r.dir, lines))
 	expectEvent(r.dir+"/photos", "close_write")
 	want(t, "a write to the view", r.root("touch "+r.dir+"/photos/f"), 1, "Read-only")
 	r.must("umount " + r.dir + "/photos " + r.dir + "/shared")

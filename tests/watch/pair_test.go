@@ -58,14 +58,20 @@ func (p pair) warnings(t *testing.T, text string) int {
 // helperOf returns the pid of a mount's helper.
 func helperOf(t *testing.T, m *harness.Mount) (pid int) {
 	harness.Eventually(t, patience, "the helper", func() bool {
-		processes, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-		for _, name := range processes {
-			if line, _ := os.ReadFile(name); string(line) == "dfs\x00mount-notify\x00"+m.Dir+"\x00" {
-				pid, _ = strconv.Atoi(filepath.Base(filepath.Dir(name)))
-			}
-		}
+		pid = findHelper(m)
 		return pid != 0
 	})
+	return pid
+}
+
+// findHelper returns 0 if the mount has no helper now.
+func findHelper(m *harness.Mount) (pid int) {
+	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, name := range processes {
+		if line, _ := os.ReadFile(name); string(line) == "dfs\x00mount-notify\x00"+m.Dir+"\x00" {
+			pid, _ = strconv.Atoi(filepath.Base(filepath.Dir(name)))
+		}
+	}
 	return pid
 }
 

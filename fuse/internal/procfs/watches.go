@@ -7,9 +7,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,11 +39,35 @@ func WatchedInodes(device int) (map[uint64]bool, error) {
 	if err := checkAllVisible(); err != nil {
 		return nil, err
 	}
-	s := watchScan{device: strconv.FormatInt(int64(device), 16), inodes: map[uint64]bool{}}
+	s := newWatchScan(device)
 	if err := s.addProcesses(); err != nil {
 		return nil, err
 	}
 	return s.inodes, nil
+}
+
+// HasWatch reports whether one of the threads has an inotify watch on a file system, or with nil any process. It passes
+// over what /proc hides. It also returns the CPU time that it has taken, which does not depend on the machine's load.
+func HasWatch(device int, threads []uint32) (found bool, cpu time.Duration) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began, s := threadTime(), newWatchScan(device)
+	for _, thread := range threads {
+		_ = s.addThread(fmt.Sprint("/proc/", thread))
+	}
+	if threads == nil {
+		pids, _ := numbersIn("/proc")
+		for _, pid := range pids {
+			_ = s.addProcess(pid)
+		}
+	}
+	return len(s.inodes) > 0, threadTime() - began
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // every kernel has this clock
+	return time.Duration(t.Nano())
 }
 
 // checkAllVisible returns nil for root outside a container. CAP_SYS_PTRACE also overrides the option hidepid of /proc. A
@@ -64,6 +90,10 @@ func checkAllVisible() error {
 type watchScan struct {
 	device string // in hexadecimal, as in fdinfo
 	inodes map[uint64]bool
+}
+
+func newWatchScan(device int) watchScan {
+	return watchScan{device: strconv.FormatInt(int64(device), 16), inodes: map[uint64]bool{}}
 }
 
 // addProcesses lists /proc until that shows no new process. A daemon may add its watches, fork and exit, and so hand

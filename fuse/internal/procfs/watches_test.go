@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -36,8 +35,10 @@ func TestWatchOfAThreadWithItsOwnDescriptors(t *testing.T) {
 	}
 	added, done := make(chan error), make(chan struct{})
 	defer close(done)
+	var thread uint32
 	go func() {
 		runtime.LockOSThread() // the thread ends with this goroutine, and its descriptors with it
+		thread = uint32(unix.Gettid())
 		unshared := unix.Unshare(unix.CLONE_FILES)
 		fd, _ := unix.InotifyInit1(unix.IN_CLOEXEC) // after an error, the watch fails too
 		_, err := unix.InotifyAddWatch(fd, dir, unix.IN_CREATE)
@@ -47,17 +48,23 @@ func TestWatchOfAThreadWithItsOwnDescriptors(t *testing.T) {
 	if err := <-added; err != nil {
 		t.Skip("no such thread here:", err)
 	}
-	s := watchScan{device: deviceOfPath(t, dir), inodes: map[uint64]bool{}}
+	device := deviceOfPath(t, dir)
+	for _, threads := range [][]uint32{{thread}, nil} {
+		if found, cpu := HasWatch(device, threads); !found || cpu <= 0 {
+			t.Errorf("the search of the threads %v has found a watch: %v, in %v", threads, found, cpu)
+		}
+	}
+	s := newWatchScan(device)
 	if err := s.addProcess(unix.Getpid()); err != nil || len(s.inodes) != 1 || !s.inodes[st.Ino] {
 		t.Errorf("got %v and %v, want inode %d", s.inodes, err, st.Ino)
 	}
 }
 
 // deviceOfPath asks the mount table, because stat(2) has other numbers on btrfs.
-func deviceOfPath(t *testing.T, dir string) string {
+func deviceOfPath(t *testing.T, dir string) int {
 	for ; ; dir = filepath.Dir(dir) {
 		if m, found := mountinfo.At(dir); found {
-			return strconv.FormatInt(int64(m.Device), 16)
+			return m.Device
 		} else if dir == "/" {
 			t.Skip("the mount table lacks the root")
 		}
