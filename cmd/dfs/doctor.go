@@ -45,6 +45,7 @@ func examine(c *cobra.Command, run func(*cobra.Command, examined) error) *cobra.
 		e.Mounts = mountpoint.Inspect(listed, mountSources(e.Config, target))
 		e.Plain = plainCluster(c)
 		if err == nil {
+			e.Overlaps = mountpoint.Overlaps(target)
 			e.client, err = admin.Dial(c.Context(), target.Addrs, admin.Options{Dial: target.Dial, LeaderWait: 3 * time.Second})
 		}
 		if e.ClusterErr = err; err == nil {

@@ -62,6 +62,7 @@ type Subject struct {
 	Data       string // a directory on the data disk; the default is that of a configured node
 	Share      *household.Health
 	Mounts     []mountpoint.State
+	Overlaps   []mountpoint.Overlap
 	Containers []containers.Use
 	Plain      advice.Cluster // completes the suggested commands
 }
@@ -83,6 +84,9 @@ func Run(ctx context.Context, s Subject) *Report {
 	}
 	if len(s.Mounts) > 0 {
 		m.checkUpdatedb(r.check("mounts"), setup.IsEncrypted(s.Config))
+	}
+	for _, overlap := range s.Overlaps {
+		r.check("mounts").add(Warning, overlap.String(), mountpoint.OverlapAdvice)
 	}
 	checkContainers(ctx, r.check("containers"), s.Containers, s.Mounts, containers.DockerSocket)
 	hasFailed := configured && s.Data != "" && checkStoreFailed(r.check("disk"), s.Config)
