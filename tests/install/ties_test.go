@@ -94,7 +94,7 @@ func TestGuidesNameTiesAsSetupDoes(t *testing.T) {
 		}
 	}
 	want := map[string]bool{systemd.TieFile("docker", "/mnt/dfs"): true, systemd.TieFile("smbd", "/mnt/dfs"): true,
-		systemd.TieFile("nfs-ganesha", "/mnt/dfs"): true, systemd.TieFile("minidlna", "/srv/photos"): true}
+		systemd.TieFile("nfs-ganesha", "/mnt/dfs"): true, systemd.TieFile("minidlna", "/mnt/dfs"): true}
 	if !maps.Equal(found, want) {
 		t.Errorf("the guides write %v; want %v", found, want)
 	}

@@ -20,12 +20,12 @@ func rclone(args ...string) (string, error) {
 
 func (s site) testS3(t *testing.T) {
 	mkdir(t, s.other.Path("s3"))
-	m := s.mountAt(t, "/mnt/dfs-sync", "-o", "sync,dirsync")
+	m := s.mountAt(t, "/mnt/dfs-s3", "--subdir", "/s3", "--tree-name", "", "-o", "sync,dirsync")
 	testcluster.RunProgram(t, "mount", "-i", "-o", "remount,bind,nosymfollow", m.Dir)
 	t.Setenv("ROOT_ACCESS_KEY", s3Access)
 	t.Setenv("ROOT_SECRET_KEY", s3Secret)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	gateway := serve(t, "7070", "versitygw", "--port", "127.0.0.1:7070", "posix", m.Path("s3"))
+	gateway := serve(t, "7070", "versitygw", "--port", "127.0.0.1:7070", "posix", m.Dir)
 
 	_, err := rclone("mkdir", ":s3:bucket")
 	must(t, err)

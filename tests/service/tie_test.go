@@ -76,6 +76,7 @@ func TestServiceTiedToAMount(t *testing.T) {
 		m.followsNewMounts()
 		m.stopsFirst()
 	})
+	t.Run("second paths", func(t *testing.T) { testSecondPaths(t, c) })
 	t.Run("fstab", func(t *testing.T) {
 		m := newTied(t, c, "mnt-dfs.mount", fstabLines)
 		m.run("systemctl enable viewer old")
