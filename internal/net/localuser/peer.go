@@ -3,6 +3,7 @@ package localuser
 import (
 	"encoding/binary"
 	"net"
+	"net/netip"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -37,6 +38,14 @@ type reply struct {
 // process on this machine has that socket open.
 func peerUID(conn net.Conn) (uint32, error) {
 	peer, local := conn.RemoteAddr().(*net.TCPAddr).AddrPort(), conn.LocalAddr().(*net.TCPAddr).AddrPort()
+	if uid, err := askKernel(peer, local); err == nil {
+		return uid, nil
+	}
+	return searchTables(peer, local) // a kernel without inet_diag replies as it does for a socket that is gone
+}
+
+// askKernel is peerUID through sock_diag(7).
+func askKernel(peer, local netip.AddrPort) (uint32, error) {
 	const anyCookie = ^uint32(0)
 	ask := request{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, ID: socketID{Cookie: [2]uint32{anyCookie, anyCookie}}}
 	ask.Header = unix.NlMsghdr{Len: uint32(binary.Size(ask)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
@@ -47,7 +56,7 @@ func peerUID(conn net.Conn) (uint32, error) {
 	binary.BigEndian.PutUint16(ask.ID.PeerPort[:], local.Port())
 	copy(ask.ID.Addr[:], peer.Addr().Unmap().AsSlice())
 	copy(ask.ID.PeerAddr[:], local.Addr().Unmap().AsSlice())
-	found, err := ask.send()
+	found, err := sendRequest(ask)
 	if err != nil {
 		return 0, err
 	}
@@ -57,6 +66,9 @@ func peerUID(conn net.Conn) (uint32, error) {
 	}
 	return found.UID, nil
 }
+
+// sendRequest is a variable so that a test can take the kernel's part.
+var sendRequest = request.send
 
 func (r request) send() (found reply, _ error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)

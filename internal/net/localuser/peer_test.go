@@ -5,8 +5,16 @@ import (
 	"os"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"dfs/tests/support/expect"
 )
+
+func TestPeerIsKnownWithoutInetDiag(t *testing.T) {
+	sendRequest = func(request) (reply, error) { return reply{}, unix.ENOENT }
+	t.Cleanup(func() { sendRequest = request.send })
+	TestPeerIsKnownOnlyWhileItsSocketIsOpen(t)
+}
 
 func TestPeerIsKnownOnlyWhileItsSocketIsOpen(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "127.0.0.2", "[::1]"} {
