@@ -95,7 +95,8 @@ func inDirectory(dir string, f func() error) error {
 	return <-done
 }
 
-// attachLoopDevice returns a loop device that the kernel detaches when its last user closes it.
+// attachLoopDevice returns a loop device that the kernel detaches when its last user closes it. The device is writable,
+// and the descriptor is not: with bdev_allow_write_mounted=0, the kernel mounts no device that is open for writing.
 func attachLoopDevice() (*os.File, error) {
 	memory, err := unix.MemfdCreate("dfs", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -121,7 +122,8 @@ func attachLoopDevice() (*os.File, error) {
 			return nil, err
 		}
 		if err = unix.IoctlLoopConfigure(int(device.Fd()), &config); err == nil {
-			return device, nil
+			defer device.Close()
+			return os.Open(device.Name())
 		}
 		_ = device.Close()
 		const attemptsMax = 16

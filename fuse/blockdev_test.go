@@ -4,6 +4,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"dfs/tests/support/expect"
+	"dfs/tests/support/machine"
 )
 
 func TestOldKernelsMountPlainly(t *testing.T) {
@@ -25,5 +30,18 @@ func TestSourceLinkStaysInItsDirectory(t *testing.T) {
 		if got := linkBelow(dir, source, os.DevNull); got != isLinked {
 			t.Errorf("the source %q is linked: %v", source, got)
 		}
+	}
+}
+
+// With bdev_allow_write_mounted=0, a descriptor for writing gives mount(2) EBUSY. A read-only device gives it EACCES.
+func TestLoopDeviceIsWritableButHeldReadOnly(t *testing.T) {
+	machine.Need(t, machine.LoopDevices)
+	device := expect.Value(attachLoopDevice())
+	defer device.Close()
+	if flags := expect.Value(unix.FcntlInt(device.Fd(), unix.F_GETFL, 0)); flags&unix.O_ACCMODE != unix.O_RDONLY {
+		t.Errorf("the descriptor has the flags %#o", flags)
+	}
+	if flags := expect.Value(unix.IoctlLoopGetStatus64(int(device.Fd()))).Flags; flags != unix.LO_FLAGS_AUTOCLEAR {
+		t.Errorf("the device has the flags %#x", flags)
 	}
 }
