@@ -17,12 +17,21 @@ func (c *conn) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse
 	r := c.begin(cancel, &in.InHeader, "getattr")
 	defer c.end(r)
 	r.caller.UsesSize = in.Flags()&gofuse.FUSE_GETATTR_FH != 0
+	if c.opensForFreeze(r) {
+		c.freezes.Add(1)
+		out.Attr = freezeAttr
+		return gofuse.OK
+	}
+	freezes := c.freezes.Load()
 	if err := c.passGate(r); err != nil {
 		return c.status(r, err)
 	}
 	e, err := c.fs.GetAttr(r, &r.caller, fs.Ino(in.NodeId))
 	if err != nil {
 		return c.status(r, err)
+	}
+	if isOvertaken := r.ino == gofuse.FUSE_ROOT_ID && c.freezes.Load() != freezes; isOvertaken {
+		return gofuse.Status(syscall.ESTALE)
 	}
 	c.fillAttrOut(r, &e, out)
 	if r.caller.UsesSize {
