@@ -26,7 +26,7 @@ import (
 //	resume.go     passes open files and their locks on to the next session
 //	overtaken.go  refuses the programs that another mount has overtaken
 //	rescue*.go    saves the lost files, and keeps programs from destroying their sources
-//	unsent.go     rescues what an earlier mount has saved to the local disk
+//	unsent.go     keeps the provisional copy true, and rescues what an earlier mount has saved
 //
 // A lossGuard belongs to the Server, and so outlives sessions. Each session uses it through a sessionGuard.
 type lossGuard struct {
@@ -295,6 +295,7 @@ func (g *sessionGuard) noteCommit(ctx context.Context, t *tx, swap func()) {
 		swap()
 	}
 	g.overtaken.Note(t.program)
+	g.supersedeCopyBy(ctx, t)
 }
 
 // swapAndNote calls swap under the journal's lock, so that a rescue sees the operation in the caches and in the journal,

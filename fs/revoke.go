@@ -15,7 +15,7 @@ import (
 //  1. PrepareRevoke, while pins are still handed out: pause the streams and let their delayed writes reach the pool.
 //     Meanwhile invalidate the kernel's pages or names.
 //  2. Revoke, when no pin is left: invalidate what requests have left in the kernel since, until none runs.
-//  3. Flush the log up to the inode's last generation.
+//  3. Flush the log up to the inode's last generation. Take the inode out of the provisional copy, if there is one.
 //  4. Invalidate the kernel's attributes, then the cached blocks and the inode.
 //  5. Return. The clerk releases the lock, with the log index and whether the inode is open here.
 
@@ -65,6 +65,9 @@ func (s *Server) Revoke(id lockserver.LockID, to lockserver.Mode) (index uint64,
 		if err := ss.revokeFlush(wal.Gen(gen)); err != nil {
 			return 0, false, err
 		}
+	}
+	if to == lockserver.None {
+		ss.guard.supersedeCopy(ss.ctx, n.ino)
 	}
 	ss.nodes.invalidate(n, to)
 	open = s.inUse(n.ino)

@@ -4,5 +4,5 @@
 //
 // An unmount that returns nil has made everything durable that was written through the mount, unless it was forced or the
 // mount's process was dead already. A mount that ends with unsent files saves them for the next one (end.go). It first
-// writes a provisional copy of them, because it counts on no time after a signal.
+// writes a provisional copy of them, because it counts on no time after a signal. A dropout and a sleep get such a copy too.
 package mounting

@@ -3,7 +3,6 @@ package mounting
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"dfs/internal/base/errors"
@@ -20,6 +19,7 @@ type syncedServer interface {
 	FlushMount(ctx context.Context) error
 	ReportLoss(isDelivered func() bool) error
 	UpdateCopy() away.CopyState
+	TrimCopy(ctx context.Context)
 	unsaved() away.Unsaved
 }
 
@@ -28,7 +28,6 @@ type syncer struct {
 	server    syncedServer
 	isSending func() bool   // takes no lock of the server
 	limit     time.Duration // of one sync, apart from the time in which it sends
-	keeping   sync.Mutex    // held by the goroutine that keeps the provisional copy up to date
 }
 
 // newSyncer takes a negative quorumWait for a mount whose other calls wait for ever.
@@ -54,26 +53,18 @@ func (s *syncer) syncOrSave(ctx context.Context, seesError func() bool) error {
 }
 
 // flushOrSave waits as fsync does while the leader answers. If the cluster is silent for saveAfter, it writes the
-// unsent files to the local disk instead. It also writes those that wait for their rescue.
+// unsent files to the local disk instead. It also writes those that wait for their rescue. A sync that succeeds leaves
+// no copy of what it has sent.
 func (s *syncer) flushOrSave(ctx context.Context) error {
 	flushing, stop := progress.WithTimeoutWhile(ctx, saveAfter, func() bool { return isMoving(s.server.unsaved()) })
 	defer stop()
 	err := cmp.Or(s.server.WriteBackMappings(flushing), s.server.FlushMount(flushing))
 	if err != nil || s.server.unsaved().Rescue.Waiting.Count > 0 {
-		s.save()
+		s.server.UpdateCopy()
 	}
 	if err != nil {
 		return errors.New(errors.KindIO, "not all changes have reached the cluster: %v", err)
 	}
+	s.server.TrimCopy(flushing)
 	return nil
-}
-
-// save writes the provisional copy, which stays until its files are sent.
-func (s *syncer) save() {
-	if s.server.UpdateCopy().Exists && s.keeping.TryLock() {
-		go func() {
-			defer s.keeping.Unlock()
-			updateUntilGone(s.server.UpdateCopy)
-		}()
-	}
 }

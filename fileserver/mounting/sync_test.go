@@ -22,9 +22,10 @@ type syncCase struct {
 
 type syncCaseServer struct {
 	syncCase
-	began    time.Time
-	unlocked chan struct{}
-	hasSaved atomic.Bool
+	began      time.Time
+	unlocked   chan struct{}
+	hasSaved   atomic.Bool
+	hasTrimmed atomic.Bool
 }
 
 func (*syncCaseServer) WriteBackMappings(context.Context) error { return nil }
@@ -42,6 +43,8 @@ func (s *syncCaseServer) UpdateCopy() away.CopyState {
 	s.hasSaved.Store(true)
 	return away.CopyState{}
 }
+
+func (s *syncCaseServer) TrimCopy(context.Context) { s.hasTrimmed.Store(true) }
 
 func (s *syncCaseServer) unsaved() away.Unsaved {
 	u := away.Unsaved{Sending: s.isSending(), InContact: time.Since(s.began) < s.contactEnds}
@@ -76,6 +79,9 @@ func TestSyncOrSave(t *testing.T) {
 			took := time.Since(server.began).Round(time.Second)
 			if took != c.takes || (err != nil) != c.fails || server.hasSaved.Load() != c.saves {
 				t.Errorf("%s: the sync took %v, saved: %v, error: %v", name, took, server.hasSaved.Load(), err)
+			}
+			if err == nil && !server.hasTrimmed.Load() {
+				t.Errorf("%s: the sync has left the provisional copy alone", name)
 			}
 		})
 	}

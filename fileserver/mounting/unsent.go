@@ -11,13 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/unsent"
+	"dfs/internal/base/progress"
 	"dfs/internal/base/retry"
 	"dfs/internal/vocab/away"
 )
 
-// copyPoll is the time between two updates of the provisional copy. After a canceled shutdown it is copyPollAfterwards,
-// because a steady writer keeps the copy alive.
-const copyPoll, copyPollAfterwards = 100 * time.Millisecond, 10 * time.Second
+const (
+	// copyPoll is the time between two updates of the provisional copy, before a sleep or the mount's end.
+	copyPoll = 100 * time.Millisecond
+	// contactPoll is the time between two looks at the contact with the leader.
+	contactPoll = 500 * time.Millisecond
+)
 
 // UnsentDirs returns the directories in which this user's mounts may have saved unsent files, the preferred one first.
 func UnsentDirs() (dirs []string) {
@@ -57,17 +61,34 @@ func (c Config) unsentWarnings() []string {
 	return []string{"this machine holds unsent files, which a thin or read-only mount does not rescue: see `dfs doctor`"}
 }
 
-// keepCopy updates the provisional copy until ctx ends, because programs may go on saving. It goes on until the copy is
-// gone or final, so that a canceled shutdown leaves none behind.
+// keepCopy updates the provisional copy until ctx ends, because programs may go on saving.
 func (m *Mount) keepCopy(ctx context.Context) {
 	for retry.Sleep(ctx, copyPoll) == nil {
 		m.fs.UpdateCopy()
 	}
-	updateUntilGone(m.fs.UpdateCopy)
 }
 
-func updateUntilGone(updateCopy func() away.CopyState) {
-	for updateCopy().Exists {
-		time.Sleep(copyPollAfterwards)
+// saveInDropouts keeps a provisional copy while the leader has been silent for saveAfter, because the battery may run out
+// before the link returns. While the leader answers, it trims any copy, whatever has caused it.
+func saveInDropouts(ctx context.Context, server copyKeeper) {
+	heardAt := time.Now()
+	for retry.Sleep(ctx, contactPoll) == nil {
+		if server.inContact() {
+			heardAt = time.Now().Add(-away.SilenceMax) // at the earliest
+			answering, stop := progress.WithTimeoutWhile(ctx, contactPoll, server.inContact)
+			server.TrimCopy(answering)
+			stop()
+		} else if time.Since(heardAt) >= saveAfter {
+			server.UpdateCopy()
+		}
 	}
 }
+
+// copyKeeper is what saveInDropouts needs of the file server.
+type copyKeeper interface {
+	inContact() bool
+	UpdateCopy() away.CopyState
+	TrimCopy(ctx context.Context)
+}
+
+func (s localServer) inContact() bool { return s.Clerk().Away().InContact() }

@@ -84,7 +84,13 @@ func (p *photos) checkNoneLost() {
 	if len(moved) < photoCount-1 {
 		p.t.Fatalf("mv has moved only %d photos: %v\n%s", len(moved), err, &p.output)
 	}
-	rescued := 0
+	rescued := p.checkKept(moved)
+	p.t.Logf("%d photos were moved, and %d of them rescued. mv: %v %s", len(moved), rescued, err, &p.output)
+}
+
+// checkKept expects each of these photos in its place or in the rescue folder, and at least one in that folder.
+func (p *photos) checkKept(moved []string) (rescued int) {
+	p.t.Helper()
 	for _, name := range moved {
 		path := filepath.Join(p.folder, name)
 		isWhole := func(file string) bool {
@@ -101,5 +107,5 @@ func (p *photos) checkNoneLost() {
 	if rescued == 0 {
 		p.t.Fatal("the fence has caught no photo")
 	}
-	p.t.Logf("%d photos were moved, and %d of them rescued. mv: %v %s", len(moved), rescued, err, &p.output)
+	return rescued
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"dfs/internal/base/errors"
 	"dfs/internal/base/hostfile/unsent"
@@ -19,6 +20,8 @@ import (
 type Spool struct {
 	r    *Rescuer
 	opts away.UnsentOptions
+
+	mayHaveCopy atomic.Bool // changes under mu
 
 	mu       sync.Mutex
 	origin   unsent.Origin
@@ -107,6 +110,9 @@ func (s *Spool) read(from *unsent.Bundle) *loadedBundle {
 		b.hasDamage = true
 		s.r.log.Error("a bundle is damaged: changes of permissions may be lost", "bundle", b.Path, "cause", err)
 	}
+	if from.IsRedone {
+		changes.Restrictions = nil
+	}
 	if !s.owns(from) && len(changes.Restrictions) > 0 { // their inode numbers may belong to other files here
 		s.r.log.Warn("changes of permissions are not repeated in a restored cluster", "files", len(changes.Restrictions))
 		changes.Restrictions = nil
@@ -144,6 +150,32 @@ func (s *Spool) HasLoaded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.loaded) > 0
+}
+
+// FinishRestrictions keeps later mounts from repeating the restrictions of the loaded bundles, which may stay for long.
+// The session has repeated them, and flush makes that durable. It calls flush only if there are any.
+func (s *Spool) FinishRestrictions(flush func() error) error {
+	s.mu.Lock()
+	redone := slices.DeleteFunc(slices.Clone(s.loaded), func(b *loadedBundle) bool { return !b.hasRestrictions })
+	s.mu.Unlock()
+	if len(redone) == 0 {
+		return nil
+	}
+	if err := flush(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.hasSaved {
+		return nil
+	}
+	for _, b := range redone {
+		b.hasRestrictions = false
+		if err := b.NoteRedone(); err != nil {
+			s.r.log.Warn("after a crash, the next mount may repeat old changes of permissions", "bundle", b.Path, "cause", err)
+		}
+	}
+	return nil
 }
 
 // Finish retires the bundles that have no waiting file. The caller has made their restrictions durable.
@@ -251,7 +283,8 @@ func (s *Spool) shrink(b *loadedBundle, waiting []*file) {
 // written is a bundle that the Spool has made, and still holds. The zero value stands for none.
 type written struct {
 	unsent.Output
-	whole []*file // the first files, as far as they are whole and durable
+	whole        []*file // the first files, as far as they are whole and durable
+	restrictions []Restriction
 }
 
 // write makes a bundle, unless there is nothing to save. After an error, its first files may still be whole and durable.
@@ -272,9 +305,9 @@ func (s *Spool) write(create func(dir string) (unsent.Output, error), changes st
 	}
 	whole, err := writeBundle(to, s.origin, secret, changes, files)
 	if err := to.Sync(); err != nil {
-		return written{Output: to}, err
+		return written{Output: to, restrictions: changes.Restrictions}, err
 	}
-	return written{to, files[:whole]}, err
+	return written{to, files[:whole], changes.Restrictions}, err
 }
 
 func summary(files []*file) away.Files {

@@ -1,6 +1,9 @@
 package away
 
-import "strconv"
+import (
+	"context"
+	"strconv"
+)
 
 // RescueFolderDenies has the permissions that a rescue folder must lack, so that only root, its owner, can write to it.
 const RescueFolderDenies = 0o022
@@ -37,7 +40,7 @@ type RescueOptions struct {
 	Unsent *UnsentOptions
 }
 
-// Rescue reports and saves a file server's files that the cluster may lack. No method waits for the cluster.
+// Rescue reports and saves a file server's files that the cluster may lack. Only TrimCopy waits for the cluster.
 type Rescue interface {
 	// RescueState describes the rescues so far.
 	RescueState() RescueState
@@ -45,6 +48,8 @@ type Rescue interface {
 	DirtyFiles() Files
 	// UpdateCopy brings the provisional copy of the unsent files up to date. It needs RescueOptions.Unsent.
 	UpdateCopy() CopyState
+	// TrimCopy sends the changes that the provisional copy holds, and takes them out of it. It makes no copy.
+	TrimCopy(ctx context.Context)
 	// SaveUnsent stops the file server, and writes the files to the local disk. Call it once, before or after Close. It
 	// needs RescueOptions.Unsent.
 	SaveUnsent() Unsent

@@ -20,6 +20,8 @@ const (
 	damagedSuffix = ".damaged"
 	// copiedInfix and a cluster's id follow a bundle's name in that of an empty file: see Bundle.NoteCopy.
 	copiedInfix = ".copied-to-"
+	// redoneSuffix follows a bundle's name in that of an empty file: see Bundle.NoteRedone.
+	redoneSuffix = ".redone"
 )
 
 // Entry is a bundle in its directory.
@@ -57,6 +59,9 @@ func List(dirs []string) (list []Entry) {
 type Bundle struct {
 	Entry
 	*Reader
+	// IsRedone says that an earlier mount has called NoteRedone. Lock sets it.
+	IsRedone bool
+
 	file   *os.File
 	secret []byte
 }
@@ -99,6 +104,8 @@ func (b *Bundle) Lock() error {
 	if _, err := os.Lstat(b.Path); err != nil { // names are never used again
 		return err
 	}
+	_, err := os.Lstat(b.Path + redoneSuffix)
+	b.IsRedone = err == nil
 	return b.readHeader() // its writer may have added frames
 }
 
@@ -110,8 +117,9 @@ func (b *Bundle) Remove() error {
 	if err := os.Remove(b.Path); err != nil {
 		return err
 	}
+	_ = os.Remove(b.Path + redoneSuffix) // these files are empty, and mean nothing without the bundle
 	for _, cluster := range b.CopiedTo {
-		_ = os.Remove(b.Path + copiedInfix + cluster) // it is empty, and means nothing without the bundle
+		_ = os.Remove(b.Path + copiedInfix + cluster)
 	}
 	return durable.SyncDir(filepath.Dir(b.Path))
 }
@@ -122,4 +130,12 @@ func (b *Bundle) SetAside() error { return os.Rename(b.Path, b.Path+damagedSuffi
 // NoteCopy records that another cluster than its own has got the bundle's files.
 func (b *Bundle) NoteCopy(cluster string) error {
 	return os.WriteFile(b.Path+copiedInfix+url.PathEscape(cluster), nil, 0o600)
+}
+
+// NoteRedone records durably that the bundle's changes of permissions have reached its cluster.
+func (b *Bundle) NoteRedone() error {
+	if err := os.WriteFile(b.Path+redoneSuffix, nil, 0o600); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(b.Path))
 }
