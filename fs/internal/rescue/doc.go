@@ -33,7 +33,7 @@
 // The dirty pages of a mapping come later, when their write-back is refused. They join the file before step 3 (pages.go).
 //
 // What still waits when the mount ends passes to the next mount, through the local disk (spool.go, bundle.go). A
-// mount that may be killed writes such a bundle ahead of its end (provisional.go).
+// mount that may be killed or lose its power writes such a bundle in advance (provisional.go).
 //
 // # Changes by others
 //
