@@ -43,12 +43,15 @@ func TestAdviceFitsTheKindOfCluster(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				for _, advice := range []string{
-					s.Next,
+				all := []string{
 					fmt.Sprint(client.AddNode(t.Context(), "d", "d:1", nil)),
 					fmt.Sprint(client.AddNode(t.Context(), "d", "b:1", nil)),
 					fmt.Sprint(client.ReplaceNode(t.Context(), "b", "b", "b:1", nil)),
-				} {
+				}
+				if s.Verdict != Healthy {
+					all = append(all, s.Next)
+				}
+				for _, advice := range all {
 					if !strings.Contains(advice, c.want) || strings.Contains(advice, c.banned) {
 						t.Errorf("want only %s: %s", c.want, advice)
 					}

@@ -38,7 +38,7 @@ type (
 // The verdicts.
 const (
 	Healthy  = verdict.Healthy  // every member is up and votes, and all pooled data has its copies
-	Degraded = verdict.Degraded // there is a leader, but a node, a link or the pool needs attention, or only two vote
+	Degraded = verdict.Degraded // there is a leader, but a node, a link or the pool needs attention
 	Down     = verdict.Down     // no leader replies
 )
 

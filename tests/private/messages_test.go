@@ -63,8 +63,8 @@ func TestMessagesAreTrue(t *testing.T) {
 	t.Run("a join that replays the log", func(t *testing.T) {
 		b.Must(t, makeDisk+join[0]+withDisk, `node b has caught up: entry \d+ applied`)
 	})
-	t.Run("advice with TLS", func(t *testing.T) {
-		a.Must(t, "dfs status", "Next: add a third node with dfs join, after dfs token create --role node\n")
+	t.Run("two boxes are healthy", func(t *testing.T) {
+		a.Must(t, "dfs status --wait-healthy", "(?s)but a failure stops dfs.*healthy: only two nodes vote")
 	})
 	t.Run("a role is refused before any wait", func(t *testing.T) {
 		c.Must(t, "dfs login --config monitor "+a.token(t, "--role monitor"), "")

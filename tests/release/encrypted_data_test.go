@@ -140,7 +140,7 @@ func (s *site) checkAllAre(want vault.State) {
 // checkEncryptedData waits for the members that the caller has started, and reads through each.
 func (s *site) checkEncryptedData() {
 	s.t.Helper()
-	s.waitVoters(2) // two members never count as healthy
+	s.waitVoters(2) // release 0.9 calls two members degraded
 	s.waitDisks(2)
 	s.checkAllAre(vault.Unlocked)
 	for _, member := range encryptedMembers {

@@ -108,7 +108,7 @@ func TestOneNodeGrowsToThree(t *testing.T) {
 	o.restartElsewhere()
 	o.follow(o.waitCause("node a has moved"), "node a is now at")
 	addVoter(o.Cluster, "b")
-	o.expect(4, "degraded: only two nodes vote.*; one more failure stops", "status --check "+o.Addresses())
+	o.expect(0, "healthy: only two nodes vote.*; one more failure stops", "status --wait-healthy --check "+o.Addresses())
 	addVoter(o.Cluster, "c")
 	o.checkRedundant(o.Nodes[0])
 }
@@ -126,7 +126,7 @@ func TestOnePlainNodeGrowsToThree(t *testing.T) {
 	o.refuse(1, "dfs node move", "node add "+first+" b "+b.Address)
 	o.expect(0, "node a is now at", "node move "+first)
 	o.expect(0, "node b votes", "node add "+first+" b "+b.Address)
-	o.expect(4, "degraded: only two nodes vote.*; one more failure stops", "status --check "+first)
+	o.expect(0, "healthy: only two nodes vote.*; one more failure stops", "status --wait-healthy --check "+first)
 
 	c := o.Add("c")
 	var v verdict

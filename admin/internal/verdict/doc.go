@@ -4,8 +4,8 @@
 // # The verdict
 //
 //	down      no node that replies is the leader
-//	degraded  there is a leader, and there is a fault or the cluster has exactly two members
-//	healthy   otherwise, even with one member
+//	degraded  there is a leader, and there is a fault
+//	healthy   otherwise, even with one member or two; Protection says what a failure would cost
 //
 // Shortages (why writes fail with ENOSPC) and warnings (what is slow, or will soon fail) never change the verdict.
 // So a cluster can be "healthy but full".
@@ -27,8 +27,8 @@
 //  6. Lost data that only snapshots have (pool_losses.go). Missing copies or shards, which the repairs above usually bring back.
 //  7. A standby that has stopped for 30 s (pool_standby.go).
 //
-// While the state of the pool's disks is unknown, one fault says so in place of 4 to 7. A degraded cluster with two
-// members and no fault needs a third node. A shortage supplies the next step only if the cluster is healthy.
+// While the state of the pool's disks is unknown, one fault says so in place of 4 to 7. A shortage supplies the next
+// step only if the cluster is healthy. After that comes a node that waits to become the third member.
 //
 // # Suggested commands
 //

@@ -131,17 +131,6 @@ func (n Node) AdvertiseRemedy(dfs Commands) string {
 		n.ID, n.ReachedAt, dfs.Line("node move"))
 }
 
-// thirdNodeRemedy prefers a node that waits to be added.
-func thirdNodeRemedy(f *Figures) string {
-	if waiting := f.Others.In(StateOutside); len(waiting) > 0 {
-		return f.Commands.memberLine("node add", waiting[0].ID, waiting[0].Address)
-	}
-	if f.Commands.TLS {
-		return "add a third node with " + joinWithToken
-	}
-	return "start a third node with dfs server --join and then: " + f.Commands.memberLine("node add", "NEW", "ADDRESS")
-}
-
 // whyDown explains a cluster without a leader.
 func whyDown(f *Figures) (cause, next string) {
 	const needsMajority = "a majority must run for the file system to work"

@@ -7,6 +7,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/raftstore"
+	"dfs/tests/support/expect"
 )
 
 var verdictCases = map[string]struct {
@@ -46,6 +47,16 @@ var verdictCases = map[string]struct {
 
 func (r reports) setVersions(a, b, c string) {
 	r["a:1"].Version, r["b:1"].Version, r["c:1"].Version = a, b, c
+}
+
+func TestTwoMembersWithoutAFaultAreHealthy(t *testing.T) {
+	r := healthyReports("a", "b")
+	summary := func() string { return Judge(r.figures(), time.Now()).Summary() }
+	expect.Match(t, `^healthy: only two nodes vote, and both are up; one more failure stops the file system$`, summary())
+	r["c:1"] = joiner("c", "c:1")
+	expect.Match(t, `^healthy: .*Next: dfs node add -c \S+ c c:1$`, summary())
+	r["b:1"].Ready = false
+	expect.Match(t, `^degraded: node b is catching up.*Next: dfs status --wait-healthy`, summary())
 }
 
 func TestVerdict(t *testing.T) {

@@ -69,7 +69,7 @@ var homeVerdictCases = map[string]struct {
 	"too few boxes for parity 2": {others: []blockstore.NodeID{"b"}, change: func(f *Figures) {
 		addWaitingBox(f)
 		f.Pool.Copies, f.Pool.Parity = 3, 2
-	}, want: `^degraded: .*may fail, but no node\. .*\n.*pool set --across boxes --parity 1`},
+	}, want: `^healthy: .*may fail, but no node\n.*pool set --across boxes --parity 1`},
 	"a home without disks": {change: func(f *Figures) { f.Pool.Home = "z" }, want: `pool set --across disks --on a`},
 	"a switch": {others: []blockstore.NodeID{"b", "c"}, change: func(f *Figures) { f.Pool.Home, f.Pool.Switching = "", true },
 		want: `^healthy: all 3 nodes are up; 1 more of the pool's disks may fail, but no node until the pool is converted$`},

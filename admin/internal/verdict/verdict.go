@@ -113,9 +113,6 @@ func (j *Judgement) conclude(f *Figures, space spaceView) {
 		j.Next = cmp.Or(j.Next, fault.Next)
 		causes = append(causes, poolOf(f).causeInVerdict(fault))
 	}
-	if len(j.Faults) == 0 && len(f.Members) == 2 {
-		causes = append(causes, "only two nodes vote, and both are needed")
-	}
 	if j.Survives != nil {
 		causes = append(causes, j.tolerance(f, space))
 	}
@@ -130,13 +127,16 @@ func (j *Judgement) conclude(f *Figures, space spaceView) {
 	case len(f.Members) == 1:
 		causes = []string{"the only node is up; there is no second copy"}
 	case len(f.Members) == 2:
-		j.Verdict, j.Next = Degraded, thirdNodeRemedy(f)
+		causes = slices.Insert(causes, 0, "only two nodes vote, and both are up")
 	default:
 		causes = slices.Insert(causes, 0, fmt.Sprintf("all %d nodes are up", len(f.Members)+poolOf(f).storageNodes()))
 	}
 	for i, short := range j.Shortages {
 		j.Next = cmp.Or(j.Next, short.Next)
 		causes = slices.Insert(causes, i, short.Cause)
+	}
+	if waiting := f.Others.In(StateOutside); len(f.Members) == 2 && len(waiting) > 0 {
+		j.Next = cmp.Or(j.Next, f.Commands.memberLine("node add", waiting[0].ID, waiting[0].Address))
 	}
 	j.Cause = strings.Join(causes, "; ")
 }
