@@ -74,7 +74,7 @@ func TestAJobEndsAfterARefusedRecord(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		ended <- fileserver.RunJob(t.Context(), c.client, t.Name(), slog.New(slog.DiscardHandler), func(s *fs.Server) error {
-			files := s.Restorer()
+			files := s.Restorer(false)
 			draft, err := files.Create(t.Context(), layout.RootIno, restoring.Source{Old: old})
 			if err != nil {
 				return err

@@ -14,13 +14,15 @@ import (
 )
 
 // Restorer returns the operations that restore files from a snapshot. The server must have no kernel.
-func (s *Server) Restorer() restoring.Files {
-	return &restorer{s: s, stamped: map[uint64]layout.Time{}}
+// replacesOpen lets them take names from open files.
+func (s *Server) Restorer(replacesOpen bool) restoring.Files {
+	return &restorer{s: s, replacesOpen: replacesOpen, stamped: map[uint64]layout.Time{}}
 }
 
 // restorer implements restoring.Files. restore_draft.go has Create, and restore_names.go Link and Unlink.
 type restorer struct {
-	s *Server
+	s            *Server
+	replacesOpen bool
 
 	mu      sync.Mutex
 	stamped map[uint64]layout.Time // the ctime after the restorer's own last change of a file

@@ -20,6 +20,26 @@ func (r *restorer) inodeAt(ctx context.Context, ss *session, p *pins, at restori
 	return e.Ino, err
 }
 
+// IsOpen takes the lock exclusively, because a session reports its open file only when it gives the lock up.
+func (r *restorer) IsOpen(ctx context.Context, ino uint64) (isOpen bool, err error) {
+	err = r.s.do(ctx, func(ss *session) error {
+		return ss.nodes.do1(ctx, exclusive(ino), func(n *node) error {
+			isOpen = ss.be.Clerk.OpenElsewhere(n.id())
+			return nil
+		})
+	})
+	return isOpen, err
+}
+
+// loadVictim is loadSeen for a file that is to lose a name.
+func (r *restorer) loadVictim(ctx context.Context, ss *session, n *node, seen restoring.Version) (*layout.Inode, error) {
+	in, err := r.loadSeen(ctx, ss, n, seen)
+	if err == nil && !r.replacesOpen && ss.be.Clerk.OpenElsewhere(n.id()) {
+		return nil, restoring.ErrOpen
+	}
+	return in, err
+}
+
 func (r *restorer) Link(ctx context.Context, pl restoring.Placement) error {
 	return r.s.do(ctx, func(ss *session) error {
 		if err := ss.admit(ctx, admitSmall); err != nil {
@@ -60,7 +80,7 @@ func (r *restorer) checkPlacement(ctx context.Context, ss *session, p *pins,
 	case there != pl.Replaces.Ino || there == pl.File.Ino:
 		return pl, restoring.ErrChanged
 	default:
-		if _, err := r.loadSeen(ctx, ss, p.of(there), pl.Replaces); err != nil {
+		if _, err := r.loadVictim(ctx, ss, p.of(there), pl.Replaces); err != nil {
 			return pl, err
 		}
 	}
@@ -146,7 +166,7 @@ func (r *restorer) Unlink(ctx context.Context, at restoring.Name, file restoring
 			return restoring.ErrChanged
 		}
 		n := p.of(file.Ino)
-		in, err := r.loadSeen(ctx, ss, n, file)
+		in, err := r.loadVictim(ctx, ss, n, file)
 		if err != nil {
 			return err
 		}

@@ -34,6 +34,7 @@ type snapshotRestore struct {
 	name, path            string
 	delete, onlyMissing   bool
 	keepAdded             bool
+	replaceOpen           bool
 	undeletes             bool // the run finds the name, unless it is given
 	dryRun, asJSON        bool
 	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
@@ -50,9 +51,9 @@ files that the snapshot lacks, give --delete to remove those, or --keep-added to
 The command first takes a snapshot, from which it can be undone. It expires with the weekly ones.
 A version with lost data replaces no file.
 
-Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH,
-or that a program has open. --dry-run shows what such copies take. A restore that does not fit the free space
-or a quota is refused before its first change.
+Data in the pool is not copied, and needs no new space. The exception is a file that lives on outside PATH.
+--dry-run shows what such copies take. A restore is refused before its first change if it does not fit the
+free space or a quota, or if it would replace or remove a file that a program has open on any machine.
 
 After an interruption, run the command again. It exits with 1 if a path could not be restored.`,
 		Example: "  dfs snapshot restore --only-missing auto-daily-2026-03-02 /photos\n" +
@@ -62,6 +63,7 @@ After an interruption, run the command again. It exits with 1 if a path could no
 	var r snapshotRestore
 	c.Flags().BoolVar(&r.delete, "delete", false, "also remove what the snapshot lacks")
 	c.Flags().BoolVar(&r.keepAdded, "keep-added", false, "keep what the snapshot lacks, also beside files that are replaced")
+	c.Flags().BoolVar(&r.replaceOpen, "replace-open", false, "also replace and remove open files, whose programs then lose their next writes")
 	c.Flags().BoolVar(&r.onlyMissing, "only-missing", false, "bring back what is missing, and change nothing that exists")
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list the changes, and make none")
 	c.Flags().BoolVar(&r.asJSON, "json", false, "print the result as JSON")
@@ -123,6 +125,9 @@ func (r *snapshotRestore) run(ctx context.Context) error {
 		return err
 	}
 	report, err := r.restore(ctx, restorer, present)
+	if stderrors.Is(err, restoring.ErrOpen) {
+		return r.refuse(ctx, restorer, err)
+	}
 	if mayHaveChanged := err != nil || report.HasChanges(); mayHaveChanged && r.needsUndo() {
 		r.result.Undo = present
 	}
@@ -140,7 +145,7 @@ func (r *snapshotRestore) setQuota(ctx context.Context, q snaprestore.Quota) err
 
 func (r *snapshotRestore) options(ctx context.Context, source *online.Snapshots) (snaprestore.Options, error) {
 	opt := snaprestore.Options{Store: source.Logical(), Path: r.path, Delete: r.delete, OnlyMissing: r.onlyMissing,
-		RefusesMix: !r.delete && !r.keepAdded, SetQuota: r.setQuota,
+		RefusesMix: !r.delete && !r.keepAdded, ReplacesOpen: r.replaceOpen, SetQuota: r.setQuota,
 		Change:   r.noteChange,
 		Progress: func(done, total int) { r.progress.show("%d of %d files", done, total) },
 		Notice:   func(path, text string) { r.notice(fmt.Sprintf("%q %s", path, text)) }}

@@ -7,6 +7,7 @@
 // # Contract
 //
 //   - A call changes or removes only a Version that its caller has seen. So what a program writes meanwhile is not lost.
+//   - An open file loses no name, unless the caller has allowed that. Its program would write on into a nameless file.
 //   - A draft has no name until Link, and a crash frees it. So nobody sees a part of a draft.
 //   - A Step is one record, unless its extended attributes are large. Only root can open a mix of two contents.
 //   - The store refuses a record that points to a slot which has been freed. That ends the session, so the caller needs
@@ -36,6 +37,8 @@ var UndoName = regexp.MustCompile(`^` + UndoPrefix + `(restore|repair)-\d{4}-\d\
 var (
 	// ErrChanged says that a file or a name is not as the caller has seen it.
 	ErrChanged = stderrors.New("a program has changed it meanwhile")
+	// ErrOpen says that a file which would lose a name is open on some machine.
+	ErrOpen = stderrors.New("a program has it open")
 	// ErrInUse says that an inode cannot serve: it is open, is gone, or its number is not free. A copy can.
 	ErrInUse = stderrors.New("its inode is in use")
 )
@@ -124,6 +127,8 @@ type Placement struct {
 
 // Files is a file server as a restore uses it. It is safe for concurrent use, and checks no permissions.
 type Files interface {
+	// IsOpen reports whether any mount or thin client has a file open. The lock service does not know in which mode.
+	IsOpen(ctx context.Context, ino uint64) (bool, error)
 	// Create makes an empty draft for a directory, which only root can open.
 	Create(ctx context.Context, dir uint64, s Source) (Draft, error)
 	// Apply makes a step. A directory or a draft has no version to check. An open file gets no other contents, owner

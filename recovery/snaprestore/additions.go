@@ -78,6 +78,7 @@ func (r *Restorer) unlinkOne(ctx context.Context, n *name, now inodeSet) error {
 	}
 	n.isGone = true
 	n.dir.isChanged.Store(true)
+	r.noteVictim(n.now, n.path())
 	r.note(Change{Action: Remove, Path: n.path(), cost: refund(in)})
 	return nil
 }

@@ -243,6 +243,7 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file restoring.Versio
 			if from != nil {
 				change.From = from.path()
 			}
+			j.noteVictim(n.now, n.path())
 			displaced, _ := j.present.get(n.now)
 			change.cost.charge = change.cost.charge.Plus(refund(displaced).charge)
 		}
@@ -250,6 +251,9 @@ func (j *fileJob) giveNames(ctx context.Context, m method, file restoring.Versio
 		movesBack := change.From != ""
 		change.Replaces = n.now != 0 || movesBack && m != relink
 		change.OnlyAttributes = m == setAttributes && (hasName || movesBack && n.now == 0)
+		if m == restoreInPlace {
+			j.noteVictim(j.ino, cmp.Or(change.From, change.Path))
+		}
 		j.note(change)
 		j.noteFlaw(n)
 		change = Change{Action: Restore} // a further name costs nothing

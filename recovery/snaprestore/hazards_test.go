@@ -67,7 +67,7 @@ func TestOpenFileGetsNoPrivilege(t *testing.T) {
 	w.write("/tool", 0, 1, 8192)
 	w.set("/tool", fs.SetAttr{UID: new(uint32(1000)), Mtime: new(want["/tool"].mtime)})
 	h := w.open("/tool")
-	w.restore(old, Options{Path: "/"})
+	w.restore(old, Options{Path: "/", ReplacesOpen: true})
 	_, err := w.Write(ctx, h, make([]byte, 4096), 0, fs.WriteOptions{Kind: fs.IOWriteBack, Position: fs.AtOffset})
 	must(t, err)
 	wantTree(t, w.tree(), want)

@@ -6,7 +6,7 @@
 // removes a file only as the second has it, so that snapshot can undo all of it. The steps:
 //
 //  1. Walk both snapshots, and list what differs (plan.go). Rehearse the other steps, and refuse a restore that does not
-//     fit (room.go).
+//     fit (room.go), or that would replace an open file (open.go).
 //  2. With Delete, remove what the old snapshot lacks, which frees quotas (additions.go).
 //  3. Make the missing directories, and give each its owner and permissions (dirs.go).
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
@@ -49,6 +49,8 @@ type Options struct {
 	Only map[string]bool
 	// RefusesMix lets CheckRoom refuse a restore that puts old contents beside files that the old snapshot lacks.
 	RefusesMix bool
+	// ReplacesOpen lets the restore replace and remove files that programs have open.
+	ReplacesOpen bool
 	// Revives says that the cluster has the feature that lets a file point to a snapshot's slots again.
 	Revives bool
 
@@ -142,6 +144,7 @@ type Restorer struct {
 	report          Report
 	filesDone       int
 	need            *need             // nil except in a rehearsal
+	victims         []victim          // of the rehearsal
 	untouchedLosses map[string]string // the part of Options.Losses that is still true, and not reported
 }
 
@@ -157,9 +160,10 @@ func Plan(ctx context.Context, opt Options) (*Restorer, error) {
 
 // Run makes the changes through a file server that has a session of its own, or none if server is nil. It can be called
 // once. A failure of one path is in the report. An error ends the restore, and the report then says how far it came.
+// After restoring.ErrOpen, nothing has changed.
 func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	if server != nil {
-		r.server, r.live = server, server.Restorer()
+		r.server, r.live = server, server.Restorer(r.opt.ReplacesOpen)
 	}
 	if r.opt.Gaps != nil {
 		r.old.store.OutageLimit, r.now.store.OutageLimit = outageLimit, outageLimit
@@ -167,7 +171,7 @@ func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	r.untouchedLosses = maps.Clone(r.opt.Losses)
 	var err error
 	for _, step := range []func(context.Context) error{
-		r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.restoreQuotas, r.noteUntouchedLosses,
+		r.checkClosed, r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.restoreQuotas, r.noteUntouchedLosses,
 	} {
 		if err = step(ctx); err != nil {
 			break
@@ -254,7 +258,7 @@ var (
 )
 
 func concernsOnePath(err error) bool {
-	for _, refusal := range []error{restoring.ErrChanged, restoring.ErrInUse, errOtherType, errNoParent,
+	for _, refusal := range []error{restoring.ErrChanged, restoring.ErrInUse, restoring.ErrOpen, errOtherType, errNoParent,
 		errLessPrivate, errStaleJournal, errZeroed, errLost, errUnreachable} {
 		if stderrors.Is(err, refusal) {
 			return true

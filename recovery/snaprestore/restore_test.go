@@ -75,9 +75,10 @@ func TestCopiesSayWhy(t *testing.T) {
 			w.open("/album/one")
 			w.removeAll("/album/one")
 		},
-		"a program has it": func(w *world, _ *Options) {
+		"a program has it": func(w *world, opt *Options) {
 			w.write("/album/one", 0, 7, 10)
 			w.open("/album/one")
+			opt.ReplacesOpen = true
 		},
 		"feature revival": func(w *world, opt *Options) {
 			w.removeAll("/album/one")

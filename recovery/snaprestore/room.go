@@ -141,6 +141,7 @@ func (r *Restorer) CheckRoom(ctx context.Context, room Room) error {
 	if _, err := rehearsal.Run(ctx, nil); err != nil {
 		return err
 	}
+	r.victims = rehearsal.victims
 	if n := rehearsal.need; r.opt.RefusesMix && n.replaced != "" && n.kept != "" {
 		return errors.New(errors.KindExist, "it would put old files, such as %q, beside newer ones, such as %q, which "+
 			"can corrupt a database or an app\nto remove the newer files, add --delete; to keep them, add --keep-added",

@@ -199,6 +199,15 @@ func (m *mount) write(p string, off uint64, seed byte, size int) {
 	must(m.t, m.Release(ctx, h))
 }
 
+// put makes a file with a text.
+func (m *mount) put(p, text string) {
+	m.t.Helper()
+	h := m.open(p)
+	_, err := m.Write(ctx, h, []byte(text), 0, fs.WriteOptions{})
+	must(m.t, err)
+	must(m.t, m.Release(ctx, h))
+}
+
 // writePooled writes whole pieces from the start of a file.
 func (m *mount) writePooled(p string, seed byte, pieces int) {
 	m.t.Helper()
