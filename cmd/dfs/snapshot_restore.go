@@ -16,6 +16,7 @@ import (
 	"dfs/admin"
 	"dfs/backup/online"
 	"dfs/blockstore"
+	"dfs/cmd/dfs/cli/wizard/dialog"
 	"dfs/fileserver"
 	"dfs/fs"
 	"dfs/fs/restoring"
@@ -35,10 +36,14 @@ type snapshotRestore struct {
 	delete, onlyMissing   bool
 	keepAdded             bool
 	replaceOpen           bool
-	undeletes             bool // the run finds the name, unless it is given
 	dryRun, asJSON        bool
 	hasQuotas, storeGrows bool // of the cluster; see snaprestore.Room
 	result                restoreResult
+
+	undeletes  bool // the run finds the name, unless it is given
+	withCopied bool
+	dialog     *dialog.Dialog // nil if nobody can be asked
+	copied     []string       // see snaprestore.Removals
 }
 
 func newSnapshotRestoreCommand(wait *time.Duration) *cobra.Command {

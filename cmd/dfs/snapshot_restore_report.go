@@ -43,6 +43,7 @@ type restoreResult struct {
 	OtherRemoved  int            `json:"other_removed,omitempty"`
 	OtherRemovals []otherRemoval `json:"other_removals,omitempty"`
 	MovedOut      int            `json:"moved_out,omitempty"` // see snaprestore.Removals
+	MovedByCopy   int            `json:"moved_by_copy,omitempty"`
 	TakenPaths    []takenPath    `json:"taken_paths,omitempty"`
 }
 

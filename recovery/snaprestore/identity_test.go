@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"testing"
-	"time"
 
 	"dfs/fs/fsimage"
 	"dfs/tests/support/expect"
@@ -203,7 +202,7 @@ func BenchmarkUndelete(b *testing.B) {
 	l.removeAll("/album")
 	for b.Loop() {
 		found := expect.Value(l.find("/"))
-		removal := found.List[found.Choose(time.Time{})]
+		removal := found.List[0]
 		r := expect.Value(l.plan(removal.Before.View, Options{Path: "/", OnlyMissing: true, Only: removal.Paths}))
 		if report := expect.Value(r.Run(ctx, nil)); report.Restored < 2100 {
 			b.Fatalf("%+v", report)

@@ -16,6 +16,7 @@
 //
 // An undelete is a restore that finds its old snapshot, and brings back only what was removed (undelete.go). It goes
 // by inodes: a name returns into its directory, wherever that is now (walk.go), and leads to its file, if that lives on.
+// A move by copy is no removal (copied.go). What was emptied from a trash returns to where it was deleted (trash.go).
 //
 // A restore keeps no state. After an interruption, the next one finds less to do.
 package snaprestore
@@ -47,6 +48,8 @@ type Options struct {
 	OnlyMissing bool
 	// Only, unless it is nil, narrows OnlyMissing to the paths of a Removal.
 	Only map[string]bool
+	// WithCopied lets FindRemovals count a move by copy as a removal.
+	WithCopied bool
 	// RefusesMix lets CheckRoom refuse a restore that puts old contents beside files that the old snapshot lacks.
 	RefusesMix bool
 	// ReplacesOpen lets the restore replace and remove files that programs have open.

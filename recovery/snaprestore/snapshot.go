@@ -30,6 +30,8 @@ func newSnapshot(store logical.Store, view blockstore.View) snapshot {
 		dirPaths: map[uint64]string{layout.RootIno: "/"}}
 }
 
+const inodesAtOnce = 256
+
 // inodeSet has inodes that were read together.
 type inodeSet struct {
 	found   map[uint64]*layout.Inode
@@ -61,6 +63,14 @@ func (s snapshot) inodes(ctx context.Context, inos []uint64) (inodeSet, error) {
 		}
 	}
 	return set, nil
+}
+
+func (s snapshot) entries(ctx context.Context, dir *layout.Inode) (list []layout.Entry, _ error) {
+	err := s.tree.List(ctx, dir)(func(e layout.Entry) error {
+		list = append(list, e)
+		return nil
+	})
+	return list, removedMeanwhile(err)
 }
 
 func (s snapshot) xattrs(ctx context.Context, in *layout.Inode) (list []restoring.Xattr, err error) {

@@ -6,11 +6,12 @@ import (
 	stderrors "errors"
 	"path"
 	"slices"
-	"time"
+	"syscall"
 
 	"dfs/blockstore"
-	"dfs/fs/fsimage"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/quota"
 )
 
 // Removal has the removed paths whose last version is in one snapshot.
@@ -19,16 +20,16 @@ import (
 type Removal struct {
 	Before blockstore.Snapshot
 	Paths  map[string]bool // for Options.Only
-	blocks int64
+	Bytes  uint64          // as a quota counts them
 }
 
 // Removals is what the snapshots have of the removed files at or below a path.
 type Removals struct {
 	List []Removal // newest first
 	// MovedOut counts the paths that were removed after a move to another place. A snapshot has them there.
-	MovedOut   int
-	Taken      []Taken // newest first
-	pathIsGone bool
+	MovedOut int
+	Copied   []string // the paths that count as moved, because they were copied just before their removal
+	Taken    []Taken  // newest first
 }
 
 // Taken is a removed file that cannot return, because another file has its name.
@@ -39,34 +40,10 @@ type Taken struct {
 	ByDir    bool
 }
 
-// Choose returns the index of the removal that the owner most likely means, or 0 if there is none.
-//
-// That is the largest one of the last week, so that neither an old cleanup nor a temporary file hides an rm -rf. It is the
-// latest one if the week has none, or if the path itself is gone.
-func (r Removals) Choose(now time.Time) (best int) {
-	const week = 7 * 24 * time.Hour
-	if r.pathIsGone {
-		return 0
-	}
-	for i, removal := range r.List {
-		if isRecent := now.Sub(removal.Before.Time) < week; isRecent && removal.blocks > r.List[best].blocks {
-			best = i
-		}
-	}
-	return best
-}
-
 // FindRemovals compares snapshots, which are listed oldest first, with opt.Now. It fails with KindNotExist if it finds
 // none, and then still returns the taken names.
 func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snapshot) (Removals, error) {
 	s := search{opt: opt, next: opt.Now, isDir: map[string]bool{}, inos: map[uint64]bool{}}
-	now := newSnapshot(opt.Store, opt.Now).tree
-	root, err := now.Root(ctx, nil)
-	if err != nil {
-		return Removals{}, err
-	}
-	_, err = now.Resolve(ctx, root, path.Join("/", opt.Path)) // the search reports any other error
-	s.found.pathIsGone = fsimage.IsAbsent(err)
 	for i, before := range slices.Backward(snapshots) {
 		if opt.Progress != nil {
 			opt.Progress(len(snapshots)-1-i, len(snapshots))
@@ -82,6 +59,9 @@ func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snaps
 	switch {
 	case len(s.found.List) > 0:
 		return s.found, nil
+	case len(s.found.Copied) > 0:
+		return s.found, errors.New(errors.KindNotExist, "nothing was brought back: paths such as %q were copied just before "+
+			"their removal, which counts as a move; to bring them back anyway, add --with-copied", s.found.Copied[0])
 	case s.found.MovedOut > 0:
 		return s.found, errors.New(errors.KindNotExist, "the files of %q were moved elsewhere before they were removed; "+
 			"to find their last versions, run: dfs snapshot undelete --dry-run /", opt.Path)
@@ -114,6 +94,7 @@ type oldPath struct {
 	isDir     bool
 	isMissing bool
 	isRenamed bool // the file has a new name in the same directory
+	footprint      // of a removed one
 }
 
 // add notes the removal that has followed a snapshot.
@@ -141,7 +122,7 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
 		return err
 	}
-	removal := Removal{Before: before, Paths: map[string]bool{}}
+	var removed []oldPath
 	for _, o := range missing {
 		exists := is[o.ino].links > 0
 		switch {
@@ -152,15 +133,35 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 		case !exists && next[o.ino].links > 0:
 			s.found.MovedOut++
 		default:
-			removal.Paths[o.path] = true
-			removal.blocks += max(1, was[o.ino].blocks)
+			o.footprint = was[o.ino]
+			removed = append(removed, o)
 		}
+	}
+	if err := s.addRemoval(ctx, before, removed); err != nil {
+		return err
+	}
+	s.remember(paths)
+	return s.addTaken(ctx, p, old, before.Name)
+}
+
+func (s *search) addRemoval(ctx context.Context, before blockstore.Snapshot, paths []oldPath) error {
+	isCopied, err := s.findCopied(ctx, before.View, paths)
+	if unlessDamage(err) != nil && !hasExpired(err) {
+		return err
+	}
+	removal := Removal{Before: before, Paths: map[string]bool{}}
+	for _, o := range paths {
+		if isCopied[o.path] {
+			s.found.Copied = append(s.found.Copied, o.path)
+			continue
+		}
+		removal.Paths[o.path] = true
+		removal.Bytes += uint64(o.blocks) * quota.BlockSize
 	}
 	if len(removal.Paths) > 0 {
 		s.found.List = append(s.found.List, removal)
 	}
-	s.remember(paths)
-	return s.addTaken(ctx, p, old, before.Name)
+	return nil
 }
 
 // inNext finds no inode in a snapshot that has expired.
@@ -265,15 +266,22 @@ func (p *plan) keepOnly(paths map[string]bool) {
 	}
 }
 
-// footprint is the number of an inode's names, and its size as a quota counts it.
+// footprint is the number of an inode's names, its size as a quota counts it, and its looks.
 type footprint struct {
 	links  uint32
 	blocks int64
+	looks  looks
+}
+
+// looks is what mv and cp -a give a copy, and what a move across a quota's border therefore keeps.
+type looks struct {
+	fileType uint32
+	size     uint64
+	mtime    layout.Time
 }
 
 // footprints leaves out the inodes that are free or damaged.
 func (s snapshot) footprints(ctx context.Context, inos []uint64) (map[uint64]footprint, error) {
-	const inodesAtOnce = 256
 	all := map[uint64]footprint{}
 	for batch := range slices.Chunk(inos, inodesAtOnce) {
 		set, err := s.inodes(ctx, batch)
@@ -282,7 +290,8 @@ func (s snapshot) footprints(ctx context.Context, inos []uint64) (map[uint64]foo
 		}
 		for ino, in := range set.found {
 			if in != nil {
-				all[ino] = footprint{links: in.Nlink, blocks: in.Charge().Use.Blocks}
+				all[ino] = footprint{links: in.Nlink, blocks: in.Charge().Use.Blocks,
+					looks: looks{in.Mode & syscall.S_IFMT, in.Size, in.Mtime}}
 			}
 		}
 	}

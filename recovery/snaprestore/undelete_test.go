@@ -3,18 +3,19 @@ package snaprestore
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"dfs/blockstore"
 	"dfs/fs/fsimage/logical"
 	"dfs/internal/base/errors"
+	"dfs/pool/slot"
 )
 
 // timeline is a world with an album, and the snapshots that an undelete chooses from.
 type timeline struct {
 	*world
-	list    []blockstore.Snapshot
-	expired blockstore.View
+	list       []blockstore.Snapshot
+	expired    blockstore.View
+	withCopied bool
 }
 
 // expiringReader fails each read from one view.
@@ -43,15 +44,15 @@ func (l *timeline) take(name string) {
 
 func (l *timeline) find(path string) (Removals, error) {
 	store := logical.Store{Reader: expiringReader{l.snapshots, l.expired}, Pool: l.disk.Pool()}
-	return FindRemovals(ctx, Options{Store: store, Now: l.snapshot(), Path: path}, l.list)
+	return FindRemovals(ctx, Options{Store: store, Now: l.snapshot(), Path: path, WithCopied: l.withCopied}, l.list)
 }
 
-// undelete checks the choice, restores from it, and checks that no pooled data was copied.
+// undelete brings back the removal that follows a snapshot, and checks that no pooled data was copied.
 func (l *timeline) undelete(path, wantSnapshot string, wantOthers int) {
 	l.t.Helper()
 	all, err := l.find(path)
 	must(l.t, err)
-	found := all.List[all.Choose(time.Time{})]
+	found := all.List[max(0, slices.IndexFunc(all.List, func(r Removal) bool { return r.Before.Name == wantSnapshot }))]
 	others := -len(found.Paths)
 	for _, removal := range all.List {
 		others += len(removal.Paths)
@@ -87,7 +88,7 @@ func TestUndeleteReturnsAPathAsItLastWas(t *testing.T) {
 	wantTree(t, l.tree().below("/album"), want)
 }
 
-func TestUndeleteLooksPastALaterSmallRemoval(t *testing.T) {
+func TestUndeleteKeepsRemovalsApart(t *testing.T) {
 	l := newTimeline(t)
 	l.write("/album/new", 0, 7, 9000)
 	l.rename("/album/new", "/album/note")
@@ -162,13 +163,6 @@ func TestUndeletePassesOverASnapshotThatExpires(t *testing.T) {
 	l.undelete("/album", "last", 0)
 }
 
-// wait makes all snapshots older. The present is the zero time.
-func (l *timeline) wait(days time.Duration) {
-	for i := range l.list {
-		l.list[i].Time = l.list[i].Time.Add(-days * 24 * time.Hour)
-	}
-}
-
 // cleanUp takes the snapshot "cleanup", and makes a large removal after it.
 func (l *timeline) cleanUp() {
 	l.writePooled("/album/large", 5, 20)
@@ -176,31 +170,16 @@ func (l *timeline) cleanUp() {
 	l.removeAll("/album/large")
 }
 
-func TestUndeletePrefersARecentRemovalToALargerOldOne(t *testing.T) {
+func TestRemovalsAreListedNewestFirst(t *testing.T) {
 	l := newTimeline(t)
 	l.cleanUp()
-	l.wait(21)
-	l.write("/album/note", 0, 7, 9000)
 	l.take("last")
-	want := l.tree()["/album/note"]
 	l.removeAll("/album/note")
-	l.write("/album/temporary", 0, 1, 10)
-	l.take("too late")
-	l.removeAll("/album/temporary")
-	l.undelete("/album", "last", 2)
-	if got := l.tree()["/album/note"]; !got.equals(want) {
-		t.Errorf("%v, want %v", got, want)
+	found, err := l.find("/album")
+	must(t, err)
+	if list := found.List; len(list) != 2 || list[0].Before.Name != "last" || list[1].Bytes < 20*slot.PieceBytes {
+		t.Errorf("%+v", list)
 	}
-}
-
-func TestUndeleteTakesTheLatestOfOldRemovals(t *testing.T) {
-	l := newTimeline(t)
-	l.cleanUp()
-	l.take("last")
-	l.wait(8)
-	l.removeAll("/album/note")
-	l.undelete("/album", "last", 1)
-	l.undelete("/album", "cleanup", 0)
 }
 
 func TestUndeleteNeverReturnsAnOlderVersion(t *testing.T) {

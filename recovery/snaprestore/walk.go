@@ -10,6 +10,7 @@ import (
 	"dfs/fs/fsimage"
 	"dfs/fs/fsimage/diff"
 	"dfs/fs/layout"
+	"dfs/fs/restoring"
 	"dfs/internal/base/errors"
 )
 
@@ -22,6 +23,7 @@ type walker struct {
 	differ   *diff.Differ
 	forks    []fork          // they wait, so that their inodes are read together
 	entered  map[uint64]bool // the directories that were compared with themselves
+	leftOut  map[nameIn]bool // names in the old snapshot's trashes; see readTrash
 }
 
 // fork is a present path at which the two snapshots may have different directories.
@@ -35,7 +37,7 @@ type fork struct {
 // compare plans all that differs below opt.Path.
 func compare(ctx context.Context, old, now snapshot, opt Options) (_ *plan, err error) {
 	w := walker{plan: &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}}, old: old, now: now, opt: opt,
-		entered: map[uint64]bool{}}
+		entered: map[uint64]bool{}, leftOut: map[nameIn]bool{}}
 	top := fork{path: "/", rest: path.Join("/", opt.Path)[1:]}
 	for i, s := range [2]snapshot{old, now} {
 		root, err := s.tree.Root(ctx, errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files"))
@@ -65,12 +67,20 @@ func (w *walker) walk(ctx context.Context, f fork) error {
 		return w.stepDown(ctx, f)
 	}
 	return w.differ.Walk(ctx, f.path, f.sides, func(at string, s [2]fsimage.File) error {
+		if at != f.path && w.leftOut[nameIn{restoring.VersionOf(w.parentOf(at).old).Ino, path.Base(at)}] {
+			return diff.ErrSkipDir
+		}
 		if at != f.path && w.forksAt(s) {
 			w.forks = append(w.forks, fork{parent: w.parentOf(at), path: at, sides: s})
 			return diff.ErrSkipDir
 		}
 		if !w.enter(s) {
 			return diff.ErrSkipDir
+		}
+		if w.opt.isUndelete() && s[0].IsDir() && trashName.MatchString(path.Base(at)) {
+			if err := w.readTrash(ctx, s[0].Entry.Ino); unlessDamage(err) != nil {
+				return err
+			}
 		}
 		return w.visit(at, s)
 	})
@@ -98,6 +108,11 @@ func (w *walker) stepDown(ctx context.Context, f fork) error {
 	}
 	if !w.enter(f.sides) {
 		return nil
+	}
+	if w.opt.isUndelete() && f.sides[0].IsDir() {
+		if err := w.findTrashes(ctx, f.sides[0].Inode); unlessDamage(err) != nil {
+			return err
+		}
 	}
 	base, rest, _ := strings.Cut(f.rest, "/")
 	next := fork{parent: w.push(f.path, f.sides), path: path.Join(f.path, base), rest: rest}

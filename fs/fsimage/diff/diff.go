@@ -133,6 +133,9 @@ func touchedInodes(ctx context.Context, r blockstore.SnapshotReader, older, newe
 	return inos, err
 }
 
+// Touched returns the inodes that may differ, in ascending order. The caller must not change the list.
+func (d *Differ) Touched() []uint64 { return d.touched }
+
 func (d *Differ) isTouched(ino uint64) bool {
 	_, found := slices.BinarySearch(d.touched, ino)
 	return found

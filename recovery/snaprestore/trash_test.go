@@ -1,0 +1,113 @@
+package snaprestore
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"dfs/fs"
+	"dfs/share"
+)
+
+const (
+	trashFiles = "/.Trash-1000/files/"
+	trashInfo  = "/.Trash-1000/info/"
+)
+
+// newDesktop has an album and a trash of the user 1000.
+func newDesktop(t *testing.T) *timeline {
+	l := newTimeline(t)
+	l.mkdir("/.Trash-1000", "/.Trash-1000/files", "/.Trash-1000/info")
+	l.set("/album", fs.SetAttr{UID: new(uint32(1000))})
+	return l
+}
+
+// trash moves a path to the trash, and records an origin.
+func (l *timeline) trash(p, key, origin string) {
+	info := trashInfo + key + ".trashinfo"
+	l.put(info, "[Trash Info]\nPath="+origin+"\nDeletionDate=2027-01-04T18:39:12\n")
+	l.set(info, fs.SetAttr{UID: new(uint32(1000)), GID: new(uint32(1000))})
+	l.rename(p, trashFiles+key)
+}
+
+func (l *timeline) emptyTrash() {
+	for _, dir := range []string{trashFiles, trashInfo} {
+		for _, name := range l.names(l.ino(dir)) {
+			l.removeAll(dir + name)
+		}
+	}
+}
+
+func TestEmptiedTrashReturnsToItsOrigin(t *testing.T) {
+	for _, top := range []string{"/", "/album"} {
+		for _, hasOnlyTrash := range []bool{false, true} {
+			t.Run(fmt.Sprint(top, hasOnlyTrash), func(t *testing.T) {
+				l := newDesktop(t)
+				l.write("/album/summer/newer", 0, 7, 10)
+				l.write("/album/note", 0, 7, 9000)
+				l.rename("/album/two", "/album/my photo")
+				want := l.tree()
+				l.trash("/album/summer", "summer.2", "album/summer")
+				l.trash("/album/note", "note", "album/note")
+				l.trash("/album/my photo", "photo", "album/my%20photo")
+				if hasOnlyTrash {
+					l.list = nil
+				}
+				l.take("in the trash")
+				l.emptyTrash()
+				l.undelete(top, "in the trash", 0)
+				got := l.tree()
+				if !slices.Equal(got.paths(), want.paths()) || !got["/album/note"].equals(want["/album/note"]) {
+					t.Errorf("%v, want %v", got, want)
+				}
+				l.wantNothingRemoved("/")
+			})
+		}
+	}
+}
+
+func TestOneFileReturnsFromAnEmptiedTrash(t *testing.T) {
+	l := newDesktop(t)
+	l.trash("/album/summer", "summer", "album/summer")
+	l.trash("/album/note", "note", "album/note")
+	l.take("in the trash")
+	l.emptyTrash()
+	l.rename("/album", "/photos")
+	l.undelete("/photos/summer/three", "in the trash", 0)
+	l.ino("/photos/summer/three")
+	l.wantAbsent("/photos/note")
+}
+
+func TestEntryWithAnUnfitOriginReturnsIntoTheTrash(t *testing.T) {
+	for name, c := range map[string]struct{ key, origin string }{
+		"a folder that its user cannot write": {"note", "trash/note"},
+		"a folder that its user cannot reach": {"note", "closed/open/note"},
+		"above the trash":                     {"note", "../album/note"},
+		"a missing folder":                    {"note", "absent/note"},
+		"a taken name":                        {"note", "album/one"},
+		"no path":                             {"note", "album/%zz"},
+		"no name":                             {"note", "album/a%00b"},
+		"a private version":                   {"note" + share.ViewerMark + "1", "album/note"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newDesktop(t)
+			l.mkdir("/closed", "/closed/open")
+			l.setMode("/closed", 0o700)
+			l.setMode("/closed/open", 0o777)
+			l.trash("/album/note", c.key, c.origin)
+			l.take("in the trash")
+			l.emptyTrash()
+			l.wantRemoved("/", trashFiles+c.key, trashInfo+c.key+".trashinfo")
+		})
+	}
+}
+
+func TestOlderVersionStaysInTheTrash(t *testing.T) {
+	l := newDesktop(t)
+	l.trash("/album/note", "z", "album/note")
+	l.put("/album/note", "newer")
+	l.trash("/album/note", "a", "album/note")
+	l.take("in the trash")
+	l.removeAll(trashFiles + "z")
+	l.wantRemoved("/", trashFiles+"z")
+}
