@@ -134,20 +134,26 @@ func (m *model) round() {
 	must(m.t, err)
 
 	pooled := m.pooledBlocks()
-	named, noting := map[string]bool{}, opt
+	named, movesTo, noting := map[string]bool{}, map[string]string{}, opt
 	noting.Change = func(c Change) {
 		named[c.Path] = named[c.Path] || c.Action != Keep
 		named[c.From] = true
+		if c.IsDir && c.From != "" {
+			movesTo[c.From] = c.Path
+		}
 	}
 	report := m.restore(m.views[i], noting)
-	after := m.tree()
+	after, moved := m.tree(), tree{}
 	for p, s := range before {
+		moved[pathAfter(movesTo, p)] = s
+	}
+	for p, s := range moved {
 		if !after[p].equals(s) && !named[p] {
 			m.t.Fatalf("%s has changed from %v to %v, and the report does not say so", p, s, after[p])
 		}
 	}
 	m.t.Logf("%+v from snapshot %d: %+v", opt, i, report)
-	m.wantRestored(opt, report, old, before, after)
+	m.wantRestored(opt, report, old, moved, after)
 	// A file whose present name goes to another file may lose its inode before its turn. It is then written after all.
 	forecast.Copied, forecast.CopiedBytes, forecast.WrittenBytes = report.Copied, report.CopiedBytes, report.WrittenBytes
 	if !reflect.DeepEqual(forecast, report) {

@@ -17,6 +17,7 @@ type plan struct {
 	files     []*file
 	additions []*name      // of files, at paths where the old snapshot has no file
 	addedDirs []*directory // at paths where the old snapshot has no directory, each after its parent
+	moves     []*directory // those of dirs that move back
 
 	byIno   map[uint64]*file
 	oldDirs map[uint64]bool // all below the path
@@ -33,6 +34,9 @@ type directory struct {
 	// inTheWay marks an addition where the old snapshot has a file, or one below such an addition.
 	inTheWay bool
 	isTaken  bool // a file has its name now
+	// source is the present place of a directory that moves back. Its now is then the inode at that place.
+	source       *directory
+	hasAdditions bool // at any depth; only settleMoves sets it
 
 	live      uint64      // its inode; 0 while it is missing
 	isChanged atomic.Bool // by this restore
@@ -65,7 +69,7 @@ type file struct {
 }
 
 func makePlan(ctx context.Context, old, now snapshot, opt Options) (*plan, error) {
-	p, err := compare(ctx, old, now, opt)
+	p, err := compareWithMoves(ctx, old, now, opt)
 	if err != nil {
 		return nil, err
 	}
@@ -155,6 +159,12 @@ func (p *plan) visitDir(d *directory) {
 	if d.now == nil || d.now.Ctime != d.old.Ctime {
 		p.list(d)
 	}
+}
+
+func (p *plan) visitMover(d *directory) {
+	p.visitDir(d)
+	p.list(d)
+	p.moves = append(p.moves, d)
 }
 
 // connect joins the two visits of each path whose type has changed, and finds the present names of each file.

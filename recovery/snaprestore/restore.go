@@ -10,7 +10,7 @@
 //  2. With Delete, remove what the old snapshot lacks, which frees quotas (additions.go).
 //  3. Make the missing directories, and give each its owner and permissions (dirs.go).
 //  4. Restore each file in the cheapest way that changes nothing outside the path (choice.go, files.go).
-//  5. Remove the directories that are left over, and set the times and the quotas of the others.
+//  5. Move renamed directories back (renamed.go), remove those that are left over, and set the times and the quotas.
 //
 // A version that lacks data never takes the place of other contents. It returns only to a free name (losses.go).
 //
@@ -25,7 +25,6 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
-	"maps"
 	"slices"
 	"sync"
 
@@ -88,7 +87,7 @@ const (
 type Change struct {
 	Action Action
 	Path   string
-	From   string // the present path of a file that moves back
+	From   string // the present path of a file or a directory that moves back
 	IsDir  bool
 	Bytes  uint64 // of data that is written
 	Reason string // of a Copy
@@ -171,10 +170,13 @@ func (r *Restorer) Run(ctx context.Context, server *fs.Server) (Report, error) {
 	if r.opt.Gaps != nil {
 		r.old.store.OutageLimit, r.now.store.OutageLimit = outageLimit, outageLimit
 	}
-	r.untouchedLosses = maps.Clone(r.opt.Losses)
 	var err error
+	if r.untouchedLosses, err = r.lossesAfterMoves(ctx); err != nil {
+		return r.report, err
+	}
 	for _, step := range []func(context.Context) error{
-		r.checkClosed, r.makeWay, r.makeDirs, r.restoreFiles, r.removeRest, r.finishDirs, r.restoreQuotas, r.noteUntouchedLosses,
+		r.checkClosed, r.makeWay, r.makeDirs, r.restoreFiles, r.moveDirs, r.removeRest, r.finishDirs,
+		r.restoreQuotas, r.noteUntouchedLosses,
 	} {
 		if err = step(ctx); err != nil {
 			break

@@ -103,7 +103,7 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	opt.Old = before.View
 	opt.Only = map[string]bool{} // makes it an undelete
 	old, now := newSnapshot(opt.Store, opt.Old), newSnapshot(opt.Store, opt.Now)
-	p, err := compare(ctx, old, now, opt)
+	p, err := compare(ctx, old, now, opt, nil)
 	if err != nil {
 		return err
 	}

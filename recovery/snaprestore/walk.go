@@ -24,20 +24,22 @@ type walker struct {
 	forks    []fork          // they wait, so that their inodes are read together
 	entered  map[uint64]bool // the directories that were compared with themselves
 	leftOut  map[nameIn]bool // names in the old snapshot's trashes; see readTrash
+	movers   map[uint64]bool // the directories that a rollback compares with themselves
 }
 
 // fork is a present path at which the two snapshots may have different directories.
 type fork struct {
-	parent *directory
-	path   string
-	rest   string // leads from there to Options.Path, if that is further down
-	sides  [2]fsimage.File
+	parent    *directory
+	path      string
+	rest      string // leads from there to Options.Path, if that is further down
+	sides     [2]fsimage.File
+	movesBack bool // the present side is the old directory, which has another path now
 }
 
 // compare plans all that differs below opt.Path.
-func compare(ctx context.Context, old, now snapshot, opt Options) (_ *plan, err error) {
+func compare(ctx context.Context, old, now snapshot, opt Options, movers map[uint64]bool) (_ *plan, err error) {
 	w := walker{plan: &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}}, old: old, now: now, opt: opt,
-		entered: map[uint64]bool{}, leftOut: map[nameIn]bool{}}
+		entered: map[uint64]bool{}, leftOut: map[nameIn]bool{}, movers: movers}
 	top := fork{path: "/", rest: path.Join("/", opt.Path)[1:]}
 	for i, s := range [2]snapshot{old, now} {
 		root, err := s.tree.Root(ctx, errors.New(errors.KindNotExist, "the snapshot is older than the first mount, and has no files"))
@@ -74,8 +76,16 @@ func (w *walker) walk(ctx context.Context, f fork) error {
 			w.forks = append(w.forks, fork{parent: w.parentOf(at), path: at, sides: s})
 			return diff.ErrSkipDir
 		}
+		if hasArrived := !s[0].IsDir() && w.movers[s[1].Entry.Ino]; hasArrived { // its entries are compared at its old path
+			w.visitDir(w.push(at, s))
+			return diff.ErrSkipDir
+		}
 		if !w.enter(s) {
 			return diff.ErrSkipDir
+		}
+		if at == f.path && f.movesBack {
+			w.visitMover(w.push(at, s))
+			return nil
 		}
 		if w.opt.isUndelete() && s[0].IsDir() && trashName.MatchString(path.Base(at)) {
 			if err := w.readTrash(ctx, s[0].Entry.Ino); unlessDamage(err) != nil {
@@ -87,7 +97,10 @@ func (w *walker) walk(ctx context.Context, f fork) error {
 }
 
 func (w *walker) forksAt(s [2]fsimage.File) bool {
-	return w.opt.isUndelete() && (s[0].IsDir() || s[1].IsDir()) && s[0].Entry.Ino != s[1].Entry.Ino
+	if !w.opt.isUndelete() {
+		return w.movers[s[0].Entry.Ino] && !s[1].IsDir()
+	}
+	return (s[0].IsDir() || s[1].IsDir()) && s[0].Entry.Ino != s[1].Entry.Ino
 }
 
 // enter reports whether the sides have yet to be compared. Both walks of a fork lead to its present subdirectories.
@@ -155,7 +168,10 @@ func (w *walker) walkForks(ctx context.Context) error {
 		return err
 	}
 	for _, f := range forks {
-		if hasLeft := isLiveDir(is.found[f.sides[0].Entry.Ino]); hasLeft { // it is compared where it is now
+		if left := is.found[f.sides[0].Entry.Ino]; !w.opt.isUndelete() {
+			f.sides[1] = fsimage.Top(left)
+			f.movesBack = true
+		} else if isLiveDir(left) { // it is compared where it is now
 			f.sides[0] = fsimage.File{}
 		}
 		if arrived := was.found[f.sides[1].Entry.Ino]; isLiveDir(arrived) {

@@ -221,7 +221,7 @@ func TestSnapshotRestoreSaysWhatItReplacesAndLeaves(t *testing.T) {
 	s.write("my home/summer/photo", 100)
 	s.Run("snapshot", "create", "morning")
 	must(t, os.Rename(s.mount.Path("my home/summer"), s.mount.Path("my home/winter")))
-	s.Says(t, `brought back: /my home/summer/photo \(moved back from /my home/winter/photo\)\nremoved: /my home/winter/ `,
+	s.Says(t, `brought back: /my home/summer/ \(moved back from /my home/winter\)\n`,
 		"snapshot", "restore", "morning", "/my home")
 	must(t, os.RemoveAll(s.mount.Path("my home")))
 	must(t, os.Mkdir(s.mount.Path("my home"), 0o755))
