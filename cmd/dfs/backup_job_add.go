@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	stderrors "errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"dfs/admin"
 	"dfs/backup/repo/prune"
 	"dfs/backup/target"
-	"dfs/cmd/dfs/cli/wizard/dialog"
 	"dfs/host/setup"
 	"dfs/internal/client/backupjob"
 )
@@ -126,24 +124,11 @@ func (f *jobFlags) confirmRisks(ctx context.Context, o *operator, old, j admin.B
 	if len(risks) == 0 {
 		return nil
 	}
-	risk := strings.Join(risks, "; and ")
-	if f.yes {
-		o.notice(risk)
-		return nil
-	}
-	if _, isTerminal := terminalOf(f.command); !isTerminal {
-		return usageError{fmt.Errorf("nothing was changed: %s; to go on, add --yes", risk)}
-	}
-	o.notice(risk)
 	question := "Change the job?"
 	if old.ID == "" {
 		question = "Add the job?"
 	}
-	isYes, err := dialog.New(f.command.InOrStdin(), o.out).Confirm(ctx, question, "no")
-	if err == nil && !isYes {
-		err = stderrors.New("nothing was changed")
-	}
-	return err
+	return o.confirmRisk(ctx, f.command, strings.Join(risks, "; and "), question)
 }
 
 func (f *jobFlags) add(ctx context.Context, o *operator) error {

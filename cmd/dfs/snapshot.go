@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -145,13 +146,14 @@ func newSnapshotScheduleCommand(wait *time.Duration) *cobra.Command {
 Their names begin with auto-hourly-, auto-daily- and auto-weekly-.
 
 A flag that is left out keeps its value. A lower N removes the oldest snapshots of that kind at once,
-but 0 only stops taking them. Without flags, the command shows the schedule.`,
+so the command asks first. 0 only stops taking them. Without flags, the command shows the schedule.`,
 		Example: "  dfs snapshot schedule --hourly 24 --daily 7 --weekly 4\n  dfs snapshot schedule --hourly 0\n  dfs snapshot schedule",
 	}
 	hourly := c.Flags().Int("hourly", 0, "keep `N` hourly snapshots")
 	daily := c.Flags().Int("daily", 0, "keep `N` daily snapshots")
 	weekly := c.Flags().Int("weekly", 0, "keep `N` weekly snapshots")
 	asJSON := c.Flags().Bool("json", false, "print the schedule as JSON")
+	c.Flags().BoolP("yes", "y", false, "do not ask before snapshots are removed")
 	return operate(c, 0, wait, func(ctx context.Context, o *operator) error {
 		s, err := o.client.SnapshotStatus(ctx)
 		if err != nil {
@@ -169,6 +171,9 @@ but 0 only stops taking them. Without flags, the command shows the schedule.`,
 		update("weekly", &s.Schedule.Weekly, *weekly)
 		mayRepair := given && s.Error != "" // setting the schedule replaces an unreadable record of it
 		if s.Schedule != before || mayRepair {
+			if err := o.confirmExpiry(ctx, c, before, s.Schedule); err != nil {
+				return err
+			}
 			if err := o.client.SetSnapshotSchedule(ctx, s.Schedule); err != nil {
 				return err
 			}
@@ -186,6 +191,30 @@ but 0 only stops taking them. Without flags, the command shows the schedule.`,
 		o.printScheduleFailure(s)
 		return nil
 	})
+}
+
+// confirmExpiry asks before a new schedule removes snapshots.
+func (o *operator) confirmExpiry(ctx context.Context, c *cobra.Command, old, wanted admin.SnapshotSchedule) error {
+	list, err := o.client.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	var risks []string
+	for _, kind := range []struct {
+		name      string
+		old, keep int
+	}{{"hourly", old.Hourly, wanted.Hourly}, {"daily", old.Daily, wanted.Daily}, {"weekly", old.Weekly, wanted.Weekly}} {
+		isOfOtherKind := func(s admin.Snapshot) bool { return !strings.HasPrefix(s.Name, "auto-"+kind.name+"-") }
+		count := len(slices.DeleteFunc(slices.Clone(list), isOfOtherKind))
+		if isNewLimit := kind.keep > 0 && kind.keep != kind.old; isNewLimit && count > kind.keep {
+			risks = append(risks, fmt.Sprintf("--%s is the number to keep, so %d of the %d %[1]s snapshots would be removed at once",
+				kind.name, count-kind.keep, count))
+		}
+	}
+	if len(risks) == 0 {
+		return nil
+	}
+	return o.confirmRisk(ctx, c, strings.Join(risks, "; and "), "Remove them?")
 }
 
 func scheduleText(s admin.SnapshotSchedule) string {
