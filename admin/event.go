@@ -19,6 +19,7 @@ const (
 	StepDraining              // repeats while data leaves the node's pool disks; see LeftBytes, and Err if that is blocked
 	StepLeftPool              // a storage node or a former member is no part of the pool any more
 	StepDisksKept             // the pool still lists the disks of a lost member that is being replaced
+	StepScrubbing             // the node's store or pool disks are checked, because they will have the only copy
 )
 
 // Event reports the progress of a change of membership.

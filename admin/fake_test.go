@@ -46,9 +46,10 @@ type fakeCluster struct {
 	mu      sync.Mutex
 	reports map[string]*raftstore.Status
 	// change replies to the leader's AddNode, Promote and RemoveNode; nil accepts them. It is called with mu held.
-	change  func(call string) error
-	changes []string // accepted so far, such as "remove c"
-	chunks  func(addr string) ([]*blockpb.ChunkHash, error)
+	change     func(call string) error
+	changes    []string // accepted so far, such as "remove c"
+	chunks     func(addr string) ([]*blockpb.ChunkHash, error)
+	unrepaired uint64 // blocks that each scrub finds
 
 	locked   []string           // addresses that refuse as a locked member does
 	services func(*grpc.Server) // registers further services on each node; may be nil
@@ -179,6 +180,11 @@ func (n *fakeNode) Promote(_ context.Context, in *blockpb.PromoteRequest) (*bloc
 
 func (n *fakeNode) RemoveNode(_ context.Context, in *blockpb.RemoveNodeRequest) (*blockpb.RemoveNodeResponse, error) {
 	return &blockpb.RemoveNodeResponse{}, n.apply("remove " + in.GetNode())
+}
+
+func (n *fakeNode) Scrub(_ *blockpb.ScrubRequest, stream grpc.ServerStreamingServer[blockpb.ScrubProgress]) error {
+	n.f.update(func() { n.f.changes = append(n.f.changes, "scrub "+n.addr) })
+	return stream.Send(&blockpb.ScrubProgress{Bad: 1 + n.f.unrepaired, Repaired: 1, Done: true})
 }
 
 func (n *fakeNode) ChunkHashes(_ *blockpb.ChunkHashesRequest, stream grpc.ServerStreamingServer[blockpb.ChunkHashesResponse]) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"dfs/admin/internal/verdict"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/retry"
 	"dfs/internal/wire/poolpb"
@@ -14,15 +15,72 @@ import (
 
 // RemoveNodeWithProgress is RemoveNode with reports about the node's pool disks.
 func (c *Client) RemoveNodeWithProgress(ctx context.Context, id string, force bool, progress func(Event)) error {
-	if !force {
-		status, err := c.StatusWithLeader(ctx)
-		if err != nil {
-			return err
-		}
-		if err := checkRemoval(status, id); err != nil {
-			return err
+	status, err := c.statusForRemoval(ctx, id, force)
+	if err != nil {
+		return err
+	}
+	if err := c.scrubLastCopies(ctx, status, id, progress); err != nil {
+		return err
+	}
+	return c.removeWithDisks(ctx, id, force, progress)
+}
+
+// RemoveNodeWithoutScrub is RemoveNodeWithProgress that does not check the copies which remain.
+func (c *Client) RemoveNodeWithoutScrub(ctx context.Context, id string, force bool, progress func(Event)) error {
+	if _, err := c.statusForRemoval(ctx, id, force); err != nil {
+		return err
+	}
+	return c.removeWithDisks(ctx, id, force, progress)
+}
+
+func (c *Client) statusForRemoval(ctx context.Context, id string, force bool) (*Status, error) {
+	status, err := c.StatusWithLeader(ctx)
+	if err != nil || force {
+		return status, err
+	}
+	return status, checkRemoval(status, id)
+}
+
+// scrubLastCopies checks and repairs what a removal leaves without a spare copy, while the leaving node can still help.
+// That is the store of a last voter, and the pool if it has no redundancy without the disks of a silent node. A drain
+// needs no scrub, because it verifies the data from which it makes its new copies.
+func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string, progress func(Event)) error {
+	refuse := func(err error, remedy string) error {
+		return refused(errors.KindOf(err), fmt.Sprintf("node %s may have the last good copy of some data (%v)", id, err),
+			remedy+"; to remove the node anyway, add --no-scrub")
+	}
+	voters := status.members.Voters()
+	if others := voters.Filter(func(n verdict.Node) bool { return n.ID != id }); len(voters) == 2 && len(others) == 1 {
+		report(progress, Event{Step: StepScrubbing, Node: others[0].ID})
+		if _, err := c.Scrub(ctx, others[0].ID, nil); err != nil {
+			return refuse(err, "see dfs status")
 		}
 	}
+	pool, err := c.settledPool(ctx)
+	if err != nil {
+		return err
+	}
+	leaving := nodeInPool(pool, id)
+	if _, hasCopies := copyBytes(leaving); !hasCopies || leaving.Up || pool.Safety.Survives > 0 {
+		return nil
+	}
+	for _, n := range pool.Nodes {
+		if !n.Up || len(n.Disks) == 0 {
+			continue
+		}
+		report(progress, Event{Step: StepScrubbing, Node: n.ID})
+		disks, err := c.ScrubDisks(ctx, n)
+		// A dead disk is no reason to refuse here: the leader knows what it lacks.
+		if i := slices.IndexFunc(disks, func(d DiskScrub) bool { return d.Bad > d.Repaired }); i >= 0 {
+			return refuse(disks[i].err(), "if it still works, start it, and repeat the command")
+		} else if len(disks) == 0 && err != nil {
+			return refuse(err, "see dfs status")
+		}
+	}
+	return nil
+}
+
+func (c *Client) removeWithDisks(ctx context.Context, id string, force bool, progress func(Event)) error {
 	n, err := c.poolNode(ctx, id)
 	if err != nil {
 		return err

@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"dfs/blockstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/poolpb"
 	poolreport "dfs/pool/report"
@@ -39,6 +42,62 @@ func TestAReplacementWaitsForTheNewNodesDisks(t *testing.T) {
 			p.services = func(s *grpc.Server) { poolpb.RegisterPoolAdminServer(s, p) }
 			if err := p.dial(t).retireDisks(t.Context(), "a", nil); (err != nil) != refused {
 				t.Errorf("with room after %v: %v", delay, err)
+			}
+		})
+	}
+}
+
+func TestARemovalScrubsTheLastStoreFirst(t *testing.T) {
+	for _, c := range []struct {
+		members    []blockstore.NodeID
+		unrepaired uint64
+		want       []string
+	}{
+		{members: []blockstore.NodeID{"a", "b"}, want: []string{"scrub a:1", "remove b"}},
+		{members: []blockstore.NodeID{"a", "b"}, unrepaired: 1, want: []string{"scrub a:1"}},
+		{members: []blockstore.NodeID{"a", "b", "c"}, want: []string{"remove b"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fakeCluster{reports: healthyReports(c.members...), unrepaired: c.unrepaired}
+			err := f.dial(t).RemoveNode(t.Context(), "b", true)
+			if !slices.Equal(f.changes, c.want) || errors.Is(err, errors.KindCorrupt) != (c.unrepaired > 0) {
+				t.Errorf("%+v: %q, %v", c, f.changes, err)
+			}
+		})
+	}
+}
+
+// rottenDisks have a slot that no running node can repair.
+type rottenDisks struct {
+	poolpb.UnimplementedDisksServer
+}
+
+func (rottenDisks) Scrub(context.Context, *poolpb.ScrubDisksRequest) (*poolpb.ScrubDisksResponse, error) {
+	return &poolpb.ScrubDisksResponse{Disks: []*poolpb.DiskScrub{{Problem: "it has failed"}, {DamagedSlots: 1}}}, nil
+}
+
+func TestARemovalOfASilentNodeScrubsAPoolWithoutRedundancy(t *testing.T) {
+	for _, survives := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			p := growingPool{pooledCluster: newPooledCluster()}
+			p.Safety.Survives = survives
+			p.Nodes[0].Address = "a:1"
+			p.Nodes[2].Up = false
+			p.Nodes[2].Disks[0].Segments = 1
+			p.services = func(s *grpc.Server) {
+				poolpb.RegisterPoolAdminServer(s, p)
+				poolpb.RegisterDisksServer(s, rottenDisks{})
+			}
+			client := p.dial(t)
+			err := client.RemoveNode(t.Context(), "c", true)
+			if survives == 0 {
+				if !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), "--no-scrub") || len(p.changes) > 0 {
+					t.Fatalf("%q, %v", p.changes, err)
+				}
+				err = client.RemoveNodeWithoutScrub(t.Context(), "c", true, nil)
+			}
+			if err != nil || !slices.Equal(p.changes, []string{"remove c"}) {
+				t.Errorf("with %d spare copies: %q, %v", survives, p.changes, err)
 			}
 		})
 	}

@@ -138,6 +138,8 @@ func (c *Client) recordSuccessor(ctx context.Context, n candidate) error {
 //
 // It removes storage nodes too. A running node's pool disks are drained first. A silent node's disks are forgotten: only
 // with force if the others have no room for the copies, and never if they may hold a last copy.
+//
+// It first scrubs a store or a pool that it would leave without a spare copy, and refuses if damage remains.
 func (c *Client) RemoveNode(ctx context.Context, id string, force bool) error {
 	return c.RemoveNodeWithProgress(ctx, id, force, nil)
 }

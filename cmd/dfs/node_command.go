@@ -103,12 +103,17 @@ func moveNodes(ctx context.Context, o *operator) error {
 }
 
 func newRemoveCommand(wait *time.Duration) *cobra.Command {
-	var force bool
+	var force, noScrub bool
 	c := &cobra.Command{Use: "remove [CLUSTER] ID", Short: "remove a node from the cluster",
-		Long:    "Remove a member or a storage node. If the node runs, its pool disks are drained first, which may take hours.",
+		Long: `Remove a member or a storage node. If the node runs, its pool disks are drained first. A store or a pool that
+would be left without a spare copy is scrubbed first. Both may take hours.`,
 		Example: "  dfs node remove c\n  dfs node remove --force c    # two are left"}
 	c.Flags().BoolVar(&force, "force", false, "remove the node even if fewer than three voters remain, or if it is down and the pool cannot heal")
+	c.Flags().BoolVar(&noScrub, "no-scrub", false, "do not check the copies that remain, although the node may have the last good one")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
+		if noScrub {
+			return o.client.RemoveNodeWithoutScrub(ctx, o.operands[0], force, o.showEvent)
+		}
 		return o.client.RemoveNodeWithProgress(ctx, o.operands[0], force, o.showEvent)
 	})
 }
@@ -155,6 +160,8 @@ func (o *operator) showEvent(e admin.Event) {
 			obstacle = ", but " + e.Err.Error()
 		}
 		o.progress.show("draining %s: %s left%s", what, parse.SizeText(e.LeftBytes), obstacle)
+	case admin.StepScrubbing:
+		o.progress.show("scrubbing node %s, which will have the only copy of some data", e.Node)
 	case admin.StepLeftPool:
 		o.printf("node %s is removed from the pool: stop it if it still runs\n", e.Node)
 	case admin.StepDisksKept:
