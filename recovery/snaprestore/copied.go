@@ -12,7 +12,7 @@ import (
 )
 
 // No directory can be renamed across the border of a quota or of a mount. So mv and the shares copy it, and remove the
-// original. That may have made it private, and an undelete must not publish it again.
+// original, though mv may rename the files in it. That may have made it private, so an undelete must not publish it again.
 
 // arrival is a name of a file that was made between two snapshots.
 type arrival struct {
@@ -37,17 +37,18 @@ type arrivals struct {
 	old, next snapshot
 	byName    map[nameIn]uint64
 	byLooks   map[namedLooks]arrival
+	renamed   map[uint64]arrival // older files that are in new directories
 }
 
-// findCopied returns those removed paths that the next snapshot has as new copies, and the removed directories above
-// them. A copy that was edited since counts if it lies in the copy of its directory. Directories come first in paths,
-// each after its parent.
+// findCopied returns those paths that the next snapshot has as new copies, and the removed directories that have lost
+// nothing else. A copy that was edited since counts if it lies in the copy of its directory. Directories come first in
+// paths, each after its parent.
 func (s *search) findCopied(ctx context.Context, before blockstore.View, paths []oldPath) (map[string]bool, error) {
 	if s.opt.WithCopied || len(paths) == 0 {
 		return nil, nil
 	}
 	a := arrivals{old: newSnapshot(s.opt.Store, before), next: newSnapshot(s.opt.Store, s.next),
-		byName: map[nameIn]uint64{}, byLooks: map[namedLooks]arrival{}}
+		byName: map[nameIn]uint64{}, byLooks: map[namedLooks]arrival{}, renamed: map[uint64]arrival{}}
 	if err := a.load(ctx, paths); err != nil {
 		return nil, err
 	}
@@ -72,6 +73,10 @@ func (s *search) findCopied(ctx context.Context, before blockstore.View, paths [
 		if ino := a.byName[nameIn{copyOf[o.dir.old.Ino], path.Base(o.path)}]; ino != 0 {
 			isCopied[o.path] = true
 			copyOf[o.ino] = cmp.Or(copyOf[o.ino], ino)
+		} else if o.isRemoved && !isCopied[o.path] {
+			for d := o.dir; d.now == nil; d = d.parent {
+				delete(isCopied, d.path)
+			}
 		}
 	}
 	return isCopied, nil
@@ -109,11 +114,13 @@ func (a arrivals) load(ctx context.Context, removed []oldPath) error {
 			return err
 		}
 		for _, e := range entries {
+			found := arrival{ino: e.Ino, dir: ino, inNewDir: isNew(ino)}
 			if isNew(e.Ino) {
-				found := arrival{ino: e.Ino, dir: ino, inNewDir: isNew(ino)}
 				a.byName[nameIn{ino, e.Name}] = e.Ino
 				a.byLooks[namedLooks{is[e.Ino].looks, e.Name}] = found
 				a.byLooks[namedLooks{looks: is[e.Ino].looks}] = found
+			} else if found.inNewDir {
+				a.renamed[e.Ino] = found
 			}
 		}
 	}
@@ -122,8 +129,8 @@ func (a arrivals) load(ctx context.Context, removed []oldPath) error {
 
 // findCopy returns the zero arrival if there is none. It reads the data only of a copy that has another name.
 func (a arrivals) findCopy(ctx context.Context, o oldPath) (arrival, error) {
-	if o.isDir {
-		return arrival{}, nil
+	if o.isDir || !o.isRemoved {
+		return a.renamed[o.ino], nil
 	}
 	if found, exists := a.byLooks[namedLooks{o.looks, path.Base(o.path)}]; exists {
 		return found, nil

@@ -80,7 +80,7 @@ func TestRemovalBesideACopyStaysOne(t *testing.T) {
 	l.set("/anna/other", fs.SetAttr{Mtime: new(l.tree()["/album/letter"].mtime)})
 	l.removeAll("/album/diary")
 	l.removeAll("/album/letter")
-	l.wantRemoved("/album", "/album/diary/may/2", "/album/diary/may/empty", "/album/letter")
+	l.wantRemoved("/album", "/album/diary", "/album/diary/may", "/album/diary/may/2", "/album/diary/may/empty", "/album/letter")
 	l.undelete("/album", "last", 0)
 	l.ino("/album/diary/may/2")
 }
@@ -96,4 +96,15 @@ func TestMoveByCopyReturnsOnRequest(t *testing.T) {
 	}
 	l.withCopied = true
 	l.wantRemoved("/album", "/album/letter")
+}
+
+// GNU mv makes the directories anew, and renames the files.
+func TestMoveOfEachFileIsNoRemovalOfItsDirectory(t *testing.T) {
+	l := newTimeline(t)
+	l.withDiary()
+	l.mkdir("/anna/diary", "/anna/diary/may", "/anna/diary/may/empty")
+	l.rename("/album/diary/may/1", "/anna/diary/may/1")
+	l.rename("/album/diary/may/2", "/anna/diary/may/2")
+	l.removeAll("/album/diary")
+	l.wantNothingRemoved("/album")
 }

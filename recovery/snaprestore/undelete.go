@@ -94,7 +94,8 @@ type oldPath struct {
 	isDir     bool
 	isMissing bool
 	isRenamed bool // the file has a new name in the same directory
-	footprint      // of a removed one
+	footprint      // of a missing one
+	isRemoved bool // it is missing, and was not renamed
 }
 
 // add notes the removal that has followed a snapshot.
@@ -122,9 +123,10 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 	if err := cmp.Or(oldErr, nowErr, nextErr); err != nil {
 		return err
 	}
-	var removed []oldPath
+	var left []oldPath // the removed paths, and those that have moved out of a removed directory
 	for _, o := range missing {
 		exists := is[o.ino].links > 0
+		o.footprint = was[o.ino]
 		switch {
 		case exists && (was[o.ino].links == 1 || o.isRenamed):
 			// It was moved. One of several names that has left its directory may have been, but it returns at no cost.
@@ -133,11 +135,13 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 		case !exists && next[o.ino].links > 0:
 			s.found.MovedOut++
 		default:
-			o.footprint = was[o.ino]
-			removed = append(removed, o)
+			o.isRemoved = true
+		}
+		if o.isRemoved || o.dir.now == nil {
+			left = append(left, o)
 		}
 	}
-	if err := s.addRemoval(ctx, before, removed); err != nil {
+	if err := s.addRemoval(ctx, before, left); err != nil {
 		return err
 	}
 	s.remember(paths)
@@ -151,12 +155,14 @@ func (s *search) addRemoval(ctx context.Context, before blockstore.Snapshot, pat
 	}
 	removal := Removal{Before: before, Paths: map[string]bool{}}
 	for _, o := range paths {
-		if isCopied[o.path] {
+		switch {
+		case !o.isRemoved:
+		case isCopied[o.path]:
 			s.found.Copied = append(s.found.Copied, o.path)
-			continue
+		default:
+			removal.Paths[o.path] = true
+			removal.Bytes += uint64(o.blocks) * quota.BlockSize
 		}
-		removal.Paths[o.path] = true
-		removal.Bytes += uint64(o.blocks) * quota.BlockSize
 	}
 	if len(removal.Paths) > 0 {
 		s.found.List = append(s.found.List, removal)

@@ -27,6 +27,9 @@ func TestGettingFilesBack(t *testing.T) {
 	t.Run("taken name", s.testTakenName)
 	t.Run("no snapshot stays", s.testNoSnapshotStays)
 	t.Run("quota", s.testQuota)
+	t.Run("open file", s.testOpenFile)
+	t.Run("renamed subdir", s.testRenamedSubdir)
+	t.Run("move across a quota", s.testMoveAcrossQuota)
 	t.Run("diff", s.testDiff)
 }
 
@@ -111,6 +114,50 @@ func (s undoSite) testQuota(t *testing.T) {
 			t.Errorf("the quotas after %q: %+v", command, list)
 		}
 	}
+}
+
+func (s undoSite) testOpenFile(t *testing.T) {
+	for kind, m := range map[string]*harness.Mount{"full": s.m, "thin": s.Mount("-o", "via")} {
+		s.write(t, "old", kind+"/db", kind+"/config")
+		s.Do(t, "snapshot", "create", kind)
+		s.write(t, "newer", kind+"/db", kind+"/config")
+		db := expect.Value(os.OpenFile(m.Path(kind, "db"), os.O_RDWR, 0))
+		before := len(s.snapshots(t))
+		s.Refuses(t, `nothing was restored: "/`+kind+`/db".*--replace-open`, "snapshot", "restore", kind, "/"+kind)
+		expect.Value(db.WriteString("later"))
+		expect.Content(t, s.m.Path(kind, "db"), "later")
+		expect.Content(t, s.m.Path(kind, "config"), "newer")
+		if list := s.snapshots(t); len(list) != before {
+			t.Errorf("the refusal has left a snapshot: %+v", list)
+		}
+		s.Do(t, "snapshot", "restore", "--replace-open", kind, "/"+kind)
+		expect.Content(t, s.m.Path(kind, "db"), "old")
+		must(t, db.Close())
+	}
+}
+
+func (s undoSite) testRenamedSubdir(t *testing.T) {
+	s.write(t, "old", "sites/blog/page")
+	part := s.Mount("--subdir", "/sites/blog")
+	s.Do(t, "snapshot", "create", "sites")
+	must(t, os.Rename(s.m.Path("sites/blog"), s.m.Path("sites/journal")))
+	must(t, os.WriteFile(part.Path("page"), []byte("newer"), 0o644))
+	s.Do(t, "snapshot", "restore", "--delete", "sites", "/sites")
+	expect.Content(t, part.Path("page"), "old")
+	must(t, os.WriteFile(part.Path("next"), nil, 0o644))
+	expect.Names(t, s.m.Path("sites/blog"), "next", "page")
+}
+
+func (s undoSite) testMoveAcrossQuota(t *testing.T) {
+	s.write(t, "old", "shared/diary/may", "shared/wanted", "anna/letter")
+	s.Do(t, "quota", "set", "/anna", "--size", "5M")
+	s.Do(t, "snapshot", "create", "shared")
+	testcluster.RunProgram(t, "mv", s.m.Path("shared/diary"), s.m.Path("anna"))
+	must(t, os.Remove(s.m.Path("shared/wanted")))
+	s.Says(t, `count as moved: [12], such as "/shared/diary"`, "snapshot", "undelete", "/shared")
+	expect.Names(t, s.m.Path("shared"), "wanted")
+	s.Do(t, "snapshot", "undelete", "--with-copied", "/shared")
+	expect.Names(t, s.m.Path("shared"), "diary", "wanted")
 }
 
 func (s undoSite) testDiff(t *testing.T) {
