@@ -70,15 +70,13 @@ func TestMovesBackAreReported(t *testing.T) {
 		c.cost = cost{}
 		got = append(got, c)
 	}
-	if report := w.restoreAsForecast(old, opt); report.Replaced != 2 || report.BroughtBack() != 2 {
+	if report := w.restoreAsForecast(old, opt); report.Replaced != 2 || report.BroughtBack() != 1 {
 		t.Errorf("%+v", report)
 	}
 	want := []Change{
-		{Action: Restore, Path: "/album/summer", IsDir: true},
 		{Action: Restore, Path: "/album/one", From: "/album/edited", Replaces: true},
-		{Action: Restore, Path: "/album/summer/three", From: "/album/winter/three"},
 		{Action: Restore, Path: "/album/two", From: "/album/private", Replaces: true, OnlyAttributes: true},
-		{Action: Remove, Path: "/album/winter", IsDir: true},
+		{Action: Restore, Path: "/album/summer", From: "/album/winter", IsDir: true},
 	}
 	if !slices.Equal(got, slices.Repeat(want, 2)) { // the dry run, and then the restore
 		t.Errorf("the changes are %+v", got)

@@ -97,6 +97,7 @@ func (w *world) attach(t *testing.T) *mount {
 		if !isClosed {
 			isClosed = true
 			must(t, server.Close(ctx))
+			must(t, clerk.GiveBack(ctx, lockserver.LockRename)) // the fake's Close keeps it, and a closed log cannot give it up
 			must(t, clerk.Close(ctx))
 			store.Fence()
 			_ = log.Close()
