@@ -3,6 +3,7 @@ package recipes
 import (
 	"testing"
 
+	"dfs/internal/base/lineage"
 	"dfs/tests/harness"
 )
 
@@ -30,7 +31,10 @@ func (s site) testNFS(t *testing.T) {
 	cover(t, "/var/lib/nfs")
 	mkdir(t, "/run/rpcbind")
 	serve(t, "111", "rpcbind", "-f")
-	serve(t, "2049", "ganesha.nfsd", "-F", "-L", "STDERR", "-p", "/run/ganesha.pid")
+	server := serve(t, "2049", "ganesha.nfsd", "-F", "-L", "STDERR", "-p", "/run/ganesha.pid")
+	if p := new(lineage.Table).Of(uint32(server.PID()), 0); !p.IsNFSServer() {
+		t.Errorf("a mount does not recognise the program %q, so its changes of names are not durable", p.Program.Name)
+	}
 	// Over version 4, nfs-cp of libnfs 4.0 cannot upload a file above 4 KiB, whatever the file system.
 	for _, c := range []libnfs{{mountPoint + "/shared", "3", largeFile}, {"/shared", "4", 3000}} {
 		t.Run("v"+c.version, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,7 +37,8 @@ func testSecondPaths(t *testing.T, c *testcluster.Cluster) {
 	expectBoth := func(photo string) {
 		m.await("grep kept /srv/projects/plan")
 		m.run("cp /mnt/dfs/projects/plan /srv/projects 2>&1 | grep 'same file'")
-		m.await("echo | dfs write /home/shared/Photos/" + photo + "$$; journalctl --unit minidlna | grep 'CREATE " + photo + "'")
+		file := path.Join("/home/shared", "Photos", photo) + "$$"
+		m.await("echo | dfs write " + file + "; journalctl --unit minidlna | grep 'CREATE " + photo + "'")
 	}
 	expectBoth("beach")
 	m.run("dfs doctor --data /run >/run/report || true; grep mounts /run/report; ! grep 'two mounts' /run/report")
