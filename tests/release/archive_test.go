@@ -16,7 +16,7 @@ import (
 // archivedDir stands for a site's directory in an archive of openSite.
 const archivedDir = "/archived-site"
 
-// The numbers for the storedAddresses of the archives of 0.4 to 0.8. The lower ones belong to older archives.
+// The numbers for the storedAddresses of the archives of 0.4 to 0.9. The lower ones belong to older archives.
 const (
 	paritySite = 6 + iota
 	conversionSite
@@ -27,6 +27,8 @@ const (
 	oneBoxSite
 	standbySite
 	oldStoreSite
+	linkSite
+	secretBundleSite
 )
 
 // lifetimeFiles has the files for longLivedRelease, by the release's version. The archives of 0.8 need no such
@@ -35,6 +37,7 @@ var lifetimeFiles = map[string][]string{
 	"0.4": {"internal/auth/pki/ca.go", "internal/cli/serve/davd/certificate.go"},
 	"0.5": {"internal/auth/pki/ca.go", "internal/serve/davd/certificate.go", "internal/serve/davd/cookies.go"},
 	"0.7": {"internal/auth/pki/ca.go"},
+	"0.9": {"internal/auth/pki/ca.go", "share/davd/certificate.go", "node/accounts/link_service.go"},
 }
 
 // pack archives files in dir. args are their names, after any flags for tar.

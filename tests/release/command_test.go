@@ -118,7 +118,7 @@ var commandLines = []string{
 	"mount -f -o via UP missing",
 	"mount -f -o blkdev,cache-blocks=256,config=none,discard-unsent,end-on-fence,idmap,notify,only-me UP missing",
 	"mount -f -o allow-suid,allow-dev,http=127.0.0.1:0,log-format=json,log-level=debug,trace,tree-name=.tree UP missing",
-	"mount -f -o subdir=/ UP missing",
+	"mount -f -o subdir=/ UP missing", "mount -f -o via,shared-mmap UP missing", "mount -f -o blkdev=false UP missing",
 }
 
 func TestExitCodes(t *testing.T) {

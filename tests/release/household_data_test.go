@@ -105,8 +105,8 @@ func (sh *share) client() *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}, Timeout: time.Minute}
 }
 
-// request sends a request as anna, and returns the reply's body.
-func (sh *share) request(method, path string, body []byte, wantStatus int) []byte {
+// request sends a request as anna, and returns the reply's body. header has names and values in turn.
+func (sh *share) request(method, path string, body []byte, wantStatus int, header ...string) []byte {
 	t := sh.t
 	t.Helper()
 	request, err := http.NewRequest(method, "https://"+sh.webdav+path, bytes.NewReader(body))
@@ -117,6 +117,9 @@ func (sh *share) request(method, path string, body []byte, wantStatus int) []byt
 		request.SetBasicAuth("anna", password)
 	}
 	request.Header.Set("Depth", "0")
+	for pair := range slices.Chunk(header, 2) {
+		request.Header.Set(pair[0], pair[1])
+	}
 	reply, err := sh.client().Do(request)
 	must(t, err)
 	text, err := io.ReadAll(reply.Body)

@@ -226,12 +226,18 @@ func (s *site) checkOneBoxFiles() {
 	dir := s.mount(siteNodes[0])
 	checkEarlyFiles(s.t, dir)
 	checkFile(s.t, filepath.Join(dir, "zeroed"), zeroedContents)
+	s.checkRescuedLetter(dir)
+	s.run("umount " + dir)
+	s.checkShardsAreWhole(len(oneBoxDisks))
+}
+
+// checkRescuedLetter waits until the mount at dir has rescued the file of leaveUnsentFile.
+func (s *site) checkRescuedLetter(dir string) {
+	s.t.Helper()
 	s.poll("the rescue", func() bool { return s.glob("unsent/*.unsent") == nil })
 	copies := expect.Value(filepath.Glob(filepath.Join(dir, "dfs-rescued", "*", "*", "letter")))
 	if len(copies) != 1 {
 		s.t.Fatalf("the rescued copies are %q", copies)
 	}
 	expect.Content(s.t, copies[0], "unsent")
-	s.run("umount " + dir)
-	s.checkShardsAreWhole(len(oneBoxDisks))
 }

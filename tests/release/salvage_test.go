@@ -44,6 +44,9 @@ func salvageCases(tree []string) []salvageCase {
 		{archive: "0.8/standby", flags: "--store a/data --disk disk-1 --disk disk-2", check: hasTree, hasEarly: true},
 		{archive: "0.8/standby", flags: "--disk disk-2 --disk disk-3", check: hasTree, hasEarly: true},
 		{archive: "0.8/old-store", flags: "--store newer/data --disk disk-1 --disk disk-2", check: hasTree, hasEarly: true},
+		{archive: "0.9/links", flags: "--disk disk-2 --disk disk-3", check: func(t *testing.T, dir string) {
+			checkFile(t, filepath.Join(dir, film), linkedContents(film))
+		}},
 	}
 	for _, f := range fixtures {
 		cases = append(cases, salvageCase{archive: "0.1/" + f.name, flags: "--store node-b", check: hasTree})

@@ -12,10 +12,11 @@ import (
 	"dfs/tests/support/machine"
 )
 
-// longerLifetimes changes the constants for the certificates of a cluster and of a share, and for a browser's login.
+// longerLifetimes changes the constants for the certificates of a cluster and of a share, for a browser's login, and for
+// a public link.
 var longerLifetimes = strings.NewReplacer(
 	"Lifetime = 365 *", "Lifetime = 200 * 365 *", "ownCertificateYears = 20\n", "ownCertificateYears = 200\n",
-	"cookieLife = 30 *", "cookieLife = 200 * 365 *")
+	"cookieLife = 30 *", "cookieLife = 200 * 365 *", "AddDate(0, 0, int(in.GetDays()))", "AddDate(200, 0, 0)")
 
 // longLivedRelease builds a release with one change: its certificates and logins last 200 years, so the archive does not
 // expire. The named files of its source tree have their lifetimes.

@@ -18,7 +18,7 @@ import (
 // A standby fits on a roomy disk, and not on a tight one.
 const roomyDiskBytes, tightDiskBytes = 1 << 30, 64 << 20
 
-// loneDisks are the pool disks of both archives of 0.8.
+// loneDisks are the pool disks of the lone boxes of 0.8 and 0.9.
 var loneDisks = []string{"disk-1", "disk-2", "disk-3"}
 
 // archivedStandby lies on the disk that the owner has chosen.
