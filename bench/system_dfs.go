@@ -42,9 +42,12 @@ func (s *dfsSystem) start(dir string) error {
 	if err := s.startPool(); err != nil || !s.hasIdleMount {
 		return err
 	}
-	_, err := s.farm.mount("--config", s.farm.configOf("n0"))
-	s.idleMounts, s.farm.mounts = s.farm.mounts, nil
-	return err
+	idle := &farmMount{dir: dir + "/idle", log: dir + "/idle.log"}
+	if err := os.Mkdir(idle.dir, 0o755); err != nil {
+		return err
+	}
+	s.idleMounts = []*farmMount{idle}
+	return s.farm.remount(idle, "--config", s.farm.configOf("n0"))
 }
 
 // poolDisks is the number of disks in the pool of a dfsSystem.
