@@ -69,9 +69,9 @@ func partDone(ctx context.Context) (layout.ClientSlot, bool) {
 	return q.found, q.found.State == layout.ClientPart && q.found.Number == q.r.Number
 }
 
-// withoutClientRequest detaches work from the request of ctx. It is for idempotent work that may go on after the
+// WithoutClientRequest detaches work from the request of ctx. It is for idempotent work that may go on after the
 // request is recorded as done.
-func withoutClientRequest(ctx context.Context) context.Context {
+func WithoutClientRequest(ctx context.Context) context.Context {
 	return context.WithValue(ctx, clientRequestKey{}, (*clientRequest)(nil))
 }
 

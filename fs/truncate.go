@@ -107,7 +107,7 @@ func (ss *session) freeBefore(ctx context.Context, u use, end uint64) (err error
 // finishTruncate frees the blocks from TrimFrom on, window by window, and clears FlagTruncating. n is locked exclusive. It may be
 // broken off anywhere and be called again, as after errUnfinished. Of a file that is being freed it leaves the last blocks.
 func (ss *session) finishTruncate(ctx context.Context, n *node) error {
-	ctx = withoutClientRequest(ctx)
+	ctx = WithoutClientRequest(ctx)
 	var at contents.Cursor
 	if n.freeing.change == n.in.Load().Change {
 		at = n.freeing.cursor

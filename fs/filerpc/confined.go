@@ -48,7 +48,8 @@ func (s *Server) tree(ctx context.Context, caller *filepb.Caller, inodes ...uint
 	if id.Item != nil {
 		below = linked{FileSystem: f, item: *id.Item}
 	} else if tops := account.TopsOf(id); tops != nil {
-		below = household{FileSystem: f, home: account.Home(tops[0]), namedIn: fs.Ino(proof.GetDir())}
+		below = household{FileSystem: f, home: account.Home(tops[0]), namedIn: fs.Ino(proof.GetDir()),
+			name: string(proof.GetName())}
 	}
 	return &confined{f, subtree{files: below, view: view, id: id, tickets: &s.tickets, proof: proof}}, nil
 }

@@ -21,6 +21,7 @@ type household struct {
 	fs.FileSystem
 	home    string // the account's, in the cluster
 	namedIn fs.Ino // the directory of the request's proof, as the client numbers it; 0 if the file has no name
+	name    string // in namedIn
 }
 
 // sharedMode returns the mode of an inode if that has the shared group, and lies in the shared folder.
@@ -123,6 +124,9 @@ func (h household) keepHomeClosed(ctx context.Context, who *fs.Caller, ino fs.In
 
 func (h household) SetXattr(ctx context.Context, who *fs.Caller, ino fs.Ino, name string, value []byte, flags uint32,
 ) error {
+	if name == account.SealXattr {
+		return h.seal(ctx, who, ino, value)
+	}
 	if name == layout.XattrACLAccess || name == layout.XattrACLDefault {
 		if mode, isShared := h.sharedMode(ctx, who, ino); isShared {
 			value = account.WidenACL(value, mode)

@@ -133,6 +133,7 @@ func (t pageTrash) replaceFile(upload, name string, rename func(flags uint32) er
 	entry := trashedOf(added)
 	t.out.Header().Set(trashedHeader, entry.Top+"/"+entry.ID)
 	if err = rename(flags); err == nil {
+		added.Seal()
 		return nil
 	}
 	t.out.Header().Del(trashedHeader)

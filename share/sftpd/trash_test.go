@@ -355,7 +355,18 @@ func (s *appShare) testNoNewReaders(t *testing.T, a app) {
 	}
 	must(t, ben.Remove("/shared/mine"))
 	ben.wantTrash("/shared", "")
-	a.wantTrash("/shared", "mine=new open=old")
+	a.put("/shared/letter", "bank details")
+	a.put("/shared/letter", "new")
+	a.wantTrash("/shared", "letter=bank details mine=new open=old")
+	const files = "/shared/.Trash-70000/files/"
+	entries, err := s.Homes.ReadDir(files)
+	must(t, err)
+	for _, entry := range entries { // a mount lists them
+		_, err := ben.user.Files.ReadFile(files + entry.Name())
+		if !errors.Is(err, os.ErrPermission) {
+			t.Errorf("ben reads the old version %s: %v", entry.Name(), err)
+		}
+	}
 	a.wantTrash("/private", "/shared/closed/a=old /shared/closed/b=old /shared/mine=old")
 }
 

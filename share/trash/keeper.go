@@ -86,9 +86,10 @@ func (k Keeper) Replace(ctx context.Context, from, to string, rename func() erro
 			return err
 		}
 	}
+	var added Added
 	var undo func() error
 	isKept, err := k.keep(to, func(t Trash, resolved string) (err error) {
-		_, undo, err = t.Keep(ctx, resolved)
+		added, undo, err = t.Keep(ctx, resolved)
 		return err
 	})
 	if err != nil {
@@ -97,6 +98,7 @@ func (k Keeper) Replace(ctx context.Context, from, to string, rename func() erro
 	if err = rename(); err != nil && isKept {
 		k.undoKeep(to, err, undo)
 	}
+	added.Seal()
 	return err
 }
 

@@ -78,6 +78,7 @@ func (k Keeper) exchange(ctx context.Context, t Trash, name string, old os.FileI
 	if err = files.Rename(empty, name); err != nil {
 		k.undoKeep(name, err, undo)
 	}
+	added.Seal()
 	return added, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"unicode/utf8"
 
+	"dfs/posixclient"
 	"dfs/share"
 )
 
@@ -37,14 +38,23 @@ func (t Trash) Restore(ctx context.Context, key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if _, isMarked := t.viewerOf(key); isMarked {
+		unlock, _ := t.lockPurge(key, posixclient.LockShared) // or a chore might seal it again
+		defer unlock()
+		if err := t.unseal(key); err != nil {
+			return "", err
+		}
+	}
 	restored, err := t.restoreTo(ctx, key, i.origin, entry.IsDir())
 	if concernsOneName(err) && path.Dir(i.origin) != t.Top {
 		restored, err = t.restoreTo(ctx, key, path.Join(t.Top, path.Base(i.origin)), entry.IsDir())
 	}
-	if err == nil {
-		_ = t.forgetIfGone(key) // the info file expires otherwise
+	if err != nil {
+		Added{In: t, Key: key}.Seal()
+		return restored, err
 	}
-	return restored, err
+	_ = t.forgetIfGone(key) // the info file expires otherwise
+	return restored, nil
 }
 
 func (t Trash) restoreTo(ctx context.Context, key, wanted string, isDir bool) (string, error) {

@@ -44,8 +44,8 @@ type Trash struct {
 	viewerMark      string
 }
 
-// forOwnerOf lets only its owner find a file that is added to the shared folder's trash. It may be an old version of
-// one that becomes private later, also if an app has deleted it, because many save that way.
+// forOwnerOf lets only its owner find and read a file that is added to the shared folder's trash. It may be an old
+// version of one that becomes private later, also if an app has deleted it, because many save that way.
 func (t Trash) forOwnerOf(file os.FileInfo) (_ Trash, err error) {
 	if t.Top == share.SharedTop && !file.IsDir() && t.viewerMark == "" {
 		t.viewerMark, err = t.user.MarkFor(file)
@@ -150,7 +150,7 @@ func (t Trash) checkPurgeable(ctx context.Context, name string) error {
 }
 
 // Keep is Put for a file that is about to be replaced. A hard link lets the name stay until then, if the file can be
-// linked into the trash. undo is for a replacement that fails.
+// linked into the trash. undo is for a replacement that fails, and added.Seal for one that succeeds.
 func (t Trash) Keep(ctx context.Context, name string) (added Added, undo func() error, err error) {
 	old, err := t.user.Files.Lstat(name)
 	if err == nil {
@@ -230,8 +230,10 @@ func (t Trash) tryAdd(name string, place func(to string) error) (Added, error) {
 	}
 	if err != nil {
 		_ = t.forgetIfGone(key) // the info file expires otherwise
+		return added, err
 	}
-	return added, err
+	added.Seal()
+	return added, nil
 }
 
 // inSubdir runs create, and makes a missing subdirectory for it.

@@ -215,6 +215,7 @@ func Chores() []share.Chore {
 	return []share.Chore{
 		{Name: "expiring the trash", Every: time.Hour, Do: inEachTrash(Trash.Expire)},
 		{Name: "making room in the trash", Every: time.Minute, Do: inEachTrash(Trash.yieldAhead)},
+		{Name: "closing old versions in the trash", Every: time.Hour, Do: inEachTrash(Trash.sealRest)},
 	}
 }
 

@@ -92,6 +92,16 @@ func (f *file) read(name string) (err error) {
 	return err
 }
 
+// sealed returns the inodes of the old versions in the shared folder's trash that only their owners can read.
+func (tr tree) sealed() map[uint64]bool {
+	inodes := map[uint64]bool{}
+	for name, f := range tr.paths {
+		isOwners, _ := path.Match(fmt.Sprint("/shared/.Trash-70000/files/*.dfs-for-", f.Uid), name)
+		inodes[f.Ino] = inodes[f.Ino] || isOwners && f.Mode&0o077 == 0
+	}
+	return inodes
+}
+
 // rights is what the kernel lets an account do with a tree.
 type rights struct {
 	user    harness.User
@@ -162,8 +172,16 @@ func (r rights) owns(f *file) bool {
 // judge returns the differences between two states that the account lacked the rights for. isKnown says whether it
 // could have read a mark.
 func (r rights) judge(before, after tree, isKnown func(mark string) bool) (faults []string) {
+	sealed := after.sealed()
 	for name, old := range before.paths {
 		now := after.inodes[old.Ino]
+		if sealed[old.Ino] { // the node has closed it, and may have given a copy to the owner of the original
+			now = new(*now)
+			now.Mode |= old.Mode & 0o077
+			if r.owns(old) {
+				now.Uid = old.Uid
+			}
+		}
 		if now == nil { // a directory was emptied first
 			now = &file{Stat_t: old.Stat_t, content: old.content, properties: old.properties}
 		}
@@ -175,7 +193,7 @@ func (r rights) judge(before, after tree, isKnown func(mark string) bool) (fault
 		var had []string
 		if old := before.inodes[now.Ino]; old != nil {
 			had = old.marks()
-		} else if int(now.Uid) != r.user.UID {
+		} else if int(now.Uid) != r.user.UID && !sealed[now.Ino] {
 			faults = append(faults, fmt.Sprintf("made %q for uid %d", name, now.Uid))
 		}
 		for _, mark := range now.marks() {

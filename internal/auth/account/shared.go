@@ -11,6 +11,9 @@ const (
 	Shared = "shared"
 	// SharedGID is the group of that folder. Every account is a member.
 	SharedGID = 70000
+	// SealXattr is set by a share to close an old version in that folder's trash to all but its owner, and removed to
+	// open it again. The value is "VIEWER UNDOER": the uids for which the entry is kept, and that may also restore it.
+	SealXattr = "trusted.dfs.seal"
 )
 
 // Linux's format of an ACL in an extended attribute: a version, then entries with a tag, permissions and an id.
