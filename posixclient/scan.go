@@ -7,6 +7,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/base/oflag"
 	"dfs/internal/client/fileconn"
+	"dfs/internal/vocab/withheld"
 	"dfs/internal/wire/filepb"
 )
 
@@ -129,7 +130,7 @@ func isChild(e *filepb.DirEntry) bool {
 func (s *scanner) filter(reply *filepb.ReadDirResponse) (selected []*filepb.DirEntry, matches int) {
 	for _, e := range reply.GetEntries() {
 		switch {
-		case !isChild(e):
+		case !isChild(e), e.GetIno() == withheld.Ino:
 		case s.Matches(string(e.GetName())):
 			matches++
 			selected = append(selected, e)

@@ -16,6 +16,8 @@ var (
 	bob   = &fs.Caller{UID: 1001, GID: 1001, Check: true}
 )
 
+const placeholder = "withheld files of other users"
+
 // tryOpen opens a path for who, as a kernel would.
 func tryOpen(f fs.FileSystem, who *fs.Caller, name string) error {
 	at := fs.RootIno
@@ -138,7 +140,7 @@ func TestRightsBelowAClosedDirectory(t *testing.T) {
 	wantKind(t, "after a move out of the mount", tryOpen(r, bob, ".dfs/snapshots/s/dir/file"), errors.KindAccess)
 }
 
-// tryList returns the sorted names in a directory, without the dots.
+// tryList returns the sorted names in a directory, without the dots. It reads one entry at a time.
 func tryList(t *testing.T, f fs.FileSystem, who *fs.Caller, name string) (string, error) {
 	h, err := f.OpenDir(ctx, who, walk(t, f, strings.Split(name, "/")...))
 	if err != nil {
@@ -146,12 +148,16 @@ func tryList(t *testing.T, f fs.FileSystem, who *fs.Caller, name string) (string
 	}
 	defer func() { must(t, f.ReleaseDir(ctx, h)) }()
 	var names []string
-	err = f.ReadDir(ctx, h, 0, false, func(d fs.DirEntry) bool {
-		if d.Name != "." && d.Name != ".." {
-			names = append(names, d.Name)
-		}
-		return true
-	})
+	for cookie, hasMore := uint64(0), true; hasMore && err == nil; {
+		hasMore = false
+		err = f.ReadDir(ctx, h, cookie, false, func(d fs.DirEntry) bool {
+			if d.Name != "." && d.Name != ".." {
+				names = append(names, d.Name)
+			}
+			cookie, hasMore = d.Cookie, true
+			return false
+		})
+	}
 	slices.Sort(names)
 	return strings.Join(names, " "), err
 }
@@ -172,7 +178,7 @@ func TestOwnFilesInAClosedFolder(t *testing.T) {
 		for _, dir := range []string{"team", "team/mixed"} {
 			w.set(dir, alice, mode)
 		}
-		for dir, want := range map[string]string{"team": "bobs mixed", "team/mixed": "bobs"} {
+		for dir, want := range map[string]string{"team": "bobs mixed " + placeholder, "team/mixed": "bobs " + placeholder} {
 			if got, err := tryList(t, r, bob, ".dfs/snapshots/s/"+dir); got != want || err != nil {
 				t.Errorf("with the mode %o, bob finds %q in %s, %v", mode, got, dir, err)
 			}
@@ -180,5 +186,42 @@ func TestOwnFilesInAClosedFolder(t *testing.T) {
 		w.set("team/other", alice, mode)
 		_, err := tryList(t, r, bob, ".dfs/snapshots/s/team/other")
 		wantKind(t, "a folder with nothing of bob's", err, errors.KindAccess)
+	}
+}
+
+func TestAFolderThatWithholdsListsOnePlaceholder(t *testing.T) {
+	w := newWorld(t)
+	owners := map[string]*fs.Caller{"album/a1": alice, "album/a2": alice, "album/a3": alice, "album/b": bob,
+		"clash/a": alice, "clash/" + placeholder: bob, "kept/a": alice}
+	for _, dir := range []string{"album", "clash", "kept"} {
+		w.make(dir, root, 0o777)
+	}
+	for name, owner := range owners {
+		w.make(name, owner, 0o644)
+	}
+	w.snapshot("s")
+	for name := range owners {
+		if dir := path.Dir(name); dir != "kept" {
+			must(t, w.Unlink(ctx, root, w.ino(dir), path.Base(name)))
+		}
+	}
+	r := w.route("/")
+	for _, c := range []struct {
+		who       *fs.Caller
+		dir, want string
+	}{
+		{bob, "album", "b " + placeholder}, {alice, "album", "a1 a2 a3 " + placeholder}, {root, "album", "a1 a2 a3 b"},
+		{bob, "kept", "a"}, {bob, "clash", placeholder + " " + placeholder + "_"},
+	} {
+		if got, err := tryList(t, r, c.who, ".dfs/snapshots/s/"+c.dir); got != c.want || err != nil {
+			t.Errorf("user %d finds %q in %s, %v; want %q", c.who.UID, got, c.dir, err, c.want)
+		}
+	}
+	wantKind(t, "the placeholder", tryOpen(r, bob, ".dfs/snapshots/s/album/"+placeholder), errors.KindAccess)
+	wantKind(t, "a longer one", tryOpen(r, bob, ".dfs/snapshots/s/clash/"+placeholder+"_"), errors.KindAccess)
+	must(t, tryOpen(r, bob, ".dfs/snapshots/s/clash/"+placeholder))
+	e, err := r.Lookup(ctx, root, walk(t, r, ".dfs", "snapshots", "s", "album"), placeholder)
+	if !errors.Is(err, errors.KindNotExist) || e.NameCacheable {
+		t.Errorf("root's lookup gives %v, and a kernel may keep that for all users: %v", err, e.NameCacheable)
 	}
 }

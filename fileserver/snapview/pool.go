@@ -19,6 +19,7 @@
 //     the same inode, or else have the old owner and type, and lie where they cannot have put it.
 //   - A listing leaves out the files that do not pass. It also leaves out the directories that the user cannot reach now,
 //     unless they hold something of the user's. A directory that the user may no longer list shows only that.
+//   - A listing that leaves something out has one placeholder, which package withheld defines.
 //
 // Lookups and opens are checked, so an open file stays readable.
 package snapview

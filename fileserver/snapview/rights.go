@@ -30,7 +30,8 @@ type removedDirs [1024]atomic.Uint64
 
 func (d *removedDirs) slot(dir fs.Ino) *atomic.Uint64 { return &d[int(dir%fs.Ino(len(d)))] }
 
-// readerOf returns nil for a caller to whom only the snapshot's own permissions apply. A nil reader passes each check.
+// readerOf returns nil for a caller to whom only the snapshot's own permissions apply. A nil reader passes each lookup
+// and open.
 func (v view) readerOf(c *fs.Caller, old *fs.Server) *reader {
 	if v.pool.live == nil || c == nil || c.UID == 0 {
 		return nil
@@ -207,16 +208,13 @@ func (r *reader) checkXattrs(ctx context.Context, ino fs.Ino) error {
 
 // isClosed reports whether a directory still exists, but hides its names from the reader.
 func (r *reader) isClosed(ctx context.Context, dir fs.Ino) (bool, error) {
-	if r == nil {
-		return false, nil
-	}
 	now, err := r.dirRights(ctx, dir)
 	return now.Ino != 0 && now.UID != r.UID && now.May&layout.MayRead == 0, err
 }
 
 // checkListed refuses an entry that a listing of dir must leave out.
 func (r *reader) checkListed(ctx context.Context, dir fs.Ino, isClosed bool, d fs.DirEntry) error {
-	if r == nil || d.Entry == nil { // the dots and damaged inodes have no attributes
+	if d.Entry == nil { // the dots and damaged inodes have no attributes
 		return nil
 	}
 	old := &d.Entry.Attr

@@ -11,6 +11,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/layout"
 	"dfs/internal/base/errors"
+	"dfs/internal/vocab/withheld"
 )
 
 // view is the file system of one snapshot.
@@ -52,6 +53,12 @@ func shown(e fs.Entry, err error) (fs.Entry, error) {
 func (v view) Lookup(ctx context.Context, c *fs.Caller, dir fs.Ino, name string) (fs.Entry, error) {
 	return shown(ask(ctx, v, func(s *fs.Server) (fs.Entry, error) {
 		e, err := s.Lookup(ctx, c, dir, name)
+		if isPlaceholder := errors.Is(err, errors.KindNotExist) && withheld.IsName(name); isPlaceholder {
+			if v.readerOf(c, s) != nil {
+				err = errors.Of(errors.KindAccess)
+			}
+			return fs.Entry{}, err // a kernel must not keep root's ENOENT for other users
+		}
 		if err != nil {
 			return e, err
 		}
@@ -218,26 +225,19 @@ func (v view) ReadDir(ctx context.Context, h fs.Handle, cookie uint64, plus bool
 	v.pool.mu.Lock()
 	dir := v.pool.opens[h]
 	v.pool.mu.Unlock()
-	return v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
-		r := v.readerOf(dir.by, s)
-		isClosed, err := r.isClosed(ctx, dir.ino)
-		if err != nil {
-			return err
+	show := func(d fs.DirEntry) bool {
+		if !plus {
+			d.Entry = nil
+		} else if d.Entry != nil {
+			*d.Entry, _ = shown(*d.Entry, nil)
 		}
-		var failure error
-		err = s.ReadDir(ctx, h, cookie, plus || r != nil, func(d fs.DirEntry) bool {
-			if err := r.checkListed(ctx, dir.ino, isClosed, d); err != nil {
-				failure = unlessRefused(err)
-				return failure == nil
-			}
-			if !plus {
-				d.Entry = nil
-			} else if d.Entry != nil {
-				*d.Entry, _ = shown(*d.Entry, nil)
-			}
-			return yield(d)
-		})
-		return cmp.Or(failure, err)
+		return yield(d)
+	}
+	return v.through(ctx, h, func(s *fs.Server, h fs.Handle) error {
+		if r := v.readerOf(dir.by, s); r != nil {
+			return filteredDir{reader: r, handle: h, ino: dir.ino}.read(ctx, cookie, show)
+		}
+		return s.ReadDir(ctx, h, cookie, plus, show)
 	})
 }
 

@@ -2,6 +2,7 @@ package davd
 
 import (
 	"cmp"
+	"net/http"
 	"os"
 	"path"
 	"syscall"
@@ -9,6 +10,10 @@ import (
 
 	"dfs/posixclient"
 )
+
+var errWithheld = refusal{http.StatusForbidden, "nothing was copied, because the snapshot withholds files of other " +
+	"users in this folder; download it to get your own, or ask whoever runs this server to bring all back with " +
+	"dfs snapshot undelete"}
 
 // stage copies to a temporary name beside to.
 func (r *replacement) stage(from, to string, source os.FileInfo) error {
@@ -38,6 +43,9 @@ func (r *replacement) publishStaged() error {
 
 // copy makes the new name to, with the date of its source. It copies symbolic links as links, and skips devices.
 func (r *replacement) copy(from, to string, source os.FileInfo) error {
+	if isPlaceholder(source) {
+		return errWithheld
+	}
 	switch source.Mode().Type() {
 	case 0:
 		return r.copyFile(from, &upload{path: to, mode: source.Mode().Perm()})

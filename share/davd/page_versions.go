@@ -15,6 +15,7 @@ import (
 
 	"dfs/internal/client/fileconn"
 	"dfs/internal/vocab/bytime"
+	"dfs/internal/vocab/withheld"
 	"dfs/posixclient"
 )
 
@@ -37,6 +38,7 @@ type pageVersions struct{ *exchange }
 type history struct {
 	Snapshots int       `json:"snapshots"`
 	More      bool      `json:"more"`
+	Withheld  bool      `json:"withheld"` // the folder had entries that the user may not see
 	Versions  []version `json:"versions"`
 }
 
@@ -147,6 +149,9 @@ func fileVersionOf(stat os.FileInfo) fileVersion {
 // liveInode removes the bits with which posixclient tells the snapshots apart.
 func liveInode(stat os.FileInfo) uint64 { return inode(stat) & (1<<fileconn.InoBits - 1) }
 
+// isPlaceholder reports whether an entry of a snapshot stands for those that the user may not see.
+func isPlaceholder(stat os.FileInfo) bool { return liveInode(stat) == withheld.Ino }
+
 // knownEntries is a set of names and inodes, which takes little memory. An entry with a known inode was only renamed.
 type knownEntries struct {
 	seed   maphash.Seed
@@ -189,6 +194,10 @@ func (p pageVersions) deleted() error {
 		}
 		folder = then
 		return compare(s.path, func(stat os.FileInfo) error {
+			if isPlaceholder(stat) {
+				found.Withheld = true
+				return nil
+			}
 			if !isFindable(stat) {
 				return nil
 			}

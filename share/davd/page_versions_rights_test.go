@@ -2,6 +2,7 @@ package davd
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"dfs/internal/client/fileconn"
 	"dfs/posixclient"
 	"dfs/share"
+	"dfs/share/copytree"
 	"dfs/tests/support/accounttest"
 )
 
@@ -68,11 +70,35 @@ func (h *household) testOwnFilesInADeletedFolder(t *testing.T) {
 	h.snapshot(t, "albums")
 	must(t, anna.Files.RemoveAll("/shared/albums/rome"))
 	must(t, anna.Files.RemoveAll("/shared/albums/diary"))
+	reply := ben.send(http.StatusOK, "GET /shared/albums/?deleted", "").Body.String()
 	found := decode[history](ben, http.StatusOK, "GET /shared/albums/?deleted").Versions
-	if len(found) != 1 || found[0].Name != "rome" {
-		t.Fatalf("ben finds %v", found)
+	if len(found) != 1 || found[0].Name != "rome" || !strings.Contains(reply, `"withheld":true`) {
+		t.Fatalf("ben finds %s", reply)
 	}
-	ben.send(http.StatusCreated, "COPY "+found[0].Href, "", "Destination: /ben/rome")
+	rome := found[0].Href
+	reply = ben.send(http.StatusForbidden, "COPY "+rome, "", "Destination: /ben/rome").Body.String()
+	if !strings.Contains(reply, "dfs snapshot undelete") {
+		t.Errorf("the restore of a part is refused with %q", reply)
+	}
+	h.WantNames(t, "/ben", "")
+	ben.send(http.StatusCreated, "COPY "+rome+"day/bens", "", "Destination: /ben/bens")
+
+	for _, line := range []string{"GET " + rome + "day/?list", "PROPFIND " + rome + "day/", "GET " + rome + "?zip"} {
+		status := map[bool]int{true: http.StatusOK, false: http.StatusMultiStatus}[line[0] == 'G']
+		reply := ben.send(status, line, "", "Depth: 1").Body.String()
+		if !strings.Contains(reply, "bens") || !strings.Contains(reply, "withheld") || strings.Contains(reply, "annas") {
+			t.Errorf("%s gives %q", line, reply)
+		}
+	}
+	if reply := ben.send(http.StatusOK, "GET "+rome+"day/?search=withheld", "").Body.String(); strings.Contains(reply, "withheld") {
+		t.Errorf("a search finds %s", reply)
+	}
+	from := copytree.Path{FS: copytree.Cluster(ben.Files), Name: "/.dfs/snapshots/albums/shared/albums/rome"}
+	err := copytree.Copy(t.Context(), []copytree.Path{from}, copytree.Path{FS: from.FS, Name: "/ben"},
+		copytree.Options{Archive: true, Messages: io.Discard})
+	if err == nil {
+		t.Error("dfs cp succeeds with a part of the folder")
+	}
 	h.WantNames(t, "/ben/rome/day", "bens")
 }
 

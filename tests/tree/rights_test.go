@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/fs"
+	"dfs/internal/vocab/withheld"
 	"dfs/tests/harness"
 	"dfs/tests/support/tier"
 )
@@ -100,8 +101,14 @@ func TestTakenRights(t *testing.T) {
 	for range 3 {
 		useAll(&fs.Caller{}, nil, "listed public secret team")
 		useAll(alice, nil, "listed public secret team")
-		useAll(bob, unix.EACCES, "public team")
+		useAll(bob, unix.EACCES, "public team "+withheld.Name)
 		time.Sleep(time.Second) // the kernel may cache the listing of a directory only once that has rested
+	}
+	for kind, m := range mounts {
+		out, err := shellAs(m.Path(".dfs/snapshots/old/open"), "tar cf - . >/dev/null", "--reuid=1001", "--regid=1001", "--groups=50")
+		if err == nil || !strings.Contains(out, withheld.Name) {
+			t.Errorf("%s: a copy of a part of a folder gives %q, %v", kind, out, err)
+		}
 	}
 	wantError(t, "an open without a lookup", as(bob, func() error { return tryOpen(fdPath(held)) }), unix.EACCES)
 

@@ -10,7 +10,7 @@ import { decodeName, encodeName, fileURL, folderURL, freeName, isVisitor, pathOf
  * @typedef {FileLook & {etag: string}} FileState as in page_routes.go
  * @typedef {(url: string) => Promise<unknown>} Getter of JSON
  * @typedef {Entry & {snapshot: number}} Version
- * @typedef {{snapshots: number, more: boolean, versions: Version[]}} Versions
+ * @typedef {{snapshots: number, more: boolean, withheld: boolean, versions: Version[]}} Versions
  * @typedef {[name: string, size: number, modified: number, isFolder: boolean]} SentEntry
  * @typedef {Omit<Listing, "entries"> & {entries: SentEntry[]}} SentListing as in page_routes.go
  * @typedef {{name: string, href: string, dir: boolean, size: number, modified: number, snapshot: number}} SentVersion
@@ -180,11 +180,13 @@ export async function move(entry, to, { wantsStamp = false, stamp = "" } = {}) {
  * @returns {Promise<string>} the copy's name
  */
 export async function copyUnderFreeName(entry, folder, label, taken) {
+  /** @type {Record<number, string>} */
+  const special = entry.folder[0] === ".dfs" ? { 403: "" } : {}; // the reply says who can restore what is withheld
   for (let attemptsLeft = 10; ; attemptsLeft--) {
     const name = freeName(entry, label, taken);
     taken.add(name);
     try {
-      await request("COPY", urlOf(entry), { headers: headersTo([...folder, name]) });
+      await request("COPY", urlOf(entry), { headers: headersTo([...folder, name]) }, special);
       return name;
     } catch (error) {
       if (statusOf(error) === 412 && attemptsLeft > 0) continue; // the name is new, or the listing leaves it out

@@ -15,6 +15,9 @@ const noSnapshots = () => el("div.blank", {}, el("h2", {}, "There are no snapsho
     "Whoever runs this server can take one with ",
     el("code", {}, "dfs snapshot create"), ", or regular ones with ", el("code", {}, "dfs snapshot schedule"), "."));
 
+const withheldNote = () => el("p.note", {}, "The snapshots also hold files of other users, which you may not see. ",
+  "Whoever runs this server can bring deleted ones back with ", el("code", {}, "dfs snapshot undelete"), ".");
+
 /**
  * @param {{title: string, folder: Path, search: Promise<Versions>, none: string, hint: string,
  *   describe: (version: Version) => [label: string, beforeSnapshotTime: string]}} kind
@@ -41,11 +44,11 @@ async function showSearch({ title, folder, search, none, hint, describe }) {
       el("div", {}, look, writable && back));
   };
   try {
-    const { snapshots, more, versions } = await search;
+    const { snapshots, more, withheld, versions } = await search;
     if (snapshots === 0) return fill(content, noSnapshots());
-    if (versions.length === 0 && !more) return fill(content, el("p.blank", {}, none));
+    if (versions.length === 0 && !more) return fill(content, withheld ? withheldNote() : el("p.blank", {}, none));
     const rows = el("ul.rows");
-    fill(content, writable && el("p.muted", {}, hint), rows,
+    fill(content, writable && el("p.muted", {}, hint), rows, withheld && withheldNote(),
       more && el("p.note", {}, "This list is not complete: the snapshots hold more than one search can show."));
     fillInBatches(rows, versions, drawRow);
   } catch (error) {

@@ -80,7 +80,7 @@ var directions = []direction{
 			"base/hostfile/mountinfo", "base/retry", "base/runtimer", "vocab/sleep"),
 			"dfs/fs$", "dfs/fs/receipt", "dfs/fuse/")},
 	{from: []string{"dfs/posixclient"}, deny: []string{"dfs/"}, why: "posixclient imports the wire API only",
-		allow: internal("net/cluster", "client/config", "base/errors", "vocab/bytime",
+		allow: internal("net/cluster", "client/config", "base/errors", "vocab/bytime", "vocab/withheld",
 			"client/fileconn", "base/oflag", "base/parse", "wire")},
 	{from: []string{"dfs/internal/client/fileconn"}, deny: []string{"dfs/"}, why: "a thin client's connection knows the wire alone",
 		allow: internal("net/cluster", "vocab/away", "base/chans", "base/errors", "vocab/lockstate", "base/oflag",
