@@ -39,9 +39,10 @@ An encrypted cluster encrypts each new disk. That needs ext4 with the feature en
 	node := c.Flags().String("node", "", "the node that gets the disk (default: the one on this machine)")
 	mayAdmit := c.Flags().Bool(strings.TrimPrefix(vault.AdmitFlag, "--"), false,
 		"in an encrypted cluster, accept the disk even if dfs cannot encrypt it")
+	allowTmpfs := c.Flags().Bool("allow-tmpfs", false, "accept a directory in memory, which a reboot erases")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
 		d, err := setup.AddPoolDisk(ctx, o.client, o.target,
-			setup.NewDisk{Node: *node, Dir: o.operands[0], MayAdmit: *mayAdmit})
+			setup.NewDisk{Node: *node, Dir: o.operands[0], MayAdmit: *mayAdmit, AllowTmpfs: *allowTmpfs})
 		if err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func addPlaceFlags(c *cobra.Command, opt *setup.NodeOptions) {
 	c.Flags().StringVar(&opt.Listen, "listen", "", "`HOST:PORT` to listen on (default: every interface, port 7470)")
 	c.Flags().StringVar(&opt.Advertise, "advertise", "", "`HOST:PORT` at which others reach this node (default: --listen, or this machine's main address)")
 	addDiskFlag(c, &opt.Disks)
-	c.Flags().BoolVar(&opt.AllowTmpfs, "allow-tmpfs", false, "accept a data directory in memory, which a reboot erases")
+	c.Flags().BoolVar(&opt.AllowTmpfs, "allow-tmpfs", false, "accept a data directory or a pool disk in memory, which a reboot erases")
 	c.Flags().BoolVar(&opt.NoStart, "no-start", false, "write the configuration, but do not start the service")
 	c.PreRunE = func(c *cobra.Command, _ []string) (err error) {
 		if opt.Disks, err = setup.DiskPaths(opt.Disks); err != nil {

@@ -91,17 +91,21 @@ func reuseAdvice(data string) string {
 		"space: " + advice.MoveContentsAside(data)
 }
 
-// TmpfsFlag is the flag of NodeOptions.AllowTmpfs.
+// TmpfsFlag is the flag of NodeOptions.AllowTmpfs and NewDisk.AllowTmpfs.
 const TmpfsFlag = "--allow-tmpfs"
 
-// checkNotInMemory refuses a new data directory on tmpfs or ramfs. The directory need not exist yet.
-func checkNotInMemory(data string) error {
+// isInMemory reports whether a directory is on tmpfs or ramfs. It need not exist yet.
+func isInMemory(dir string) bool {
 	var stat unix.Statfs_t
-	for dir := data; unix.Statfs(dir, &stat) != nil && dir != filepath.Dir(dir); {
+	for unix.Statfs(dir, &stat) != nil && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
-	isInMemory := uint32(stat.Type) == unix.TMPFS_MAGIC || uint32(stat.Type) == unix.RAMFS_MAGIC
-	if !isInMemory || hasRun(data) {
+	return uint32(stat.Type) == unix.TMPFS_MAGIC || uint32(stat.Type) == unix.RAMFS_MAGIC
+}
+
+// checkNotInMemory refuses a new data directory in memory.
+func checkNotInMemory(data string) error {
+	if !isInMemory(data) || hasRun(data) {
 		return nil
 	}
 	return errors.New(errors.KindInvalid, "the data directory %s is in memory, so its files would not survive a reboot: "+

@@ -40,7 +40,7 @@ type NodeOptions struct {
 	Recipient string
 	// AllowUnencrypted admits the directories that dfs cannot encrypt to an encrypted cluster.
 	AllowUnencrypted bool
-	// AllowTmpfs admits a new data directory that lies in memory.
+	// AllowTmpfs admits a new data directory and new pool disks that lie in memory.
 	AllowTmpfs bool
 }
 

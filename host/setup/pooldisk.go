@@ -14,6 +14,7 @@ import (
 	"dfs/host/systemd"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
+	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/retry"
@@ -51,8 +52,22 @@ func (p plan) checkDisks(configDir string) error {
 		if err := systemd.CheckDiskPath(dir); err != nil && isService(configDir) {
 			return err
 		}
+		if err := checkDiskNotInMemory(dir); err != nil && !p.allowsTmpfs {
+			return err
+		}
 	}
 	return storage.Check("", p.disks)
+}
+
+// checkDiskNotInMemory refuses a new pool disk in memory. It accepts one with a label, so that its data can move off.
+// A directory that is missing has its own error, unless makeOnBlankDisk would make it.
+func checkDiskNotInMemory(dir string) error {
+	isMissing := !exists(dir) && !isOnBlankDisk(dir)
+	if isMissing || !isInMemory(dir) || exists(filepath.Join(dir, diskLabelFile)) {
+		return nil
+	}
+	return errors.New(errors.KindInvalid, "the pool disk %s is in memory, so its data would not survive a reboot: "+
+		"give a directory on a disk; for a trial, add %s", escape.ShellWord(dir), TmpfsFlag)
 }
 
 // OnSystemDisk reports whether dir shares a file system with this machine's programs or their state.
@@ -75,6 +90,8 @@ type NewDisk struct {
 	Node     string // "": the node on this machine
 	Dir      string
 	MayAdmit bool // see vault.AdmitFlag
+	// AllowTmpfs admits a directory in memory. One on another machine is not checked.
+	AllowTmpfs bool
 }
 
 // addDiskFunc is admin.Client.AddDisk or AddOrAdmitDisk.
@@ -92,6 +109,9 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 		return added, err
 	}
 	if c := target.Config; c != nil && c.IsNode() && (id == "" || id == c.ServerValue("id")) {
+		if err := checkDiskNotInMemory(paths[0]); err != nil && !d.AllowTmpfs {
+			return added, err
+		}
 		added.AddedDisk, err = nodeOf(c).addPoolDisk(ctx, add, paths[0])
 		added.OnSystemDisk = err == nil && OnSystemDisk(paths[0])
 		return added, err
@@ -104,6 +124,9 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 		return added, errors.New(errors.KindInvalid, "node %s is on another machine: give the disk's absolute path", id)
 	}
 	if cluster.SameHost(addr) {
+		if err := checkDiskNotInMemory(paths[0]); err != nil && !d.AllowTmpfs {
+			return added, err
+		}
 		makeOnBlankDisk(paths[0])
 	}
 	added.AddedDisk, err = add(ctx, addr, paths[0])
@@ -114,10 +137,14 @@ func AddPoolDisk(ctx context.Context, client *admin.Client, target *config.Targe
 // makeOnBlankDisk makes dir if its file system is empty, as /srv/disk1/.dfs-pool on the successor of a dead disk. The path
 // of an unmounted disk is not made, because the file system below it has at least the mount point.
 func makeOnBlankDisk(dir string) {
-	entries, err := os.ReadDir(fstab.MountPointOf(dir))
-	if err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" }) {
+	if isOnBlankDisk(dir) {
 		_ = os.MkdirAll(dir, 0o755) // the node reports a missing directory
 	}
+}
+
+func isOnBlankDisk(dir string) bool {
+	entries, err := os.ReadDir(fstab.MountPointOf(dir))
+	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" })
 }
 
 func (n *Node) addPoolDisk(ctx context.Context, add addDiskFunc, dir string) (added admin.AddedDisk, err error) {

@@ -48,18 +48,18 @@ func TestDirectoriesThatCannotBeEncrypted(t *testing.T) {
 	a, b := newBoxWithBadDisks(t, network, "a"), newBoxWithBadDisks(t, network, "b")
 	a.fails("dfs init --encrypt", "tune2fs.*add --data ")
 	a.refuseBadDisks("dfs init --encrypt --allow-tmpfs --data")
-	a.refuseBadDisks("dfs init --encrypt" + withStore + " --disk")
+	a.refuseBadDisks("dfs init --encrypt" + withStore + " --allow-tmpfs --disk")
 	a.run("test ! -e /etc/dfs/dfs.yaml && dfs init --encrypt "+vault.AdmitFlag+withStore, "")
 	a.awaitUnlocked(store) // the flag admits only what cannot be encrypted
 
 	token := a.token("node") // for one use
 	b.refuseBadDisks("dfs join " + token + " --allow-tmpfs --data")
-	b.refuseBadDisks("dfs join " + token + withStore + " --disk")
+	b.refuseBadDisks("dfs join " + token + withStore + " --allow-tmpfs --disk")
 	b.run("dfs join "+token+" "+vault.AdmitFlag+" --data "+oldExt4, "node b votes")
 	b.wantState(oldExt4, vault.Admitted)
 
-	a.refuseBadDisks("dfs disk add")
-	a.run("dfs disk add "+vault.AdmitFlag+" "+tmpfs, "")
+	a.refuseBadDisks("dfs disk add --allow-tmpfs")
+	a.run("dfs disk add --allow-tmpfs "+vault.AdmitFlag+" "+tmpfs, "")
 	a.run("dfs encryption status", "(?s)not encrypted by dfs.*not encrypted by dfs")
 
 	// The advice works, and the admitted member unlocks the other.

@@ -47,7 +47,7 @@ func (n *Node) TryAddDisk(dir string) (string, error) {
 	if n.Config != "" {
 		args = []string{"disk", "add", "--config", n.Config, dir}
 	}
-	stdout, stderr, err := n.cluster.commandOn(n.Host, nil, args)
+	stdout, stderr, err := n.cluster.commandOn(n.Host, nil, append(args, n.cluster.tmpfsFlag()...))
 	return string(stdout) + string(stderr), err
 }
 

@@ -55,10 +55,15 @@ func (n *Node) enrol(command ...string) {
 	}
 	n.Config = filepath.Join(c.Dir, "config-"+n.ID)
 	flags := []string{"--no-start", "--id", n.ID, "--listen", n.Address, "--data", n.Data}
-	if c.bin == Binary(c.t) { // small disks are tmpfs; the releases lack the flag
-		flags = append(flags, "--allow-tmpfs")
+	c.configure(n.Host, n.Config, slices.Concat(command, flags, c.tmpfsFlag())...)
+}
+
+// tmpfsFlag admits small disks, which are tmpfs. The releases lack the flag.
+func (c *Cluster) tmpfsFlag() []string {
+	if c.bin == Binary(c.t) {
+		return []string{"--allow-tmpfs"}
 	}
-	c.configure(n.Host, n.Config, slices.Concat(command, flags)...)
+	return nil
 }
 
 // login runs dfs login on a host, and returns the new configuration directory.

@@ -15,7 +15,7 @@ func TestUndoneDrainMoreCopiesAndForcedRemoval(t *testing.T) {
 	a, _ := s.twoBoxes(s.NewDisk(128 * mib))
 	n := s.AddStorage("s1")
 	n.Disks = []*harness.Disk{s.NewDisk(128 * mib)}
-	s.Run("disk", "add", n.Address, n.Disks[0].Dir)
+	s.Run("disk", "add", "--allow-tmpfs", n.Address, n.Disks[0].Dir)
 	s.Run("disk", "drain", s.id(a.Disks[0]))
 	s.WaitDiskState(a.Disks[0], report.Drained)
 	s.Says(t, "takes data again", "disk", "drain", "--undo", s.id(a.Disks[0]))

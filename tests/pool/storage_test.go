@@ -109,7 +109,7 @@ func TestPlainStorageNode(t *testing.T) {
 	old, n := s.Nodes[0], s.AddStorage("s1")
 	s.Says(t, "s1 .* no +storage", "node", "ls")
 	n.Disks = []*harness.Disk{s.NewDisk(64 * mib)}
-	s.Says(t, "node s1 has the disk", "disk", "add", n.Address, n.Disks[0].Dir)
+	s.Says(t, "node s1 has the disk", "disk", "add", "--allow-tmpfs", n.Address, n.Disks[0].Dir)
 	old.AddDisk(s.NewDisk(64 * mib))
 	s.Run("pool", "enable", "--copies", "2")
 	s.writePooled("film", 4*mib)

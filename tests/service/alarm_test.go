@@ -66,7 +66,7 @@ func (b loneBox) setUp(flags string) string {
 
 func (b loneBox) setUpWithPoolDisk() {
 	b.run("mkdir /mnt/disk1 && mount -t tmpfs -o size=1g tmpfs /mnt/disk1")
-	b.setUp("--disk /mnt/disk1")
+	b.setUp("--allow-tmpfs --disk /mnt/disk1")
 }
 
 func (b loneBox) wantText(what, text string, parts ...string) {
