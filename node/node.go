@@ -73,8 +73,8 @@ type Options struct {
 	StartStandby standby.Starter
 	// Jobs does the work of backup jobs. With nil, the node takes none.
 	Jobs jobs.Worker
-	// AlarmDir is that of watch.Options.
-	AlarmDir string
+	// AlarmDir and PasswordDir are those of watch.Options.
+	AlarmDir, PasswordDir string
 
 	// Credentials, if not nil, make every connection TLS. They must have the node's role and name ID.
 	Credentials *pki.Credentials

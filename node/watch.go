@@ -26,7 +26,7 @@ func (g *group) openWatcher(opt *Options, h *host) {
 	g.watcher = watch.New(watch.Options{
 		Node: string(opt.ID), File: filepath.Join(opt.Data, "notify.json"), Replica: g.replica,
 		Files: fsimage.OfStore(g.replica.ReadLocal, nil, 0),
-		Send:  (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir, PlainAddress: plainAddress,
+		Send:  (*notify.Target).Send, Log: g.log, AlarmDir: opt.AlarmDir, PasswordDir: opt.PasswordDir, PlainAddress: plainAddress,
 		Drift: func() snapshots.Drift { return g.snapshots.Drift() }, // g.snapshots is set later
 		// Each reading has new connections, so it sees what dfs status would see on this machine.
 		Status: func(ctx context.Context) (*admin.Status, error) {

@@ -87,7 +87,7 @@ Every node must be able to reach the target. If URL is a target already, a flag 
 			return fmt.Errorf("the target stays a heartbeat: run dfs notify rm %s, and add it again", t.ID)
 		}
 		if err == nil && !isHeartbeat {
-			o.warnOfAlarmCopy(ctx)
+			o.warnOfAlarmCopy(ctx, notify.Settings{URL: url})
 		}
 		return o.printSuccess(err, "%s target %s: %s\ntry it with: dfs notify test\n", t.Kind, t.ID, t.Destination)
 	})

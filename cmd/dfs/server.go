@@ -204,6 +204,9 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	}
 	opt.Jobs = unattended.NewWorker(opt)
 	opt.AlarmDir = alarmDir(configured)
+	if opt.AlarmDir != "" && setup.IsEncrypted(configured) {
+		opt.PasswordDir = passwordDir
+	}
 	started := systemd.ExtendStart(log)
 	running, err := node.Start(opt)
 	started()

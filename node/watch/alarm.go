@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"dfs/admin"
-	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/auth/vault"
 	"dfs/node/observe/notify"
 )
 
@@ -29,23 +31,61 @@ func (n *notifier) shareTargets(s *admin.Status) {
 	if n.AlarmDir == "" || s.Verdict == admin.Down {
 		return
 	}
-	shared := localState{}
+	onDisk, inMemory := localState{}, localState{}
 	for id, c := range n.channels {
-		if len(s.Nodes) == 1 && !c.settings.Heartbeat {
-			shared[id] = localTarget{Settings: c.settings, Cluster: s.Cluster}
+		switch t := (localTarget{Settings: c.settings, Cluster: s.Cluster}); {
+		case len(s.Nodes) != 1 || c.settings.Heartbeat:
+		case n.isLostAtBoot(c.settings):
+			inMemory[id] = t
+		default:
+			onDisk[id] = t
 		}
 	}
-	file := filepath.Join(n.AlarmDir, alarmTargetsFile)
-	old, _ := os.ReadFile(file) // an unreadable one is replaced
-	content, err := shared.encode()
-	if len(shared) == 0 {
-		err = os.RemoveAll(file)
-	} else if err == nil && !bytes.Equal(content, old) {
-		err = durable.Replace(file, content, 0o600)
+	err := onDisk.storeIn(n.AlarmDir)
+	if n.PasswordDir != "" {
+		err = errors.Join(err, inMemory.storeIn(n.PasswordDir))
 	}
 	if failedBefore := n.alarmIsStale.Swap(err != nil); err != nil && !failedBefore {
 		n.Log.Warn("cannot copy the notification targets, so a failure of the store may go unreported", "error", err)
 	}
+}
+
+// isLostAtBoot reports whether the alarm lacks a target from a boot until the unlock.
+func (w *Watcher) isLostAtBoot(s notify.Settings) bool { return w.PasswordDir != "" && s.HasPassword() }
+
+// storeIn makes s the alarm's targets in dir, and overwrites the bytes of the earlier ones.
+func (s localState) storeIn(dir string) error {
+	file := filepath.Join(dir, alarmTargetsFile)
+	if len(s) == 0 {
+		return vault.Files{}.Remove(file)
+	}
+	old, _ := os.ReadFile(file) // an unreadable one is replaced
+	content, err := s.encode()
+	if err != nil || bytes.Equal(content, old) {
+		return err
+	}
+	return vault.Files{}.Replace(file, content)
+}
+
+// loadTargets returns the alarm's targets in dir, which may be "".
+func loadTargets(dir string) (localState, error) {
+	content, err := os.ReadFile(filepath.Join(dir, alarmTargetsFile))
+	if dir == "" || os.IsNotExist(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return decodeLocal(content)
+}
+
+// DropPasswords takes the targets with a password out of an AlarmDir. The node does that too, but only once it is unlocked.
+func DropPasswords(alarmDir string) error {
+	targets, err := loadTargets(alarmDir)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(targets, func(_ string, t localTarget) bool { return t.Settings.HasPassword() })
+	return targets.storeIn(alarmDir)
 }
 
 // RunAlarm reports that a lone member is down, until ctx ends. It runs in a process of its own, and needs neither the
@@ -53,21 +93,21 @@ func (n *notifier) shareTargets(s *admin.Status) {
 func RunAlarm(ctx context.Context, opt Options) {
 	opt.File = filepath.Join(opt.AlarmDir, alarmSentFile)
 	n := newNotifier(New(opt))
+	n.savesNoPassword = true
 	n.run(ctx, alarmEvery, n.checkAlarm)
 }
 
 // followShared keeps the targets that it has if their file is unreadable, because the system's disk may be dying too.
 func (n *notifier) followShared() {
-	var shared localState
-	content, err := os.ReadFile(filepath.Join(n.AlarmDir, alarmTargetsFile))
-	if err == nil {
-		shared, err = decodeLocal(content)
-	}
-	if err != nil && !os.IsNotExist(err) {
+	onDisk, diskErr := loadTargets(n.AlarmDir)
+	inMemory, memoryErr := loadTargets(n.PasswordDir)
+	if err := errors.Join(diskErr, memoryErr); err != nil {
 		n.Log.Warn("cannot read the notification targets", "error", err)
 		return
 	}
-	channels := map[string]*channel{}
+	shared, channels := localState{}, map[string]*channel{}
+	maps.Copy(shared, onDisk)
+	maps.Copy(shared, inMemory)
 	for id, t := range shared {
 		channels[id] = cmp.Or(n.channels[id], &channel{id: id})
 		channels[id].settings, n.cluster = t.Settings, t.Cluster

@@ -36,6 +36,7 @@ const (
 type box struct {
 	*world
 	alarmDir, target string
+	passwordDir      string // of the alarm; the node has it only if it is encrypted
 	node             service
 	stopNode         func()
 	stopAlarm        func()
@@ -49,7 +50,7 @@ type box struct {
 
 func simulateBox(t *testing.T, script func(b *box)) {
 	simulate(t, func(w *world) {
-		b := &box{world: w, alarmDir: w.t.TempDir(), members: 1, seen: boxWorks, stopAlarm: func() {}}
+		b := &box{world: w, alarmDir: w.t.TempDir(), passwordDir: w.t.TempDir(), members: 1, seen: boxWorks, stopAlarm: func() {}}
 		b.target = targetKind.List(w.nodes["a"])[0].ID
 		w.nodes["a"].stop()
 		opt := w.service().Options
@@ -76,7 +77,7 @@ func (b *box) background(run func(context.Context)) (stop func()) {
 
 func (b *box) restartAlarm() {
 	b.stopAlarm()
-	opt := Options{Node: "a", AlarmDir: b.alarmDir, Log: slog.New(slog.DiscardHandler)}
+	opt := Options{Node: "a", AlarmDir: b.alarmDir, PasswordDir: b.passwordDir, Log: slog.New(slog.DiscardHandler)}
 	opt.Status = func(context.Context) (s *admin.Status, _ error) {
 		b.locked(func() { s = new(b.seen) })
 		return s, nil

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/auth/vault"
 	"dfs/internal/base/hostfile/jsonfile"
 	"dfs/node/observe/notify"
 )
@@ -61,11 +61,15 @@ func (n *notifier) saveLocal() {
 	}
 	state := localState{}
 	for id, c := range n.channels {
-		state[id] = localTarget{Settings: c.settings, Alone: c.alone.sendLog}
+		t := localTarget{Settings: c.settings, Alone: c.alone.sendLog}
+		if n.savesNoPassword && t.Settings.HasPassword() {
+			t.Settings.URL = ""
+		}
+		state[id] = t
 	}
 	content, err := state.encode()
 	if err == nil && !bytes.Equal(content, n.saved) {
-		err = durable.Replace(n.File, content, 0o600)
+		err = vault.Files{}.Replace(n.File, content)
 	}
 	if err != nil {
 		n.Log.Warn("cannot save this node's record of notifications", "error", err)

@@ -27,6 +27,8 @@ type notifier struct {
 	cluster        string // the id, for the alarm
 	detector       massDetector
 
+	savesNoPassword bool // because the local file lies outside the store
+
 	deliveries sync.WaitGroup
 	done       chan delivery
 }

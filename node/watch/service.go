@@ -126,7 +126,9 @@ func (s service) Overview(ctx context.Context, _ *watchpb.OverviewRequest) (*wat
 	out.OpenTops = accounts.OpenTops(ctx, s.Replica, s.Files)
 	out.StoreBytesPerDay, out.PoolBytesPerDay = usageKind.Get(s.Replica, "").Value.growth()
 	out.Working = &watchpb.WorkingTargets{HasAlarm: s.AlarmDir != "" && !s.alarmIsStale.Load()}
-	for _, t := range s.describeAll(targetKind.List(s.Replica)) {
+	targets := targetKind.List(s.Replica)
+	out.Working.NoneWhileLocked = s.PasswordDir != "" && !slices.ContainsFunc(targets, s.outlastsBoot)
+	for _, t := range s.describeAll(targets) {
 		if t.GetError() != "" {
 			t.Destination = ""
 			out.Failing = append(out.Failing, t)
@@ -135,6 +137,10 @@ func (s service) Overview(ctx context.Context, _ *watchpb.OverviewRequest) (*wat
 		}
 	}
 	return out, nil
+}
+
+func (s service) outlastsBoot(t catalog.Entry[notify.Settings]) bool {
+	return t.Err == nil && !t.Value.Heartbeat && !s.isLostAtBoot(t.Value)
 }
 
 func (s service) describeAll(targets []catalog.Entry[notify.Settings]) (list []*watchpb.Target) {

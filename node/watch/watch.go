@@ -34,7 +34,7 @@ type Replica interface {
 	View(f func(s *blockstore.State, applied uint64))
 }
 
-// Options says what a Watcher works with. Only AlarmDir and PlainAddress may be empty.
+// Options says what a Watcher works with. Only AlarmDir, PasswordDir and PlainAddress may be empty.
 type Options struct {
 	Node    string
 	File    string // the path of the node's own record
@@ -46,6 +46,8 @@ type Options struct {
 	Log     *slog.Logger
 	// AlarmDir is where the alarm finds its targets. It is private, and empty for a node without an alarm.
 	AlarmDir string
+	// PasswordDir, if set, takes the place of AlarmDir for the targets with a password. It is private, and in memory.
+	PasswordDir string
 	// PlainAddress is the node's address if the cluster has no TLS. Advised commands must then name it.
 	PlainAddress string
 }

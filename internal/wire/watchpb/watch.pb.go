@@ -457,11 +457,12 @@ func (x *OverviewResponse) GetOpenTops() []*OpenTop {
 
 // WorkingTargets are those whose last delivery has not failed.
 type WorkingTargets struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`                        // one for each target
-	HasAlarm      bool                   `protobuf:"varint,2,opt,name=has_alarm,json=hasAlarm,proto3" json:"has_alarm,omitempty"` // they also hear that a lone member is down
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Kinds           []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`                                               // one for each target
+	HasAlarm        bool                   `protobuf:"varint,2,opt,name=has_alarm,json=hasAlarm,proto3" json:"has_alarm,omitempty"`                        // they also hear that a lone member is down
+	NoneWhileLocked bool                   `protobuf:"varint,3,opt,name=none_while_locked,json=noneWhileLocked,proto3" json:"none_while_locked,omitempty"` // each has a password, which the alarm lacks from a boot until the unlock
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WorkingTargets) Reset() {
@@ -504,6 +505,13 @@ func (x *WorkingTargets) GetKinds() []string {
 func (x *WorkingTargets) GetHasAlarm() bool {
 	if x != nil {
 		return x.HasAlarm
+	}
+	return false
+}
+
+func (x *WorkingTargets) GetNoneWhileLocked() bool {
+	if x != nil {
+		return x.NoneWhileLocked
 	}
 	return false
 }
@@ -785,10 +793,11 @@ const file_watch_proto_rawDesc = "" +
 	"\x13unreadable_accounts\x18\x04 \x03(\v2\x1f.dfs.watch.v1.UnreadableAccountR\x12unreadableAccounts\x12>\n" +
 	"\rfailed_checks\x18\x05 \x03(\v2\x19.dfs.watch.v1.FailedCheckR\ffailedChecks\x126\n" +
 	"\aworking\x18\x06 \x01(\v2\x1c.dfs.watch.v1.WorkingTargetsR\aworking\x122\n" +
-	"\topen_tops\x18\a \x03(\v2\x15.dfs.watch.v1.OpenTopR\bopenTops\"C\n" +
+	"\topen_tops\x18\a \x03(\v2\x15.dfs.watch.v1.OpenTopR\bopenTops\"o\n" +
 	"\x0eWorkingTargets\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1b\n" +
-	"\thas_alarm\x18\x02 \x01(\bR\bhasAlarm\"=\n" +
+	"\thas_alarm\x18\x02 \x01(\bR\bhasAlarm\x12*\n" +
+	"\x11none_while_locked\x18\x03 \x01(\bR\x0fnoneWhileLocked\"=\n" +
 	"\x11UnreadableAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"6\n" +

@@ -46,6 +46,12 @@ type Settings struct {
 	After time.Duration `json:"after_ns"`
 }
 
+// HasPassword reports whether the URL logs in to an account. A token in its path or query opens only that target.
+func (s Settings) HasPassword() bool {
+	u, err := url.Parse(s.URL)
+	return err != nil || u.User != nil
+}
+
 // Target is a valid receiver of messages.
 type Target struct {
 	Kind Kind
