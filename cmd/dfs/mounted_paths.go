@@ -31,7 +31,6 @@ import (
 // mountedPath is a path of this machine that leads into a dfs mount.
 type mountedPath struct {
 	mountpoint.Crossing
-	top   string // the directory of dfs that the mount shows
 	inDFS string
 }
 
@@ -40,11 +39,9 @@ func parseMountedPath(word string) (p mountedPath, ok bool) {
 	if p.Crossing, ok = mountpoint.Above(strings.TrimPrefix(word, parse.PathPrefix)); !ok {
 		return p, false
 	}
-	_, subdir := splitSource(p.Source)
-	p.top = path.Join("/", subdir)
-	p.inDFS = cmp.Or(strings.TrimSuffix(p.top, "/")+p.Inside+p.Rest, "/")
+	p.inDFS = cmp.Or(strings.TrimSuffix(p.Top(), "/")+p.Inside+p.Rest, "/")
 	namesLink := p.Rest == "" && path.Clean(p.Entry) != p.Point
-	return p, !namesLink && filepath.IsLocal("."+p.Rest) && p.top != p.Point
+	return p, !namesLink && filepath.IsLocal("."+p.Rest) && p.Top() != p.Point
 }
 
 // isMeant reports whether dfs lacks the path itself, and the mount shows the client's files. A mount does not say
@@ -53,9 +50,9 @@ func (p mountedPath) isMeant(client *posixclient.Client) bool {
 	if _, err := client.Lstat(p.Entry); !stderrors.Is(err, os.ErrNotExist) {
 		return false
 	}
-	before, beforeErr := client.Stat(p.top)
+	before, beforeErr := client.Stat(p.Top())
 	shown, shownErr := os.Stat(p.Point)
-	after, afterErr := client.Stat(p.top) // a program may change the directory meanwhile
+	after, afterErr := client.Stat(p.Top()) // a program may change the directory meanwhile
 	if cmp.Or(beforeErr, shownErr, afterErr) != nil {
 		return false
 	}
@@ -144,7 +141,7 @@ func pathsOfDFS(c *cobra.Command, err error) []string {
 // or if the mount gives each file the path that it has in dfs, as none:/home at /home does.
 func mountAbove(path string) string {
 	mount, found := mountpoint.Above(strings.TrimPrefix(path, parse.PathPrefix))
-	if _, subdir := splitSource(mount.Source); !found || subdir == mount.Point {
+	if !found || mount.Top() == mount.Point {
 		return ""
 	}
 	return mount.Point
