@@ -56,6 +56,10 @@ install_system() {
 	echo 'AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/%u.keys' >"$root/etc/ssh/sshd_config.d/keys.conf"
 	systemctl --quiet --root "$root" enable ssh
 	printf '%s\n' 'quiet "2";' 'Dpkg::Use-Pty "0";' >"$root/etc/apt/apt.conf.d/quiet"
+	{ # a container has no udev, which would make these for root's mounts
+		echo 'c /dev/loop-control 0600 - - - 10:237'
+		seq 0 255 | sed 's|.*|b /dev/loop& 0600 - - - 7:&|'
+	} >"$root/etc/tmpfiles.d/loop.conf"
 	cp "$out"/run/dfs_*.deb "$root/root"
 }
 

@@ -90,6 +90,16 @@ in_order() {
 	done
 }
 
+# check_own_mount NAME checks that a box's mount uses the node's local socket, and has the type that this kernel allows.
+check_own_mount() {
+	local type=fuse.dfs pid
+	if printf '%s\n' 6.18 "$(uname -r)" | sort --version-sort --check=quiet; then type=fuseblk.dfs; fi
+	on "$1" "findmnt --types $type /mnt/dfs"
+	pid=$(on "$1" 'systemctl show --property MainPID --value dfs-mount@mnt-dfs')
+	on "$1" 'ss --unix --no-header' | awk '$5 ~ "^@dfs/" { print "socket:[" $8 "]" }' |
+		grep -Fxf - <(on "$1" "readlink /proc/$pid/fd/*")
+}
+
 step_reboot() {
 	say "mounts at boot, by unit and by the manual's line for fstab"
 	local name
@@ -99,6 +109,7 @@ step_reboot() {
 		on $name 'systemctl daemon-reload && systemctl start /mnt/by-fstab && systemctl enable --now dfs-mount@mnt-dfs'
 		on $name "echo $name >/mnt/dfs/$name-unit && echo $name >/mnt/by-fstab/$name-fstab"
 	done
+	check_own_mount box1
 	shutdown=$(date +%s.%6N)
 	power_off desk box1 box2 box3
 

@@ -193,6 +193,16 @@ func TestNodeRefusesAnotherProcessesStatement(t *testing.T) {
 	}
 }
 
+func TestSandboxedUnitsStateTheBootOfTheirMachine(t *testing.T) {
+	t.Setenv(bootVariable, "6ea39971e91a48e2b213b7fc6a75ddef") // as systemd expands %b
+	if id := string(expect.Value(readBootID())); id != "6ea39971-e91a-48e2-b213-b7fc6a75ddef\n" {
+		t.Errorf("the boot id is %q", id)
+	}
+	for _, unit := range []string{"dfs.service", "dfs-share@.service"} {
+		expect.Contains(t, expect.ReadFile(t, "../../../packaging/systemd/"+unit), "\nEnvironment="+bootVariable+"=%b\n")
+	}
+}
+
 func TestChosenSocketsStayTCP(t *testing.T) {
 	n := startLocalNode(t, expect.Value(pki.NewCA()))
 	ctx := WithSockets(t.Context(), func(context.Context, netip.Addr, string) (net.Conn, error) { return net.Dial("tcp", n.addr) })

@@ -9,12 +9,15 @@ import (
 	"io"
 	"os"
 	"sync"
+	"uuid"
 )
 
 const (
 	statementMagic = "DFSL\x01"
 	// overflowUID stands for every user that a user namespace does not map.
 	overflowUID = 65534
+	// bootVariable has the boot id in a unit with a sandbox. In a container, the sandbox's fresh /proc shows the host's.
+	bootVariable = "DFS_BOOT_ID"
 )
 
 var errRelayed = stderrors.New("the process at the other end of the local socket is not the one that has the certificate")
@@ -24,7 +27,7 @@ type process struct{ pid, uid uint32 }
 
 // numbering identifies the boot and the namespaces in which this process's pids and uids count. It is nil if unknown.
 var numbering = sync.OnceValue(func() []byte {
-	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	boot, bootErr := readBootID()
 	pids, pidsErr := os.Readlink("/proc/self/ns/pid")
 	uids, uidsErr := os.Readlink("/proc/self/ns/user")
 	if cmp.Or(bootErr, pidsErr, uidsErr) != nil {
@@ -33,6 +36,14 @@ var numbering = sync.OnceValue(func() []byte {
 	sum := sha256.Sum256(append(boot, pids+uids...))
 	return sum[:]
 })
+
+// readBootID returns the boot id as /proc shows it outside any sandbox.
+func readBootID() ([]byte, error) {
+	if id, err := uuid.Parse(os.Getenv(bootVariable)); err == nil {
+		return []byte(id.String() + "\n"), nil
+	}
+	return os.ReadFile("/proc/sys/kernel/random/boot_id")
+}
 
 // statement returns what a process says of itself inside TLS:
 //
