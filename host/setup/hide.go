@@ -26,7 +26,7 @@ func HideDirs(log *slog.Logger) {
 		for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 			group.Go(func() {
 				if err := systemd.WithinProbeWait(func() error { return hide(kind, dir) }); err != nil {
-					log.Warn("cannot hide a directory, so rm -r DISK/* would remove it", "path", dir, "error", err)
+					log.Warn("cannot hide a directory, so DISK/* matches it beside the disk's other files", "path", dir, "error", err)
 				}
 			})
 		}
