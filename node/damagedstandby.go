@@ -9,6 +9,7 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/cutplan"
 	"dfs/blockstore/device"
+	"dfs/blockstore/newest"
 	"dfs/blockstore/raftstore"
 	"dfs/internal/base/errors"
 	"dfs/internal/vocab/membership"
@@ -21,8 +22,11 @@ type Survey struct {
 	Cut    cutplan.Summary
 }
 
-// SurveyStandby is Inspect for a standby that is damaged, or on a read-only disk. It only reads. Of node.json and
-// device.meta, it needs one.
+// Version says how far the copy reaches.
+func (s Survey) Version() newest.Version { return newest.Of(s.State, s.Stored.LastIndex) }
+
+// SurveyStandby is Inspect for a standby or a store that may be damaged, or on a read-only disk. It only reads. Of
+// node.json and device.meta, it needs one.
 func SurveyStandby(dir string) (Survey, error) {
 	log := slog.New(slog.DiscardHandler) // each failure also reaches its caller
 	dev, err := device.Options{Logger: log}.Peek(filepath.Join(dir, "blocks"))

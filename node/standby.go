@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"dfs/blockstore/newest"
 	"dfs/blockstore/standbydir"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
@@ -36,6 +37,13 @@ func (g *group) newStandbys(opt *Options) *standby.Manager {
 		Disks:      func() []storage.DiskInfo { return g.disks.DiskInfos(storeDrives()) },
 		Passphrase: g.passphrase, StoreDrives: storeDrives,
 		Owner: opt.disk,
+		Inspect: func(dir string) (newest.Version, error) {
+			found, err := SurveyStandby(dir)
+			if err != nil {
+				return newest.Version{}, err
+			}
+			return found.Version(), nil
+		},
 		MarkOld: func(ctx context.Context, disk slot.DiskID, written time.Time) error {
 			return g.pool.leader.MarkOld(ctx, disk, written) // it opens later
 		},

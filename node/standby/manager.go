@@ -22,6 +22,9 @@
 //	draft ── whole ──► unjudged ──► following ──► behind, once the node's log no longer reaches it
 //	                      └───────► ahead, which proves the store old
 //
+// While changes may be acknowledged without a standby, the other disks have a newest.Minimum. By that, dfs node adopt knows
+// that the standby is outdated.
+//
 // Manager.mu is a leaf lock, but for the figures that a disk keeps in memory.
 package standby
 
@@ -33,6 +36,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"dfs/blockstore/newest"
 	"dfs/blockstore/raftstore"
 	"dfs/blockstore/standbyfeed"
 	"dfs/internal/auth/vault"
@@ -60,6 +64,8 @@ type Options struct {
 	Passphrase func() vault.Recipient
 	// MarkOld marks the store as older than a standby, whose last entry was written at the given time.
 	MarkOld func(ctx context.Context, disk slot.DiskID, written time.Time) error
+	// Inspect reads a standby that does not run.
+	Inspect func(dir string) (newest.Version, error)
 	Log     *slog.Logger
 }
 
@@ -71,6 +77,7 @@ type Manager struct {
 	wake       chan struct{} // asks for a round
 	wg         sync.WaitGroup
 	limiting   atomic.Pointer[space.StandbyDisk] // nil unless a standby follows the log
+	wasAhead   atomic.Bool                       // some standby was, since the node's start
 
 	mu sync.Mutex
 	planner
@@ -127,6 +134,7 @@ func (m *Manager) round(ctx context.Context) {
 	p := m.plan(s)
 	m.carryOut(p, s)
 	m.tendDisks(s)
+	m.tendMinimums(s)
 	m.limitStore(s)
 	m.opt.Source.Expect(m.expected(s))
 	current := m.current

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"dfs/blockstore"
+	"dfs/blockstore/newest"
 	"dfs/blockstore/raftstore"
 	"dfs/blockstore/standbydir"
 	"dfs/internal/auth/vault"
@@ -31,6 +32,7 @@ type situation struct {
 	isOld       bool
 	isMirrored  bool // by the owner's word, unless the store lies on one drive
 	timeline    slot.Timeline
+	store       newest.Version
 	storeBytes  uint64
 
 	choice     choice
@@ -57,7 +59,8 @@ func (m *Manager) observeStore() *situation {
 	voters := slices.DeleteFunc(m.opt.Replica.Members(), func(m raftstore.Member) bool { return !m.Voter })
 	s.isLone = len(voters) == 1 && voters[0].Self
 	s.hasLeader = leadership.Self || !s.isLone && leadership.Leader != ""
-	m.opt.Replica.View(func(state *blockstore.State, _ uint64) {
+	m.opt.Replica.View(func(state *blockstore.State, applied uint64) {
+		s.store = newest.Of(state, applied)
 		tab := state.Pool()
 		s.hasPool = tab.Copies > 0 && len(voters) > 0
 		s.isRecovered, s.isOld, s.timeline = tab.Recovered, tab.StoreIsOld(), tab.Timeline

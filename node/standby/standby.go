@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"dfs/blockstore/newest"
 	"dfs/blockstore/standbydir"
 	"dfs/blockstore/standbyfeed"
 	"dfs/internal/auth/vault"
@@ -53,7 +54,8 @@ type standby struct {
 
 	dir      string // "" until a draft has one
 	state    state
-	written  time.Time // of the last entry, if it is ahead
+	written  time.Time       // of the last entry, if it is ahead
+	version  *newest.Version // likewise, once it is inspected
 	progress standbyfeed.Progress
 	problem  error // of the last run, until it makes progress again
 
@@ -75,6 +77,7 @@ type openDisk struct {
 
 	isScanned bool
 	wrap      passphraseWrap
+	minimum   diskMinimum
 
 	failure    error // of the last draft
 	retryAt    time.Time
@@ -110,12 +113,17 @@ func (m *Manager) scan(d *openDisk) {
 	for _, dir := range found.Drafts {
 		m.removeDir(d, dir)
 	}
+	minimum, err := newest.ReadMinimum(filepath.Dir(found.NextDraft))
+	if err != nil {
+		m.opt.Log.Warn("a disk's minimum for the standby is unreadable", "error", err)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d.life.Err() != nil {
 		return
 	}
 	d.isScanned = true
+	d.minimum.stored = minimum
 	chans.Wake(m.wake)
 	wasHere := func() bool { return m.current != nil && m.current.disk == nil && m.current.DiskID == d.DiskID }
 	for _, dir := range found.Whole {
@@ -156,6 +164,9 @@ func (m *Manager) keepRunning(ctx context.Context, sb *standby, patience time.Du
 		if isNews {
 			log.Warn("the standby of the store has stopped", "because", err)
 		}
+		if _, isAhead := stderrors.AsType[standbyfeed.AheadError](err); isAhead {
+			m.inspect(sb)
+		}
 		if isFinal || backoff.Wait(ctx) != nil {
 			return
 		}
@@ -169,6 +180,7 @@ func (m *Manager) noteEnd(sb *standby, err error) (isNews, isFinal bool) {
 	sb.problem, sb.state = err, unjudged
 	if newer, isAhead := stderrors.AsType[standbyfeed.AheadError](err); isAhead {
 		sb.state, sb.written = ahead, newer.Written
+		m.wasAhead.Store(true)
 	} else if stderrors.Is(err, standbyfeed.ErrBehind) {
 		sb.state = behind
 	}

@@ -22,8 +22,12 @@ func (m *Manager) Status() *report.Standby {
 	defer m.mu.Unlock()
 	out := m.describe(s)
 	hasAll := func(sb *standby) bool { return s.follows(sb) && sb.progress.Covered >= owed }
-	if out.State == report.StandbyFollowing && !out.FastCommits && m.find(hasAll) == nil {
+	mayLack := !out.FastCommits && m.find(hasAll) == nil
+	if out.State == report.StandbyFollowing && (mayLack || m.hasOpenMinimum(s)) {
 		out.State = report.StandbyCatchingUp
+	}
+	if m.find(s.isNewer) != nil {
+		out.AdoptCommand = m.adoptCommand(s)
 	}
 	return out
 }

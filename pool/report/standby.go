@@ -41,4 +41,6 @@ type Standby struct {
 	RoomBytes uint64 `json:"room_bytes,omitempty"`
 	// Problem says why the standby is missing or has stopped, or why it cannot move.
 	Problem string `json:"problem,omitempty"`
+	// AdoptCommand is set while a standby is newer than the store. It replaces the store by that standby.
+	AdoptCommand string `json:"adopt_command,omitempty"`
 }

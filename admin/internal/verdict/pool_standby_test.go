@@ -79,8 +79,13 @@ var standbyVerdictCases = map[string]struct {
 		`^degraded: .*Next: wait for the new standby.*$`},
 	"stopped on a failed disk": {stoppedFor(300), failFirstDisk,
 		`^degraded: .*disk d1 of node a has failed; the store's standby .*Next: check it \(dmesg\); to replace it.*$`},
-	"ahead of an old store": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d1" },
-		`^degraded: CRITICAL: the pool's disks hold [^;]*; [^;]*\. Next: .*newer standby.*store aside.*dfs node adopt; to go on.*$`},
+	"newer than an old store": {stoppedFor(300), func(f *Figures) {
+		f.Pool.Safety.NewerDisk, f.Pool.Standby.AdoptCommand = "d1", "dfs node adopt --data /srv/dfs"
+	}, `^degraded: CRITICAL: the pool's disks hold [^;]*cannot be read; [^;]*\. Next: on node a, run: dfs node adopt --data /srv/dfs$`},
+	"no newer than an old store": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d1" },
+		`^degraded: CRITICAL: [^;]*read-only; [^;]*\. Next: if a newer store exists[^;]*; to go on.*$`},
+	"out of an old store's reach": {stoppedFor(300), func(f *Figures) { f.Pool.Safety.NewerDisk = "d2"; failFirstDisk(f) },
+		`^degraded: CRITICAL: .*Next: .*first bring back each pool disk .*newer standby; to go on.*$`},
 }
 
 func boxWithStandby(s report.Standby) *Figures {
