@@ -24,8 +24,8 @@ func newSalvageCommand() *cobra.Command {
 configuration or network, and never writes to those disks. If they are encrypted, the command asks for the
 recovery key. Without a terminal, it reads that from standard input.
 
-The tree goes to DEST/files. A file that lacks data gets the suffix .dfs-partial. Without a store that opens,
-the command takes the newest standby on the pool disks. Pool data that no standby names goes to DEST/by-inode;
+The tree goes to DEST/files. A file that lacks data gets the suffix .dfs-partial. If a standby on the pool disks
+is newer than the store, or no store opens, the command takes it. Pool data that no standby names goes to DEST/by-inode;
 those files lack their exact size, and may mix versions. To bring a box back from its standby, see dfs node adopt.
 A name that DEST does not take, such as why?.txt on exFAT, is changed and listed.
 
@@ -42,6 +42,7 @@ Run the command again to continue it. The exit code is 1 if anything is not whol
 	flags.StringVar(&opt.Path, "path", "/", "copy only this file or tree")
 	flags.StringVar(&opt.Snapshot, "snapshot", "", "copy the snapshot with this `NAME`, and not the live files")
 	flags.BoolVarP(&opt.DryRun, "dry-run", "n", false, "write nothing, and list what the store and the disks lack")
+	flags.BoolVar(&opt.AcceptOldStore, "accept-old-store", false, "read the store although a standby is newer")
 	asJSON := flags.Bool("json", false, "print the result as JSON")
 	return offline(c, 1, func(ctx context.Context, o *operator) error {
 		if len(stores) > 1 {

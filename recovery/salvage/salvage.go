@@ -38,6 +38,8 @@ import (
 type Options struct {
 	Store string // a member's data directory, or ""
 	Disks []string
+	// AcceptOldStore reads Store even if a standby on the disks is newer.
+	AcceptOldStore bool
 	// Key returns the recovery key or the passphrase. It is called for each locked directory.
 	Key      func() (string, error)
 	Path     string // of a file or tree; "" is the root
@@ -78,8 +80,8 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 		return nil, err
 	}
 	t := newTally(opt)
-	src, err := source.Open(ctx,
-		source.Options{Store: opt.Store, Disks: opt.Disks, Key: opt.Key, Scratch: scratch, Warnf: t.warnf})
+	src, err := source.Open(ctx, source.Options{Store: opt.Store, Disks: opt.Disks, KeepsStore: opt.AcceptOldStore,
+		Key: opt.Key, Scratch: scratch, Warnf: t.warnf})
 	if err != nil {
 		return nil, explainStop(err, opt.Dest)
 	}

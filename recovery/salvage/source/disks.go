@@ -63,18 +63,13 @@ func (s *Source) checkLabel(d poolDisk) error {
 	return nil
 }
 
-// matchDisks compares the disks with the store's table.
-func (s *Source) matchDisks() error {
-	if err := s.refuseForeignDisks(s.opt.Store); err != nil {
-		return err
-	}
-	s.warnOfAbsentDisks()
+// warnOfNewerDisk compares the disks with the store's table.
+func (s *Source) warnOfNewerDisk() {
 	isAhead := func(d poolDisk) bool { return s.Pool.isNewer(d, s.Store.State.Pool(), s.Store.Log.Newest.Index) }
 	if i := slices.IndexFunc(s.Pool.disks, isAhead); i >= 0 {
 		s.opt.Warnf("the pool disk %s has newer data than the store %s, which is therefore stale; another member's store "+
 			"may have later files", s.Pool.disks[i].path, s.opt.Store)
 	}
-	return nil
 }
 
 func (s *Source) refuseForeignDisks(storePath string) error {
@@ -116,7 +111,7 @@ func (p *Pool) isNewer(d poolDisk, tab *table.Table, lastIndex uint64) bool {
 	})
 }
 
-// checkOneCluster is matchDisks without a store. A label has the cluster's id of its day, and a recovery changes that id.
+// checkOneCluster is refuseForeignDisks without a store. A label has the cluster's id of its day, and a recovery changes that id.
 // So disks with different ids belong together if a slot on both proves it.
 func (p *Pool) checkOneCluster() error {
 	rest := slices.DeleteFunc(slices.Clone(p.disks), func(d poolDisk) bool { return d.LabelErr != nil })

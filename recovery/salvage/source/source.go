@@ -30,6 +30,8 @@ import (
 type Options struct {
 	Store string // a member's data directory, or ""
 	Disks []string
+	// KeepsStore reads Store even if a standby on the disks is newer.
+	KeepsStore bool
 	// Key returns the recovery key or the passphrase. It is called for each locked directory.
 	Key func() (string, error)
 	// Scratch is a directory for a file without a name, which takes the blocks that the log changes.
@@ -68,7 +70,7 @@ func (s *Source) open(ctx context.Context) error {
 	var storeErr error
 	if s.opt.Store != "" {
 		if s.Store, storeErr = s.openStore(ctx, s.opt.Store); storeErr == nil {
-			return s.matchDisks()
+			return s.takeNewest(ctx)
 		} else if errors.Is(storeErr, errors.KindBusy) {
 			return storeErr
 		}

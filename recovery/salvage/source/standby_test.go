@@ -38,7 +38,7 @@ func TestLaterTimelineIsNewer(t *testing.T) {
 	before, after := &Store{State: blockstore.NewState()}, &Store{State: blockstore.NewState()}
 	before.Log.Kept.Index, after.Log.Kept.Index = 20, 10
 	after.State.Pool().Timeline = 1
-	if after.stamp().Compare(before.stamp()) <= 0 {
+	if !after.isNewerThan(before) {
 		t.Error("the longer log counts")
 	}
 }
