@@ -45,8 +45,9 @@ func (c *Cut) Close() error {
 }
 
 // ExplainDamagedLog adds the way out to the error with which a node ends, if its log is damaged and the cluster cannot
-// replace the node. running is nil if Start has failed.
-func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Node) error {
+// replace the node. running is nil if Start has failed. For a lone member it calls adviseStandby, which returns the
+// command that takes a newer standby, or "".
+func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Node, adviseStandby func() string) error {
 	if !isLogDamage(err) {
 		return err
 	}
@@ -55,6 +56,12 @@ func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Nod
 	}
 	replica := raftstore.Options{Dir: opt.Data, Dial: transport.Dialer(opt.Credentials)}
 	quorum, probeErr := replica.Stopped().ProbeQuorum(ctx)
+	if probeErr != nil || quorum.Others == 0 {
+		if adopt := adviseStandby(); adopt != "" {
+			return errors.New(errors.KindOf(err), "%w. But a standby has the newer files. To bring the node back from it, "+
+				"run: %s", err, adopt)
+		}
+	}
 	var condition string
 	switch {
 	case probeErr != nil:

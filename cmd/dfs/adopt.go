@@ -30,7 +30,8 @@ service. Mount the disks first. The command finds those at their old paths, and 
 
 If the store's disk is dead, give an empty --data on a new one, and each pool disk with --disk. The command copies the
 newest standby from there, and runs dfs fsck. It has all synced changes, unless dfs status had said
-otherwise.
+otherwise. If the store is damaged or was rolled back, and a standby is newer, the command moves the store into a
+subdirectory, and copies that standby.
 
 The node keeps its name and its data. An encrypted box asks for its passphrase or recovery key, and keeps both.
 If the configuration is lost, the certificate authority is new, so other machines must log in again. The output lists
@@ -40,7 +41,8 @@ Repeat the command if it was interrupted, or a disk was missing. That keeps the 
 If the cluster has other members, use dfs join --replace instead.
 
 The command refuses a store that is older than its pool disks, such as a mirror's stale half, and a standby that had
-stopped, has lost part of its log, or lists other members. --accept-old-store takes those.`,
+stopped, has lost part of its log, or lists other members. --accept-old-store takes those. It also keeps a store
+that opens, although a standby is newer.`,
 		Example: "  dfs node adopt --data /srv/dfs\n  dfs node adopt --data /srv/dfs --disk /mnt/disk1 --disk /mnt/disk2",
 		RunE:    func(c *cobra.Command, _ []string) error { return runAdopt(c, opt) },
 	}
@@ -101,7 +103,7 @@ func runAdopt(c *cobra.Command, opt setup.AdoptOptions) error {
 
 // isCheckDue is false beside newer data, which a clean check would free before the owner could salvage it.
 func isCheckDue(a *setup.Adoption) bool {
-	return a.Started && a.Standby != "" && a.IsRecovered && a.NewerDisk == ""
+	return a.Started && a.Standby != "" && a.IsRecovered && !a.IsOutdated
 }
 
 // checkAdopted does what dfs fsck does.
@@ -138,6 +140,9 @@ func adoptionText(a *setup.Adoption, config string) string {
 	if !a.Written.IsZero() {
 		text += "  last written   " + a.Written.Local().Format(time.DateTime) + "\n"
 	}
+	if a.Aside != "" {
+		text += "  older store    " + escape.Line(a.Aside) + " (keep it until your files are in order)\n"
+	}
 	text += nodeText(a.Node)
 	if !a.Started {
 		text += "If its address is new, then run: dfs node move" + config + "\n"
@@ -161,10 +166,10 @@ func adoptionText(a *setup.Adoption, config string) string {
 		text += fmt.Sprintf("The pool disk that was at %s is MISSING. Mount it, and run: dfs node adopt --disk DIR%s\n"+
 			"  If it is gone for good, run: dfs disk forget %v%[2]s\n", escape.ShellWord(d.Path), config, d.ID)
 	}
-	if a.NewerDisk != "" && a.IsRecovered {
+	if a.IsOutdated && a.IsRecovered {
 		text += "The pool disks may have newer files, which a clean dfs fsck frees. To keep them, first see: dfs salvage --help\n"
 	} else if a.NewerDisk != "" {
-		text += "The store is older than its pool disks, so the files are read-only. The disks keep the newer data until " +
+		text += "The store is older than its pool disks, so it takes no changes. The disks keep the newer data until " +
 			"you run: dfs pool resume --accept-old-store" + config + "\n"
 	}
 	if setup.IsEncrypted(a.Config) {

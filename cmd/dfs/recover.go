@@ -25,7 +25,7 @@ import (
 // newRecoverCommand makes dfs node recover: it works on a data directory, not on a cluster.
 func newRecoverCommand() *cobra.Command {
 	var data string
-	var yes, cutLog bool
+	var yes, cutLog, acceptsOldStore bool
 	var fillFrom []string
 	c := &cobra.Command{
 		Use: "recover [--data DIR]", Short: "rebuild the cluster from one node after most disks are lost", Args: noArgs,
@@ -38,7 +38,8 @@ log entry has the highest term. Among equal terms, choose the highest entry numb
 
 --cut-log is for a cluster that cannot start because its logs are damaged. It keeps the log up to the first
 entry that is missing or cannot be applied, shows what that gives up, and moves the old log aside.
-Give it the other members' logs with --fill-from: if they have the missing entries, nothing is lost.`,
+Give it the other members' logs with --fill-from: if they have the missing entries, nothing is lost.
+On a lone box whose standby is newer, it refuses, and prints the command that takes that standby.`,
 		Example: "  dfs node recover --data /srv/dfs        # asks for confirmation\n  dfs node recover --data /srv/dfs --yes\n" +
 			"  dfs node recover --cut-log --fill-from /mnt/box2 --fill-from /mnt/box3",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -60,7 +61,8 @@ Give it the other members' logs with --fill-from: if they have the missing entri
 			if err != nil {
 				return err
 			}
-			r := recovery{data: data, configDir: configDir(c), yes: yes, in: c.InOrStdin(), out: c.OutOrStdout(),
+			r := recovery{data: data, configDir: configDir(c), yes: yes, acceptsOldStore: acceptsOldStore,
+				in: c.InOrStdin(), out: c.OutOrStdout(),
 				log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 			if cutLog {
 				err = r.cutLog(c.Context(), fillFrom)
@@ -73,6 +75,7 @@ Give it the other members' logs with --fill-from: if they have the missing entri
 	c.Flags().StringVar(&data, "data", "", "the data directory of the stopped node (default: the configured one)")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&cutLog, "cut-log", false, "give up the log from its first damaged entry on")
+	c.Flags().BoolVar(&acceptsOldStore, "accept-old-store", false, "cut the log although a standby is newer")
 	c.Flags().StringArrayVar(&fillFrom, "fill-from", nil,
 		"take missing entries from another member's data directory `DIR`; may be repeated")
 	return c
@@ -82,6 +85,7 @@ Give it the other members' logs with --fill-from: if they have the missing entri
 type recovery struct {
 	data, configDir string
 	yes             bool
+	acceptsOldStore bool
 	in              io.Reader
 	out             io.Writer
 	log             *slog.Logger

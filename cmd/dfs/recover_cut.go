@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"dfs/blockstore/cutplan"
+	"dfs/host/setup"
 	"dfs/internal/auth/vault"
+	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/node"
 )
@@ -22,6 +24,9 @@ func (r *recovery) cutLog(ctx context.Context, fillFrom []string) (err error) {
 		if others[i], err = vault.At(dir).Data(); err != nil {
 			return err
 		}
+	}
+	if err := r.refuseOldStore(); err != nil {
+		return err
 	}
 	cut, err := node.PlanCut(r.data, others, r.log)
 	if err != nil {
@@ -40,6 +45,18 @@ func (r *recovery) cutLog(ctx context.Context, fillFrom []string) (err error) {
 		"The old log is in %s. Keep it, and the others' old data, until the check passes.\n",
 		recoveredText(s.Node, cluster), escape.Line(s.Aside))
 	return err
+}
+
+func (r *recovery) refuseOldStore() error {
+	if r.acceptsOldStore {
+		return nil
+	}
+	adopt := setup.AdviseStandby(r.data, r.configDir)
+	if adopt == "" {
+		return nil
+	}
+	return errors.New(errors.KindStale, "nothing was changed, because a standby has changes that the cut would lose; "+
+		"--accept-old-store cuts anyway. To bring the node back from that standby, run: %s", adopt)
 }
 
 // cutText says what a cut keeps and gives up.

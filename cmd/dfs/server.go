@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,6 @@ import (
 	"dfs/cmd/dfs/cli/gcpace"
 	"dfs/host/setup"
 	"dfs/host/systemd"
-	"dfs/internal/base/escape"
 	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/parse"
 	"dfs/internal/client/config"
@@ -184,18 +182,8 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 		opt.Logger = events.Tee(opt.Logger)
 	}
 	log := opt.Logger
-	fatal := make(chan error, 1)
-	opt.Fatal = func(err error) {
-		select {
-		case fatal <- err:
-		default:
-		}
-		// What makes a replica stop may hang its clean end, too.
-		time.AfterFunc(5*time.Second, func() {
-			fmt.Fprintf(os.Stderr, "dfs: %s\n", escape.Error(err))
-			os.Exit(exitFailed)
-		})
-	}
+	end := newEnding()
+	opt.Fatal = end.fail
 	if err := openStore(ctx, &opt, configured, server, &events); err != nil && ctx.Err() != nil {
 		log.Info("stopping")
 		return nil
@@ -211,9 +199,10 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	running, err := node.Start(opt)
 	started()
 	if err != nil {
-		err = node.ExplainDamagedLog(ctx, err, opt, nil)
+		err = end.explain(ctx, err, opt, configured, nil)
 		return explainLostAddress(ctx, err, opt, configured)
 	}
+	markOutdated(opt, false)
 	log.Info("node is up", "id", opt.ID, "listen", opt.Listen, "data", opt.Data, "tls", configured != nil)
 	if server != nil {
 		stopConsole, err := addConsole(ctx, server, running, opt, &events)
@@ -232,7 +221,7 @@ func serveNode(ctx context.Context, opt node.Options, configured *config.Config,
 	if configured != nil {
 		go setup.Attend(ctx, running.Replica(), configured, log)
 	}
-	return node.ExplainDamagedLog(ctx, awaitStop(ctx, fatal, running, log), opt, running)
+	return end.explain(ctx, awaitStop(ctx, end.fatal, running, log), opt, configured, running)
 }
 
 // options parses the flags. It asks neither the network nor the disk.

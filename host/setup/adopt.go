@@ -33,6 +33,10 @@ type Adoption struct {
 	Disks []storage.Location
 	// NewerDisk is the path of a disk with data that the store does not know, or "".
 	NewerDisk string
+	// IsOutdated says that the standby had stopped, or has lost entries.
+	IsOutdated bool
+	// Aside is the directory that has the store which the standby has replaced, or "".
+	Aside string
 	// Standby is the path of the standby that was copied, or "" if the store was there.
 	Standby string
 	// Skipped names the disks and standbys that could not be read. They may have been newer than Standby.
@@ -48,6 +52,8 @@ type Adoption struct {
 
 	// LostKeys are those of the other machines and of shares. They were valid under the lost CA.
 	LostKeys []roster.Entry
+
+	couldKeepStore bool // the store opens, so AcceptOldStore would keep it
 }
 
 // AdoptOptions are the arguments of Adopt.
@@ -64,7 +70,7 @@ type AdoptOptions struct {
 // Adopt gives a new configuration, with a new CA, to the store of a cluster's only voter, and starts the service. It takes
 // opt.Disks as further places of the store's pool disks, and formats none. It calls unlock if the store is locked.
 //
-// If opt.Data is empty or absent, Adopt first copies the newest standby on the pool disks there.
+// If opt.Data has no store, or one that is older than a standby, Adopt first copies the newest standby there.
 //
 // If the configuration is in place, Adopt keeps it, looks for the disks again, and restarts the service.
 func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) (*Adoption, error) {
@@ -86,13 +92,7 @@ func Adopt(ctx context.Context, opt AdoptOptions, unlock func(vault.Dir) error) 
 		return nil, err
 	}
 	a := new(Adoption)
-	var store string
-	var old *loneStore
-	if lacksStore(opt.Data) {
-		store, old, err = a.takeStandby(ctx, opt, dirs, current)
-	} else if store, err = openStore(opt.Data, unlock); err == nil {
-		err = a.checkStore(ctx, opt, dirs, store)
-	}
+	store, old, err := a.takeNewest(ctx, opt, dirs, current, unlock)
 	if err != nil {
 		return nil, err
 	}
@@ -130,16 +130,38 @@ func dataToAdopt(opt NodeOptions, current *config.Config) (string, error) {
 		"if you no longer need it or its node, repeat this command after: %s", current.Dir, next)
 }
 
-// checkStore finds the disks of a store that is in place, and compares its age with theirs.
-func (a *Adoption) checkStore(ctx context.Context, opt AdoptOptions, dirs []string, store string) (err error) {
+// takeNewest returns the directory that has the files of the newest copy of the store. old is nil unless that was a standby.
+func (a *Adoption) takeNewest(ctx context.Context, opt AdoptOptions, dirs []string, current *config.Config,
+	unlock func(vault.Dir) error) (store string, old *loneStore, err error) {
+	if lacksStore(opt.Data) {
+		return a.takeStandby(ctx, opt, dirs, current)
+	}
+	if store, err = openStore(opt.Data, unlock); err != nil {
+		return "", nil, err
+	}
 	a.Disks, err = storage.Locate(store, dirs)
 	if err := cmp.Or(err, checkDiskPaths(a.Disks, opt.ConfigDir)); err != nil {
-		return errors.New(errors.KindOf(err), "nothing was changed: %w", err)
+		return "", nil, errors.New(errors.KindOf(err), "nothing was changed: %w", err)
 	}
-	if err := a.checkAge(ctx, opt.Data, store); err != nil && !opt.AcceptOldStore {
-		return cmp.Or(ReturnToOwner(store), err)
+	var stopped string
+	if current != nil && nodeOf(current).Service { // a running node's store and standby cannot be read
+		if err := systemd.StopNode(ctx); err != nil {
+			return "", nil, err
+		}
+		stopped = "\nThe node is stopped."
 	}
-	return nil
+	takesStandby, err := a.checkAge(ctx, opt, store)
+	if err = cmp.Or(ReturnToOwner(store), err); err == nil && takesStandby {
+		store, old, err = a.takeStandby(ctx, opt, dirs, current)
+	}
+	if err == nil {
+		return store, old, nil
+	}
+	if a.couldKeepStore && errors.Is(err, errors.KindStale) {
+		stopped = "\n  That flag keeps the store, which is older still. To take the standby, first move the store aside:\n    " +
+			advice.MoveContentsAside(opt.Data) + stopped
+	}
+	return "", nil, errors.New(errors.KindOf(err), "%w%s", err, stopped)
 }
 
 func checkDiskPaths(disks []storage.Location, configDir string) (err error) {

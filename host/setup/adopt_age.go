@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	stderrors "errors"
 	"fmt"
 	"os"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"dfs/blockstore"
 	"dfs/blockstore/cutplan"
 	"dfs/internal/auth/vault"
-	"dfs/internal/base/advice"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
 	"dfs/node"
@@ -24,44 +24,42 @@ import (
 // standbyLagMax is by how much the disks may be newer than a standby that was working when the store died.
 const standbyLagMax = 5 * time.Minute
 
-// checkAge sets NewerDisk, and returns the refusal of an old store. It skips a store, a disk or a standby that it cannot
-// read, because the node makes the same test before it changes a disk.
-func (a *Adoption) checkAge(ctx context.Context, data, store string) error {
+// checkAge reports whether a standby is to replace the store. Otherwise it sets NewerDisk, and refuses an old store. It
+// skips a store that it cannot read, because the node makes the same test before it changes a disk.
+func (a *Adoption) checkAge(ctx context.Context, opt AdoptOptions, store string) (takesStandby bool, _ error) {
 	state, stored, err := node.Inspect(store)
-	if err != nil || len(stored.OtherVoters) > 0 { // their logs may be longer
-		return nil
+	if _, isDamaged := stderrors.AsType[cutplan.Damage](err); isDamaged {
+		found, err := node.SurveyStandby(store)
+		return err == nil && findNewerStandby(found, a.Disks) != nil, nil
+	} else if err != nil || len(stored.OtherVoters) > 0 { // their logs may be longer
+		return false, nil
+	}
+	newer := findNewerStandby(node.Survey{State: state, Stored: stored}, a.Disks)
+	if newer != nil && !opt.AcceptOldStore {
+		a.couldKeepStore = true
+		return true, nil
 	}
 	clusters := state.Pool().Clusters
 	a.IsRecovered = len(clusters) > 0 && !slices.Contains(clusters, stored.Cluster)
 	if a.IsRecovered {
-		return nil
+		return false, nil
 	}
-	a.NewerDisk = findNewerDisk(ctx, state, stored.LastIndex, a.Disks)
-	for _, d := range a.Disks {
-		if !d.Found {
-			continue
-		}
-		standbys, _ := inspectDisk(d.Path)
-		for _, s := range standbys {
-			if s.stamp().Compare(stampOf(state, stored)) > 0 {
-				a.NewerDisk = d.Path
-				return errOldStore(data, d.Path, "\n  The standby on that disk was last changed at "+timeText(s.Written)+
-					". To take it, move the store aside, and repeat this command with a --disk for each pool disk:\n    "+
-					advice.MoveContentsAside(data))
-			}
-		}
+	a.NewerDisk = findNewerDisk(ctx, state, stored.LastIndex, a.Disks, (*disk.Disk).Frontier)
+	if newer != nil {
+		a.NewerDisk = newer.disk.Path
 	}
-	if a.NewerDisk != "" {
-		return errOldStore(data, a.NewerDisk, "")
+	if a.NewerDisk != "" && !opt.AcceptOldStore {
+		return false, errOldStore(opt.Data, a.NewerDisk)
 	}
-	return nil
+	return false, nil
 }
 
-// findDiskWrittenLater returns the path of a disk which proves that the standby had stopped, or "". The frontier alone
-// does not, because the disks are ahead of each standby by some seconds. The times alone do not either, because a disk
-// erases long after the last entry. A standby that loses entries in a cut counts as stopped at the damage.
+// findDiskWrittenLater returns the path of a disk whose data proves that the standby had stopped, or "". That is for a
+// standby without a minimum, such as one of release 0.9. The frontier alone proves nothing, because the disks are ahead of
+// each standby by some seconds. The times alone do not either, because a disk erases long after the last entry. A standby
+// that loses entries in a cut counts as stopped at the damage.
 func (s *standby) findDiskWrittenLater(ctx context.Context, disks []storage.Location) string {
-	newer := findNewerDisk(ctx, s.state, s.LastIndex, disks)
+	newer := findNewerDisk(ctx, s.state, s.LastIndex, disks, (*disk.Disk).DataFrontier)
 	if s.cut.Obstacle != nil {
 		return cmp.Or(newer, s.disk.Path)
 	}
@@ -89,14 +87,18 @@ func hasCopyAfter(path string, limit time.Time) bool {
 	})
 }
 
+// frontierFunc is a method of disk.Disk.
+type frontierFunc func(*disk.Disk, context.Context) (slot.Frontier, error)
+
 // findNewerDisk returns the path of a disk that is ahead of a state, or "". It unlocks all disks whose keys the state has.
-func findNewerDisk(ctx context.Context, state *blockstore.State, lastIndex uint64, disks []storage.Location) (newer string) {
+func findNewerDisk(ctx context.Context, state *blockstore.State, lastIndex uint64, disks []storage.Location,
+	read frontierFunc) (newer string) {
 	limit := state.Pool().Frontier(lastIndex)
 	for _, d := range disks {
 		if !d.Found {
 			continue
 		}
-		if shown, err := readFrontier(ctx, d.Path, state); err == nil && shown.IsAheadOf(limit) {
+		if shown, err := readFrontier(ctx, d.Path, state, read); err == nil && shown.IsAheadOf(limit) {
 			newer = cmp.Or(newer, d.Path)
 		}
 	}
@@ -104,7 +106,7 @@ func findNewerDisk(ctx context.Context, state *blockstore.State, lastIndex uint6
 }
 
 // readFrontier unlocks an encrypted disk with its key from the state.
-func readFrontier(ctx context.Context, path string, state *blockstore.State) (slot.Frontier, error) {
+func readFrontier(ctx context.Context, path string, state *blockstore.State, read frontierFunc) (slot.Frontier, error) {
 	ctx, cancel := context.WithTimeout(ctx, disk.HangAfter)
 	defer cancel()
 	opened, err := disk.Open(ctx, disk.OS{}, path, "")
@@ -119,17 +121,17 @@ func readFrontier(ctx context.Context, path string, state *blockstore.State) (sl
 		return slot.Frontier{}, err
 	}
 	defer opened.Close()
-	return opened.Frontier(ctx)
+	return read(opened, ctx)
 }
 
-func errOldStore(data, newerDisk, standbyAdvice string) error {
+func errOldStore(data, newerDisk string) error {
 	return errors.New(errors.KindStale, `the store in %s is older than its pool: %s holds data that the store does not know. Nothing was changed.
-  If a newer store exists, such as a mirror's other half, mount it, and give it with --data.%s
+  If a newer store exists, such as a mirror's other half, mount it, and give it with --data.
   To go on without the newer files, repeat this command with --accept-old-store.`,
-		escape.ShellWord(data), escape.ShellWord(newerDisk), standbyAdvice)
+		escape.ShellWord(data), escape.ShellWord(newerDisk))
 }
 
-func errOldStandby(s *standby, newerDisk string, skipped []error) error {
+func errOldStandby(s *standby, disks []storage.Location, skipped []error) error {
 	if s.cut.Obstacle != nil {
 		return errors.New(errors.KindCorrupt, `the log of the standby %s is damaged. Nothing was changed.%s
   %s
@@ -137,10 +139,20 @@ func errOldStandby(s *standby, newerDisk string, skipped []error) error {
   To go on with that loss, repeat this command with --accept-old-store.`,
 			escape.ShellWord(s.path), listOf(skipped), CutCost(s.cut))
 	}
-	return errors.New(errors.KindStale, `the standby %s had stopped: it was last changed at %s, and %s holds later data. Nothing was changed.%s
+	return errors.New(errors.KindStale, `the standby %s had stopped: it was last changed at %s, and all later changes are lost with it. Nothing was changed.%s
   If the store or a pool disk with a newer standby exists, mount it, and give it with --data or --disk.
+  The pool disks may still have the later large files. To copy all files to a new directory DEST, first run:
+    %s
   To go on without the newer files, repeat this command with --accept-old-store.`,
-		escape.ShellWord(s.path), timeText(s.Written), escape.ShellWord(newerDisk), listOf(skipped))
+		escape.ShellWord(s.path), timeText(s.Written), listOf(skipped), salvageCommand(disks))
+}
+
+func salvageCommand(disks []storage.Location) string {
+	command := "dfs salvage"
+	for _, path := range foundPaths(disks) {
+		command += " --disk " + escape.ShellWord(path)
+	}
+	return command + " DEST"
 }
 
 // CutCost says what the cut of a standby's log gives up.

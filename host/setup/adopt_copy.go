@@ -37,7 +37,9 @@ const (
 // copiedEntries are the parts of a standby that make a store. A standby may lack catchup.json.
 var copiedEntries = []string{"blocks", "raft", "catchup.json", identityFile}
 
-func isAdopting(data string) bool { return exists(filepath.Join(data, adoptingMark)) }
+func isAdopting(data string) bool {
+	return exists(filepath.Join(data, adoptingMark)) || isMovingAside(data)
+}
 
 func isStandby(data string) bool { return exists(filepath.Join(data, standbydir.Mark)) && hasRun(data) }
 
@@ -59,10 +61,14 @@ func lacksStore(data string) bool {
 	return err == nil && !hasRun(data) && !exists(filepath.Join(data, diskLabelFile))
 }
 
-// takeStandby makes a store of the newest standby. It returns the directory that has the store's files.
+// takeStandby makes a store of the newest standby, and moves an older store aside. It returns the directory that has the
+// store's files.
 func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []string, current *config.Config,
 ) (store string, _ *loneStore, _ error) {
-	if err := checkTarget(opt.Data, opt.ConfigDir); err != nil {
+	replacesStore := !lacksStore(opt.Data)
+	if replacesStore {
+		dirs = foundPaths(a.Disks)
+	} else if err := checkTarget(opt.Data, opt.ConfigDir); err != nil {
 		return "", nil, err
 	}
 	from, err := a.chooseStandby(ctx, opt, dirs, current)
@@ -74,15 +80,17 @@ func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []str
 	if err := cmp.Or(err, checkDiskPaths(a.Disks, opt.ConfigDir)); err != nil {
 		return "", nil, errors.New(errors.KindOf(err), "nothing was changed: %w", err)
 	}
-	if a.NewerDisk = from.findDiskWrittenLater(ctx, a.Disks); a.NewerDisk != "" && !opt.AcceptOldStore {
-		return "", nil, errOldStandby(from, a.NewerDisk, a.Skipped)
+	a.NewerDisk = from.findDiskWrittenLater(ctx, a.Disks)
+	a.IsOutdated = from.isOutdated || a.NewerDisk != ""
+	if a.IsOutdated && !opt.AcceptOldStore {
+		return "", nil, errOldStandby(from, a.Disks, a.Skipped)
 	}
 	if i := slices.IndexFunc(a.Disks, isUnread); i >= 0 && !opt.AcceptOldStore {
 		return "", nil, errUnreadDisk(from, a.Disks[i].Path, a.Skipped)
 	}
 	a.IsRecovered = a.NewerDisk == "" || from.needsRecovery()
 	c := standbyCopy{from: from, to: vault.At(opt.Data), disks: a.Disks, isOld: !a.IsRecovered,
-		encryption: cmp.Or(from.roster.Encryption, EncryptionOf(current))}
+		replacesStore: replacesStore || isMovingAside(opt.Data), encryption: cmp.Or(from.roster.Encryption, EncryptionOf(current))}
 	if current != nil {
 		c.listed = current.Disks()
 	}
@@ -91,6 +99,7 @@ func (a *Adoption) takeStandby(ctx context.Context, opt AdoptOptions, dirs []str
 	}
 	opt.Copying(from.path, c.bytes)
 	store, err = c.run(ctx)
+	a.Aside = c.aside
 	if err := cmp.Or(err, ReturnToOwner(opt.Data)); err != nil {
 		return "", nil, errors.New(errors.KindOf(err), "%w\nthe standby is as it was; when the cause is fixed, repeat this "+
 			"command; if the standby's disk has read errors, use an image of it", err)
@@ -152,6 +161,9 @@ type standbyCopy struct {
 	encryption *roster.Encryption // nil for a plain cluster
 	// isOld leaves out the recovery, after which a clean fsck would free the data that the standby does not know.
 	isOld bool
+	// replacesStore says that the data directory has an older store, or a part of one.
+	replacesStore bool
+	aside         string // where run has moved that
 
 	// prepare sets the rest.
 
@@ -189,7 +201,7 @@ func (c *standbyCopy) prepare(allowUnencrypted bool) error {
 
 // unfinishedEntries returns the names that an interrupted copy may have left beside its mark.
 func unfinishedEntries(data string) (names []string) {
-	if !isAdopting(data) {
+	if !isAdopting(data) || isMovingAside(data) {
 		return nil
 	}
 	own := append([]string{lockFile, "disks.json", filepath.Base(vault.At(data).Inner())}, copiedEntries...)
@@ -238,15 +250,18 @@ func (c *standbyCopy) run(ctx context.Context) (store string, _ error) {
 }
 
 // begin marks the data directory, and returns an empty directory for the store's files.
-func (c *standbyCopy) begin() (store string, _ error) {
+func (c *standbyCopy) begin() (store string, err error) {
 	data := c.to.Path
-	if !isAdopting(data) {
-		if hasRun(data) {
-			return "", errors.New(errors.KindExist, "another command has put a store into %s", escape.ShellWord(data))
-		}
-		if err := os.WriteFile(filepath.Join(data, adoptingMark), nil, 0o600); err != nil {
-			return "", err
-		}
+	switch {
+	case c.replacesStore:
+		c.aside, err = moveStoreAside(data, c.disks)
+	case !isAdopting(data) && hasRun(data):
+		err = errors.New(errors.KindExist, "another command has put a store into %s", escape.ShellWord(data))
+	default:
+		err = markAdopting(data)
+	}
+	if err != nil {
+		return "", err
 	}
 	for _, name := range unfinishedEntries(data) {
 		if err := os.RemoveAll(filepath.Join(data, name)); err != nil {

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"dfs/blockstore"
 	"dfs/blockstore/cutplan"
+	"dfs/blockstore/newest"
 	"dfs/blockstore/standbydir"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
@@ -18,7 +20,6 @@ import (
 	"dfs/node/poolleader"
 	"dfs/node/storage"
 	"dfs/pool/disk"
-	"dfs/pool/slot"
 )
 
 // standby is a whole standby of which a store can be made.
@@ -28,9 +29,9 @@ type standby struct {
 	disk vault.Dir
 	flaw error           // why it does not open in place, or nil
 	cut  cutplan.Summary // only with a flaw
+	// isOutdated says that a disk's minimum proves it to lack changes. Only chooseStandby sets it.
+	isOutdated bool
 }
-
-func (s *standby) stamp() slot.Stamp { return stampOf(s.state, s.Stored) }
 
 // needsRecovery reports whether the copy may not run without a recovery, even if the standby is old.
 func (s *standby) needsRecovery() bool { return s.flaw != nil || len(s.OtherVoters) > 0 }
@@ -49,6 +50,7 @@ func (s *standby) disks() (disks []storage.Location) {
 type standbySearch struct {
 	queued, pending []string // the paths of disks
 	found           []*standby
+	minimums        []newest.Minimum
 	skipped         []error // each names a disk or a standby that cannot be read
 	locked          []error // each names a disk that no key has opened
 }
@@ -79,9 +81,11 @@ func (a *Adoption) chooseStandby(ctx context.Context, opt AdoptOptions, dirs []s
 	} else if len(search.found) == 0 {
 		return nil, errNoStandby(opt.Data, causes)
 	}
-	newest := slices.MaxFunc(search.found, func(a, b *standby) int { return a.stamp().Compare(b.stamp()) })
-	a.Flaw, a.Cut = newest.flaw, newest.cut
-	return newest, newest.checkFits(current, opt.AcceptOldStore)
+	position, isOutdated := newest.Choose(versionsOf(search.found), search.minimums)
+	chosen := search.found[position]
+	chosen.isOutdated = isOutdated
+	a.Flaw, a.Cut = chosen.flaw, chosen.cut
+	return chosen, chosen.checkFits(current, opt.AcceptOldStore)
 }
 
 // checkFits refuses a standby with which the node could not run alone. current may be nil.
@@ -149,12 +153,18 @@ func (s *standbySearch) run(ctx context.Context, ask func() (string, error)) (er
 
 // tryStoredKeys returns false if the disk stays locked.
 func (s *standbySearch) tryStoredKeys(path string) bool {
+	state, _ := vault.At(path).State() // inspectDisk reports an error
+	return state != vault.Locked || slices.ContainsFunc(s.found, func(f *standby) bool { return tryKeyOf(f.state, path) })
+}
+
+// tryKeyOf unlocks a disk with its key from a copy of the store. It returns false if the disk stays locked.
+func tryKeyOf(store *blockstore.State, path string) bool {
 	dir := vault.At(path)
 	if state, _ := dir.State(); state != vault.Locked { // inspectDisk reports an error
 		return true
 	}
 	id, _ := dir.ID() // State has read it
-	return slices.ContainsFunc(s.found, func(f *standby) bool { return dir.Unlock(poolleader.StoredKey(f.state, id)) == nil })
+	return dir.Unlock(poolleader.StoredKey(store, id)) == nil
 }
 
 // unlockAny unlocks one of the disks, or else says for each why it stays locked.
@@ -181,6 +191,13 @@ func (s *standbySearch) searchDisk(path string) error {
 			"systemctl stop dfs", escape.ShellWord(path))
 	}
 	s.found, s.skipped = append(s.found, found...), append(s.skipped, skipped...)
+	if dir, err := vault.At(path).Data(); err == nil { // otherwise it is skipped
+		minimum, err := newest.ReadMinimum(dir)
+		if err != nil {
+			s.skipped = append(s.skipped, err)
+		}
+		s.minimums = append(s.minimums, minimum)
+	}
 	for _, f := range found {
 		disks, err := storage.LocateAmong(f.disks(), nil)
 		if err != nil {

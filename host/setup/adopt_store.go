@@ -13,7 +13,6 @@ import (
 	"dfs/internal/base/escape"
 	"dfs/internal/vocab/membership"
 	"dfs/node"
-	"dfs/pool/slot"
 )
 
 // AdoptAdvice names the command for a lone store without a configuration.
@@ -50,11 +49,6 @@ type loneStore struct {
 	membership.Stored
 	state  *blockstore.State
 	roster *roster.Roster // empty for a plain cluster
-}
-
-// stampOf orders the versions of a store.
-func stampOf(state *blockstore.State, stored membership.Stored) slot.Stamp {
-	return slot.Stamp{Timeline: state.Pool().Timeline, Index: stored.LastIndex}
 }
 
 // inspectLoneStore takes the data directory, and the result of openStore.

@@ -15,9 +15,10 @@
 //
 // # From a standby to a store
 //
-// Adopt only opens and reads the standby. It fills an empty data directory in these steps:
+// Adopt only opens and reads the standby. It fills the data directory in these steps:
 //
-//  1. The directory gets the mark "adopting". No node starts beside it.
+//  1. The directory gets the mark "adopting". No node starts beside it. An older store first moves to aside.tmp,
+//     which counts as that mark, and which then becomes aside-N.
 //  2. In an encrypted cluster, the directory becomes a vault.
 //  3. The standby's files are copied and synced. A bad sector becomes zeros, which fail their checksum.
 //  4. A copy that does not open is mended (node.MendCopy). It is recovered as by dfs node recover, and gets its

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/admin"
-	"dfs/internal/base/escape"
+	"dfs/blockstore/newest"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/base/hostfile/mountinfo"
 	"dfs/internal/client/config"
@@ -75,11 +75,8 @@ func testStoreDisk(c *config.Config) *admin.Warning {
 func storeFault(c *config.Config, state, otherwise string) *admin.Warning {
 	data, next := c.ServerValue("data"), "see dfs help recover"
 	if c.IsLoneMember() {
-		next = "stop the node, mount a new disk in its place, and run: dfs node adopt --data " + escape.ShellWord(data)
-		for _, dir := range c.Disks() {
-			next += " --disk " + escape.ShellWord(dir)
-		}
-		next += " (name each pool disk; without a pool, see dfs help recover)"
+		next = "stop the node, mount a new disk in its place, and run: " + newest.AdoptCommand(data, c.Disks()) +
+			" (name each pool disk; without a pool, see dfs help recover)"
 	}
 	return &admin.Warning{Kind: admin.FaultDisk, Node: c.ServerValue("id"), Subject: data,
 		Cause: "the disk of " + data + " " + state, Next: "if the disk is dead, " + next + otherwise}
@@ -99,7 +96,9 @@ func (d *StoreDisk) overrule(s *admin.Status) bool {
 func CheckLoneStore(s *admin.Status, c *config.Config) {
 	isOwn := func(n admin.Node) bool { return c.Owns([]string{n.Address}) }
 	if c != nil && c.IsLoneMember() && slices.ContainsFunc(s.Nodes, isOwn) {
-		(&StoreDisk{Config: c}).overrule(s)
+		if !(&StoreDisk{Config: c}).overrule(s) {
+			explainOutdated(s, c)
+		}
 	}
 }
 
@@ -118,5 +117,9 @@ func (d *StoreDisk) Status(ctx context.Context) (*admin.Status, error) {
 		return nil, err
 	}
 	defer client.Close()
-	return client.Status(ctx)
+	s, err := client.Status(ctx)
+	if err == nil {
+		explainOutdated(s, d.Config)
+	}
+	return s, err
 }

@@ -24,15 +24,10 @@ import (
 
 var errNamesake = errors.New(errors.KindExist, "the disk has another store's copy of that name, until dfs pool resume")
 
-// markFile returns the name of an empty copy, which keeps a mark's timeline on the disk. So the right store is marked too
-// when it returns, however little the old one has written. No segment has that id, so the file is an unlisted copy, and
-// is discarded after the resume.
-func markFile(marked slot.Timeline) slot.Part { return (slot.SegmentID(marked) << 32).Whole() }
-
-// keepMark creates the part if it is the markFile of an old store.
+// keepMark creates the part if it is the disk.MarkFile of an old store.
 func (k *keeper) keepMark(ctx context.Context, part slot.Part) error {
 	k.mu.Lock()
-	marked, isDue := k.marked, k.storeIsOld && part == markFile(k.marked)
+	marked, isDue := k.marked, k.storeIsOld && part == disk.MarkFile(k.marked)
 	k.mu.Unlock()
 	if !isDue {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/poolpb"
+	"dfs/pool/disk"
 	"dfs/pool/table"
 )
 
@@ -42,7 +43,7 @@ func (k *keeper) followAge(reply *poolpb.ReportResponse) {
 	k.storeIsOld = reply.StoreAge == poolpb.StoreAge_STORE_AGE_OLD
 	k.frontier.Ends = nil // the leader has compared them, and each later grant advances the stamp
 	if k.storeIsOld && mark.Timeline != k.marked {
-		k.schedule(markFile(mark.Timeline), true)
+		k.schedule(disk.MarkFile(mark.Timeline), true)
 	}
 	k.marked = mark.Timeline
 	if wasOld && !k.storeIsOld {

@@ -14,7 +14,23 @@ const frontierCopies = 16
 
 // Frontier returns how far the disk's copies reach. It changes nothing, and leaves out what it cannot read.
 func (d *Disk) Frontier(ctx context.Context) (slot.Frontier, error) {
-	f, ids := slot.Frontier{Ends: map[slot.SegmentID]int{}}, d.Copies()
+	return d.frontierOf(ctx, d.Copies())
+}
+
+// MarkFile returns the name of an empty copy, which keeps the timeline of an old store's mark on the disk. So the right
+// store is marked too when it returns, however little the old one has written. No segment has that id, so the file is an
+// unlisted copy, and is discarded after the resume.
+func MarkFile(marked slot.Timeline) slot.Part { return (slot.SegmentID(marked) << 32).Whole() }
+
+// DataFrontier is Frontier without each MarkFile.
+func (d *Disk) DataFrontier(ctx context.Context) (slot.Frontier, error) {
+	ids := d.Copies()
+	maps.DeleteFunc(ids, func(part slot.Part, _ slot.Stamp) bool { return part == MarkFile(part.Segment.Timeline()) })
+	return d.frontierOf(ctx, ids)
+}
+
+func (d *Disk) frontierOf(ctx context.Context, ids map[slot.Part]slot.Stamp) (slot.Frontier, error) {
+	f := slot.Frontier{Ends: map[slot.SegmentID]int{}}
 	for part, id := range ids {
 		f.Segment = max(f.Segment, part.Segment)
 		if id.Compare(f.Stamp) > 0 {

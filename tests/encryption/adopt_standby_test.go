@@ -1,10 +1,12 @@
 package encryption
 
 import (
+	"path/filepath"
 	"testing"
 
 	"dfs/internal/auth/vault"
 	"dfs/tests/harness"
+	"dfs/tests/support/smalldisk"
 	"dfs/tests/support/tier"
 )
 
@@ -130,5 +132,29 @@ func TestNewSSDThatCannotBeEncrypted(t *testing.T) {
 	a.run("find "+store+" /etc/dfs -mindepth 1 ! -name lost+found", "^$")
 	a.run(adopt+withStandbyDisk+" "+vault.AdmitFlag, "(?s)each job\n.*node a runs.*frees space again")
 	a.wantState(store, vault.Admitted)
+	s.checkFiles(a)
+}
+
+func TestARolledBackStoreIsReplacedByOneCommand(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := newStandbySite(t)
+	a := s.a
+	a.CutPower(t)
+	old := harness.Image(filepath.Join(t.TempDir(), "image"))
+	smalldisk.Run(t, "cp", "--sparse=always", string(a.Disks[store]), string(old))
+	a.PowerOn(t)
+	a.run(typed(passphrase)+"dfs unlock", "")
+	s.checkHealthy()
+	s.syncStandby("newer")
+	a.CutPower(t)
+	a.Disks[store] = old
+	a.PowerOn(t)
+	a.run(typed(passphrase)+"dfs unlock", "")
+	a.Await(t, "dfs status", "run: dfs node adopt --data "+store+" --disk")
+
+	a.run(`$(dfs status | grep -o 'dfs node adopt .*') </dev/null`, "(?s)from a standby.*older store.*node a runs.*frees space again")
+	a.run("ls "+store+"/aside-1/wraps", "recovery")
+	s.checkUnlocksWith(passphrase)
 	s.checkFiles(a)
 }

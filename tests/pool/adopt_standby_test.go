@@ -157,7 +157,7 @@ func TestAdoptRefusesAStandbyThatHadStopped(t *testing.T) {
 }
 
 // The disks cannot tell, because the store lacks only a small file.
-func TestAdoptRefusesAStoreThatIsOlderThanItsStandby(t *testing.T) {
+func TestAdoptReplacesAStoreThatIsOlderThanItsStandby(t *testing.T) {
 	tier.Long(t)
 	b := newAdopter(t)
 	b.writeSeries("older", 1, mib)
@@ -169,8 +169,13 @@ func TestAdoptRefusesAStoreThatIsOlderThanItsStandby(t *testing.T) {
 		b.placeImage(right, 1, "standby-1")
 		b.adopt(true, "keeps its keys")
 		b.putBack(old)
-		refusal := b.adopt(false, "older than its pool.*move the store aside.*--accept-old-store")
 		b.adopt(true, "older than its pool disks", "--accept-old-store")
+		b.adopt(true, "from a standby.*older store")
+		b.putBack(old)
+		unplugged := filepath.Join(b.a.Disks[2].Dir, "label.json")
+		must(t, os.Rename(unplugged, unplugged+".away"))
+		refusal := b.adopt(false, "is missing.*--accept-old-store.*That flag keeps the store.*move the store aside")
+		must(t, os.Rename(unplugged+".away", unplugged))
 		_, advice, _ := strings.Cut(refusal, "mkdir ")
 		advice, _, _ = strings.Cut(advice, "\n")
 		expect.Value(b.Paste("mkdir " + advice))

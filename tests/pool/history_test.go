@@ -227,20 +227,21 @@ func TestRestartsEndNoClient(t *testing.T) {
 func TestTheNextMountRescuesTheFilesOfAnotherHistory(t *testing.T) {
 	tier.Long(t)
 	t.Run("unnoticed", func(t *testing.T) {
-		newSite(t, testcluster.Options{Nodes: 1, NoPool: true}).checkRescue(func() {})
+		newSite(t, testcluster.Options{Nodes: 1, NoPool: true}).checkRescue(func() {}, func() {})
 	})
 	t.Run("marked", func(t *testing.T) {
-		b := newStandbyBox(t, 800, 700)
-		b.checkRescue(func() { b.paste(b.advice(admin.FaultOldStore), "dfs pool resume") })
+		b := newAdopter(t)
+		b.checkRescue(func() { b.writeSeries("newer", 2, mib) }, func() { b.paste(b.advice(admin.FaultOldStore), "dfs pool resume") })
 	})
 }
 
-// checkRescue calls accept while the next mount runs.
-func (s *site) checkRescue(accept func()) {
+// checkRescue calls goOn after the image is taken, and accept while the next mount runs.
+func (s *site) checkRescue(goOn, accept func()) {
 	t, a, m := s.t, s.Nodes[0], s.Mount()
 	a.Process().Signal(syscall.SIGSTOP)
 	old := s.takeImage(a.Data)
 	a.Process().Signal(syscall.SIGCONT)
+	goOn()
 	f := expect.Value(os.Create(m.Path("letter")))
 	expect.Value(f.WriteString("dear"))
 	must(t, f.Sync())
@@ -322,14 +323,14 @@ func (s *site) checkReadOnly(m *harness.Mount, existing string) {
 	}
 }
 
-// Only the standby shows that this store is old, and the first write comes before anybody has asked for the status.
+// The box has no standby, and the first write comes before anybody has asked for the status.
 func TestAnOldStoreIsReadOnlyUntilItIsAccepted(t *testing.T) {
 	tier.Long(t)
-	b := newStandbyBox(t, 800, 700)
+	b := standbyBox(newAdopter(t))
+	b.writePooled("film", mib)
 	var old image
 	b.reboot(func() { old = b.takeImage(b.a.Data) })
-	b.awaitOn(0)
-	b.writeSmall("newer")
+	b.writeSeries("newer", 2, mib)
 	b.mount.Unmount()
 	b.a.Process().Stop()
 	b.putBack(old)
@@ -341,10 +342,8 @@ func TestAnOldStoreIsReadOnlyUntilItIsAccepted(t *testing.T) {
 	harness.SameTree(t, "through a thin mount", b.want, harness.Hashes(t, thin.Dir))
 	b.verify("on the old store")
 
-	newer := b.standbysOn(0)
 	b.Refuses(t, "nothing was changed.*--accept-old-store.*erases.*standby", "pool", "resume")
 	b.checkReadOnly(b.mount, "film")
-	expect.Value(os.Stat(newer[0]))
 	b.paste(b.advice(admin.FaultOldStore), "dfs pool resume")
 	b.writeSmall("accepted")
 	must(t, os.Remove(thin.Path("accepted")))

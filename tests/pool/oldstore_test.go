@@ -52,11 +52,19 @@ func (s *site) putBack(taken image) {
 
 // reboot calls between while no node and no mount runs.
 func (s *site) reboot(between func()) {
+	s.halt()
+	between()
+	s.boot()
+}
+
+func (s *site) halt() {
 	s.mount.Unmount()
 	for _, n := range s.Nodes {
 		n.Process().Stop()
 	}
-	between()
+}
+
+func (s *site) boot() {
 	for _, n := range s.Nodes {
 		n.Start()
 	}

@@ -235,20 +235,23 @@ func TestTheStandbyShowsThatTheStoreIsOld(t *testing.T) {
 	b.awaitOn(0)
 	b.writeSmall("newer")
 	newer := b.want
-	b.reboot(func() { b.putBack(old) })
-	advice := b.advice(admin.FaultOldStore)
-	b.checkReadOnly(b.mount, "film")
+	b.halt()
+	b.putBack(old)
+	b.checkUnreadable()
 	b.awaitStopped("changes that the store lacks")
 	if len(b.standbysOn(0)) != 1 || len(b.standbysOn(1)) != 0 {
 		t.Fatalf("an old store has the standbys %v and %v", b.standbysOn(0), b.standbysOn(1))
 	}
 	salvaged := t.TempDir()
-	b.reboot(func() {
-		testcluster.RunProgram(t, harness.Binary(t), "salvage", "--disk", b.a.Disks[0].Dir, "--disk", b.a.Disks[1].Dir, salvaged)
-	})
+	b.a.Process().Stop()
+	testcluster.RunProgram(t, harness.Binary(t), "salvage", "--disk", b.a.Disks[0].Dir, "--disk", b.a.Disks[1].Dir, salvaged)
 	harness.SameTree(t, "in the kept standby", newer, harness.Hashes(t, filepath.Join(salvaged, "files")))
 
-	b.paste(advice, "dfs pool resume")
+	b.checkUnreadable()
+	b.Refuses(t, "nothing was changed.*--accept-old-store.*erases.*standby", "pool", "resume")
+	expect.Value(os.Stat(b.standbysOn(0)[0]))
+	b.Run("pool", "resume", "--accept-old-store")
+	b.mount = b.Mount()
 	b.await("a new standby", func(s report.Standby) bool {
 		return s.State == report.StandbyFollowing && len(b.standbysOn(0))+len(b.standbysOn(1)) == 1
 	})
@@ -287,26 +290,31 @@ func TestAnOldStandbyDestroysNoNewerOne(t *testing.T) {
 	b.awaitOn(1)
 	b.writePooled("newer", mib)
 	adopter := adopter(b)
-	b.reboot(func() {
-		must(t, os.RemoveAll(b.a.Data))
-		plugFirst()
-		plugSecond, plugThird := b.a.Disks[1].Unplug(), b.a.Disks[2].Unplug()
-		adopter.adopt(false, "may have a newer standby", adopter.disk(0))
-		adopter.adopt(true, "MISSING", adopter.disk(0), "--accept-old-store")
-		plugSecond()
-		plugThird()
+	b.halt()
+	must(t, os.RemoveAll(b.a.Data))
+	plugFirst()
+	plugSecond, plugThird := b.a.Disks[1].Unplug(), b.a.Disks[2].Unplug()
+	adopter.adopt(false, "may have a newer standby", adopter.disk(0))
+	adopter.adopt(true, "MISSING", adopter.disk(0), "--accept-old-store")
+	plugSecond()
+	plugThird()
 
-		standby := b.standbysOn(0)[0]
-		for _, command := range []string{"server --id a", "node recover --yes", "node recover --yes --cut-log"} {
-			out, _ := testcluster.TryProgram(t, "", harness.Binary(t), append(strings.Fields(command), "--data", standby)...)
-			expect.Match(t, "is a standby, and no store", out)
-		}
-	})
-	b.advice(admin.FaultOldStore)
+	standby := b.standbysOn(0)[0]
+	for _, command := range []string{"server --id a", "node recover --yes", "node recover --yes --cut-log"} {
+		out, _ := testcluster.TryProgram(t, "", harness.Binary(t), append(strings.Fields(command), "--data", standby)...)
+		expect.Match(t, "is a standby, and no store", out)
+	}
+	b.a.Start()
+	b.await("the newer standby to be found", func(s report.Standby) bool { return s.AdoptCommand != "" })
+	b.adoptLine(b.advice(admin.FaultOldStore).Next)
 	if code, out := b.Exit("fsck"); code == 0 {
 		t.Errorf("fsck has resumed the pool:\n%s", out)
 	}
 	if len(b.standbysOn(1)) != 1 {
 		t.Error("the newer standby is gone")
 	}
+	b.a.Process().Stop()
+	adopter.adopt(true, "from the standby "+b.standbysOn(1)[0]) // although the first one has followed to a later timeline
+	b.boot()
+	b.verify("from the newer standby")
 }
