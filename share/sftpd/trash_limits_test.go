@@ -41,7 +41,10 @@ func (s *appShare) testOnlyTheOwnerFindsAVersion(t *testing.T, a app) {
 	must(t, ben.Remove("/shared/gone"))
 	must(t, s.Homes.WriteFile("/shared/scan", []byte("6"), 0o666)) // its owner has no account
 	must(t, ben.Remove("/shared/scan"))
-	ben.wantTrash("/shared", "scan=6")
+	ben.wantTrash("/shared", "scan=") // he reads it only after a restore
+	ben.restoreAll("/shared")
+	ben.wantContent("/shared/scan", "6")
+	must(t, ben.Remove("/shared/scan"))
 	bin, err := trash.Open(ben.user, "/shared")
 	must(t, err)
 	for _, dir := range []string{"/files", "/info"} {
@@ -52,16 +55,19 @@ func (s *appShare) testOnlyTheOwnerFindsAVersion(t *testing.T, a app) {
 	must(t, bin.Empty(t.Context()))
 	ben.wantTrash("/shared", "")
 	a.wantTrash("/shared", "diary=1 diary=2 diary=3 gone=5")
-
-	bin, err = trash.Open(a.user, "/shared")
-	must(t, err)
-	listing, err := bin.List(t.Context())
-	must(t, err)
-	for _, entry := range listing.Entries {
-		_, err := bin.Restore(t.Context(), entry.Key)
-		must(t, err)
-	}
+	a.restoreAll("/shared")
 	ben.wantContent("/shared/gone", "5")
+}
+
+func (a app) restoreAll(top string) {
+	bin, err := trash.Open(a.user, top)
+	must(a.t, err)
+	listing, err := bin.List(a.t.Context())
+	must(a.t, err)
+	for _, entry := range listing.Entries {
+		_, err := bin.Restore(a.t.Context(), entry.Key)
+		must(a.t, err)
+	}
 }
 
 func (s *appShare) testNothingYieldsInVain(t *testing.T, a app) {
