@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dfs/internal/base/hostfile/durable"
+	"dfs/internal/base/hostfile/lockfile"
 )
 
 // Hide renames a directory that has a visible name and lies beside other files, or restores its link. path is clean.
@@ -36,6 +37,11 @@ func (k Kind) hasNeighbours(path string) bool {
 
 // exchange makes the link under the hidden name, where it points at itself, and then swaps it with the directory.
 func (k Kind) exchange(path, hidden string) error {
+	lock, err := lockfile.LockDir(filepath.Dir(path)) // a second caller would swap its directory with this one
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	if leftover, _ := os.Readlink(hidden); leftover != k.Name {
 		if err := os.Symlink(k.Name, hidden); err != nil {
 			return err

@@ -3,6 +3,7 @@ package subdir
 import (
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"dfs/tests/support/expect"
@@ -62,5 +63,19 @@ func TestFollowKeepsToItsKind(t *testing.T) {
 	expect.NoError(t, os.Mkdir(Store.In(disk), 0o700))
 	if got := Backup.Follow(disk + "/dfs"); got != disk+"/dfs" {
 		t.Errorf("backups would go to %s", got)
+	}
+}
+
+func TestConcurrentCallsMixUpNoDirectories(t *testing.T) {
+	for range 100 {
+		disk, pool := newDisk(t, "film")
+		other := filepath.Join(disk, "dfs-pool")
+		expect.NoError(t, os.Mkdir(other, 0o700))
+		var group sync.WaitGroup
+		for _, path := range []string{pool, other} {
+			group.Go(func() { _ = Pool.Hide(path) }) // only one gets the name
+		}
+		group.Wait()
+		expect.Content(t, pool+"/label", "pool/label")
 	}
 }
