@@ -25,7 +25,7 @@ func HideDirs(log *slog.Logger) {
 	hideAll := func(kind subdir.Kind, dirs []string) {
 		for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 			group.Go(func() {
-				if err := systemd.WithinProbeWait(func() error { return hide(kind, dir) }); err != nil {
+				if err := systemd.WithinProbeWait(func() error { return hideUsed(kind, dir) }); err != nil {
 					log.Warn("cannot hide a directory, so DISK/* matches it beside the disk's other files", "path", dir, "error", err)
 				}
 			})
@@ -44,6 +44,14 @@ func adoptedPlaces(kind subdir.Kind, isAdopted func(dir string) bool) (dirs []st
 		dirs = append(dirs, kind.Places(m.Point)...)
 	}
 	return slices.DeleteFunc(dirs, func(dir string) bool { return !isAdopted(dir) })
+}
+
+// hideUsed spares an empty directory. It may be a mount point that fstab does not list, as for ZFS before its unlock.
+func hideUsed(kind subdir.Kind, dir string) error {
+	if entries, err := os.ReadDir(dir); err == nil && len(entries) == 0 {
+		return nil
+	}
+	return hide(kind, dir)
 }
 
 // hide spares the directories of the system, and mount points with or without their disk.
