@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"dfs/internal/base/chans"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
+	"dfs/internal/base/hostfile/subdir"
 	"dfs/internal/base/retry"
 	"dfs/internal/wire/poolpb"
 	"dfs/pool/disk"
@@ -76,10 +78,14 @@ func (d *drive) open(ctx context.Context, opened *disk.Disk) (_ *disk.Disk, err 
 	s := d.service
 	for backoff := (retry.Backoff{Min: unlockPause, Max: reopenEvery}); ; opened = nil {
 		if opened == nil {
-			if err := d.checkVacant(); err != nil {
+			if err := d.checkVacant(d.path); err != nil {
 				return nil, err
 			}
-			if opened, err = disk.Open(ctx, s.opt.Machine, d.path, s.storeDir()); err != nil {
+			opened, err = disk.Open(ctx, s.opt.Machine, d.path, s.storeDir())
+			if errors.Is(err, errors.KindBusy) { // a visible name leads to the hidden directory of a replacement too
+				err = cmp.Or(d.checkVacant(subdir.Pool.Places(filepath.Dir(d.path))...), err)
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -111,6 +111,30 @@ func TestAReplacementSharesItsPathAcrossRestarts(t *testing.T) {
 	})
 }
 
+// linkedPool has a link at /d/pool, which leads to a directory that the node has locked.
+type linkedPool struct{ simdisk.Mounts }
+
+func (m linkedPool) Open(path string) (disk.Dir, error) {
+	if path == "/d/pool" && m.Mounts["/d/.dfs-pool"] != nil {
+		return nil, errors.Of(errors.KindBusy)
+	}
+	return m.Mounts.Open(path)
+}
+
+func TestAReplacementMayHaveTheHiddenName(t *testing.T) {
+	run(t, func(r rig) {
+		mounts := simdisk.Mounts{"/d/pool": newDisk()}
+		a := r.nodeOn("a", linkedPool{mounts}, "/d/pool")
+		a.Close()
+		delete(mounts, "/d/pool")
+		r.start(a)
+		mounts["/d/.dfs-pool"] = newDisk()
+		r.ok(r.add(a, "/d/.dfs-pool"))
+		time.Sleep(time.Minute)
+		r.reports(a, poolpb.Health_HEALTH_MISSING, "dfs disk forget "+a.id.String())
+	})
+}
+
 // hookedFile calls a function before a scrub reads.
 type hookedFile struct {
 	disk.File

@@ -103,12 +103,12 @@ func (d *drive) exchange(other *drive) bool {
 	return true
 }
 
-// checkVacant fails if another drive has a disk open at this path, as after a replacement.
-func (d *drive) checkVacant() error {
+// checkVacant fails if another drive has a disk open at one of the paths, as after a replacement.
+func (d *drive) checkVacant(paths ...string) error {
 	d.service.mu.Lock()
 	defer d.service.mu.Unlock()
 	for _, other := range d.service.drives {
-		if other != d && other.path == d.path && other.hasDisk() {
+		if other != d && slices.Contains(paths, other.path) && other.hasDisk() {
 			return errors.New(errors.KindNotExist, "disk %v has replaced disk %v; if that is gone for good, run: "+
 				"dfs disk forget %[2]v", other.id, d.id)
 		}
