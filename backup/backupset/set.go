@@ -18,6 +18,7 @@ import (
 	"dfs/backup/online"
 	"dfs/backup/repo/prune"
 	"dfs/backup/restore"
+	"dfs/fs/partial"
 	"dfs/internal/base/flow"
 	"dfs/internal/vocab/leaveout"
 )
@@ -155,10 +156,12 @@ func restoreInto(ctx context.Context, into online.Cluster, source restore.Source
 	start := time.Now()
 	result, err := into.Restore(ctx, source, o.Begin("restoring"))
 	if err == nil && len(result.Lost) > 0 {
+		o.Notice("files with zeros in place of lost data have the suffix " + partial.Suffix)
 		if failure := into.ListZeroed(ctx, result, o.Begin("listing")); failure != nil {
 			o.Notice("warning: dfs status will not report the files that have zeros in place of data: " + failure.Error())
 		} else {
-			o.Notice("dfs pool status --lost names the files that have zeros in place of data")
+			o.Notice("dfs pool status --lost names them; they get their names back from dfs restore --lost TARGET, " +
+				"or with their zeros from: dfs fsck --accept-loss PATH")
 		}
 	}
 	noLosses := func(context.Context) error { return nil }

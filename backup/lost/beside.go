@@ -12,6 +12,7 @@ import (
 	"dfs/fs"
 	"dfs/fs/fsimage"
 	"dfs/fs/layout"
+	"dfs/fs/partial"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -32,6 +33,9 @@ func (r *run) restoreBeside(ctx context.Context, f *file, from *source) error {
 	w, err := r.locate(ctx, f)
 	if err != nil {
 		return err
+	}
+	if f.zeroed != nil {
+		w.names[len(w.names)-1] = partial.WholeName(w.name())
 	}
 	old, err := from.versionOf(ctx, now, w)
 	if err != nil || old == nil {

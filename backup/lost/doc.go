@@ -11,6 +11,7 @@
 // A file that is unchanged since a backup gets only its lost blocks, in place. It keeps its names, its attributes and
 // its open descriptors, and needs no room for a second copy. Each write is conditional on the file's ctime, so a
 // program's change is never overwritten. After an interruption the file has lost less than before, and is still listed.
+// Once it is whole, its names lose the suffix of package partial.
 //
 // A file counts as unchanged if it has the backup's ctime. A rename or a repair changes that, so it also counts if it
 // has the backup's size and mtime, or had them before a repair, and if all its readable bytes equal the backup's.

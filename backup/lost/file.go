@@ -79,7 +79,7 @@ func (f *file) add(loss fsck.Loss, list zeroed.List) {
 		f.giveUp("some of its data is on disks that do not work; bring them back, or if they are gone for good, " +
 			"run dfs disk forget --accept-loss and repeat this command")
 	case fsck.BadMap, fsck.BadPointer:
-		f.giveUp("its map is damaged; run dfs fsck --repair, and repeat this command")
+		f.giveUp("its map is damaged; run dfs fsck --repair --accept-loss PATH, and repeat this command")
 	default:
 		f.giveUp(loss.Text)
 	}

@@ -3,11 +3,13 @@ package lost
 import (
 	"context"
 	stderrors "errors"
+	"fmt"
 
 	"dfs/fs"
 	"dfs/fs/fsimage"
 	"dfs/fs/fsimage/zeroed"
 	"dfs/fs/layout"
+	"dfs/fs/partial"
 	"dfs/internal/base/errors"
 	"dfs/wal"
 )
@@ -80,7 +82,22 @@ func (j *refill) do(ctx context.Context, h fs.Handle) error {
 		return err
 	}
 	j.file.finish(Restored, j.from.Backup)
-	return nil
+	return j.run.unmark(ctx, j.file)
+}
+
+// unmark gives a restored file its names back. The file is whole also if that fails.
+func (r *run) unmark(ctx context.Context, f *file) error {
+	links := r.Links[f.Ino]
+	if len(links) == 0 {
+		return nil
+	}
+	if err := (partial.Renamer{Files: r.Files, Log: r.Notice}).Unmark(ctx, links); err != nil {
+		r.Notice(fmt.Sprintf("warning: the file is whole, so take the suffix %s off by hand: %v", partial.Suffix, err))
+	}
+	if partial.WholeName(f.Path) != f.Path {
+		f.Path = links[0].Path
+	}
+	return r.Files.SyncAll(ctx)
 }
 
 // isCertain reports whether the file needs no comparison with the backup.

@@ -10,6 +10,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/fsimage"
 	"dfs/fs/fsimage/zeroed"
+	"dfs/fs/partial"
 )
 
 // Target is a cluster, after a check.
@@ -19,6 +20,7 @@ type Target struct {
 	Losses    []fsck.Loss
 	Repairs   []fsck.Repair // that the check has proposed; they only save reads
 	Zeroed    zeroed.List
+	Links     map[uint64][]partial.Link // of the zeroed files
 	// Lock fails unless the caller still has the maintenance lock, which it has taken before the check.
 	Lock func(context.Context) error
 }

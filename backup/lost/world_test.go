@@ -25,6 +25,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/fsimage"
 	"dfs/fs/fsimage/zeroed"
+	"dfs/fs/partial"
 	"dfs/internal/wire/snapshotpb"
 	"dfs/pool"
 	"dfs/pool/filemap"
@@ -267,14 +268,16 @@ func (w *world) wantNoLosses() {
 	}
 }
 
-func (w *world) view() zeroed.View {
+func (w *world) view() zeroed.View { return zeroed.In(ctx, w.image()) }
+
+func (w *world) image() fsimage.Image {
 	blocks := w.disk.Checked()
 	image := fsimage.OfSpans(func(ctx context.Context, span wal.Span) ([]byte, error) {
 		data, _, err := blocks.Read(ctx, span)
 		return data, err
 	})
 	image.Presence = blocks.Presence
-	return zeroed.In(ctx, image)
+	return image
 }
 
 func (w *world) zeroedFiles() zeroed.List {
@@ -394,6 +397,7 @@ func (w *world) observed(number int, blocks lost.Blocks) lost.Blocks {
 func (w *world) target() lost.Target {
 	report := w.check()
 	return lost.Target{ClusterID: w.id, Losses: report.Losses, Repairs: report.Repairs, Zeroed: w.zeroedFiles(),
+		Links: expect.Value(partial.Links(ctx, w.image(), w.zeroedFiles())),
 		Files: w.mount(), Lock: func(context.Context) error { return nil }}
 }
 

@@ -11,6 +11,7 @@ import (
 	"dfs/fs/fsck"
 	"dfs/fs/fsimage"
 	"dfs/fs/fsimage/zeroed"
+	"dfs/fs/partial"
 	"dfs/internal/base/errors"
 	"dfs/node/maintenance"
 )
@@ -47,6 +48,9 @@ func (c Cluster) RestoreLost(ctx context.Context, from []lost.Backup, o lost.Opt
 	image := fsimage.OfStore(s.Store.Read, s.Store.Presence, report.Index)
 	view := zeroed.In(damage.Report(ctx), image)
 	if target.Zeroed, err = loadZeroed(view, report.Losses); err != nil {
+		return nil, err
+	}
+	if target.Links, err = partial.Links(damage.Report(ctx), image, target.Zeroed); err != nil {
 		return nil, err
 	}
 	err = fileserver.RunJob(ctx, cl, name, nil, func(server *fs.Server) (err error) {

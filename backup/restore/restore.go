@@ -66,8 +66,8 @@ type restore struct {
 //     and drop all slots.
 //  4. Apply each backup, except for the superblock and the orphan lists. With a pool, bulk data goes straight to
 //     slots, and afterwards the inodes get the counts of their maps.
-//  5. Remove the files that the backup has left out. Rebuild the ledger of quotas. Use up the inode numbers that the
-//     old cluster had given out.
+//  5. Remove the files that the backup has left out, and rename those of which it has lost data. Rebuild the ledger
+//     of quotas. Use up the inode numbers that the old cluster had given out.
 //  6. Put the orphans on this session's list, so that the leader frees them once the session has ended.
 //  7. Write the superblock.
 //
@@ -214,7 +214,7 @@ func (r *restore) finish(ctx context.Context) error {
 	if got, want := got+r.dropped, r.leftOut.Kept(h); got != want {
 		r.report.Noticef("the backup has %d blocks, but its cluster counted %d; run dfs fsck", got, want)
 	}
-	if err := r.removeLeftOut(ctx); err != nil {
+	if err := r.mendNames(ctx); err != nil {
 		return err
 	}
 	if r.target.Quotas != nil {

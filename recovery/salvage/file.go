@@ -15,6 +15,7 @@ import (
 	"dfs/backup/extract"
 	"dfs/fs/fsimage"
 	"dfs/fs/layout"
+	"dfs/fs/partial"
 	"dfs/internal/base/crc"
 	"dfs/internal/base/escape"
 	"dfs/pool/slot"
@@ -23,7 +24,7 @@ import (
 )
 
 // PartialSuffix ends the name of a file that lacks data.
-const PartialSuffix = ".dfs-partial"
+const PartialSuffix = partial.Suffix
 
 // copier is what the steps of a run share.
 type copier struct {

@@ -168,14 +168,14 @@ func restoreListsZeros(d desk) {
 	for name, opt := range map[string]harness.Options{"store": {Nodes: 1}, "pool": {Pool: &harness.Pool{}}} {
 		fresh := d.withNewCluster(opt)
 		fresh.dfs(1, `"/data" is damaged`, "restore", "rotten")
-		fresh.wantOnlyZeroed("/data")
+		fresh.wantOnlyZeroed("/data.dfs-partial")
 		m := fresh.cluster.Mount()
-		if now, err := os.Stat(m.Path("data")); err != nil || !now.ModTime().Equal(original.ModTime()) {
+		if now, err := os.Stat(m.Path("data.dfs-partial")); err != nil || !now.ModTime().Equal(original.ModTime()) {
 			d.Errorf("the file has another mtime: %v, %v", now, err)
 		}
 
 		fresh.dfs(0, "", "backup", name)
-		fresh.dfs(0, `"data" has zeros in place of lost data`, "backup", "extract", name, "/data", d.TempDir())
+		fresh.dfs(0, `"data.dfs-partial" has zeros in place of lost data`, "backup", "extract", name, "/data.dfs-partial", d.TempDir())
 
 		fresh.dfs(0, "", "restore", "--lost", "sound")
 		smalldisk.Run(d.T, "cmp", d.mount.Path("data"), m.Path("data"))
@@ -192,7 +192,8 @@ func incompleteChainListsZeros(d desk) {
 	must(d.T, os.WriteFile(filepath.Join(d.dir, "chain", "000001.incomplete"), nil, 0o600))
 	fresh := d.withNewCluster(harness.Options{Nodes: 1})
 	fresh.dfs(0, "", "restore", "--at", "1", "chain")
-	fresh.wantOnlyZeroed("/half")
+	fresh.wantOnlyZeroed("/half.dfs-partial")
+	fresh.dfs(0, `to "half"`, "fsck", "--accept-loss", "/half")
 }
 
 func serverOnThisMachine(d desk) {
