@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"dfs/admin"
+	"dfs/fs/fsck"
 	"dfs/internal/auth/access"
 	"dfs/recovery/repair"
 )
@@ -20,21 +22,20 @@ The exit code is 1 if anything is wrong.
 
 --repair corrects damaged fields, rebuilds damaged directories, and rewrites the superblock.
 It removes the names of lost inodes, moves files without a name to /lost+found, and corrects
-link counts. In the pool, it frees data that no file uses, and turns blocks that no disk has into
-holes, which read as zeros. It takes a snapshot before its first change.
+link counts. In the pool, it frees data that no file uses. It takes a snapshot before its first change.
 The file system may stay in use.
 
-dfs pool status --lost lists the files with such zeros, until each is restored, removed, or given up
-with --accept-loss.`,
+Lost file data stays unreadable, until dfs restore --lost puts it back. With --accept-loss PATH, a
+repair turns it into zeros. dfs pool status --lost lists the files with such zeros, until each is
+restored, removed, or given up with --accept-loss alone. That also takes the suffix .dfs-partial off.`,
 		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470\n  dfs fsck --repair",
 	}
 	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
 	snapshot := c.Flags().String("snapshot", "", "check this snapshot instead of the current state")
 	repairing := c.Flags().Bool("repair", false, "repair damage that all nodes share")
-	accepted := c.Flags().String("accept-loss", "", "take the zeroed files at or below this `PATH` off the list of lost files")
+	accepted := c.Flags().String("accept-loss", "", "accept zeros in place of lost data, in the files at or below this `PATH`")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		return cmp.Or(exclusiveFlags(c, "snapshot", "repair"), exclusiveFlags(c, "accept-loss", "repair"),
-			exclusiveFlags(c, "accept-loss", "snapshot"))
+		return cmp.Or(exclusiveFlags(c, "snapshot", "repair"), exclusiveFlags(c, "accept-loss", "snapshot"))
 	}
 	return operate(c, 0, nil, func(ctx context.Context, o *operator) (err error) {
 		if o.usesTLS() {
@@ -43,12 +44,18 @@ with --accept-loss.`,
 			}
 		}
 		progress := func(p admin.FsckProgress) { o.progress.show("checking %s: %d so far", p.Step, p.Done) }
+		options := repair.Options{Node: *node, Progress: progress, Log: func(text string) { o.printf("%s\n", text) }}
+		if c.Flags().Changed("accept-loss") {
+			if options.Accepted, err = rootedPath(c, pathInCluster(c, o.target, *accepted)); err != nil {
+				return err
+			}
+		}
 		var report *admin.FsckReport
 		switch {
-		case c.Flags().Changed("accept-loss"):
-			return o.acceptLoss(ctx, c, *accepted, repair.Options{Node: *node, Progress: progress})
 		case *repairing:
-			report, err = o.repair(ctx, *node, progress)
+			report, err = o.repair(ctx, options)
+		case options.Accepted != "":
+			return o.acceptLoss(ctx, options)
 		case *snapshot != "":
 			report, err = o.client.FsckSnapshot(ctx, *node, *snapshot, progress)
 		default:
@@ -62,14 +69,26 @@ with --accept-loss.`,
 		}
 		o.printFsckReport(report)
 		o.showLosses(report, *snapshot != "")
-		if len(report.Repairs) > 0 && !*repairing && *snapshot == "" {
-			o.notice("dfs fsck --repair can repair some or all of this")
+		if *snapshot == "" {
+			o.adviseRepairs(report.Repairs, *repairing)
 		}
 		if *snapshot != "" || report.Err() != nil {
 			return report.Err()
 		}
 		return o.resumeCheckedPool(ctx, report)
 	})
+}
+
+func (o *operator) adviseRepairs(proposed []fsck.Repair, hasRepaired bool) {
+	harmless := slices.DeleteFunc(slices.Clone(proposed), fsck.Repair.ZeroesUnreadableData)
+	if len(harmless) > 0 && !hasRepaired {
+		o.notice("dfs fsck --repair can repair some or all of this")
+	}
+	if len(harmless) < len(proposed) {
+		o.notice("lost data stays unreadable, so that no program takes its file for whole. Restore such files with " +
+			"dfs restore --lost TARGET, or remove them. To read the rest of one, with zeros in place of that data, run: " +
+			"dfs fsck --repair --accept-loss PATH")
+	}
 }
 
 func (o *operator) printFsckReport(report *admin.FsckReport) {
@@ -90,12 +109,11 @@ func (o *operator) resumeCheckedPool(ctx context.Context, report *admin.FsckRepo
 	return err
 }
 
-func (o *operator) repair(ctx context.Context, node string, progress func(admin.FsckProgress)) (*admin.FsckReport, error) {
+func (o *operator) repair(ctx context.Context, options repair.Options) (*admin.FsckReport, error) {
 	cl, err := o.cluster().Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	log := func(text string) { o.printf("%s\n", text) }
-	return repair.Run(ctx, o.client, cl, repair.Options{Node: node, Progress: progress, Log: log})
+	return repair.Run(ctx, o.client, cl, options)
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"dfs/admin"
 	"dfs/fs/fsck"
 	"dfs/internal/base/errors"
@@ -71,16 +69,11 @@ func (o *operator) showLosses(report *admin.FsckReport, isSnapshot bool) {
 	}
 }
 
-func (o *operator) acceptLoss(ctx context.Context, c *cobra.Command, operand string, opt repair.Options) error {
-	path, err := rootedPath(c, pathInCluster(c, o.target, operand))
-	if err != nil {
-		return err
-	}
+func (o *operator) acceptLoss(ctx context.Context, options repair.Options) error {
 	cl, err := o.cluster().Dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	opt.Log = func(text string) { o.printf("%s\n", text) }
-	return repair.AcceptLoss(ctx, o.client, cl, path, opt)
+	return repair.AcceptLoss(ctx, o.client, cl, options)
 }

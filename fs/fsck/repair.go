@@ -61,6 +61,11 @@ type Repair struct {
 	Writer, Page uint64
 }
 
+// ZeroesUnreadableData reports whether the repair lets a part of a file read as zeros that gives an error so far.
+func (r Repair) ZeroesUnreadableData() bool {
+	return r.Action == PunchLost || r.Action == ForgetSlot || r.Action == ClearPointers
+}
+
 // repairPlan collects repairs by action.
 type repairPlan struct {
 	lists  [actionsEnd][]Repair
@@ -86,9 +91,9 @@ func (p *repairPlan) next() (list []Repair) {
 		{CorrectInode, RebuildDir},
 		{CorrectEntry, DetachName},
 		{RemoveName, Salvage},
-		{AcceptHoles, CorrectOrphans, ListOrphan, AdjustLinks, Reattach, ReplaceNULs, DropSlot, PunchLost,
-			ChargeBlocks, ChargeFiles, DeclareQuota, ForgetSlot, ZeroPastEnd, ClearPointers,
-			AdjustZeros, MoveCharge, AdjustUsed},
+		{AcceptHoles, CorrectOrphans, ListOrphan, AdjustLinks, Reattach, ReplaceNULs, DropSlot,
+			ChargeBlocks, ChargeFiles, DeclareQuota, ZeroPastEnd, AdjustZeros, MoveCharge, AdjustUsed,
+			ClearPointers, ForgetSlot, PunchLost}, // last, so that those which nobody accepts crowd out no others
 	} {
 		for _, action := range stage {
 			list = append(list, p.lists[action]...)

@@ -5,17 +5,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"dfs/admin"
 	"dfs/fs"
+	"dfs/fs/fsck"
+	"dfs/fs/layout"
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/poolpb"
+	"dfs/node/maintenance"
 	"dfs/pool/report"
 	"dfs/pool/slot"
 	"dfs/recovery/repair"
 	"dfs/tests/support/simdisk"
+	"dfs/wal"
 )
 
 // lossSite has lost all data of the files a, b and c. The snapshot "early" is older than they are, and "night" has them.
@@ -44,12 +49,12 @@ func runAfterLoss(t *testing.T, test func(lossSite)) {
 	})
 }
 
-func logTo(log func(string)) repair.Options {
-	return repair.Options{Progress: func(admin.FsckProgress) {}, Log: log}
+func accepting(path string, log func(string)) repair.Options {
+	return repair.Options{Accepted: path, Progress: func(admin.FsckProgress) {}, Log: log}
 }
 
 func (s lossSite) repair(ctx context.Context, log func(string)) error {
-	_, err := repair.Run(ctx, s.operator, s.client, logTo(log))
+	_, err := repair.Run(ctx, s.operator, s.client, accepting("/", log))
 	return err
 }
 
@@ -69,6 +74,65 @@ func (s lossSite) wantLost(want string) {
 		s.t.Fatalf("the lost files are %q, want %q", got, want)
 	}
 	s.await("the count", func(p report.Pool) bool { return p.ZeroedFiles == strings.Count(want, "0") })
+}
+
+func TestARepairZeroesOnlyWhatIsAccepted(t *testing.T) {
+	runAfterLoss(t, func(s lossSite) {
+		for _, step := range []struct{ accepted, lost string }{{"", "/a /b /c"}, {"/b", "/a /c /b0"}} {
+			report, err := repair.Run(s.t.Context(), s.operator, s.client, accepting(step.accepted, func(string) {}))
+			s.must(err)
+			if report.Err() == nil || !slices.ContainsFunc(report.Repairs, fsck.Repair.ZeroesUnreadableData) {
+				s.t.Errorf("with --accept-loss %q, the report shows no loss: %s", step.accepted, report.Text)
+			}
+			s.wantLost(step.lost)
+		}
+	})
+}
+
+// trim takes a block away past all file servers.
+func (s lossSite) trim(at wal.Addr) {
+	ctx := s.t.Context()
+	session, err := maintenance.Open(ctx, s.client, "damage", nil)
+	s.must(err)
+	defer session.Close()
+	op := wal.Op{AllocDelta: -1}
+	op.Trim(wal.Span{VDisk: at.VDisk, Block: at.Block, Count: 1})
+	_, err = session.Log.Commit(&op)
+	s.must(err)
+	s.must(session.Log.Flush(ctx, 0))
+}
+
+func TestVanishedBlocksCostAFileItsNamesUntilTheLossIsAccepted(t *testing.T) {
+	runAfterLoss(t, func(s lossSite) {
+		ctx := s.t.Context()
+		for _, name := range []string{"a", "b", "c"} {
+			s.remove(name)
+		}
+		e, h, _, err := s.files.Create(ctx, nil, fs.RootIno, "sparse", 0o644, syscall.O_RDWR)
+		s.must(err)
+		_, err = s.files.Write(ctx, h, content("sparse", 3*wal.BlockSize), wal.BlockSize, fs.WriteOptions{})
+		s.must(err)
+		s.must(s.files.Release(ctx, h))
+		_, err = s.files.Link(ctx, nil, e.Attr.Ino, fs.RootIno, "link")
+		s.must(err)
+		s.must(s.files.SyncAll(ctx))
+		s.trim(layout.DataAddr(uint64(e.Attr.Ino), 2))
+		wantNames := func(names ...string) {
+			for _, name := range names {
+				if found, err := s.files.Lookup(ctx, nil, fs.RootIno, name); err != nil || found.Attr.Ino != e.Attr.Ino {
+					s.t.Fatalf("%s is no name of the file: %v", name, err)
+				}
+			}
+		}
+
+		_, err = repair.Run(ctx, s.operator, s.client, accepting("", func(string) {}))
+		s.must(err)
+		wantNames("sparse.dfs-partial", "link.dfs-partial")
+		s.must(s.write("sparse", 0))
+		s.must(repair.AcceptLoss(ctx, s.operator, s.client, accepting("/link", func(string) {})))
+		wantNames("sparse.dfs-partial", "link")
+		s.wantLost("")
+	})
 }
 
 func TestZeroedFilesStayListed(t *testing.T) {
@@ -95,7 +159,7 @@ func TestZeroedFilesStayListed(t *testing.T) {
 		s.must(s.write("a", mib))
 		s.wantLost("/cd0 /c0")
 
-		accept := func() error { return repair.AcceptLoss(ctx, s.operator, s.client, "/c", logTo(func(string) {})) }
+		accept := func() error { return repair.AcceptLoss(ctx, s.operator, s.client, accepting("/c", func(string) {})) }
 		s.must(accept())
 		if err := accept(); !errors.Is(err, errors.KindNotExist) {
 			s.t.Errorf("giving up a file that is not listed: %v", err)

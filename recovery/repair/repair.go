@@ -33,6 +33,8 @@ const (
 type Options struct {
 	Node     string // that checks; empty picks a follower
 	Progress func(admin.FsckProgress)
+	// Accepted is the path at or below which the user accepts zeros in place of lost data. Empty: nowhere.
+	Accepted string
 	// Log gets one sentence for each step and each change.
 	Log func(text string)
 }
@@ -49,7 +51,8 @@ type run struct {
 // Run repairs what it can, and returns the report of the last check:
 //
 //  1. Take the maintenance lock.
-//  2. Check a snapshot. Stop if the check proposes no repair. Otherwise a second member must confirm it.
+//  2. Check a snapshot. Stop if the check proposes no repair that Options.Accepted allows. Otherwise a second member
+//     must confirm it.
 //  3. Before the first change, take a snapshot that can undo it.
 //  4. Apply the repairs as an ordinary file server does its operations, and go to step 2. Before one of them zeroes data,
 //     put all files with lost data on the list of package zeroed.
@@ -60,11 +63,19 @@ func Run(ctx context.Context, client *admin.Client, cl *cluster.Cluster, o Optio
 	}
 	defer closeRun()
 	guard := diskGuard{status: client.PoolStatus, log: o.Log}
-	check := func() (*admin.FsckReport, error) { return guard.check(ctx, r.check) }
-	return alternate(check, func(report *admin.FsckReport) (bool, error) {
+	var last *admin.FsckReport
+	allowed := func(ctx context.Context) (_ *admin.FsckReport, err error) {
+		if last, err = r.check(ctx); err != nil {
+			return nil, err
+		}
+		return r.withoutUnaccepted(*last), nil
+	}
+	check := func() (*admin.FsckReport, error) { return guard.check(ctx, allowed) }
+	_, err = alternate(check, func(report *admin.FsckReport) (bool, error) {
 		r.logCauses(report)
 		return r.apply(ctx, report)
 	})
+	return last, err
 }
 
 // alternate checks and repairs until a check proposes nothing new. Repairs that change nothing do not end the run,
@@ -150,7 +161,7 @@ func (r *run) apply(ctx context.Context, report *admin.FsckReport) (changed bool
 			return false, err
 		}
 	}
-	areListed := false
+	areListed, holed := false, map[uint64]bool{}
 	for _, repair := range report.Repairs {
 		if !areListed && len(zeroedBy(repair)) > 0 {
 			if err := r.listBeforeZeroing(ctx, report); err != nil {
@@ -166,6 +177,12 @@ func (r *run) apply(ctx context.Context, report *admin.FsckReport) (changed bool
 			changed = true
 			r.Log(describe(repair))
 		}
+		if applied && repair.Action == fsck.AcceptHoles {
+			holed[repair.Ino] = true
+		}
+	}
+	if err := r.markPartial(ctx, report, holed); err != nil {
+		return false, err
 	}
 	r.rewriteRemains(ctx, report.Repairs)
 	return changed, r.server.SyncAll(ctx)

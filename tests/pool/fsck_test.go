@@ -38,7 +38,7 @@ func TestFsckWithThePool(t *testing.T) {
 	_, _ = s.Try("scrub") // it cannot repair them
 	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
 	s.Refuses(t, `lost data: inode \d+ \(/film\)`, "fsck")
-	out := s.Run("fsck", "--repair")
+	out := s.Run("fsck", "--repair", "--accept-loss", "/film")
 	expect.Match(t, `/film.*4096 lost bytes.* 0 problems`, out)
 	after, err := os.ReadFile(s.mount.Path("film"))
 	must(t, err)
@@ -86,10 +86,10 @@ func TestFsckGivesUpNoDataThatARefusedCloneMayHave(t *testing.T) {
 	b.Disks[0].Rot()      // the same blocks
 	_, _ = s.Try("scrub") // it cannot repair them
 	s.WaitPool("the loss", func(p report.Pool) bool { return p.Safety.LostBytes > 0 })
-	s.Refuses(t, "is refused.*dfs disk forget -c "+s.Addresses()+" "+s.id(clone), "fsck", "--repair")
+	s.Refuses(t, "is refused.*dfs disk forget -c "+s.Addresses()+" "+s.id(clone), "fsck", "--repair", "--accept-loss", "/")
 	s.Run("disk", "forget", s.id(clone))
 	s.WaitPool("the clone to go", func(p report.Pool) bool { return clone.In(p).ID == "" })
-	s.Says(t, "/film.*lost bytes", "fsck", "--repair")
+	s.Says(t, "/film.*lost bytes", "fsck", "--repair", "--accept-loss", "/")
 }
 
 func TestFsckResumesARecoveredPool(t *testing.T) {

@@ -52,7 +52,7 @@ func TestTwoDisksDieUnderManyPhotos(t *testing.T) {
 
 	s.wantPhotosNamed(photos, "pool", "status", "--lost")
 	s.wantPhotosNamed(photos, "fsck", "--snapshot", "night")
-	before := regexp.MustCompile(`auto-before-repair-\S+`).FindString(s.wantPhotosNamed(photos, "fsck", "--repair"))
+	before := regexp.MustCompile(`auto-before-repair-\S+`).FindString(s.wantPhotosNamed(photos, "fsck", "--repair", "--accept-loss", "/"))
 	s.wantPhotosNamed(photos, "pool", "status", "--lost")
 	expect.Match(t, "--lost.*--accept-loss", s.advice(admin.WarnZeroed).Next)
 

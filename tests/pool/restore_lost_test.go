@@ -108,7 +108,8 @@ func TestRestoreLostFilesAfterARepair(t *testing.T) {
 	expect.Match(t, "restore --lost TARGET", s.advice(admin.FaultLost).Next)
 	s.Refuses(t, "--identity", "restore", "--lost", target)
 
-	_, _ = s.Try("fsck", "--repair") // the advice shows what it has done
+	s.Refuses(t, "stays unreadable.*restore .*--lost TARGET.*--accept-loss PATH", "fsck", "--repair")
+	_, _ = s.Try("fsck", "--repair", "--accept-loss", "/") // the advice shows what it has done
 	expect.Match(t, "restore --lost TARGET", s.advice(admin.WarnZeroed).Next)
 	s.Run("backup", target) // it has the zeros
 	s.rename("photo-0", "renamed")

@@ -96,10 +96,11 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	fresh.cluster.WaitReady()
 	fresh.dfs(1, `"/repaired" is damaged`, "restore", "repository")
 	fresh.dfs(0, " 0 problems", "fsck")
-	fresh.dfs(1, `"/repaired" (inode`, "pool", "status", "--lost")
+	fresh.dfs(1, `"/repaired.dfs-partial" (inode`, "pool", "status", "--lost")
 
 	must(t, os.Remove(d.mount.Path("dir/removed")))
-	repair := d.dfs(0, "(/repaired)", "fsck", "--repair")
+	d.dfs(1, "--accept-loss PATH", "fsck", "--repair")
+	repair := d.dfs(0, "(/repaired)", "fsck", "--repair", "--accept-loss", "/repaired")
 	d.dfs(0, "", "snapshot", "rm", regexp.MustCompile(`auto-before-repair-\S+`).FindString(repair))
 	d.dfs(0, "incremental", "backup", target)
 	d.dfs(0, "", "backup", "extract", target, "/", target+".last")
