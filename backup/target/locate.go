@@ -41,6 +41,9 @@ func Locate(ctx context.Context, a Address, c Credentials) backupjob.Place {
 	return backupjob.Place{ServerIsLocal: isThisMachine(ctx, server.Hostname())}
 }
 
+// IsExposed reports whether others may read what a target at a place holds, so that its backups need a key.
+func (a Address) IsExposed(p backupjob.Place) bool { return a.Remote() || p.IsElsewhere(false) }
+
 func locateMount(ctx context.Context, m mountinfo.Mount) backupjob.Place {
 	if !IsShare(m) {
 		return backupjob.Place{}

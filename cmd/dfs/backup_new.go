@@ -108,6 +108,10 @@ func (f *backupFlags) createUnasked(ctx context.Context, o *operator, t *targetF
 // create makes a repository for the recipients of the flags.
 func (f *backupFlags) create(ctx context.Context, o *operator, t *targetFlags, a target.Address,
 ) (*backupset.Repository, error) {
+	if !f.choosesEncryption() && a.IsExposed(target.Locate(ctx, a, target.Credentials{})) {
+		return nil, usageError{errors.New(errors.KindInvalid,
+			"a remote target needs --recipient or --no-encryption; dfs backup keygen makes a key")}
+	}
 	options, err := t.options(a)
 	if err != nil {
 		return nil, err

@@ -55,8 +55,6 @@ func (f *backupFlags) checkInit(c *cobra.Command, text string) (a target.Address
 	case err != nil:
 	case text == backupset.Pipe:
 		err = stderrors.New("a repository cannot be a pipe")
-	case a.Remote() && !f.choosesEncryption():
-		err = stderrors.New("a remote target needs --recipient or --no-encryption; dfs backup keygen makes a key")
 	default:
 		f.options.Recipients, err = archive.ParseRecipients(f.recipients)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hanwen/go-fuse/v2/fs"
+
 	"dfs/admin"
 	"dfs/internal/base/hostfile/fstab"
 	"dfs/internal/client/backupjob"
@@ -27,7 +29,7 @@ func TestDefaults(t *testing.T) {
 		"job keeps its flags": jobKeepsItsFlags, "job asks": jobAsksBeforeItExpires,
 		"autocheck keeps its flags": autocheckKeepsItsFlags, "notify keeps its flags": notifyKeepsItsFlags,
 		"restore lists zeros": restoreListsZeros, "incomplete chain": incompleteChainListsZeros,
-		"fire or theft": serverOnThisMachine})
+		"fire or theft": serverOnThisMachine, "mounted server": mountedServerNeedsAKey})
 }
 
 func noNewChain(d desk) {
@@ -42,6 +44,23 @@ func noNewChain(d desk) {
 	if chains := d.glob(d.dir + "/*/*.dfsb"); len(chains) > 0 {
 		d.Errorf("chains have begun: %v", chains)
 	}
+}
+
+// mountedServerNeedsAKey mounts a local directory with the type of sshfs.
+func mountedServerNeedsAKey(d desk) {
+	dir := d.TempDir()
+	root, err := fs.NewLoopbackRoot(d.TempDir())
+	must(d.T, err)
+	server, err := fs.Mount(dir, root, &fs.Options{DirectMount: true, Name: "sshfs", FsName: ":backups"})
+	must(d.T, err)
+	defer func() { must(d.T, server.Unmount()) }()
+	d.dfs(2, "--no-encryption", "backup", "init", dir+"/r")
+	d.dfs(2, "--no-encryption", "backup", dir+"/r")
+	d.dfs(0, "created an unencrypted", "backup", "init", "--no-encryption", dir+"/r")
+	d.job(0, "", "add old "+dir+"/r --at "+laterToday())
+	defer d.job(0, "", "rm old")
+	d.job(0, "good backup", "run old")
+	d.dfs(0, "job old is not encrypted", "status")
 }
 
 // seeing returns a desk whose commands find source at path.

@@ -61,6 +61,9 @@ func againstSiteLoss(f *Figures, now time.Time) (l protection.Line) {
 	default:
 		l = unprotected("there is no backup job", f.Commands.setUp(addAnyJob))
 	}
+	if i := slices.IndexFunc(remote, backupjob.IsUnencrypted); i >= 0 {
+		l.Fact += "; job " + remote[i].Name + " is not encrypted"
+	}
 	l.HasRoutine = len(f.BackupJobs) > 0
 	return l
 }

@@ -40,3 +40,15 @@ func TestABackupOnAMountedShareLeavesTheBox(t *testing.T) {
 		"no: no backup leaves its box | sudo dfs setup": onShare(true),
 	})
 }
+
+func TestABackupThatLeavesTheBoxUnencryptedIsNamed(t *testing.T) {
+	checkLines(t, protection.SiteLoss, map[string]protectionCase{
+		"yes: job j sent a backup 9 hours ago; job j is not encrypted": when(func(f *Figures) {
+			f.BackupJobs[0].Recipients = "0000"
+		}),
+		"no: no backup leaves its box | sudo dfs setup": when(func(f *Figures) {
+			f.BackupJobs[0].Recipients = "0000"
+			f.BackupJobs[0].ServerIsLocal = true
+		}),
+	})
+}

@@ -161,7 +161,7 @@ func (w *wizard) planNewJob(p *plan, job backupjob.Settings) {
 	case r.hasBackups:
 		detail = "Use the repository that is there, and prune none of its backups."
 	case r.exists:
-	case w.encryptsBackups(r.address):
+	case w.encryptsBackups(r):
 		detail += " Encrypt them with a key that you keep elsewhere."
 		making, recipient := w.keyCommands(backupKey, w.BackupKeyFile)
 		creation = append(making, dfs("backup", "init", "--recipient", recipient, job.Target))

@@ -10,6 +10,7 @@ import (
 
 	"dfs/backup/archive"
 	"dfs/internal/base/errors"
+	"dfs/internal/client/backupjob"
 	"dfs/tests/support/expect"
 )
 
@@ -42,6 +43,22 @@ func TestOwnerIsAskedForTheKeyOfARepositoryThatExists(t *testing.T) {
 		w.planNewJob(p, nightly)
 		if isAsked := strings.Contains(strings.Join(p.chores, ""), recipient); isAsked != (name != "right") {
 			t.Errorf("with the key file %q, the chores are %q", name, p.chores)
+		}
+	}
+}
+
+func TestBackupsToAMountedServerGetAKey(t *testing.T) {
+	for place, wantsKey := range map[backupjob.Place]bool{
+		{}: false, {IsMountedShare: true}: true, {IsMountedShare: true, ServerIsLocal: true}: false,
+	} {
+		w, _ := crowdedBox(t, "")
+		w.repository.place = place
+		if plan := planOfNewJob(w); strings.Contains(plan, "--recipient") != wantsKey {
+			t.Errorf("for %+v, the plan is: %s", place, plan)
+		}
+		w.Yes = true
+		if err := w.checkBackupKey(w.repository); (err != nil) != wantsKey {
+			t.Errorf("for %+v, --yes without a key file gives: %v", place, err)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (w *wizard) checkBackupKey(r repository) error {
 	const advice = "give a new directory, or add the job with dfs backup job add"
 	own, err := recipientIn(w.BackupKeyFile)
 	switch hasKey := err == nil; {
-	case !w.encryptsBackups(r.address):
+	case !w.encryptsBackups(r):
 		return nil
 	case !r.exists && w.BackupKeyFile != "" && resolved(w.BackupKeyFile) == resolved(w.RecoveryKeyFile):
 		return refusal("the backup key needs a file of its own: give --backup-key-file another name")
@@ -65,6 +65,6 @@ func (w *wizard) checkBackupKey(r repository) error {
 }
 
 // encryptsBackups spares a key to the owner whose backups are no more exposed than the files themselves.
-func (w *wizard) encryptsBackups(a target.Address) bool {
-	return a.Remote() || w.isEncrypted() || w.BackupKeyFile != ""
+func (w *wizard) encryptsBackups(r repository) bool {
+	return r.address.IsExposed(r.place) || w.isEncrypted() || w.BackupKeyFile != ""
 }
