@@ -38,7 +38,7 @@ A box is locked after a boot
 A file or a directory gives "Input/output error"
     dfs scrub                                      # repairs from other copies
     dfs fsck                                       # says what is still damaged
-    dfs fsck --repair                              # lost file data stays unreadable
+    dfs fsck --repair                              # repairs the metadata
 
 A box has a new address
     dfs status                                     # on that box: prints the fix

@@ -99,9 +99,11 @@ func TestDamagedMapCostsOnlyItsFile(t *testing.T) {
 	fresh.dfs(1, `"/repaired.dfs-partial" (inode`, "pool", "status", "--lost")
 
 	must(t, os.Remove(d.mount.Path("dir/removed")))
-	d.dfs(1, "--accept-loss PATH", "fsck", "--repair")
-	repair := d.dfs(0, "(/repaired)", "fsck", "--repair", "--accept-loss", "/repaired")
-	d.dfs(0, "", "snapshot", "rm", regexp.MustCompile(`auto-before-repair-\S+`).FindString(repair))
+	repairs := d.dfs(1, "--accept-loss PATH", "fsck", "--repair")
+	repairs += d.dfs(0, "(/repaired)", "fsck", "--repair", "--accept-loss", "/repaired")
+	for _, name := range regexp.MustCompile(`auto-before-repair-\S+`).FindAllString(repairs, -1) {
+		d.dfs(0, "", "snapshot", "rm", name)
+	}
 	d.dfs(0, "incremental", "backup", target)
 	d.dfs(0, "", "backup", "extract", target, "/", target+".last")
 	d.wantTree(filepath.Join(d.dir, target+".last"))
