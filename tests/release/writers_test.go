@@ -77,7 +77,7 @@ func serveWebDAV(t *testing.T, c *testcluster.Cluster) string {
 	hash := expect.Value(bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost))
 	expect.WriteFile(t, users, "user:"+string(hash)+"\n")
 	login := c.Login(t, "share", "--role", "client", "--uid", "0", "--gid", "0")
-	return "http://user:secret@" + c.Serve(t, "webdav", "/", "--config", login, "--htpasswd", users).Address
+	return "http://user:secret@" + c.Serve(t, "webdav", "/", "--config", login, "--htpasswd", users, "--as-root").Address
 }
 
 func uploadName(i int) string { return fmt.Sprint("upload-", i) }
