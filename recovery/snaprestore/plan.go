@@ -21,6 +21,7 @@ type plan struct {
 
 	byIno   map[uint64]*file
 	oldDirs map[uint64]bool // all below the path
+	trashed map[uint64]bool // the entries of the old snapshot's trashes; only an undelete reads those
 	stack   []*directory    // of the walk
 }
 
@@ -36,7 +37,8 @@ type directory struct {
 	isTaken  bool // a file has its name now
 	// source is the present place of a directory that moves back. Its now is then the inode at that place.
 	source       *directory
-	hasAdditions bool // at any depth; only settleMoves sets it
+	hasAdditions bool   // at any depth; only settleMoves sets it
+	trashEntry   uint64 // the inode that returns into it from a trash
 
 	live      uint64      // its inode; 0 while it is missing
 	isChanged atomic.Bool // by this restore

@@ -46,6 +46,13 @@ func (e trashEntry) origin() string {
 	return origin
 }
 
+// isByItsOwner reports whether only the owner of the info file can have written it. Otherwise a user could rewrite
+// another's file in a shared folder, move it into a trash, and so borrow that owner's rights.
+func (e trashEntry) isByItsOwner(trash *layout.Inode) bool {
+	const groupAndOthers = 0o077
+	return e.info.Mode&groupAndOthers == 0 || trash.UID == e.info.UID && trash.Mode&groupAndOthers == 0
+}
+
 // findTrashes reads the trashes in a directory of the old snapshot that lies above the path.
 func (w *walker) findTrashes(ctx context.Context, top *layout.Inode) error {
 	entries, err := w.old.entries(ctx, top)
@@ -73,8 +80,10 @@ func (w *walker) readTrash(ctx context.Context, ino uint64) error {
 	if err != nil {
 		return err
 	}
+	entries = slices.DeleteFunc(entries, func(e trashEntry) bool { return !e.isByItsOwner(trash) })
 	var inos []uint64
 	for _, e := range entries {
+		w.trashed[e.Ino] = true
 		inos = append(inos, e.Ino)
 	}
 	is, err := w.now.footprints(ctx, inos)
@@ -146,8 +155,8 @@ func (w *walker) forkAtOrigin(ctx context.Context, top uint64, e trashEntry) (bo
 	if err := cmp.Or(pathErr, oldErr, nowErr); err != nil || newer != nil || holder != nil && !mayBeReturned(file, holder) {
 		return false, err
 	}
-	f := fork{parent: &directory{path: at, old: old, now: now, live: now.Ino, isAbove: true}, path: path.Join(at, base),
-		sides: [2]fsimage.File{fsimage.Top(file), fsimage.Top(holder)}}
+	parent := &directory{path: at, old: old, now: now, live: now.Ino, isAbove: true, trashEntry: e.Ino}
+	f := fork{parent: parent, path: path.Join(at, base), sides: [2]fsimage.File{fsimage.Top(file), fsimage.Top(holder)}}
 	wanted := path.Join("/", w.opt.Path)
 	if rest, isAbove := strings.CutPrefix(wanted, f.path+"/"); isAbove {
 		f.rest = rest
@@ -196,4 +205,24 @@ func (s snapshot) writableDir(ctx context.Context, top uint64, at string, user l
 		}
 	}
 	return way.Last().Inode, nil
+}
+
+// trashEntry returns the inode of the trash's entry that is at or above the path, or 0.
+func (o oldPath) trashEntry() uint64 {
+	for d := o.dir; d != nil; d = d.parent {
+		if d.trashEntry != 0 {
+			return d.trashEntry
+		}
+	}
+	return 0
+}
+
+// reopenPaths forgets the paths that a trash's entry has claimed, if a snapshot has another file there while that entry
+// is in the trash. Such a file is the newer version, although the entry has outlasted it.
+func (s *search) reopenPaths(p *plan, paths []oldPath) {
+	for _, o := range paths {
+		if entry := s.trashEntryAt[o.path]; o.isMissing && p.trashed[entry] && entry != o.trashEntry() {
+			delete(s.isDir, o.path)
+		}
+	}
 }

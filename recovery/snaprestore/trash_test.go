@@ -18,6 +18,8 @@ const (
 func newDesktop(t *testing.T) *timeline {
 	l := newTimeline(t)
 	l.mkdir("/.Trash-1000", "/.Trash-1000/files", "/.Trash-1000/info")
+	l.set("/.Trash-1000", fs.SetAttr{UID: new(uint32(1000))})
+	l.setMode("/.Trash-1000", 0o700)
 	l.set("/album", fs.SetAttr{UID: new(uint32(1000))})
 	return l
 }
@@ -110,4 +112,51 @@ func TestOlderVersionStaysInTheTrash(t *testing.T) {
 	l.take("in the trash")
 	l.removeAll(trashFiles + "z")
 	l.wantRemoved("/", trashFiles+"z")
+}
+
+// The user 1000 may have written such a file in a shared folder, and moved it into the trash.
+func TestInfoFileThatOthersMayWriteLendsNoRights(t *testing.T) {
+	for mode, want := range map[uint32][]string{
+		0o600: {"/home/note"},
+		0o664: {trashFiles + "note", trashInfo + "note.trashinfo"},
+	} {
+		l := newDesktop(t)
+		l.mkdir("/home")
+		l.trash("/album/note", "note", "home/note")
+		for _, p := range []string{"/home", trashInfo + "note.trashinfo"} {
+			l.set(p, fs.SetAttr{UID: new(uint32(1001))})
+		}
+		l.setMode(trashInfo+"note.trashinfo", mode)
+		l.take("in the trash")
+		l.emptyTrash()
+		l.wantRemoved("/", want...)
+	}
+}
+
+func TestEmptiedTrashHidesNoNewerVersion(t *testing.T) {
+	for name, remove := range map[string]func(*timeline){
+		"removed": func(l *timeline) {
+			l.take("newer")
+			l.removeAll("/album/note")
+		},
+		"emptied first": func(l *timeline) {
+			l.trash("/album/note", "second", "album/note")
+			l.take("newer")
+			l.removeAll(trashFiles + "second")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newDesktop(t)
+			l.trash("/album/note", "first", "album/note")
+			l.put("/album/note", "a month of work")
+			want := l.tree()["/album/note"]
+			remove(l)
+			l.take("only the older")
+			l.emptyTrash()
+			l.undelete("/album", "newer", 0)
+			if got := l.tree()["/album/note"]; !got.equals(want) {
+				t.Errorf("%v, want %v", got, want)
+			}
+		})
+	}
 }

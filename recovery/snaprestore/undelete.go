@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	stderrors "errors"
+	"maps"
 	"path"
 	"slices"
 	"syscall"
@@ -43,7 +44,8 @@ type Taken struct {
 // FindRemovals compares snapshots, which are listed oldest first, with opt.Now. It fails with KindNotExist if it finds
 // none, and then still returns the taken names.
 func FindRemovals(ctx context.Context, opt Options, snapshots []blockstore.Snapshot) (Removals, error) {
-	s := search{opt: opt, next: opt.Now, isDir: map[string]bool{}, inos: map[uint64]bool{}}
+	s := search{opt: opt, next: opt.Now, isDir: map[string]bool{}, inos: map[uint64]bool{},
+		trashEntryAt: map[string]uint64{}}
 	for i, before := range slices.Backward(snapshots) {
 		if opt.Progress != nil {
 			opt.Progress(len(snapshots)-1-i, len(snapshots))
@@ -82,8 +84,9 @@ type search struct {
 	next  blockstore.View // the one visited last
 
 	// What the visited snapshots have, where they differ from the present.
-	isDir map[string]bool // by path
-	inos  map[uint64]bool
+	isDir        map[string]bool // by path
+	inos         map[uint64]bool
+	trashEntryAt map[string]uint64 // for the paths of isDir; see oldPath.trashEntry
 }
 
 // oldPath is a path of a snapshot that may differ from the present.
@@ -109,6 +112,7 @@ func (s *search) add(ctx context.Context, before blockstore.Snapshot) error {
 		return err
 	}
 	paths := p.oldPaths()
+	s.reopenPaths(p, paths)
 	missing := slices.DeleteFunc(slices.Clone(paths), func(o oldPath) bool { return !o.isMissing || s.hasNewerAt(o) })
 	var inos []uint64
 	for _, o := range missing {
@@ -164,9 +168,10 @@ func (s *search) addRemoval(ctx context.Context, before blockstore.Snapshot, pat
 			removal.Bytes += uint64(o.blocks) * quota.BlockSize
 		}
 	}
-	if len(removal.Paths) > 0 {
-		s.found.List = append(s.found.List, removal)
+	for _, later := range s.found.List { // it may have an older version, from a trash
+		maps.DeleteFunc(later.Paths, func(at string, _ bool) bool { return removal.Paths[at] })
 	}
+	s.found.List = slices.DeleteFunc(append(s.found.List, removal), func(r Removal) bool { return len(r.Paths) == 0 })
 	return nil
 }
 
@@ -217,6 +222,7 @@ func (s *search) remember(paths []oldPath) {
 		s.inos[o.ino] = true
 		if _, isKnown := s.isDir[o.path]; !isKnown {
 			s.isDir[o.path] = o.isDir
+			s.trashEntryAt[o.path] = o.trashEntry()
 		}
 	}
 }

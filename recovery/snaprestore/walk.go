@@ -38,7 +38,8 @@ type fork struct {
 
 // compare plans all that differs below opt.Path.
 func compare(ctx context.Context, old, now snapshot, opt Options, movers map[uint64]bool) (_ *plan, err error) {
-	w := walker{plan: &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}}, old: old, now: now, opt: opt,
+	p := &plan{byIno: map[uint64]*file{}, oldDirs: map[uint64]bool{}, trashed: map[uint64]bool{}}
+	w := walker{plan: p, old: old, now: now, opt: opt,
 		entered: map[uint64]bool{}, leftOut: map[nameIn]bool{}, movers: movers}
 	top := fork{path: "/", rest: path.Join("/", opt.Path)[1:]}
 	for i, s := range [2]snapshot{old, now} {
