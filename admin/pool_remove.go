@@ -19,7 +19,7 @@ func (c *Client) RemoveNodeWithProgress(ctx context.Context, id string, force bo
 	if err != nil {
 		return err
 	}
-	if err := c.scrubLastCopies(ctx, status, id, progress); err != nil {
+	if err := c.scrubLastCopies(ctx, status, id, force, progress); err != nil {
 		return err
 	}
 	return c.removeWithDisks(ctx, id, force, progress)
@@ -44,7 +44,7 @@ func (c *Client) statusForRemoval(ctx context.Context, id string, force bool) (*
 // scrubLastCopies checks and repairs what a removal leaves without a spare copy, while the leaving node can still help.
 // That is the store of a last voter, and the pool if it has no redundancy without the disks of a silent node. A drain
 // needs no scrub, because it verifies the data from which it makes its new copies.
-func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string, progress func(Event)) error {
+func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string, force bool, progress func(Event)) error {
 	refuse := func(err error, remedy string) error {
 		return refused(errors.KindOf(err), fmt.Sprintf("node %s may have the last good copy of some data (%v)", id, err),
 			remedy+"; to remove the node anyway, add --no-scrub")
@@ -64,6 +64,9 @@ func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string,
 	if _, hasCopies := copyBytes(leaving); !hasCopies || leaving.Up || pool.Safety.Survives > 0 {
 		return nil
 	}
+	if err := c.checkSilentMayLeave(ctx, leaving, force); err != nil {
+		return err
+	}
 	for _, n := range pool.Nodes {
 		if !n.Up || len(n.Disks) == 0 {
 			continue
@@ -72,12 +75,21 @@ func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string,
 		disks, err := c.ScrubDisks(ctx, n)
 		// A dead disk is no reason to refuse here: the leader knows what it lacks.
 		if i := slices.IndexFunc(disks, func(d DiskScrub) bool { return d.Bad > d.Repaired }); i >= 0 {
-			return refuse(disks[i].err(), "if it still works, start it, and repeat the command")
+			return refuse(disks[i].err(), "if it still works, start it, run dfs scrub, and repeat the command")
 		} else if len(disks) == 0 && err != nil {
 			return refuse(err, "see dfs status")
 		}
 	}
 	return nil
+}
+
+// checkSilentMayLeave gives the refusals of leavePool, so that none follows a scrub of hours. It changes nothing.
+func (c *Client) checkSilentMayLeave(ctx context.Context, n *PoolNode, force bool) error {
+	if err := c.vacateDisks(ctx, n, force, nil); err != nil {
+		return err
+	}
+	_, err := changePool(ctx, c, poolpb.PoolAdminClient.Forget, &poolpb.ForgetRequest{Node: n.ID, CheckOnly: true})
+	return err
 }
 
 func (c *Client) removeWithDisks(ctx context.Context, id string, force bool, progress func(Event)) error {

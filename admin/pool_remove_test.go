@@ -102,3 +102,31 @@ func TestARemovalOfASilentNodeScrubsAPoolWithoutRedundancy(t *testing.T) {
 		})
 	}
 }
+
+// neededPool has the last copy of some data on each disk.
+type neededPool struct{ growingPool }
+
+func (neededPool) Forget(context.Context, *poolpb.ForgetRequest) (*poolpb.ChangeResponse, error) {
+	return nil, errors.New(errors.KindBusy, "the last copy")
+}
+
+func TestARefusedRemovalScrubsNoPool(t *testing.T) {
+	for force, want := range map[bool]errors.Kind{false: errors.KindNoSpace, true: errors.KindBusy} {
+		synctest.Test(t, func(t *testing.T) {
+			p := neededPool{growingPool{newPooledCluster(), time.Now().Add(time.Hour)}}
+			p.Safety.Survives = 0
+			p.Nodes[0].Address = "a:1"
+			p.Nodes[3].Up = false
+			p.Nodes[3].Disks[0] = PoolDisk{ID: "dd", Segments: 1}
+			p.services = func(s *grpc.Server) {
+				poolpb.RegisterPoolAdminServer(s, p)
+				poolpb.RegisterDisksServer(s, rottenDisks{})
+			}
+			var events []Event
+			err := p.dial(t).RemoveNodeWithProgress(t.Context(), "s", force, func(e Event) { events = append(events, e) })
+			if !errors.Is(err, want) || len(events) > 0 {
+				t.Errorf("with force %v: %v, after %+v", force, err, events)
+			}
+		})
+	}
+}

@@ -161,7 +161,7 @@ func (o *operator) showEvent(e admin.Event) {
 		}
 		o.progress.show("draining %s: %s left%s", what, parse.SizeText(e.LeftBytes), obstacle)
 	case admin.StepScrubbing:
-		o.progress.show("scrubbing node %s, which will have the only copy of some data", e.Node)
+		o.progress.show("scrubbing node %s, which will have the only copy of some data (--no-scrub skips this)", e.Node)
 	case admin.StepLeftPool:
 		o.printf("node %s is removed from the pool: stop it if it still runs\n", e.Node)
 	case admin.StepDisksKept:
