@@ -165,9 +165,21 @@ func TestOriginalOutlivesATrial(t *testing.T) {
 	trial.backup()
 	original.backup()
 	trial.job(trial.keepOne())
-	trial.wantNumbers("123467")
+	trial.wantNumbers("1234567")
 	original.job(original.keepOne())
-	original.wantNumbers("78")
+	original.wantNumbers("5678")
+}
+
+func TestTrialThatOutlivesTheOriginalStaysInDoubt(t *testing.T) {
+	original := twoYears(t)
+	trial := original.restored("trial")
+	trial.backup()
+	original.backup()
+	trial.job(trial.keepOne())
+	trial.job(trial.keepOne())
+	_, err := original.repo.Choose(ctx, "")
+	wantError(t, err, errors.KindInvalid, "--at 6 ")
+	trial.wantNumbers("1234568")
 }
 
 // A first attempt at a restore has made a backup, which the user gives up before the second attempt.
@@ -281,7 +293,7 @@ func TestOriginalTakesBackWhatItHadInherited(t *testing.T) {
 	trial.backup()
 	original.backup()
 	trial.job(trial.keepOne())
-	trial.wantNumbers("1234578")
+	trial.wantNumbers("12345678")
 }
 
 func TestRetryReplacesAForgottenBackup(t *testing.T) {

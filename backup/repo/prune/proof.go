@@ -28,6 +28,7 @@ func (p *prune) choose(ctx context.Context) (c choice, _ error) {
 	}
 	for series, members := range m.Series() {
 		kept := p.keptOf(series, members)
+		p.keepOverlaps(series, members, kept)
 		lastSound, err := p.keepLastSound(ctx, members, kept)
 		if err != nil {
 			return c, err
@@ -66,7 +67,7 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 	kept := map[format.Name]bool{}
 	var all, complete, unfailed []format.Name
 	for _, b := range members {
-		if slices.Contains(p.Forget, uint(b.Name.Number)) {
+		if p.forgets(b) {
 			continue
 		}
 		if foreign || p.Keep == (Retention{}) {
@@ -88,6 +89,25 @@ func (p *prune) keptOf(series string, members []format.Member) map[format.Name]b
 	}
 	return kept
 }
+
+// keepOverlaps adds the last backup that precedes the newest of each other series. It shows Manifest.Interleaved that
+// two clusters have taken turns. Without it, a trial restore that outlives the original would pass for its successor.
+func (p *prune) keepOverlaps(series string, members []format.Member, kept map[format.Name]bool) {
+	for other, rivals := range p.inventory.Manifest.Series() {
+		rivals = slices.DeleteFunc(rivals, p.forgets)
+		if other == series || other == "" || len(rivals) == 0 {
+			continue
+		}
+		for _, b := range slices.Backward(members) {
+			if b.Name.Compare(rivals[len(rivals)-1].Name) < 0 && !p.forgets(b) {
+				kept[b.Name] = true
+				break
+			}
+		}
+	}
+}
+
+func (p *prune) forgets(b format.Member) bool { return slices.Contains(p.Forget, uint(b.Name.Number)) }
 
 // prove establishes points 3 and 4, and returns the objects that must stay. An index part joins them only
 // together with the packs of its entries, so this prune need not download it again.
