@@ -3,6 +3,8 @@ package chain
 import (
 	"path"
 	"testing"
+
+	"dfs/internal/auth/account"
 )
 
 // discard moves a file or a folder into a trash. origin is the Path of its info file.
@@ -14,10 +16,12 @@ func (m *mount) discard(p, trash, origin string) {
 
 func TestClipThatIsDeletedBeforeAnyBackupStaysLeftOut(t *testing.T) {
 	const (
-		camera = "/home/shared/yard/my cam"
-		clip   = camera + "/a.mp4"
-		shared = "/home/shared/.Trash-70000"
-		annas  = "/home/anna/.Trash-70001"
+		household = account.Root + "/shared"
+		anna      = account.Root + "/anna"
+		camera    = household + "/yard/my cam"
+		clip      = camera + "/a.mp4"
+		shared    = household + "/.Trash-70000"
+		annas     = anna + "/.Trash-70001"
 	)
 	for name, c := range map[string]struct {
 		deleted, trash, origin string
@@ -27,8 +31,8 @@ func TestClipThatIsDeletedBeforeAnyBackupStaysLeftOut(t *testing.T) {
 		"the clip":             {deleted: clip, trash: shared, origin: "yard/my%20cam/a.mp4"},
 		"the folder":           {deleted: camera, trash: shared, origin: "yard/my%20cam"},
 		"a folder above":       {deleted: path.Dir(camera), trash: shared, origin: "yard"},
-		"into a home":          {deleted: clip, trash: annas, origin: "/home/shared/yard/my%20cam/a.mp4"},
-		"into a listed home":   {deleted: clip, trash: annas, origin: "/home/shared/yard/my%20cam/a.mp4", alsoListed: "/home/anna"},
+		"into a home":          {deleted: clip, trash: annas, origin: household + "/yard/my%20cam/a.mp4"},
+		"into a listed home":   {deleted: clip, trash: annas, origin: household + "/yard/my%20cam/a.mp4", alsoListed: anna},
 		"on a desktop":         {deleted: clip, trash: "/.Trash-1000", origin: "home/shared/yard/my%20cam/a.mp4"},
 		"into a common trash":  {deleted: clip, trash: "/.Trash/1000", origin: "home/shared/yard/my%20cam/a.mp4"},
 		"from a similar name":  {deleted: clip, trash: shared, origin: "yard/my%20cam2/a.mp4", isKept: true},
@@ -36,16 +40,16 @@ func TestClipThatIsDeletedBeforeAnyBackupStaysLeftOut(t *testing.T) {
 		"with a hard link":     {deleted: clip, trash: shared, origin: "yard/my%20cam/a.mp4", otherName: "/b.mp4", isKept: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHome(newWorld(t, roomy), "/home", "/home/anna", "/home/shared", path.Dir(camera), camera, "/.Trash",
+			h := newHome(newWorld(t, roomy), account.Root, anna, household, path.Dir(camera), camera, "/.Trash",
 				c.trash, c.trash+"/files", c.trash+"/info")
 			list := []string{camera}
 			if c.alsoListed != "" {
 				list = append(list, c.alsoListed)
 			}
-			h.files.write("/home/shared/yard/a.jpg", 0, photo)
+			h.files.write(household+"/yard/a.jpg", 0, photo)
 			h.save(list...)
 			h.files.write(clip, 0, photo)
-			clipIno, photoIno := uint64(h.files.ino(clip)), uint64(h.files.ino("/home/shared/yard/a.jpg"))
+			clipIno, photoIno := uint64(h.files.ino(clip)), uint64(h.files.ino(household+"/yard/a.jpg"))
 			if c.otherName != "" {
 				h.files.link(clip, c.otherName)
 			}

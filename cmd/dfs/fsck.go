@@ -13,10 +13,7 @@ import (
 	"dfs/recovery/repair"
 )
 
-func newFsckCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "fsck [CLUSTER]", Short: "check the file system while it runs",
-		Long: `Check reachability, link counts, sizes, orphans and the accounting of space, on a temporary
+const fsckHelp = `Check reachability, link counts, sizes, orphans and the accounting of space, on a temporary
 snapshot. If no snapshot can be taken, one follower stops applying changes during the check.
 The exit code is 1 if anything is wrong.
 
@@ -27,7 +24,12 @@ The file system may stay in use.
 
 Lost file data stays unreadable, until dfs restore --lost puts it back. With --accept-loss PATH, a
 repair turns it into zeros. dfs pool status --lost lists the files with such zeros, until each is
-restored, removed, or given up with --accept-loss alone. That also takes the suffix .dfs-partial off.`,
+restored, removed, or given up with --accept-loss alone. That also takes the suffix .dfs-partial off.`
+
+func newFsckCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "fsck [CLUSTER]", Short: "check the file system while it runs",
+		Long:    fsckHelp,
 		Example: "  dfs fsck 127.0.0.1:7470\n  dfs fsck --node b 127.0.0.1:7470\n  dfs fsck --repair",
 	}
 	node := c.Flags().String("node", "", "the node to check on (default: a follower)")
