@@ -137,8 +137,12 @@ func TestBoxReportsItsDeadSSD(t *testing.T) {
 		b.wantText("dfs notify add", b.setUp("--encrypt"), "unencrypted on its system disk")
 		b.await("test -e " + alarmTargets)
 		b.wantText("the owner and the mode", b.run("stat -c '%U %a' "+alarmTargets), "dfs 600")
+		b.run("dfs notify rm $(dfs notify ls | awk 'NR == 2 { print $1 }')")
+		b.wantText("dfs notify add", b.run("dfs notify add "+strings.Replace(b.url, "//", "//ann:hunter2@", 1)), "off its system disk")
+		b.await("grep -r hunter2 /run/dfs-alarm && dfs status | grep 'no target is left while the box is locked'")
 		b.run("systemctl restart dfs")
 		t.Cleanup(func() { b.run("fsfreeze --unfreeze /mnt/ssd") })
 		b.hears(func() { b.run("fsfreeze --freeze /mnt/ssd") }, "the disk of /mnt/ssd has failed: no reply")
+		b.run("! grep -r hunter2 /etc/dfs")
 	})
 }

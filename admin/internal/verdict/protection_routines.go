@@ -123,6 +123,8 @@ func againstUnnoticed(f *Figures) (l protection.Line) {
 		return unprotected(fact, f.Commands.setUp("notify add URL"))
 	case !sendsWarnings:
 		l = unprotected("every target for messages fails", f.Commands.Line("notify test"))
+	case len(f.Members) == 1 && !hasHeartbeat && f.Watch.GetWorking().GetNoneWhileLocked():
+		l = protected("you are told by " + strings.Join(kinds, ", ") + ", but no target is left while the box is locked")
 	case len(f.Members) == 1 && !hasHeartbeat:
 		sender := "node"
 		if f.Watch.GetWorking().GetHasAlarm() {

@@ -184,17 +184,19 @@ func TestProtectionAgainstUnnoticedFaults(t *testing.T) {
 	working := func(kinds ...string) func(*Figures) { return func(f *Figures) { f.Watch.Working.Kinds = kinds } }
 	failing := func(f *Figures) { f.Watch.Failing = []*watchpb.Target{{Kind: "mail"}} }
 	noAlarm := func(f *Figures) { f.Watch.Working.HasAlarm = false }
+	noneWhileLocked := func(f *Figures) { f.Watch.Working.NoneWhileLocked = true }
 	checkLines(t, protection.Unnoticed, map[string]protectionCase{
-		"yes: you are told by mail, ntfy while the box runs":                          when(),
-		"yes: you are told by mail, ntfy while the node runs":                         when(noAlarm),
-		"yes: you are told by mail, ntfy":                                             when(failing).with("b", "c"),
-		"yes: you are told by heartbeat, mail":                                        when(working("mail", "heartbeat")),
-		"no: the heartbeat misses warnings, such as a failed backup | sudo dfs setup": when(working("heartbeat")),
-		"no: every target for messages fails | dfs notify test":                       when(working("heartbeat"), failing),
-		"no: only a login or root's mail tells you | sudo dfs setup":                  when(working()),
-		"no: nobody is told | sudo dfs setup":                                         when(working(), noAlarm),
-		"no: nobody is told | dfs notify add URL -c a:1":                              when(working(), noAlarm, noTLS),
-		"unknown: the leader has not reported it":                                     when(func(f *Figures) { f.Watch = nil }),
+		"yes: you are told by mail, ntfy while the box runs":                             when(),
+		"yes: you are told by mail, ntfy, but no target is left while the box is locked": when(noneWhileLocked),
+		"yes: you are told by mail, ntfy while the node runs":                            when(noAlarm),
+		"yes: you are told by mail, ntfy":                                                when(failing).with("b", "c"),
+		"yes: you are told by heartbeat, mail":                                           when(working("mail", "heartbeat")),
+		"no: the heartbeat misses warnings, such as a failed backup | sudo dfs setup":    when(working("heartbeat")),
+		"no: every target for messages fails | dfs notify test":                          when(working("heartbeat"), failing),
+		"no: only a login or root's mail tells you | sudo dfs setup":                     when(working()),
+		"no: nobody is told | sudo dfs setup":                                            when(working(), noAlarm),
+		"no: nobody is told | dfs notify add URL -c a:1":                                 when(working(), noAlarm, noTLS),
+		"unknown: the leader has not reported it":                                        when(func(f *Figures) { f.Watch = nil }),
 	})
 }
 
