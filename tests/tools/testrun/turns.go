@@ -10,7 +10,7 @@ import (
 
 // turn picks the group of long tests that make test-long runs, and the seed. Raise it by one when you begin a piece of
 // work. Never raise it after a failed run: the next run must repeat the same tests with the same seed.
-const turn = 13
+const turn = 14
 
 // groupCount is the number of groups into which the long tests are dealt. When the long run outgrows its budget, raise
 // the number and deal anew.
