@@ -65,6 +65,7 @@ type leader struct {
 	*memoryReplica
 	service *service
 	files   *fs.Server // nil for a catalog alone
+	disk    *fstest.Disk
 	quotas  map[string]int64
 	audit   strings.Builder
 	// step runs each change that the service makes.
@@ -84,7 +85,8 @@ func newLeader(t *testing.T) *leader { return newLeaderWithBlocks(t, 1<<20) }
 func newLeaderWithBlocks(t *testing.T, blocks uint64) *leader {
 	l := newCatalogLeader(t)
 	l.files = expect.Value(fs.New(fs.Options{OrphanInterval: -1, RootMode: 0o755}))
-	store := fstest.NewDisk(blocks).Open()
+	l.disk = fstest.NewDisk(blocks)
+	store := l.disk.Open()
 	log := expect.Value(wal.NewWriter(store, wal.Options{}))
 	clerk := fstest.NewLocks().NewClerk(store, l.files)
 	l.must(l.files.Attach(t.Context(), fs.Backend{Store: store, Clerk: clerk, Log: log}))

@@ -6,6 +6,7 @@ import (
 
 	"dfs/fs/fsimage"
 	"dfs/fs/layout"
+	"dfs/internal/auth/access"
 	"dfs/internal/auth/account"
 	"dfs/internal/wire/watchpb"
 	"dfs/node/catalog"
@@ -22,7 +23,8 @@ const (
 var anyMember = layout.Cred{UID: 65534, GID: account.SharedGID}
 
 // OpenTops lists the entries of account.Root whose permissions admit an account that the nodes keep out. Such a home is
-// open to the users of mounts. Anything else was probably meant for the accounts, and no share shows it.
+// open to the users of mounts. Anything else was probably meant for the accounts, and no share shows it. A caller that
+// may not read files gets no names.
 //
 // It reads an image, because a lock would be revoked from a mount at each status, and could end an absence. So a read may
 // meet a change and fail. The next status then has what this one lacks.
@@ -46,6 +48,11 @@ func OpenTops(ctx context.Context, replica catalog.Viewer, image fsimage.Image) 
 		if len(list) < openTopsMax && admitsAny(ctx, image, top.Inode, strangers) {
 			_, isHome := accounts[top.Entry.Name]
 			list = append(list, &watchpb.OpenTop{Name: []byte(top.Entry.Name), IsHome: isHome})
+		}
+	}
+	if !access.ReadsAllFiles(ctx) {
+		for _, top := range list {
+			top.Name = nil
 		}
 	}
 	return list

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"dfs/internal/auth/access"
-	"dfs/internal/auth/pki"
 	"dfs/internal/vocab/quota"
 	"dfs/internal/wire/quotapb"
 	"dfs/node/sessions"
@@ -33,8 +32,7 @@ func reportToWire(r quota.Report, path []byte) *quotapb.Quota {
 
 // List implements quotapb.QuotasServer. A caller that may not read files gets no paths, and makes nobody flush.
 func (s *Service) List(ctx context.Context, in *quotapb.ListRequest) (*quotapb.ListResponse, error) {
-	who, known := access.Caller(ctx)
-	readsFiles := !known || who.Role == pki.RoleAdmin || who.Role == pki.RoleMount || who.Role == pki.RoleNode
+	readsFiles := access.ReadsAllFiles(ctx)
 	fresh := in.Fresh && readsFiles
 	if fresh {
 		if err := s.recall(ctx, 0); err != nil {

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 
 	"dfs/internal/auth/account"
 	"dfs/internal/base/escape"
@@ -30,19 +31,26 @@ func accountWarnings(f *Figures) (warnings []Warning) {
 		warnings = append(warnings, w)
 	}
 	for _, top := range f.Watch.GetOpenTops() {
-		warnings = append(warnings, openTopWarning(top))
+		if w := openTopWarning(top); !slices.Contains(warnings, w) { // those without names are alike
+			warnings = append(warnings, w)
+		}
 	}
 	return warnings
 }
 
 func openTopWarning(top *watchpb.OpenTop) Warning {
-	dir := escape.Line(account.Home(string(top.GetName())))
+	var subject string
+	dir := "an entry of " + account.Root
+	if name := string(top.GetName()); name != "" {
+		subject = escape.Line(account.Home(name))
+		dir = subject
+	}
 	if top.GetIsHome() {
-		return Warning{Kind: WarnOpenHome, Subject: dir,
+		return Warning{Kind: WarnOpenHome, Subject: subject,
 			Cause: "the permissions of " + dir + " let other users of a mount in; shares keep them out",
 			Next:  "on a mount, give it the mode 700; setfacl can then admit a single Unix user, such as a media server"}
 	}
-	return Warning{Kind: WarnHiddenFolder, Subject: dir,
+	return Warning{Kind: WarnHiddenFolder, Subject: subject,
 		Cause: "no account can reach " + dir + ", because that is neither its home nor the shared folder",
 		Next: "on a mount, move it into " + account.Home(account.Shared) +
 			", or out of " + account.Root + "; or give it the mode 700"}

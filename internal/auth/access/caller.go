@@ -49,6 +49,12 @@ func CallerName(ctx context.Context) string {
 	return id.Name
 }
 
+// ReadsAllFiles reports whether the caller may read every file, and so may learn paths from the status.
+func ReadsAllFiles(ctx context.Context) bool {
+	id, known := Caller(ctx)
+	return !known || id.Role == pki.RoleAdmin || id.Role == pki.RoleMount || id.Role == pki.RoleNode
+}
+
 // CallerPeer is Caller with the caller's certificate.
 func CallerPeer(ctx context.Context) (pki.Peer, bool) {
 	p, ok := peer.FromContext(ctx)

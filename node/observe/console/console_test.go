@@ -45,7 +45,7 @@ func (f *fake) Status(ctx context.Context) (*admin.Status, error) {
 	leader.Stats = new(raftstore.Stats)
 	leader.Stats.Commit.Counts[12] = seconds
 	return &admin.Status{Verdict: admin.Degraded, Cause: "node a has failed: write /my secret/cause", Leader: leader,
-		Warnings:  []admin.Warning{{Cause: "/secret/warning"}},
+		Warnings:  []admin.Warning{{Subject: "/secret/subject", Cause: "/secret/warning"}},
 		Snapshots: &admin.SnapshotStatus{Error: "data/secret/schedule"},
 		Nodes:     []admin.Node{{Details: leader}, {Error: "read /secret/node"}}}, err
 }
@@ -117,7 +117,7 @@ func TestOnlyAdminsSeePaths(t *testing.T) {
 			}
 		}
 		check("secret/cause", "secret/failure", "secret/node", "secret/schedule", "secret/lock", "secret-snapshot",
-			"secret/message", "secret-dir", "secret-name", "secret-group", "secret/warning")
+			"secret/message", "secret-dir", "secret-name", "secret-group", "secret/warning", "secret/subject")
 		f.hangs.Store(true)
 		time.Sleep(refreshAfter)
 		check()

@@ -130,6 +130,7 @@ type nodeView struct {
 
 func (v viewer) warnings(list []admin.Warning) (shown []admin.Warning) {
 	for _, w := range list {
+		w.Subject = v.text(w.Subject)
 		w.Cause, w.Next = v.text(w.Cause), v.text(w.Next)
 		w.Command = "" // Next has it
 		shown = append(shown, w)
