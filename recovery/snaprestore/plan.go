@@ -36,9 +36,11 @@ type directory struct {
 	inTheWay bool
 	isTaken  bool // a file has its name now
 	// source is the present place of a directory that moves back. Its now is then the inode at that place.
-	source       *directory
-	hasAdditions bool   // at any depth; only settleMoves sets it
-	trashEntry   uint64 // the inode that returns into it from a trash
+	source *directory
+	// hasNewer marks one with an addition or a changed file, at any depth. opensNewer says that the old rights of it, or
+	// of a directory below it, may admit more users to such a file. Only markNewer sets them.
+	hasNewer, opensNewer bool
+	trashEntry           uint64 // the inode that returns into it from a trash
 
 	live      uint64      // its inode; 0 while it is missing
 	isChanged atomic.Bool // by this restore

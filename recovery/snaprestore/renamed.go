@@ -1,6 +1,7 @@
 package snaprestore
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"path"
@@ -24,7 +25,10 @@ func compareWithMoves(ctx context.Context, old, now snapshot, opt Options) (*pla
 	}
 	for movers := p.renamedDirs(); len(movers) > 0; {
 		moved, err := compare(ctx, old, now, opt, movers)
-		if err != nil || moved.settleMoves(movers, opt.Delete) {
+		if err != nil {
+			return nil, err
+		}
+		if err := moved.markNewer(ctx, old, now, movers); err != nil || moved.settleMoves(movers, opt.Delete) {
 			return moved, err
 		}
 	}
@@ -56,12 +60,6 @@ func (p *plan) settleMoves(movers map[uint64]bool, deletes bool) bool {
 		}
 		return movers[d.now.Ino]
 	})
-	for _, d := range p.addedDirs {
-		d.parent.noteAddition()
-	}
-	for _, n := range p.additions {
-		n.dir.noteAddition()
-	}
 	for _, d := range p.moves {
 		d.source = sources[d.now.Ino]
 		delete(sources, d.now.Ino)
@@ -73,13 +71,57 @@ func (p *plan) settleMoves(movers map[uint64]bool, deletes bool) bool {
 	return len(movers) == count
 }
 
-func (d *directory) noteAddition() {
-	for ; d != nil && !d.hasAdditions; d = d.parent {
-		d.hasAdditions = true
+// markNewer finds what a move could take along. Any of it may stay, even with Delete, because a restore can skip a file.
+func (p *plan) markNewer(ctx context.Context, old, now snapshot, movers map[uint64]bool) error {
+	for _, d := range p.addedDirs {
+		if !movers[d.now.Ino] {
+			d.parent.noteNewer()
+		}
+	}
+	for _, n := range p.additions {
+		n.dir.noteNewer()
+	}
+	for _, f := range p.files {
+		for _, n := range f.names {
+			if n.now != 0 {
+				n.dir.noteNewer()
+			}
+		}
+	}
+	for _, d := range p.dirs {
+		if !d.hasNewer || d.now == nil {
+			continue
+		}
+		opens, err := d.mayHaveAdmittedMore(ctx, old, now)
+		if err != nil {
+			return err
+		}
+		for above := d; opens && above != nil; above = above.parent {
+			above.opensNewer = true
+		}
+	}
+	return nil
+}
+
+func (d *directory) noteNewer() {
+	for ; d != nil && !d.hasNewer; d = d.parent {
+		d.hasNewer = true
 	}
 }
 
-// canMoveBack also refuses to take newer files into another directory, where others might read them.
+// mayHaveAdmittedMore compares the old rights with the present ones. It holds if an ACL is damaged.
+func (d *directory) mayHaveAdmittedMore(ctx context.Context, old, now snapshot) (bool, error) {
+	oldACL, oldErr := old.accessACL(ctx, d.old)
+	newACL, newErr := now.accessACL(ctx, d.now)
+	if err := cmp.Or(oldErr, newErr); err != nil {
+		return true, unlessDamage(err)
+	}
+	hadOtherOwners := d.old.UID != d.now.UID || d.old.GID != d.now.GID
+	hadMoreRights := d.old.Mode&^d.now.Mode&0o777 != 0
+	return hadOtherOwners || hadMoreRights || !slices.Equal(oldACL, newACL), nil
+}
+
+// canMoveBack also refuses to take newer files to another parent or under wider rights, where others might read them.
 func (d *directory) canMoveBack(deletes bool) bool {
 	if d.source == nil || d.source.inTheWay {
 		return false
@@ -90,11 +132,11 @@ func (d *directory) canMoveBack(deletes bool) bool {
 			return false
 		}
 	}
-	takesNewerFiles := d.hasAdditions && !deletes && from != to
+	exposesNewer := d.opensNewer || d.hasNewer && from != to
 	for to.now == nil { // it will be made in its parent's quota
 		to = to.parent
 	}
-	return !takesNewerFiles && from.now.Tree() == to.now.Tree()
+	return !exposesNewer && from.now.Tree() == to.now.Tree()
 }
 
 // moveDirs comes after the files, so that no newer version shows at the old place. Each moves after those above it.
