@@ -3,6 +3,7 @@ package snaprestore
 import (
 	"cmp"
 	"context"
+	"math"
 	"net/url"
 	"path"
 	"regexp"
@@ -172,13 +173,22 @@ func mayBeReturned(file, holder *layout.Inode) bool {
 	return file.UID == holder.UID && (file.IsDir() && holder.IsDir() || looksEqual(file, holder))
 }
 
-// deleterOf returns the user who has made an info file. No snapshot has a user's groups, but an own file shows one.
+// deleterOf returns the user who has made an info file, with the groups of that user's files.
 func deleterOf(info, file *layout.Inode) layout.Cred {
 	user := layout.Cred{UID: info.UID, GID: info.GID}
 	if file.UID == user.UID {
 		user.Groups = []uint32{file.GID}
 	}
 	return user
+}
+
+// mayAccess counts a user's groups only against the user. No snapshot has the memberships, and the group of an own file
+// proves none: it stays when chown gives the file to another user.
+func mayAccess(user layout.Cred, dir *layout.Inode, acl layout.ACL, mask uint32) bool {
+	const noGroup = math.MaxUint32
+	alone := layout.Cred{UID: user.UID, GID: noGroup}
+	return layout.MayAccess(alone, dir.Mode, dir.UID, dir.GID, acl, mask) &&
+		layout.MayAccess(user, dir.Mode, dir.UID, dir.GID, acl, mask)
 }
 
 // writableDir returns the directory at a path below top, or nil if the user could make no name in it. Anybody can write
@@ -200,7 +210,7 @@ func (s snapshot) writableDir(ctx context.Context, top uint64, at string, user l
 			mask |= layout.MayWrite
 		}
 		in := step.Inode
-		if acl, err := s.accessACL(ctx, in); err != nil || !in.IsDir() || !layout.MayAccess(user, in.Mode, in.UID, in.GID, acl, mask) {
+		if acl, err := s.accessACL(ctx, in); err != nil || !in.IsDir() || !mayAccess(user, in, acl, mask) {
 			return nil, err
 		}
 	}

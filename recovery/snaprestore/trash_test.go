@@ -160,3 +160,22 @@ func TestEmptiedTrashHidesNoNewerVersion(t *testing.T) {
 		})
 	}
 }
+
+// After chown 1000 FILE, the file has a group that its owner is not in.
+func TestGroupOfAnOwnFileLendsNoRights(t *testing.T) {
+	const entry, info = trashFiles + "note", trashInfo + "note.trashinfo"
+	for _, own := range []string{entry, info} {
+		for _, mode := range []uint32{0o775, 0o707} {
+			t.Run(fmt.Sprintf("%s %o", own, mode), func(t *testing.T) {
+				l := newDesktop(t)
+				l.mkdir("/staff")
+				l.set("/staff", fs.SetAttr{Mode: &mode, GID: new(uint32(50))})
+				l.trash("/album/note", "note", "staff/note")
+				l.set(own, fs.SetAttr{UID: new(uint32(1000)), GID: new(uint32(50))})
+				l.take("in the trash")
+				l.emptyTrash()
+				l.wantRemoved("/", entry, info)
+			})
+		}
+	}
+}
