@@ -16,6 +16,7 @@ import (
 	"dfs/internal/net/cluster"
 	"dfs/internal/net/transport"
 	"dfs/internal/wire/poolpb"
+	poolreport "dfs/pool/report"
 	"dfs/pool/slot"
 )
 
@@ -84,14 +85,27 @@ func (c *Client) DrainDisk(ctx context.Context, name string, undo bool) (notes [
 }
 
 // ForgetDisk takes a disk out of the pool; see DrainDisk for name. Without acceptLoss, it refuses a disk that may hold
-// the last copy of some data, and first drains one that works. That may take hours.
+// the last copy of some data, and first drains one that works. For one that is silent, but not known to have failed, it
+// first scrubs the other disks if they have no redundancy. Either may take hours.
 func (c *Client) ForgetDisk(ctx context.Context, name string, acceptLoss bool) (notes []string, err error) {
 	return c.ForgetDiskWithProgress(ctx, name, acceptLoss, nil)
 }
 
-// ForgetDiskWithProgress is ForgetDisk that reports the drain as StepDraining. progress may be nil.
+// ForgetDiskWithProgress is ForgetDisk that reports StepDraining and StepScrubbing. progress may be nil.
 func (c *Client) ForgetDiskWithProgress(ctx context.Context, name string, acceptLoss bool,
 	progress func(Event)) (notes []string, err error) {
+	return c.forgetDisk(ctx, name, acceptLoss, progress, c.vacateDisk, c.scrubForSilentDisk)
+}
+
+// ForgetDiskWithoutScrub is ForgetDiskWithProgress that does not check the copies which remain.
+func (c *Client) ForgetDiskWithoutScrub(ctx context.Context, name string, acceptLoss bool,
+	progress func(Event)) (notes []string, err error) {
+	return c.forgetDisk(ctx, name, acceptLoss, progress, c.vacateDisk)
+}
+
+// forgetDisk takes the precautions in their order, unless the loss is accepted.
+func (c *Client) forgetDisk(ctx context.Context, name string, acceptLoss bool, progress func(Event),
+	precautions ...func(context.Context, string, func(Event)) error) (notes []string, err error) {
 	ids, err := c.resolveDisk(ctx, name)
 	if err != nil {
 		return nil, err
@@ -101,11 +115,27 @@ func (c *Client) ForgetDiskWithProgress(ctx context.Context, name string, accept
 		if _, err := changePool(ctx, c, poolpb.PoolAdminClient.Forget, check); err != nil {
 			return nil, err
 		}
-		if err := c.vacateDisk(ctx, name, progress); err != nil {
-			return nil, err
+		for _, take := range precautions {
+			if err := take(ctx, name, progress); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return changePool(ctx, c, poolpb.PoolAdminClient.Forget, &poolpb.ForgetRequest{Disks: ids, AcceptLoss: acceptLoss})
+}
+
+// scrubForSilentDisk finds damage that only this disk could repair, if it came back.
+func (c *Client) scrubForSilentDisk(ctx context.Context, name string, progress func(Event)) error {
+	pool, err := c.settledPool(ctx)
+	if err != nil {
+		return err
+	}
+	disk, err := findDisk(pool, name)
+	mayHelp := disk.Segments > 0 && disk.State != poolreport.Failed && disk.State != poolreport.Refused
+	if err != nil || !mayHelp || pool.SurvivesDisks > 0 {
+		return err
+	}
+	return c.scrubPool(ctx, pool, "disk "+disk.ID, progress)
 }
 
 // vacateDisk drains a disk until it has no copies, or stops working.

@@ -45,15 +45,11 @@ func (c *Client) statusForRemoval(ctx context.Context, id string, force bool) (*
 // That is the store of a last voter, and the pool if it has no redundancy without the disks of a silent node. A drain
 // needs no scrub, because it verifies the data from which it makes its new copies.
 func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string, force bool, progress func(Event)) error {
-	refuse := func(err error, remedy string) error {
-		return refused(errors.KindOf(err), fmt.Sprintf("node %s may have the last good copy of some data (%v)", id, err),
-			remedy+"; to remove the node anyway, add --no-scrub")
-	}
 	voters := status.members.Voters()
 	if others := voters.Filter(func(n verdict.Node) bool { return n.ID != id }); len(voters) == 2 && len(others) == 1 {
 		report(progress, Event{Step: StepScrubbing, Node: others[0].ID})
 		if _, err := c.Scrub(ctx, others[0].ID, nil); err != nil {
-			return refuse(err, "see dfs status")
+			return refuseLastCopy("node "+id, err, "see dfs status")
 		}
 	}
 	pool, err := c.settledPool(ctx)
@@ -67,20 +63,39 @@ func (c *Client) scrubLastCopies(ctx context.Context, status *Status, id string,
 	if err := c.checkSilentMayLeave(ctx, leaving, force); err != nil {
 		return err
 	}
+	return c.scrubPool(ctx, pool, "node "+id, progress)
+}
+
+// scrubPool checks the disks that work, before a silent node or disk leaves. leaving names that in a refusal.
+func (c *Client) scrubPool(ctx context.Context, pool *Pool, leaving string, progress func(Event)) error {
 	for _, n := range pool.Nodes {
 		if !n.Up || len(n.Disks) == 0 {
 			continue
 		}
 		report(progress, Event{Step: StepScrubbing, Node: n.ID})
 		disks, err := c.ScrubDisks(ctx, n)
-		// A dead disk is no reason to refuse here: the leader knows what it lacks.
-		if i := slices.IndexFunc(disks, func(d DiskScrub) bool { return d.Bad > d.Repaired }); i >= 0 {
-			return refuse(disks[i].err(), "if it still works, start it, run dfs scrub, and repeat the command")
-		} else if len(disks) == 0 && err != nil {
-			return refuse(err, "see dfs status")
+		if len(disks) == 0 && err != nil {
+			return refuseLastCopy(leaving, err, "see dfs status")
+		}
+		for _, d := range disks {
+			switch {
+			case d.Bad > d.Repaired:
+				return refuseLastCopy(leaving, d.err(), "if it still works, start it, run dfs scrub, and repeat the command")
+			case d.Problem != "" && hasReadableCopies(n, d.ID): // the leader knows what a dead disk lacks
+				return refuseLastCopy(leaving, d.err(), "see dfs status, and repeat the command")
+			}
 		}
 	}
 	return nil
+}
+
+func hasReadableCopies(n PoolNode, disk string) bool {
+	return slices.ContainsFunc(n.Disks, func(d PoolDisk) bool { return d.ID == disk && d.Segments > 0 && d.State.Readable() })
+}
+
+func refuseLastCopy(leaving string, cause error, remedy string) error {
+	return refused(errors.KindOf(cause), fmt.Sprintf("%s may have the last good copy of some data (%v)", leaving, cause),
+		remedy+"; to remove it anyway, add --no-scrub")
 }
 
 // checkSilentMayLeave gives the refusals of leavePool, so that none follows a scrub of hours. It changes nothing.

@@ -14,6 +14,7 @@ import (
 	"dfs/internal/base/errors"
 	"dfs/internal/wire/poolpb"
 	poolreport "dfs/pool/report"
+	"dfs/pool/slot"
 )
 
 // growingPool has room for a drain of node a from a given time on.
@@ -126,6 +127,75 @@ func TestARefusedRemovalScrubsNoPool(t *testing.T) {
 			err := p.dial(t).RemoveNodeWithProgress(t.Context(), "s", force, func(e Event) { events = append(events, e) })
 			if !errors.Is(err, want) || len(events) > 0 {
 				t.Errorf("with force %v: %v, after %+v", force, err, events)
+			}
+		})
+	}
+}
+
+// unreadyDisks end the scrub of disk 1 before it has begun.
+type unreadyDisks struct {
+	poolpb.UnimplementedDisksServer
+}
+
+func (unreadyDisks) Scrub(context.Context, *poolpb.ScrubDisksRequest) (*poolpb.ScrubDisksResponse, error) {
+	return &poolpb.ScrubDisksResponse{Disks: []*poolpb.DiskScrub{{Id: 1, Problem: "only just been opened"}}}, nil
+}
+
+// withoutSpare has data on disk 1 of node a, and on disk dc of node c.
+func withoutSpare(disks poolpb.DisksServer) growingPool {
+	p := growingPool{pooledCluster: newPooledCluster()}
+	p.Safety.Survives = 0
+	p.Nodes = []PoolNode{p.Nodes[0], p.Nodes[2]}
+	p.Nodes[0].Address = "a:1"
+	p.Nodes[0].Disks[0] = PoolDisk{ID: slot.DiskID(1).String(), State: poolreport.OK, Segments: 1}
+	p.Nodes[1].Up = false
+	p.Nodes[1].Disks[0].Segments = 1
+	p.services = func(s *grpc.Server) {
+		poolpb.RegisterPoolAdminServer(s, p)
+		poolpb.RegisterDisksServer(s, disks)
+	}
+	return p
+}
+
+func TestARemovalNeedsAWholeScrubOfEachLiveDisk(t *testing.T) {
+	for state, refuses := range map[poolreport.DiskState]bool{poolreport.OK: true, poolreport.Failed: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := withoutSpare(unreadyDisks{})
+			p.Nodes[0].Disks[0].State = state
+			err := p.dial(t).RemoveNode(t.Context(), "c", true)
+			if errors.Is(err, errors.KindIO) != refuses || slices.Contains(p.changes, "remove c") == refuses {
+				t.Errorf("beside a disk that is %s: %q, %v", state, p.changes, err)
+			}
+		})
+	}
+}
+
+func TestForgettingADiskThatMayReturnScrubsAPoolWithoutRedundancy(t *testing.T) {
+	for _, c := range []struct {
+		state               poolreport.DiskState
+		spare               int
+		acceptLoss, refuses bool
+	}{
+		{state: poolreport.Offline, refuses: true},
+		{state: poolreport.Missing, refuses: true},
+		{state: poolreport.Failed},
+		{state: poolreport.Offline, spare: 1},
+		{state: poolreport.Offline, acceptLoss: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := withoutSpare(rottenDisks{})
+			p.SurvivesDisks = c.spare
+			p.Nodes[1].Disks[0].State = c.state
+			client := p.dial(t)
+			_, err := client.ForgetDisk(t.Context(), "c:/my disk", c.acceptLoss)
+			if c.refuses {
+				if !errors.Is(err, errors.KindCorrupt) || !strings.Contains(err.Error(), "--no-scrub") {
+					t.Errorf("%+v: %v", c, err)
+				}
+				_, err = client.ForgetDiskWithoutScrub(t.Context(), "c:/my disk", false, nil)
+			}
+			if err != nil {
+				t.Errorf("%+v: %v", c, err)
 			}
 		})
 	}

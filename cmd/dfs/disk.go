@@ -127,12 +127,18 @@ func newDiskDrainCommand(wait *time.Duration) *cobra.Command {
 func newDiskForgetCommand(wait *time.Duration) *cobra.Command {
 	c := &cobra.Command{Use: "forget [CLUSTER] DISK", Short: "take a disk out of the pool",
 		Long: "Take a disk out of the pool for good. A disk that works is drained first, and the command waits for that.\n" +
-			"The data of a dead disk is copied again from the others.\n" +
+			"The data of a dead disk is copied again from the others. If the disk is silent but has not failed,\n" +
+			"and the pool has no spare copy, the others are scrubbed first.\n" +
 			"The command is refused if the disk may hold the last copy of something.\n\n" + diskOperand,
 		Example: "  dfs disk forget 3f9a1c07\n  dfs disk forget box2:/srv/disk1"}
 	accept := c.Flags().Bool("accept-loss", false, "forget the disk without draining it, even if data is lost with it")
+	noScrub := c.Flags().Bool("no-scrub", false, "do not check the copies that remain, although the disk may have the last good one")
 	return operate(c, 1, wait, func(ctx context.Context, o *operator) error {
-		notes, err := o.client.ForgetDiskWithProgress(ctx, o.operands[0], *accept, o.showEvent)
+		forget := o.client.ForgetDiskWithProgress
+		if *noScrub {
+			forget = o.client.ForgetDiskWithoutScrub
+		}
+		notes, err := forget(ctx, o.operands[0], *accept, o.showEvent)
 		o.progress.end()
 		return o.changed("disk "+o.operands[0]+" is forgotten")(notes, err)
 	})
