@@ -48,7 +48,8 @@ func (c *Cut) Close() error {
 // replace the node. running is nil if Start has failed. For a lone member it calls adviseStandby, which returns the
 // command that takes a newer standby, or "".
 func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Node, adviseStandby func() string) error {
-	if !isLogDamage(err) {
+	isDamage := isLogDamage(err)
+	if !isDamage && !errors.Is(err, errors.KindIO) { // that may be a bad sector of the log
 		return err
 	}
 	if running != nil { // members that fail on the same entry must not count each other as running
@@ -64,6 +65,8 @@ func ExplainDamagedLog(ctx context.Context, err error, opt Options, running *Nod
 	}
 	var condition string
 	switch {
+	case !isDamage:
+		return err
 	case probeErr != nil:
 		condition = "Only if no majority of the members can start"
 	case quorum.Answering >= quorum.Needed:

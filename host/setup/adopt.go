@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -157,11 +158,16 @@ func (a *Adoption) takeNewest(ctx context.Context, opt AdoptOptions, dirs []stri
 	if err == nil {
 		return store, old, nil
 	}
-	if a.couldKeepStore && errors.Is(err, errors.KindStale) {
-		stopped = "\n  That flag keeps the store, which is older still. To take the standby, first move the store aside:\n    " +
-			advice.MoveContentsAside(opt.Data) + stopped
+	return "", nil, errors.New(errors.KindOf(err), "%w%s%s", err, a.flagCaveat(err, opt.Data), stopped)
+}
+
+// flagCaveat corrects the refusal of a standby, whose advice is meant for a box without a store.
+func (a *Adoption) flagCaveat(refusal error, data string) string {
+	if !a.couldKeepStore || !strings.Contains(refusal.Error(), "--accept-old-store") {
+		return ""
 	}
-	return "", nil, errors.New(errors.KindOf(err), "%w%s", err, stopped)
+	return "\n  That flag keeps the store, which is older still. To take the standby, first move the store aside:\n    " +
+		advice.MoveContentsAside(data)
 }
 
 func checkDiskPaths(disks []storage.Location, configDir string) (err error) {

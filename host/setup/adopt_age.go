@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"context"
-	stderrors "errors"
 	"fmt"
 	"os"
 	"slices"
@@ -28,10 +27,13 @@ const standbyLagMax = 5 * time.Minute
 // skips a store that it cannot read, because the node makes the same test before it changes a disk.
 func (a *Adoption) checkAge(ctx context.Context, opt AdoptOptions, store string) (takesStandby bool, _ error) {
 	state, stored, err := node.Inspect(store)
-	if _, isDamaged := stderrors.AsType[cutplan.Damage](err); isDamaged {
+	switch {
+	case errors.Is(err, errors.KindBusy), errors.Is(err, errors.KindTooNew):
+		return false, nil
+	case err != nil: // AdviseStandby reads around any damage too
 		found, err := node.SurveyStandby(store)
 		return err == nil && findNewerStandby(found, a.Disks) != nil, nil
-	} else if err != nil || len(stored.OtherVoters) > 0 { // their logs may be longer
+	case len(stored.OtherVoters) > 0: // their logs may be longer
 		return false, nil
 	}
 	newer := findNewerStandby(node.Survey{State: state, Stored: stored}, a.Disks)

@@ -147,3 +147,25 @@ func TestARolledBackStoreLeadsToTheStandby(t *testing.T) {
 	harness.SameTree(t, "salvaged", newer, harness.Hashes(t, filepath.Join(dest, "files")))
 	b.takeStandby(b.adoptLine(advice.Next), newer)
 }
+
+// A sector that the drive cannot read gives an I/O error, and no wrong checksum. A directory that the log cannot remove
+// causes such an error here.
+func TestAnUnreadableLogLeadsToTheStandby(t *testing.T) {
+	tier.Long(t)
+	b := newDamagedBox(t)
+	b.save("letter")
+	b.a.Kill()
+	b.mount.Kill()
+	damagedBox{standbyBox: b.standbyBox, standby: b.a.Data}.rotLog("letter")
+	must(t, os.MkdirAll(filepath.Join(b.a.Data, "raft/log/fill-00000000000000ff/obstacle"), 0o700))
+	b.a.Start()
+	if !b.a.Process().Wait(patience) {
+		t.Fatal("the node runs with an unreadable log")
+	}
+	_, refusal := b.Exit("node", "recover", "--config", b.a.Config, "--cut-log", "--yes")
+	line := b.adoptLine(refusal)
+	if words := harness.LastWords(b.a.Log); !strings.Contains(words, line) {
+		t.Errorf("the cut advises %s, but the node: %s", line, words)
+	}
+	b.takeStandby(line, b.want)
+}
