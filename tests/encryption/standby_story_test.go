@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"dfs/tests/harness"
 	"dfs/tests/support/tier"
@@ -21,6 +22,8 @@ const (
 	replacedFiles = 4
 	// standbyProcess is the pid of the node's only child.
 	standbyProcess = "$(cat /proc/$(cat /run/dfs.pid)/task/*/children)"
+	// briefPause never makes a standby late. That takes 20 s from its last reply, and an idle one is asked every 3 s.
+	briefPause = 15 * time.Second
 )
 
 // TestABoxSurvivesItsSSD follows docs/guides/recovery.md, with disks that erase deleted data at once.
@@ -48,9 +51,15 @@ func TestABoxSurvivesItsSSD(t *testing.T) {
 		s.awaitStandby()
 	})
 	var synced, written uint64
-	s.step("the SSD dies under a writer", func() { synced, written = s.killSSDUnderWriter() })
+	var pause time.Duration
+	s.step("the SSD dies under a writer", func() { synced, written, pause = s.killSSDUnderWriter() })
 	s.step("the disks alone give a prefix", func() {
-		s.a.run(typed(passphrase)+"dfs node adopt"+withStore+disks, "(?s)standby.*node a runs")
+		adopt := "dfs node adopt" + withStore + disks
+		if pause > briefPause {
+			t.Logf("the standby was paused for %v, so it may count as stopped", pause)
+			adopt += " --accept-old-store && dfs fsck"
+		}
+		s.a.run(typed(passphrase)+adopt, "(?s)standby.*node a runs")
 		s.a.run("mkdir -p "+mountPoint+" && dfs mount "+mountPoint, "")
 		s.checkVersions(mountPoint, synced, written)
 		s.checkVersions(mountPoint+"/.dfs/snapshots/before", replacedFiles, synced)
@@ -109,7 +118,7 @@ func replace(dir string, n uint64) error {
 
 // killSSDUnderWriter returns a version that the standby has, and the last one that was begun. The standby is paused for
 // the last seconds, in which the pool frees the data of the versions that it has.
-func (s *site) killSSDUnderWriter() (synced, written uint64) {
+func (s *site) killSSDUnderWriter() (synced, written uint64, pause time.Duration) {
 	t := s.t
 	s.a.run("mkdir -p "+mountPoint+" && dfs mount "+mountPoint, "")
 	var next uint64
@@ -127,6 +136,7 @@ func (s *site) killSSDUnderWriter() (synced, written uint64) {
 	s.a.run("dfs pool set --fast-commits", "") // or the writer would wait for the paused standby
 	s.awaitStandby()
 	s.a.run("dfs pool status --wait-idle && kill -STOP "+standbyProcess, "")
+	paused := time.Now()
 	synced = next
 	replaceSome(2 * replacedFiles)
 
@@ -144,9 +154,10 @@ func (s *site) killSSDUnderWriter() (synced, written uint64) {
 	s.a.Break(t, store)
 	delete(s.a.Disks, store)
 	s.a.reinstall()
+	pause = time.Since(paused)
 	<-ended
 	s.a.plugNew(store, s.sizes.store)
-	return synced, begun.Load()
+	return synced, begun.Load(), pause
 }
 
 // checkVersions wants the files as they were after one version between least and most.
