@@ -108,8 +108,8 @@ func (r *Repository) Save(ctx context.Context, from online.Cluster, o SaveOption
 		return Saved{}, err
 	}
 	saved := Saved{Refreshed: run.Refreshed, LeftOut: run.LeftOut, Took: time.Since(start),
-		Result: backup.Result{Header: run.Header, Number: int(run.Root.Number), Path: r.pathOf(run.Root),
-			Resumed: run.Resumed, Read: run.Read, Written: run.Written, Incomplete: run.Incomplete}}
+		Header: run.Header, Number: int(run.Root.Number), Path: r.pathOf(run.Root),
+		Resumed: run.Resumed, Read: run.Read, Written: run.Written, Incomplete: run.Incomplete}
 	if run.Incomplete {
 		saved.Err = repo.ErrIncomplete(run.Root)
 	}

@@ -5,6 +5,7 @@ package newest
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"dfs/blockstore"
 	"dfs/internal/base/escape"
@@ -55,9 +56,14 @@ func compare(a, b Version) int {
 
 // AdoptCommand returns the command that makes the newest copy the store in a data directory.
 func AdoptCommand(data string, disks []string) string {
-	command := "dfs node adopt --data " + escape.ShellWord(data)
+	return "dfs node adopt --data " + escape.ShellWord(data) + DiskFlags(disks)
+}
+
+// DiskFlags returns the flags that name these disks, each after a space.
+func DiskFlags(disks []string) string {
+	var flags strings.Builder
 	for _, path := range disks {
-		command += " --disk " + escape.ShellWord(path)
+		flags.WriteString(" --disk " + escape.ShellWord(path))
 	}
-	return command
+	return flags.String()
 }

@@ -10,6 +10,7 @@ import (
 
 	"dfs/blockstore"
 	"dfs/blockstore/cutplan"
+	"dfs/blockstore/newest"
 	"dfs/internal/auth/vault"
 	"dfs/internal/base/errors"
 	"dfs/internal/base/escape"
@@ -150,11 +151,7 @@ func errOldStandby(s *standby, disks []storage.Location, skipped []error) error 
 }
 
 func salvageCommand(disks []storage.Location) string {
-	command := "dfs salvage"
-	for _, path := range foundPaths(disks) {
-		command += " --disk " + escape.ShellWord(path)
-	}
-	return command + " DEST"
+	return "dfs salvage" + newest.DiskFlags(foundPaths(disks)) + " DEST"
 }
 
 // CutCost says what the cut of a standby's log gives up.

@@ -19,15 +19,12 @@ type request = accountpb.AddRequest
 
 const sharedFolder = "shared 0:70000 2770"
 
-//go:fix inline
-func uid(id uint32) *uint32 { return new(id) }
-
 func TestAddMakesTheFolders(t *testing.T) {
 	l := newLeader(t)
 	inherited := account.WidenACL(account.SharedACL(), syscall.S_IFDIR)
 	l.must(l.files.SetXattr(t.Context(), superuser, fs.RootIno, layout.XattrACLDefault, inherited, 0))
 	reply := expect.Value(l.add(&request{Name: "Anna", QuotaBlocks: 100}))
-	l.wantUID(&request{Name: "ben", Uid: uid(1000)}, 1000)
+	l.wantUID(&request{Name: "ben", Uid: new(uint32(1000))}, 1000)
 	l.wantHomes("Anna 70001:70001 700, ben 1000:1000 700, " + sharedFolder)
 	if len(reply.GetWarnings()) > 0 || len(l.quotas) != 1 || l.quotas["/home/Anna"] != 100 {
 		t.Errorf("the warnings are %q, and the quotas %v", reply.GetWarnings(), l.quotas)
@@ -60,8 +57,8 @@ func TestARefusedAddChangesNothing(t *testing.T) {
 		{&request{Name: "anna", Adopt: true}, errors.KindExist, "anna exists already"},
 		{&request{Name: ".."}, errors.KindInvalid, "not valid"},
 		{&request{Name: "Shared", Adopt: true}, errors.KindInvalid, "reserved"},
-		{&request{Name: "ben", Uid: uid(0)}, errors.KindInvalid, "uid 0"},
-		{&request{Name: "ben", Uid: uid(account.FirstUID)}, errors.KindExist, "belongs to the account anna"},
+		{&request{Name: "ben", Uid: new(uint32(0))}, errors.KindInvalid, "uid 0"},
+		{&request{Name: "ben", Uid: new(uint32(account.FirstUID))}, errors.KindExist, "belongs to the account anna"},
 		{&request{Name: "ben", QuotaBlocks: -1}, errors.KindInvalid, "a quota"},
 		{&request{Name: "ben", Id: strings.Repeat("x", 65)}, errors.KindInvalid, "too long"},
 		{&request{Name: "ben", Password: []byte{}}, errors.KindInvalid, "a password or a key"},
@@ -70,9 +67,9 @@ func TestARefusedAddChangesNothing(t *testing.T) {
 		{&request{Name: "ben", Keys: []*accountpb.Key{{Fingerprint: "MD5:00"}}}, errors.KindInvalid, "SHA256"},
 		{&request{Name: "ben", Adopt: true}, errors.KindNotExist, "no /home/ben to adopt"},
 		{&request{Name: "Old"}, errors.KindExist, "add --adopt"},
-		{&request{Name: "Old", Uid: uid(1000)}, errors.KindExist, "add --adopt"},
+		{&request{Name: "Old", Uid: new(uint32(1000))}, errors.KindExist, "add --adopt"},
 		{&request{Name: "old", Adopt: true}, errors.KindExist, "only in case"},
-		{&request{Name: "Old", Adopt: true, Uid: uid(1001)}, errors.KindInvalid, "belongs to uid 1000"},
+		{&request{Name: "Old", Adopt: true, Uid: new(uint32(1001))}, errors.KindInvalid, "belongs to uid 1000"},
 		{&request{Name: "roots", Adopt: true}, errors.KindInvalid, "belongs to uid 0"},
 		{&request{Name: "annas", Adopt: true}, errors.KindExist, "belongs to the account anna"},
 		{&request{Name: "link", Adopt: true}, errors.KindNotDir, "not a directory"},
@@ -136,7 +133,7 @@ func TestAddIsInterruptedAtEachStep(t *testing.T) {
 		name        string
 		takesEffect bool
 		uid         *uint32
-	}{{name: "before"}, {name: "after", takesEffect: true}, {name: "after, with a uid", takesEffect: true, uid: uid(1000)}} {
+	}{{name: "before"}, {name: "after", takesEffect: true}, {name: "after, with a uid", takesEffect: true, uid: new(uint32(1000))}} {
 		t.Run(c.name, func(t *testing.T) {
 			steps := 0
 			for interruptAdd(t, steps, c.takesEffect, c.uid) {
@@ -186,7 +183,7 @@ func interruptAdd(t *testing.T, step int, takesEffect bool, uid *uint32) bool {
 // Between the reservation and the last step of an Add, its node is deposed and elected again.
 func TestAddYieldsToTheLeaderOfAnotherTerm(t *testing.T) {
 	for name, other := range map[string]*request{
-		"the same name": {Name: "anna", Uid: uid(1000)}, "the same uid": {Name: "ben", Uid: uid(1000)},
+		"the same name": {Name: "anna", Uid: new(uint32(1000))}, "the same uid": {Name: "ben", Uid: new(uint32(1000))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLeader(t)
@@ -200,7 +197,7 @@ func TestAddYieldsToTheLeaderOfAnotherTerm(t *testing.T) {
 				}
 				return change()
 			}
-			if _, err := l.add(&request{Name: "anna", Uid: uid(1000), QuotaBlocks: 1}); err == nil {
+			if _, err := l.add(&request{Name: "anna", Uid: new(uint32(1000)), QuotaBlocks: 1}); err == nil {
 				t.Error("both have succeeded")
 			}
 			if list := l.list(); len(list) != 1 || l.hasEnded(login) {
@@ -241,17 +238,17 @@ func TestAutomaticUIDsNeverRepeat(t *testing.T) {
 	}
 	l.wantUID(&request{Name: "anna"}, 70001)
 	forget("anna")
-	l.wantUID(&request{Name: "low", Uid: uid(1000)}, 1000)
-	l.wantUID(&request{Name: "high", Uid: uid(100_000)}, 100_000)
+	l.wantUID(&request{Name: "low", Uid: new(uint32(1000))}, 1000)
+	l.wantUID(&request{Name: "high", Uid: new(uint32(100_000))}, 100_000)
 	l.wantUID(&request{Name: "anna"}, 70002)
 	l.mkdir("/home", "restored", folder{uid: 70010, mode: 0o700})
 	l.wantUID(&request{Name: "ben"}, 70011)
-	l.wantUID(&request{Name: "cleo", Uid: uid(account.LastUID - 1)}, account.LastUID-1)
+	l.wantUID(&request{Name: "cleo", Uid: new(uint32(account.LastUID - 1))}, account.LastUID-1)
 	forget("cleo")
 	l.wantUID(&request{Name: "last"}, account.LastUID)
 	_, err := l.add(&request{Name: "dora"})
 	l.wantError(err, errors.KindInvalid, "give one with --uid")
-	reply := expect.Value(l.add(&request{Name: "dora", Uid: uid(70010)}))
+	reply := expect.Value(l.add(&request{Name: "dora", Uid: new(uint32(70010))}))
 	if warnings := reply.GetWarnings(); len(warnings) != 1 || !strings.Contains(warnings[0], `also owns "/home/restored"`) {
 		t.Errorf("the warnings are %q", warnings)
 	}

@@ -96,7 +96,7 @@ func TestAnUnreadableAccountAndItsRemedy(t *testing.T) {
 		}
 		_, err := l.service.Change(l.admin(), &accountpb.ChangeRequest{Name: "anna", Password: []byte(password)})
 		l.wantError(err, kind, "accounts/user/anna")
-		for _, in := range []*request{{Name: "anna", Adopt: true}, {Name: "cleo", Uid: uid(70001)}} {
+		for _, in := range []*request{{Name: "anna", Adopt: true}, {Name: "cleo", Uid: new(uint32(70001))}} {
 			_, err = l.add(in)
 			l.wantError(err, kind, accountKind.Remedy)
 		}
@@ -114,11 +114,11 @@ func TestAnUnreadableHighestUIDAndItsRemedy(t *testing.T) {
 	l.wantUID(&request{Name: "anna"}, 70001)
 	l.must(l.remove("anna"))
 	l.overwrite(highestKind.Prefix, []byte("{"))
-	for _, noRemedy := range []*request{{Name: "low", Uid: uid(1000)}, {Name: "anna", Adopt: true}} {
+	for _, noRemedy := range []*request{{Name: "low", Uid: new(uint32(1000))}, {Name: "anna", Adopt: true}} {
 		expect.Value(l.add(noRemedy))
 		_, err := l.add(&request{Name: "ben"})
 		l.wantError(err, errors.KindCorrupt, highestKind.Remedy)
 	}
-	l.wantUID(&request{Name: "cleo", Uid: uid(80000)}, 80000)
+	l.wantUID(&request{Name: "cleo", Uid: new(uint32(80000))}, 80000)
 	l.wantUID(&request{Name: "dora"}, 80001)
 }
