@@ -51,12 +51,15 @@ func (r *recovery) refuseOldStore() error {
 	if r.acceptsOldStore {
 		return nil
 	}
-	adopt := setup.AdviseStandby(r.data, r.configDir)
-	if adopt == "" {
-		return nil
+	if adopt := setup.AdviseStandby(r.data, r.configDir); adopt != "" {
+		return errors.New(errors.KindStale, "nothing was changed, because a standby has changes that the cut would lose; "+
+			"--accept-old-store cuts anyway. To bring the node back from that standby, run: %s", adopt)
 	}
-	return errors.New(errors.KindStale, "nothing was changed, because a standby has changes that the cut would lose; "+
-		"--accept-old-store cuts anyway. To bring the node back from that standby, run: %s", adopt)
+	if missing := setup.MissingStandbyDisk(r.data); missing != "" {
+		return errors.New(errors.KindStale, "nothing was changed, because the pool disk %s is missing, and may have a standby "+
+			"with the changes that the cut would lose: mount it, or add --accept-old-store", escape.ShellWord(missing))
+	}
+	return nil
 }
 
 // cutText says what a cut keeps and gives up.

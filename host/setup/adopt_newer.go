@@ -55,6 +55,21 @@ func AdviseStandby(store, configDir string) (command string) {
 	return adoptCommand(store, configDir, disks)
 }
 
+// MissingStandbyDisk returns the path of a lone member's pool disk that is away, and so may have a newer standby, or "".
+func MissingStandbyDisk(store string) string {
+	found, surveyErr := node.SurveyStandby(store)
+	disks, err := storage.Locate(store, nil)
+	if cmp.Or(surveyErr, err) != nil || len(found.Stored.OtherVoters) > 0 {
+		return ""
+	}
+	for _, d := range disks {
+		if !d.Found {
+			return d.Path
+		}
+	}
+	return ""
+}
+
 func adoptCommand(store, configDir string, disks []storage.Location) string {
 	data := store
 	if outer := filepath.Dir(store); isVault(outer) && vault.At(outer).Inner() == store {

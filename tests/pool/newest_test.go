@@ -108,6 +108,11 @@ func TestADamagedLogLeadsToTheStandby(t *testing.T) {
 			t.Errorf("%v exits with %d, and the node has advised %s:\n%s", command, code, line, out)
 		}
 	}
+	label := filepath.Join(b.a.Disks[0].Dir, "label.json")
+	must(t, os.Rename(label, label+".away"))
+	b.Refuses(t, "is missing, and may have a standby", cut...)
+	must(t, os.Rename(label+".away", label))
+
 	dest := t.TempDir()
 	salvage := slices.Concat([]string{"salvage", "--store", b.a.Data}, b.a.DiskFlags())
 	b.Says(t, "from the standby.*not whole: 0", append(salvage, dest)...)
