@@ -6,12 +6,11 @@ import (
 
 	"dfs/blockstore/cutplan"
 	"dfs/internal/base/errors"
-	"dfs/internal/vocab/membership"
 )
 
 func TestEachRefusalOfAStandbySaysThatItsFlagKeepsTheStore(t *testing.T) {
 	damaged := &standby{loneStore: &loneStore{}, cut: cutplan.Summary{Obstacle: errors.New(errors.KindCorrupt, "rot")}}
-	grown := &standby{loneStore: &loneStore{Stored: membership.Stored{OtherVoters: []string{"b"}}}}
+	grown := &standby{loneStore: &loneStore{OtherVoters: []string{"b"}}}
 	for refusal, want := range map[error]bool{
 		errOldStandby(grown, nil, nil):                      true,
 		errOldStandby(damaged, nil, nil):                    true,
